@@ -38,3 +38,17 @@ func TestClockSpeedAndFreeze(t *testing.T) {
 		}
 	})
 }
+
+// What was cached by a clock that was ahead is not kept as much longer.
+func TestClockSetBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, "aws")
+		<-awaitVersion(l, l.set(aliasName, eni).GetIndex())
+		l.ahead.Store(int64(time.Hour))
+		l.expect(internet, aliasName, eni+" 60")
+		time.Sleep(10 * time.Second)
+		l.expect(internet, aliasName, eni+" 50")
+		l.ahead.Store(0)
+		l.expect(internet, aliasName, eni+" 60")
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,6 +37,7 @@ const (
 
 // lab is a running server that the test changes like a control plane.
 type lab struct {
+	ahead   atomic.Int64 // of the server's wall clock, in nanoseconds
 	cache   resolver.Options
 	cleared time.Time // when faults were last cleared, on the DNS clock
 	t       *testing.T
@@ -77,6 +79,7 @@ func newLabWith(t *testing.T, profile string, cache resolver.Options) *lab {
 func (l *lab) start() {
 	srv, err := New(Config{
 		ID: "dns-1", Network: l.net, Notify: l.notify, Cache: l.cache, Resolvers: l.resolvers,
+		Now:     func() time.Time { return time.Now().Add(time.Duration(l.ahead.Load())) },
 		Pick:    func(int) int { return l.pick },
 		Shuffle: func(int, func(int, int)) {},
 	})

@@ -65,6 +65,7 @@ type Resolver struct {
 	cfg     Config // except Cache, which is in options
 	options atomic.Pointer[Options]
 	rules   atomic.Pointer[rules]
+	seen    atomic.Int64 // a recent reading of the clock, in Unix nanoseconds
 }
 
 // rules is a VPC with its availability zones, sorted, and their caches in the same
@@ -117,6 +118,24 @@ func (r *Resolver) Install(vpc VPC) {
 		next.caches = append(next.caches, r.rules.Load().in(az).with(vpc.Zones, r.options.Load().Capacity))
 	}
 	r.rules.Store(next)
+}
+
+// setBack is more than a clock goes back when it is merely kept in time.
+const setBack = time.Second
+
+// now returns the time of day. If the clock was set back, it empties the caches, whose answers
+// would outlive their TTLs by as much. No cache may be locked.
+func (r *Resolver) now() time.Time {
+	seen := r.seen.Load()
+	now := r.cfg.Now()
+	passed := time.Duration(now.UnixNano() - seen)
+	if passed < -setBack {
+		r.Flush()
+	}
+	if passed.Abs() > setBack {
+		r.seen.Store(now.UnixNano())
+	}
+	return now
 }
 
 // Respond implements message.Responder.
@@ -178,7 +197,7 @@ func (e *entry) facts(set *zone.Set, left int64) message.Facts {
 // continue.
 func (r *Resolver) step(rules *rules, q message.Query) (reply message.Reply, follow string) {
 	set := r.cfg.Zones()
-	at := set.At(r.cfg.Now())
+	at := set.At(r.now())
 	if targets := rules.forwarding(q.Key, at); targets != nil {
 		return elsewhere(targets), ""
 	}
@@ -318,6 +337,7 @@ func (r *Resolver) span(a authority.Answer, q message.Query, at int64) Span {
 // Stale returns the last instant at which a cache may still answer for one of a
 // change's sets with data older than the change; 0 if none can.
 func (r *Resolver) Stale(c *zone.Change, at int64) int64 {
+	r.now()
 	var last int64
 	for _, caches := range r.rules.Load().caches {
 		last = max(last, caches.older(c, at))
@@ -327,6 +347,7 @@ func (r *Resolver) Stale(c *zone.Change, at int64) int64 {
 
 // StaleIn is Stale for the caches of one availability zone.
 func (r *Resolver) StaleIn(az string, c *zone.Change, at int64) int64 {
+	r.now()
 	return r.rules.Load().in(az).older(c, at)
 }
 
