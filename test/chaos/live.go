@@ -106,7 +106,7 @@ func (l *live) loop(ctx context.Context, over <-chan struct{}, ask context.Cance
 		if l.cfg.Now != nil {
 			all := l.calls.Of(calls.All)
 			old := &before[n%recent]
-			l.cfg.Now(Now{Left: left, Leader: leader, Calls: all.Calls - old.Calls, Failed: all.Failed - old.Failed, Outcome: outcome})
+			l.cfg.Now(Now{Left: left, Leader: leader, Calls: all.Calls - old.Calls, Failed: all.Errors() - old.Errors(), Outcome: outcome})
 			*old = all
 		}
 		news := processes.Experiment{Running: true}

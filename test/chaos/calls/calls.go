@@ -64,12 +64,15 @@ func (s *Stats) Quantile(part float64) time.Duration {
 	return 0
 }
 
-// ErrorRate returns how many of the calls failed, in percent.
+// Errors returns how many calls failed or were refused. The load makes none that deserves a refusal.
+func (s *Stats) Errors() int { return s.Failed + s.Refused }
+
+// ErrorRate returns the errors in percent of the calls.
 func (s *Stats) ErrorRate() float64 {
 	if s.Calls == 0 {
 		return 0
 	}
-	return 100 * float64(s.Failed) / float64(s.Calls)
+	return 100 * float64(s.Errors()) / float64(s.Calls)
 }
 
 // Role returns nodes, edges or dns, by the name of a process.

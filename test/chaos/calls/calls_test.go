@@ -34,6 +34,10 @@ func TestTally(t *testing.T) {
 	if one := all.Of("edge1", hanging, history.Line{Kind: history.Invoke, Target: "edge1", Return: 1, Outcome: history.OK}); one.Calls != 501 || one.Quantile(1) < 3*time.Second {
 		t.Errorf("with a call that hangs: %d calls, up to %v", one.Calls, one.Quantile(1))
 	}
+	all.Add(history.Line{Kind: history.Invoke, Target: "edge3", Outcome: history.Refused})
+	if denying := all.Of("edge3"); denying.ErrorRate() != 100 {
+		t.Errorf("an edge that refuses everybody has %g %% errors", denying.ErrorRate())
+	}
 	if nobody := all.Of("n1"); nobody.Quantile(0.5) != 0 || nobody.ErrorRate() != 0 {
 		t.Error("n1 had no calls")
 	}
