@@ -20,7 +20,6 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/deploy/processes"
-	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/test/chaos/calls"
 	"github.com/posternhq/postern/test/chaos/check"
 	"github.com/posternhq/postern/test/chaos/experiment"
@@ -69,13 +68,11 @@ const (
 	ReportFile   = "report.html"
 )
 
-const (
-	// Converges is the promised time from the end of all faults until every place has the
-	// newest version (docs/guarantees.md).
-	Converges = 30 * time.Second
-	// warmUp is how long the load runs before the first activity.
-	warmUp = time.Second
-)
+// Bounds are those by which guarantees are judged (docs/chaos.md).
+var Bounds = check.Config{Converges: 30 * time.Second, Brief: verdict.Brief}
+
+// warmUp is how long the load runs before the first activity.
+const warmUp = time.Second
 
 // Result of a run. The outcome is made of the others, and all that people and programs are told
 // is made of it.
@@ -83,6 +80,18 @@ type Result struct {
 	Journal  *runner.Journal
 	Verdicts []check.Verdict
 	Outcome  verdict.Outcome
+}
+
+// Judge returns the result of a run whose history has ended.
+func Judge(e *experiment.Experiment, journal *runner.Journal, judges *check.Checkers, cfg verdict.Config) *Result {
+	r := &Result{Journal: journal, Verdicts: judges.Verdicts()}
+	cfg.Warnings = judges.Warnings()
+	r.Outcome = verdict.Of(e, journal, r.Verdicts, cfg)
+	// Chaos Toolkit's tools know no outcome. They take a run for good that completed and did not deviate.
+	if r.Outcome.ExitCode != 0 && journal.Status == runner.Completed && !journal.Deviated {
+		journal.Status = runner.Failed
+	}
+	return r
 }
 
 // Failed reports whether anything speaks against the system.
@@ -118,7 +127,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if err := os.Mkdir(cfg.Out, 0o700); err != nil {
 		return nil, fmt.Errorf("folder of the results: %w", err)
 	}
-	judges := check.New(check.Config{Converges: Converges})
+	judges := check.New(Bounds)
 	shown := &live{cfg: cfg}
 	record, err := history.Create(filepath.Join(cfg.Out, historyFile), func(l history.Line) { judges.Add(l); shown.add(l) })
 	if err != nil {
@@ -136,16 +145,14 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	defer ask(nil)
 	stop := shown.follow(ctx, ask)
 	defer stop()
-	result, err := run(ctx, asked, cfg, system{cluster, judges, &shown.calls, record}, shown)
+	journal, err := run(ctx, asked, cfg, system{cluster, judges, &shown.calls, record}, shown)
 	if err := errors.Join(err, record.Close()); err != nil {
 		return nil, err
 	}
 	if cfg.Judging != nil {
 		cfg.Judging()
 	}
-	result.Verdicts = judges.Verdicts()
-	cfg.Judged.Warnings = judges.Warnings()
-	result.Outcome = verdict.Of(cfg.Experiment, result.Journal, result.Verdicts, cfg.Judged)
+	result := Judge(cfg.Experiment, journal, judges, cfg.Judged)
 	stop()
 	shown.end(ctx, result)
 	page := shown.input()
@@ -154,7 +161,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 }
 
 // run runs the experiment. asked ends with ctx, or when somebody asks the experiment to stop.
-func run(ctx, asked context.Context, cfg Config, s system, shown *live) (*Result, error) {
+func run(ctx, asked context.Context, cfg Config, s system, shown *live) (*runner.Journal, error) {
 	began := time.Now()
 	following, stop := context.WithCancel(asked)
 	defer stop()
@@ -201,10 +208,7 @@ func run(ctx, asked context.Context, cfg Config, s system, shown *live) (*Result
 		journal.Status = runner.Interrupted
 		errors.As(context.Cause(asked), &journal.StoppedBy)
 	}
-	if err != nil {
-		return nil, err
-	}
-	return &Result{Journal: journal}, nil
+	return journal, err
 }
 
 // asker is a load whose clients have ended.
@@ -217,7 +221,7 @@ type asker interface {
 // lastQuestions records what the cluster has come to. A cluster that does not answer any more still
 // gets its verdict, which has that among the failures.
 func lastQuestions(ctx context.Context, cfg Config, s interface{ Replay(context.Context) error }, clients asker, journal *runner.Journal) {
-	clients.Settle(ctx, 2*Converges, JumpsAhead(cfg.Experiment))
+	clients.Settle(ctx, 2*Bounds.Converges, DelaysNames(cfg.Experiment))
 	if cfg.Replay {
 		// If it does not start in time, the run still proves what it has shown.
 		if s.Replay(ctx) == nil {
@@ -259,12 +263,11 @@ func (r *Result) Write(out string, page report.Input) error {
 	return errors.Join(report.Write(file, page), file.Close())
 }
 
-// JumpsAhead reports whether an experiment makes a clock jump ahead. Names that change
-// meanwhile have the wrong time, and are there, or gone, as much later.
-func JumpsAhead(e *experiment.Experiment) bool {
+// DelaysNames reports whether an experiment has a fault after which nobody waits for DNS servers.
+func DelaysNames(e *experiment.Experiment) bool {
 	return slices.ContainsFunc(slices.Concat(e.Method, e.Rollbacks), func(a *experiment.Activity) bool {
 		p := a.Provider.Postern
-		return p != nil && p.Fault.Kind == fault.Clock && p.Fault.Effect == fault.Jump && p.Fault.Time > 0
+		return p != nil && check.DelaysNames(p.Fault)
 	})
 }
 

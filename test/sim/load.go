@@ -198,7 +198,10 @@ func (l *load) write(ctx context.Context, c *client, n int) {
 }
 
 func (l *load) read(ctx context.Context, c *client, _ int) {
-	key := l.registers[c.random.IntN(registers)]
+	l.readRegister(ctx, c, l.registers[c.random.IntN(registers)])
+}
+
+func (l *load) readRegister(ctx context.Context, c *client, key string) {
 	answered := l.record.Call(history.Line{Kind: history.Read, Client: c.name, Target: c.at.name, Key: key})
 	var header metadata.MD
 	got, err := l.gateway(c.at).GetRestApi(ctx, &apigatewayv1.GetRestApiRequest{RestApiId: key}, grpc.Header(&header))

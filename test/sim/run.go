@@ -102,7 +102,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	w := newWorld(cfg.Seed)
 	l := newCluster(w, cfg.Nodes, cfg.Edges, cfg.DNS)
 	defer l.end()
-	judges := check.New(check.Config{Converges: chaos.Converges})
+	judges := check.New(chaos.Bounds)
 	l.record = &recorder{world: w, logs: cfg.Log}
 	var tally calls.Tally
 	l.record.Recorder = history.New(cfg.History, l.record.time, func(l history.Line) { judges.Add(l); tally.Add(l) })
@@ -148,10 +148,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if err := errors.Join(failed, l.record.Close()); err != nil {
 		return nil, err
 	}
-	verdicts := judges.Verdicts()
-	cfg.Judged.Warnings = judges.Warnings()
-	outcome := verdict.Of(cfg.Experiment, journal, verdicts, cfg.Judged)
-	return &Result{Result: chaos.Result{Journal: journal, Verdicts: verdicts, Outcome: outcome}, Lasted: w.now(), Skipped: w.skipped}, nil
+	return &Result{Result: *chaos.Judge(cfg.Experiment, journal, judges, cfg.Judged), Lasted: w.now(), Skipped: w.skipped}, nil
 }
 
 const (
@@ -191,11 +188,15 @@ func run(cfg Config, b *breaker, clients *load) (*runner.Journal, error) {
 		return nil, err
 	}
 	places := all
-	if chaos.JumpsAhead(cfg.Experiment) {
+	if chaos.DelaysNames(cfg.Experiment) {
 		places = edges
 	}
-	clients.settle(context.Background(), 2*chaos.Converges, places)
-	return journal, clients.list(context.Background(), clients.byName[clients.nodes[0]])
+	clients.settle(context.Background(), 2*chaos.Bounds.Converges, places)
+	node := clients.byName[clients.nodes[0]]
+	for _, key := range clients.registers {
+		clients.readRegister(context.Background(), &client{name: history.Settle, at: node}, key)
+	}
+	return journal, clients.list(context.Background(), node)
 }
 
 // script is the time of the experiment. Before a long pause of it ends, the clients begin to

@@ -126,3 +126,36 @@ method:
 		t.Errorf("exit code %d", r.Outcome.ExitCode)
 	}
 }
+
+// A verdict neither blames the cluster for what a fault was asked to do, nor credits it with a fault
+// that had no time.
+func TestVerdictsOfFaults(t *testing.T) {
+	for _, c := range []struct {
+		step      string
+		code      int
+		guarantee int
+		want      check.Result
+		warning   string
+	}{
+		{"pauses: {after: 45}, provider: {type: postern, fault: dns ns1 lag 5s, for: 5s}", 0, 11, check.Held, ""},
+		{"pauses: {after: 45}, provider: {type: postern, fault: dns all lag 48h, for: 5s}", 0, 11, check.NotExercised, "did not wait for DNS servers"},
+		{"pauses: {after: 20}, provider: {type: postern, fault: clock dns1 jump +1h, for: 10s}", 0, 9, check.Held, "did not wait for DNS servers"},
+		{"pauses: {before: 5, after: 20}, provider: {type: postern, fault: clock dns1 jump -1h, for: 10s}", 0, 9, check.Held, ""},
+		{"provider: {type: postern, fault: links leader followers cut, for: 20s}", 2, 2, check.NotExercised, ""},
+		{"provider: {type: postern, cluster: pause leader}", 0, 2, check.NotExercised, "ended with the experiment after 0.0 s"},
+		{"pauses: {after: 5}, provider: {type: postern, fault: links leader followers cut, for: 20s}", 0, 2, check.Held, "after 5.0 s instead of 20s"},
+	} {
+		e, mistakes := experiment.Parse([]byte("title: t\nmethod: [{type: action, name: it, " + c.step + "}]"))
+		if len(mistakes) > 0 {
+			t.Fatal(mistakes[0])
+		}
+		r, err := Run(t.Context(), Config{Experiment: e, Seed: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		warnings := strings.Join(r.Outcome.Warnings, " ")
+		if r.Outcome.ExitCode != c.code || r.Verdicts[c.guarantee-1].Result != c.want || !strings.Contains(warnings, c.warning) || (warnings == "") != (c.warning == "") {
+			t.Errorf("%s: guarantee %d %s; %s %s", c.step, c.guarantee, r.Verdicts[c.guarantee-1].Result, r.Outcome.Sentence, warnings)
+		}
+	}
+}

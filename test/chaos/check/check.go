@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/test/chaos/history"
 )
 
@@ -47,6 +48,8 @@ type Config struct {
 	// Converges bounds the time from the end of the last fault until every place has the
 	// newest version.
 	Converges time.Duration
+	// Brief is how long a fault must last to exercise anything, unless it ends a process.
+	Brief time.Duration
 }
 
 // Titles are the guarantees in a few words each, by their numbers.
@@ -83,7 +86,7 @@ type Checkers struct {
 
 // New returns the checkers of all guarantees.
 func New(cfg Config) *Checkers {
-	f := &faults{active: map[string]history.Line{}, imposed: map[string]int64{}, bounds: map[string]time.Duration{}, began: map[int]int64{}}
+	f := &faults{brief: cfg.Brief, active: map[string]history.Line{}, imposed: map[string]int64{}, bounds: map[string]time.Duration{}, began: map[int]int64{}}
 	of := func(guarantee int) first { return first{faults: f, guarantee: guarantee} }
 	return &Checkers{faults: f, warnings: warnings{samples: map[string]int{}, over: map[string]int{}}, all: []checker{
 		&durable{first: of(1), written: map[string]*maxima{}, versions: map[string]uint64{}},
@@ -148,13 +151,16 @@ func (c *Checkers) Verdict(guarantee int) Verdict {
 
 // faults are those in force at the current line.
 type faults struct {
+	brief  time.Duration
+	young  []history.Line // active ones that exercise nothing so far
 	active map[string]history.Line
 	// imposed has when all who were to have an active fault confirmed it.
 	imposed map[string]int64
 	healed  int64 // when the last one ended
 	any     bool
 	began   map[int]int64 // when the last one began that could break a guarantee
-	clocks  bool          // a clock was wrong, and what was written meanwhile may have a time to come
+	// delayed names may come and go long after the faults have ended.
+	delayed bool
 	// ended are those of the last seconds, with the time of their end in Return.
 	ended []history.Line
 	// starved is when the machine last had too few processors for all, and starves whether
@@ -165,15 +171,26 @@ type faults struct {
 }
 
 func (f *faults) add(l history.Line) {
+	if l.Kind == history.Fault {
+		f.young = append(f.young, l)
+	}
+	f.young = slices.DeleteFunc(f.young, func(young history.Line) bool {
+		if l.Call-young.Call < f.brief.Microseconds() && !endsProcess(young) {
+			return l.Kind == history.Healed && l.Key == young.Key
+		}
+		for guarantee, could := range exercises {
+			if disturbed(young)&could.disturbed != 0 {
+				f.began[guarantee] = max(f.began[guarantee], young.Call)
+			}
+		}
+		return true
+	})
 	switch l.Kind {
 	case history.Fault:
 		f.active[l.Key], f.any = l, true
-		for guarantee, could := range exercises {
-			if disturbed(l)&could.disturbed != 0 {
-				f.began[guarantee] = l.Call
-			}
+		if parsed, err := fault.Parse(l.Value); err == nil && (parsed.Kind == fault.Clock || DelaysNames(parsed)) {
+			f.delayed = true
 		}
-		f.clocks = f.clocks || strings.HasPrefix(l.Value, "clock ")
 	case history.Machine:
 		if l.Key == history.Load {
 			waiting, _ := strconv.ParseFloat(l.Value, 64)

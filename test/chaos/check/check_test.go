@@ -82,6 +82,8 @@ func TestVerdicts(t *testing.T) {
 		{1, "lost, and others written since", "1 2 write key=r value=a version=5\n3 4 write key=r value=b version=6\n" + crash + "16 17 write key=s value=c version=9\n20 21 read key=r value=a version=9", Violated, 2},
 		{1, "not there at all", "1 2 write key=r value=a version=5\n" + crash + "20 21 read key=r version=9", Violated, 2},
 		{1, "replaced by one whose answer was lost", "1 2 write key=r value=a version=5\n" + crash + "16 17 write key=r value=b outcome=unknown\n20 21 read key=r value=b version=9", Held, 0},
+		{1, "read after the fault", "1 2 write key=r value=a version=5\n" + crash + "18 18 healed key=1\n20 21 read key=r value=a version=5", Held, 0},
+		{1, "nobody answers any more", "1 2 write key=r value=a version=5\n" + crash + "16 17 read key=r value=a version=5\n18 18 healed key=1\n20 21 read key=r outcome=unknown", NotExercised, 0},
 		{1, "no fault", "1 2 write key=r value=a version=5\n20 21 read key=r value=a version=5", NotExercised, 0},
 		{1, "unknown", "1 2 write key=r value=a version=0 outcome=unknown\n" + crash + "20 21 read key=r version=0", NotExercised, 0},
 
@@ -138,6 +140,7 @@ func TestVerdicts(t *testing.T) {
 		{9, "not forgotten long after a fault", crash + "16 16 name key=x value=added\n19 19 name key=x value=removed within=100\n20 20 healed key=1\n300 301 resolve key=x value=10.0.0.1", Violated, 2},
 		{9, "a fault delays the news", crash + "16 16 name key=x value=added\n19 19 name key=x value=removed within=100\n300 301 resolve key=x value=10.0.0.1", Held, 0},
 		{9, "a clock was ahead", "1 1 fault key=1 value=clock_n1_jump_+5m members=n1\n2 2 healed key=1\n16 16 name key=x value=added\n19 19 name key=x value=removed within=100\n300 301 resolve key=x value=10.0.0.1", Held, 0},
+		{9, "the removal lags", "1 1 fault key=1 value=dns_ns1_lag_5m members=clients\n16 16 name key=x value=added\n19 19 name key=x value=removed within=100\n20 20 healed key=1\n300 301 resolve key=x value=10.0.0.1", Held, 0},
 		{9, "back again", "16 16 name key=x value=added\n19 19 name key=x value=removed within=100\n20 20 name key=x value=added\n300 301 resolve key=x value=10.0.0.1", NotExercised, 0},
 		{9, "kept for too long", "16 16 name key=x value=added ttl=2\n17 18 resolve key=x value=10.0.0.1 ttl=3", Violated, 1},
 
@@ -203,6 +206,26 @@ func TestExercises(t *testing.T) {
 		all.Add(history.Line{Kind: history.Fault, Key: "1", Value: c.fault, Members: strings.Split(c.members, ",")})
 		if got := slices.Sorted(maps.Keys(all.faults.began)); !slices.Equal(got, c.guarantees) {
 			t.Errorf("%s can break %v, want %v", c.fault, got, c.guarantees)
+		}
+	}
+}
+
+func TestBriefFaults(t *testing.T) {
+	const reads = "3000 3001 write key=r value=a version=5\n3002 3003 read key=r value=a version=5"
+	for faults, want := range map[string]Result{
+		"1 1 fault key=1 value=links_n1_n2_cut members=n1,n2\n9 9 healed key=1\n":       NotExercised,
+		"1 1 fault key=1 value=process_n1_pause members=n1\n9 9 healed key=1\n":         NotExercised,
+		"1 1 fault key=1 value=links_n1_n2_cut members=n1,n2\n1001 1001 healed key=1\n": Held,
+		"1 1 fault key=1 value=links_n1_n2_cut members=n1,n2\n":                         Held,
+		"1 1 fault key=1 value=process_n1_kill members=n1\n9 9 healed key=1\n":          Held,
+		"1 1 fault key=1 value=process_n1_restart members=n1\n9 9 healed key=1\n":       Held,
+	} {
+		all := New(Config{Brief: time.Second})
+		for text := range strings.Lines(faults + reads) {
+			all.Add(line(t, text))
+		}
+		if v := all.Verdicts()[1]; v.Result != want {
+			t.Errorf("%s%+v, want %s", faults, v, want)
 		}
 	}
 }

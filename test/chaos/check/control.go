@@ -12,6 +12,17 @@ type durable struct {
 	first
 	written  map[string]*maxima
 	versions map[string]uint64 // of the acknowledged writes, by key and value
+	read     int64             // when the last read began that was answered
+}
+
+// verdict proves nothing unless a read followed the last fault: what disks have lost shows when
+// their nodes run again.
+func (d *durable) verdict() Verdict {
+	v := d.first.verdict()
+	if d.read < d.faults.healed {
+		v.Checked = 0
+	}
+	return v
 }
 
 func (d *durable) add(l history.Line) {
@@ -28,6 +39,7 @@ func (d *durable) add(l history.Line) {
 		m.add(l)
 		d.versions[l.Key+"\x00"+l.Value] = l.Version
 	case history.Read:
+		d.read = max(d.read, l.Call)
 		// The state of a version has what was written up to it, whenever that was. AWS's API
 		// tells the version of the whole state, so it grows although a write is gone.
 		own, known := d.versions[l.Key+"\x00"+l.Value]

@@ -202,7 +202,9 @@ func (s *snapshots) add(l history.Line) {
 		if l.Kind != history.Invoke || !f.Concerns(l.Target) || l.Call < f.Call {
 			continue
 		}
-		s.saw()
+		if !slices.ContainsFunc(s.faults.young, spoils) {
+			s.saw()
+		}
 		if l.Outcome != history.OK && !s.faults.touched(l) && !s.faults.mayDeny(l) {
 			s.violated("an edge did not go on with its last good snapshot", f, l)
 		}
@@ -353,7 +355,7 @@ func (n *names) late(removed, l history.Line) bool {
 	if n.faults.any {
 		since = max(since, n.faults.healed+n.converges.Microseconds())
 	}
-	return len(n.faults.active) == 0 && !n.faults.clocks && !n.faults.slow(l) && removed.Within > 0 && l.Call > since+removed.Within
+	return len(n.faults.active) == 0 && !n.faults.delayed && !n.faults.slow(l) && removed.Within > 0 && l.Call > since+removed.Within
 }
 
 // associations is guarantee 10.

@@ -2,6 +2,7 @@ package check
 
 import (
 	"strings"
+	"time"
 
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/test/chaos/history"
@@ -23,7 +24,7 @@ var exercises = [...]struct {
 	disturbed parts
 	takes     string
 }{
-	1:  {nodes, "a fault of a node, and a read of what was written before"},
+	1:  {nodes, "a fault of a node, and after the end of all faults a read of what was written before"},
 	2:  {nodes | clients, "a fault of a node or of its clients' connections, and reads or writes after it"},
 	3:  {nodes | edges, "a fault of a node or an edge, and calls after it"},
 	4:  {nodes | edges, "a fault of a node or an edge, and calls after it"},
@@ -37,6 +38,26 @@ var exercises = [...]struct {
 	12: {nodes, "a fault of a node, and two nodes that are seen with the same version after it"},
 	13: {edges, "a fault of an edge, and forged calls after it"},
 	14: {nodes | clients, "a fault of a node or of its clients' connections, and a repeated create after it"},
+}
+
+// endsProcess reports whether a fault has its whole effect at once.
+func endsProcess(l history.Line) bool {
+	return strings.HasPrefix(l.Value, "process ") && (strings.HasSuffix(l.Value, " kill") || strings.HasSuffix(l.Value, " restart"))
+}
+
+// Quick is how soon names must come and go for their servers to be waited for.
+const Quick = 10 * time.Second
+
+// DelaysNames reports whether names that change during a fault may appear or disappear long after
+// its end, or never. That is by design: a change keeps the schedule with which it was committed.
+func DelaysNames(f fault.Fault) bool {
+	switch {
+	case f.Kind == fault.Clock:
+		return f.Effect == fault.Jump && f.Time > 0
+	case f.Recorded():
+		return f.Effect == fault.Lost || f.Effect == fault.Reorder || f.Time > Quick
+	}
+	return false
 }
 
 // disturbed returns what a fault can disturb. Servers behind edges are no part of the cluster.

@@ -98,7 +98,10 @@ func (l *Load) write(ctx context.Context, c *client, n int) {
 }
 
 func (l *Load) read(ctx context.Context, c *client, _ int) {
-	key := l.registers[c.random.IntN(registers)]
+	_ = l.readRegister(ctx, c, l.registers[c.random.IntN(registers)]) // the history has the error
+}
+
+func (l *Load) readRegister(ctx context.Context, c *client, key string) error {
 	answered := l.cfg.Record.Call(history.Line{Kind: history.Read, Client: c.name, Target: c.at.Name, Key: key})
 	var got struct{ Description string }
 	version, err := l.aws(ctx, c.at, "GET", "/restapis/"+key, "", nil, &got)
@@ -106,6 +109,7 @@ func (l *Load) read(ctx context.Context, c *client, _ int) {
 		ended(line, version, err)
 		line.Value = got.Description
 	})
+	return err
 }
 
 // create makes an API in two attempts of one call, as an SDK does that has lost the first
@@ -140,8 +144,8 @@ func (l *Load) nodes() []Member {
 	return out
 }
 
-// List records what became of each create, as the first node says that answers. It is called when
-// the clients have ended.
+// List records what became of each write and create, as the first node says that answers. It is
+// called when the clients have ended.
 func (l *Load) List(ctx context.Context) error {
 	err := errors.New("no node runs")
 	for _, m := range l.nodes() {
@@ -153,6 +157,11 @@ func (l *Load) List(ctx context.Context) error {
 }
 
 func (l *Load) listAt(ctx context.Context, node Member) error {
+	for _, key := range l.registers {
+		if err := l.readRegister(ctx, &client{name: history.Settle, at: node}, key); err != nil {
+			return err
+		}
+	}
 	found := map[string][]string{}
 	began := l.cfg.Record.Now()
 	var version uint64

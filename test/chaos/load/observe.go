@@ -13,6 +13,7 @@ import (
 
 	"github.com/posternhq/postern/internal/channel"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	"github.com/posternhq/postern/test/chaos/check"
 	"github.com/posternhq/postern/test/chaos/history"
 )
 
@@ -191,21 +192,17 @@ var (
 	all   = []string{"edges", "dns"}
 )
 
-// quick is how soon names must come and go for their servers to be waited for.
-const quick = 10 * time.Second
-
 // Settle waits until every place has the newest version, and records it. It is called
 // after the last fault has ended. The states of all nodes are recorded then.
 //
-// edgesOnly leaves DNS servers out: when the leader's clock was ahead, names appear and
-// disappear as much later.
+// edgesOnly leaves DNS servers out, for faults that delay names.
 func (l *Load) Settle(ctx context.Context, atMost time.Duration, edgesOnly bool) {
 	o := &observer{load: l, versions: map[string]uint64{}}
 	defer o.close()
 	ctx, cancel := context.WithTimeout(ctx, atMost)
 	defer cancel()
 	places, target := all, ""
-	if edgesOnly || l.lifetime.Removed == 0 || l.lifetime.Removed > quick {
+	if edgesOnly || l.lifetime.Removed == 0 || l.lifetime.Removed > check.Quick {
 		places, target = edges, history.Edges // the schedule decides when names are there
 	}
 	answered := l.cfg.Record.Call(history.Line{Kind: history.Wait, Client: history.Settle, Target: target})

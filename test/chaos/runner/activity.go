@@ -66,6 +66,9 @@ func (r *run) activity(ctx context.Context, phase Phase, a *experiment.Activity)
 		out.undone, out.unknown = true, ctx.Err() != nil || errors.As(err, &unknown{})
 	}
 	out.broke = err == nil && a.Breaks()
+	if p := a.Provider.Postern; out.broke && p != nil && p.Program == "" && p.Operation != "restart" {
+		out.fault = p
+	}
 	out.End = Time(r.cfg.Sched.Now())
 	out.Duration = r.cfg.Sched.Now().Sub(now).Seconds()
 	r.tell(phase, out, true)

@@ -32,6 +32,17 @@ type Journal struct {
 	Stopped *Run `json:"stopped,omitempty"`
 	// StoppedBy is who has ended it on purpose.
 	StoppedBy StoppedBy `json:"stopped_by,omitempty"`
+
+	mended time.Time // when the end of the experiment ended its faults
+}
+
+// Lasted returns how long the fault of a step could be in force until the experiment ended, and how
+// long it was to last: 0 for until then. ok is false for other steps, and before the end.
+func (j *Journal) Lasted(r *Run) (lasted, wanted time.Duration, ok bool) {
+	if r.fault == nil || j.mended.IsZero() {
+		return 0, 0, false
+	}
+	return j.mended.Sub(time.Time(r.End)), r.fault.For, true
 }
 
 // StoppedBy is the cause of a context that somebody has ended. Other than after an interruption,
@@ -71,7 +82,8 @@ type Run struct {
 
 	name               string
 	undone, broke, dry bool
-	unknown            bool // it was interrupted, or there was nothing to measure
+	unknown            bool                // it was interrupted, or there was nothing to measure
+	fault              *experiment.Postern // what it has broken in the cluster for some time
 	// instant is when it started, with a monotonic clock.
 	instant time.Time
 }
@@ -101,7 +113,7 @@ type Status string
 // The statuses. An experiment that completed may have deviated.
 const (
 	Completed   Status = "completed"
-	Failed      Status = "failed" // a probe of the hypothesis could not run
+	Failed      Status = "failed" // something went wrong that is no deviation
 	Aborted     Status = "aborted"
 	Interrupted Status = "interrupted"
 )

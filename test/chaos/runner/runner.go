@@ -219,6 +219,7 @@ func (r *run) all(ctx context.Context) {
 		}
 	}
 	if r.cfg.Cluster != nil {
+		r.change(func(j *Journal) { j.mended = r.cfg.Sched.Now() })
 		if err := r.cfg.Cluster.End(clean); err != nil {
 			r.change(func(j *Journal) {
 				j.Status = Aborted

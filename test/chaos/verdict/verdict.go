@@ -5,8 +5,10 @@ package verdict
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/posternhq/postern/test/chaos/check"
 	"github.com/posternhq/postern/test/chaos/experiment"
@@ -106,6 +108,16 @@ func Of(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict,
 	if left > 0 {
 		cfg.Warnings = append(cfg.Warnings, fmt.Sprintf("%d of the %s could not be injected, as when another one has killed or paused their member. The steps say why.", left, counted(len(j.Run), "drawn fault")))
 	}
+	if stopped := j.Status == runner.Interrupted || j.Deviated && e.Runtime.FailFast; !stopped {
+		for i, r := range j.Run {
+			switch why, untested := cutShort(j, r); {
+			case untested && i == len(j.Run)-1:
+				add("step", r.Name(), NotDone, why)
+			case why != "":
+				cfg.Warnings = append(cfg.Warnings, fmt.Sprintf("Of the step %q, %s.", r.Name(), why))
+			}
+		}
+	}
 	for _, r := range j.Programs {
 		if r.Undone() {
 			add("program", r.Name(), Failed, Observed(r))
@@ -138,6 +150,23 @@ func Of(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict,
 		}
 	}
 	return out
+}
+
+// Brief is how long a fault must last until a cluster has surely noticed it.
+const Brief = time.Second
+
+// cutShort tells if the end of the experiment has ended the fault of a step early. untested is
+// whether the fault was to last for a time, of which it got next to nothing.
+func cutShort(j *runner.Journal, r *runner.Run) (why string, untested bool) {
+	lasted, wanted, ok := j.Lasted(r)
+	const advice = "the fault ended with the experiment after %.1f s%s; give it its time by pauses: {after: %.0f}"
+	switch {
+	case ok && wanted == 0 && lasted < Brief:
+		return fmt.Sprintf(advice, lasted.Seconds(), "", 5.0), false
+	case ok && (lasted < wanted-Brief || lasted < wanted/2):
+		return fmt.Sprintf(advice, lasted.Seconds(), " instead of "+wanted.String(), math.Ceil(wanted.Seconds())), lasted < Brief
+	}
+	return "", false
 }
 
 // hypothesis judges the hypothesis by all of its checks.
