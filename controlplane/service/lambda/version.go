@@ -1,6 +1,7 @@
 package lambda
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -135,6 +136,7 @@ func (s *server) UpdateAlias(ctx context.Context, req *lambdav1.UpdateAliasReque
 		if err := checkRevision(req.RevisionId, a.GetRevisionId()); err != nil {
 			return nil, err
 		}
+		a.Description = cmp.Or(req.Description, a.Description) // an empty one, too
 		return s.setAlias(v, c, r, f, a, req)
 	}))
 }
