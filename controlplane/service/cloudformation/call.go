@@ -50,11 +50,14 @@ func (s *step) run(operation string, in values) answer {
 }
 
 // drop calls an operation that removes something, which may be gone already.
-func (s *step) drop(operation string, in values) {
+func (s *step) drop(operation string, in values) { s.runBut(operation, in, gone) }
+
+// runBut is run for an operation of which some errors are none.
+func (s *step) runBut(operation string, in values, harmless func(error) bool) {
 	if s.err != nil {
 		return
 	}
-	if s.run(operation, in); gone(s.err) {
+	if s.run(operation, in); s.err != nil && harmless(s.err) {
 		s.err = nil
 	}
 }

@@ -3,11 +3,14 @@ package cloudformation
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/partition"
@@ -53,13 +56,31 @@ func (s *Server) before(c service.Caller, stack *statev1.Stack) *scope {
 }
 
 // changes returns what a version would change of a stack. none means nothing at all, not even of the
-// outputs and tags, which make no change of their own.
-func (s *Server) changes(c service.Caller, v *state.View, key state.Key, stack *statev1.Stack, scope *scope, version *statev1.StackVersion) (changes []*cfnv1.Change, none bool, err error) {
-	before := s.before(c, stack)
-	changes, err = plan(scope, before, resourcesOf(v, key), version.GetTags())
-	none = before != nil && len(changes) == 0 && same(before.t.body["Outputs"], scope.t.body["Outputs"]) &&
-		proto.Equal(&statev1.StackVersion{Tags: version.GetTags()}, &statev1.StackVersion{Tags: stack.GetCurrent().GetTags()})
-	return changes, none, err
+// outputs, the tags and the deletion policies, which make no change of their own.
+func (s *Server) changes(ctx context.Context, v *state.View, key state.Key, stack *statev1.Stack, scope *scope, version *statev1.StackVersion) (changes []*cfnv1.Change, none bool, err error) {
+	before, existing := s.before(service.CallerOf(ctx), stack), resourcesOf(v, key)
+	if before != nil {
+		none = same(before.t.body["Outputs"], scope.t.body["Outputs"]) && same(before.besides(), scope.besides()) &&
+			proto.Equal(&statev1.StackVersion{Tags: version.GetTags()}, &statev1.StackVersion{Tags: stack.GetCurrent().GetTags()})
+		scope.outside = discreet(func(function string, argument any) (any, error) {
+			if v, err := s.lookUp(envelope.ForCaller(ctx), function, argument); err == nil {
+				return v, nil
+			}
+			return unknown{}, nil // the deployment tells why
+		})
+	}
+	changes, err = plan(scope, before, existing, version.GetTags())
+	return changes, none && len(changes) == 0 && !strings.HasSuffix(stack.GetStack().GetStackStatus(), "_FAILED"), err
+}
+
+// besides returns what a template says besides properties, as far as it is known without its resources.
+func (s *scope) besides() any {
+	all := []any{s.t.body["Outputs"]}
+	for _, id := range slices.Sorted(maps.Keys(s.t.resources)) {
+		all = append(all, s.t.resources[id].deletionPolicy, s.t.resources[id].replacementPolicy)
+	}
+	v, _ := s.evaluate(all) // the deployment tells of mistakes
+	return v
 }
 
 // CreateChangeSet implements the service.
@@ -97,7 +118,7 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 	var changes []*cfnv1.Change
 	var none bool
 	if !isLate {
-		if changes, none, err = s.changes(c, v, key, stack, scope, version); err != nil {
+		if changes, none, err = s.changes(ctx, v, key, stack, scope, version); err != nil {
 			return nil, err
 		}
 	}
@@ -112,6 +133,7 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 		StackId: stack.GetStack().StackId, StackName: stack.GetStack().StackName, Description: req.Description, CreationTime: new(s.now()), Parameters: hidden(scope.t, version.GetParameters()),
 		ExecutionStatus: new("AVAILABLE"), Status: new("CREATE_COMPLETE"), NotificationArns: req.GetNotificationArns(), RollbackConfiguration: &cfnv1.RollbackConfiguration{},
 		Capabilities: version.GetCapabilities(), Tags: req.GetTags(), IncludeNestedStacks: new(req.GetIncludeNestedStacks()), Changes: changes,
+		OnStackFailure: req.OnStackFailure,
 	}
 	if isLate {
 		set.Status, set.ExecutionStatus, set.StatusReason = new("FAILED"), new("UNAVAILABLE"), new(apierr.FromGRPC(late.error).Message)
@@ -156,7 +178,7 @@ func (s *Server) DescribeChangeSet(ctx context.Context, req *cfnv1.DescribeChang
 // ExecuteChangeSet implements the service.
 func (s *Server) ExecuteChangeSet(ctx context.Context, req *cfnv1.ExecuteChangeSetRequest) (*cfnv1.ExecuteChangeSetResponse, error) {
 	operation := s.operation(ctx, req.GetClientRequestToken())
-	operation.DisableRollback, operation.RetainExceptOnCreate = req.GetDisableRollback(), req.GetRetainExceptOnCreate()
+	operation.RetainExceptOnCreate = req.GetRetainExceptOnCreate()
 	defer s.wake()
 	return service.Change(ctx, s.cfg.Config, req, service.On(changeSetOf(req.GetStackName()), req.GetChangeSetName(), func(v *state.View, c service.Caller, r *statev1.Record) (*service.Decision[*cfnv1.ExecuteChangeSetResponse], error) {
 		set := r.GetChangeSet()
@@ -174,7 +196,10 @@ func (s *Server) ExecuteChangeSet(ctx context.Context, req *cfnv1.ExecuteChangeS
 		if set.GetType() == "IMPORT" {
 			status, operation.Imported = importInProgress, set.GetImported()
 		}
-		stack.Stack.ChangeSetId, stack.Stack.DisableRollback = set.GetDescribed().ChangeSetId, new(req.GetDisableRollback())
+		failure := set.GetDescribed().GetOnStackFailure()
+		operation.DisableRollback = req.GetDisableRollback() || req.GetDeploymentConfig().GetDisableRollback() || failure == "DO_NOTHING"
+		operation.DeleteOnFailure = failure == "DELETE" && status == createInProgress
+		stack.Stack.ChangeSetId, stack.Stack.DisableRollback = set.GetDescribed().ChangeSetId, new(operation.DisableRollback)
 		stack.Stack.LastUpdatedTime = new(s.now())
 		txn, err := s.deploy(v, state.KeyOf(of.GetKey()), stack, set.GetVersion(), operation, status)
 		return service.Decided(txn, &cfnv1.ExecuteChangeSetResponse{}), err

@@ -16,6 +16,7 @@ package cloudformation
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -35,9 +36,9 @@ type Config struct {
 	service.Config
 	// Conn reaches the services that make resources.
 	Conn grpc.ClientConnInterface
-	// Object returns the content of an object in a bucket, for templates and definitions.
 	// URL returns the address of this node's API, which functions reach.
-	URL    func() string
+	URL func() string
+	// Object returns the content of an object in a bucket, for templates and definitions.
 	Object func(ctx context.Context, bucket, key string, limit int64) ([]byte, error)
 }
 
@@ -156,10 +157,12 @@ func (s *Server) settle(ctx context.Context, name string, patience time.Duration
 	return v, err
 }
 
-// eventTime returns when an event was, in milliseconds.
-func eventTime(r *statev1.Record) (at int64) {
-	_, digits, _ := strings.Cut(r.GetKey().GetId(), "/")
-	_, _ = fmt.Sscan(strings.TrimLeft(digits, "0"), &at)
+// lastEvent returns when the last event of a stack was, in milliseconds.
+func lastEvent(v *state.View, stack state.Key) (at int64) {
+	for r := range v.List(statev1.Type_TYPE_STACK_EVENT, stack.Account, stack.Region, idOf(stack)+"/") {
+		_, digits, _ := strings.Cut(r.GetKey().GetId(), "/")
+		at, _ = strconv.ParseInt(digits, 10, 64) // as event has written them
+	}
 	return at
 }
 

@@ -180,7 +180,7 @@ func (s *Server) ListImports(ctx context.Context, req *cfnv1.ListImportsRequest)
 	if err != nil {
 		return nil, err
 	}
-	names := importing(v, service.CallerOf(ctx), req.GetExportName())
+	names := s.importing(v, service.CallerOf(ctx), req.GetExportName())
 	if len(names) == 0 {
 		return nil, invalid("Export '%s' is not imported by any stack.", req.GetExportName())
 	}

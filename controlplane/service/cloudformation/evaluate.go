@@ -22,14 +22,16 @@ type noValue struct{}
 // unknown, too.
 type unknown struct{}
 
+// lookUp answers the functions that look beyond the stack.
+type lookUp func(function string, argument any) (any, error)
+
 // scope has all that the functions of a template refer to.
 type scope struct {
 	t      *template
 	values map[string]any // of parameters and pseudo parameters
 	// resource returns an attribute of a resource; "" is its reference.
 	resource func(id, attribute string) (any, error)
-	// outside answers functions that look beyond the stack.
-	outside func(function string, argument any) (any, error)
+	outside  lookUp
 
 	// visit, if it isn't nil, is told of all that a value refers to. Whatever depends on that is unknown then.
 	visit func(reference)
@@ -273,6 +275,12 @@ var functions = map[string]struct {
 		}
 		return nil
 	}},
+	"Fn::Contains": {"Fn::Contains requires a list and a string", func(_ *scope, v any) any {
+		list := arguments(v, 2)
+		return len(lacking(listOf(list[0]), list[1:])) == 0
+	}},
+	"Fn::EachMemberEquals": {"Fn::EachMemberEquals requires a list and a string", eachMemberIn},
+	"Fn::EachMemberIn":     {"Fn::EachMemberIn requires two lists", eachMemberIn},
 	"Fn::Base64": {"every Fn::Base64 object must have a String-typed value.", func(_ *scope, v any) any {
 		if word, ok := text(v); ok {
 			return base64.StdEncoding.EncodeToString([]byte(word))
@@ -339,6 +347,11 @@ func arguments(v any, n int) []any {
 		return list
 	}
 	return make([]any, n)
+}
+
+func eachMemberIn(_ *scope, v any) any {
+	list := arguments(v, 2)
+	return len(lacking(listOf(list[1]), listOf(list[0]))) == 0
 }
 
 func findInMap(s *scope, v any) any {

@@ -2,6 +2,7 @@ package cloudformation
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -41,18 +42,21 @@ func (o *operationRun) outputs() error {
 			}
 			word, _ := text(v)
 			output.ExportName = new(word)
-			if other, _ := exporting(o.server.cfg.Cluster.StaleView(), o.key, word); other != nil && other.GetStackId() != o.stack.GetStack().GetStackId() {
+			if other, _ := exporting(o.server.cfg.Cluster.StaleView(), service.CallerOf(o.ctx), word); other != nil && other.GetStackId() != o.stack.GetStack().GetStackId() {
 				return invalid("Export with name %s is already exported by stack %s", word, other.GetStackName())
 			}
 		}
 		all = append(all, output)
+	}
+	if why := o.server.inUse(o.server.cfg.Cluster.StaleView(), service.CallerOf(o.ctx), o.stack.GetStack().GetOutputs(), all); why != "" {
+		return invalid("%s", why)
 	}
 	o.stack.Stack.Outputs = all
 	return nil
 }
 
 // exporting returns the stack that exports a name, nil if none does, and the value.
-func exporting(v *state.View, of state.Key, name string) (*cfnv1.Stack, string) {
+func exporting(v *state.View, of service.Caller, name string) (*cfnv1.Stack, string) {
 	for r := range v.List(statev1.Type_TYPE_STACK, of.Account, of.Region, "") {
 		stack := shownStack(r)
 		i := slices.IndexFunc(stack.GetOutputs(), func(o *cfnv1.Output) bool { return o.GetExportName() == name })
@@ -63,15 +67,61 @@ func exporting(v *state.View, of state.Key, name string) (*cfnv1.Stack, string) 
 	return nil, ""
 }
 
-// outside answers the functions that look beyond a stack, for an operation under way.
-func (o *operationRun) outside(function string, argument any) (any, error) {
-	step := o.step("", "outside", nil)
-	step.operation = o.server.cfg.UUID() // each time anew: what is asked for may change
-	v := o.server.cfg.Cluster.StaleView()
+// inUse returns why the outputs of a stack can't become others, "" if they can.
+func (s *Server) inUse(v *state.View, c service.Caller, before, now []*cfnv1.Output) string {
+	for _, o := range before {
+		at := slices.IndexFunc(now, func(n *cfnv1.Output) bool { return n.GetExportName() == o.GetExportName() })
+		if o.ExportName == nil || at >= 0 && now[at].GetOutputValue() == o.GetOutputValue() {
+			continue
+		}
+		if users := s.importing(v, c, o.GetExportName()); len(users) > 0 {
+			verb := map[bool]string{true: "deleted", false: "updated"}[at < 0]
+			return "Export " + o.GetExportName() + " cannot be " + verb + " as it is in use by " + strings.Join(users, " and ")
+		}
+	}
+	return ""
+}
+
+// importing returns the names of the stacks that import a name.
+func (s *Server) importing(v *state.View, c service.Caller, export string) (names []string) {
+	for r := range v.List(statev1.Type_TYPE_STACK, c.Account, c.Region, "") {
+		stack, current := shownStack(r), r.GetStack().GetCurrent()
+		if stack.GetStackStatus() == deleteComplete || !strings.Contains(cmp.Or(current.GetProcessed(), current.GetTemplate()), "ImportValue") {
+			continue
+		}
+		scope, err := s.stored(c, stack, current)
+		if err != nil {
+			continue
+		}
+		scope.outside = func(function string, argument any) (any, error) {
+			if function == "Fn::ImportValue" && argument == export {
+				names = append(names, stack.GetStackName())
+			}
+			return unknown{}, nil
+		}
+		_, _ = scope.evaluate(only(scope.t.body, "Resources", "Outputs")) // as its deployment has done
+	}
+	return slices.Compact(names)
+}
+
+// discreet leaves references to secrets as they are written, for what is shown to others.
+func discreet(outside lookUp) lookUp {
+	return func(function string, argument any) (any, error) {
+		if function == "ssm-secure" || function == "secretsmanager" {
+			return "{{resolve:" + function + ":" + asText(argument) + "}}", nil
+		}
+		return outside(function, argument)
+	}
+}
+
+// lookUp answers a function that looks beyond a stack, with the permissions of a caller.
+func (s *Server) lookUp(ctx context.Context, function string, argument any) (any, error) {
+	step, c := &step{server: s, ctx: ctx, operation: s.cfg.UUID()}, service.CallerOf(ctx)
+	v := s.cfg.Cluster.StaleView()
 	switch function {
 	case "Fn::ImportValue":
 		name, _ := text(argument)
-		if stack, value := exporting(v, o.key, name); stack != nil {
+		if stack, value := exporting(v, c, name); stack != nil {
 			return value, nil
 		}
 		return nil, invalid("No export named %s found. Rollback requested by user.", name)
@@ -79,7 +129,7 @@ func (o *operationRun) outside(function string, argument any) (any, error) {
 		m := mapOf(argument)
 		name, _ := text(m["StackName"])
 		region, _ := text(m["Region"])
-		of := find(v, service.Caller{Account: o.key.Account, Region: cmp.Or(region, o.key.Region)}, name)
+		of := find(v, service.Caller{Account: c.Account, Region: cmp.Or(region, c.Region)}, name)
 		for _, output := range shownStack(of).GetOutputs() {
 			if output.GetOutputKey() == m["OutputName"] {
 				return output.GetOutputValue(), nil

@@ -76,12 +76,12 @@ var rows = map[string]row{
 	"AWS::EC2::Route":                       {ref: "{RouteTableId}|{DestinationCidrBlock}{DestinationIpv6CidrBlock}{DestinationPrefixListId}", settle: routeAttributes, update: again},
 	"AWS::EC2::RouteTable":                  {id: "RouteTableId", tag: "route-table"},
 	"AWS::EC2::SecurityGroup":               {id: "GroupId", name: "GroupName", longest: 255, tag: "security-group", create: createGroup, apart: rulesOfGroups},
-	"AWS::EC2::SecurityGroupEgress":         {create: createRule, update: nothing, remove: removeRule},
-	"AWS::EC2::SecurityGroupIngress":        {create: createRule, update: nothing, remove: removeRule},
+	"AWS::EC2::SecurityGroupEgress":         {create: createRule, update: describeRule, remove: removeRule},
+	"AWS::EC2::SecurityGroupIngress":        {create: createRule, update: describeRule, remove: removeRule},
 	"AWS::EC2::Subnet":                      {id: "SubnetId", tag: "subnet", read: "DescribeSubnets subnets", settle: subnetAttributes, apart: "MapPublicIpOnLaunch:ModifySubnetAttribute", idle: idleOfSubnets},
 	"AWS::EC2::SubnetRouteTableAssociation": {id: "AssociationId", create: making("AssociateRouteTable"), remove: calling("DisassociateRouteTable")},
 	"AWS::EC2::VPC":                         {id: "VpcId", tag: "vpc", read: "DescribeVpcs vpcs", settle: vpcAttributes, apart: "EnableDnsSupport:ModifyVpcAttribute EnableDnsHostnames:ModifyVpcAttribute", idle: "Ipv4IpamPoolId VpcEncryptionControl"},
-	"AWS::EC2::VPCEndpoint":                 {id: "VpcEndpointId", tag: "vpc-endpoint", read: "DescribeVpcEndpoints vpc_endpoints", wait: true, update: updateEndpoint, settle: endpointAttributes, remove: calling("DeleteVpcEndpoints")},
+	"AWS::EC2::VPCEndpoint":                 {id: "VpcEndpointId", tag: "vpc-endpoint", read: "DescribeVpcEndpoints vpc_endpoints", wait: true, update: updateEndpoint, settle: endpointAttributes, remove: calling("DeleteVpcEndpoints"), usual: values{"PrivateDnsEnabled": false}},
 	"AWS::EC2::VPCGatewayAttachment":        {create: attach, update: again, remove: detach},
 	"AWS::EC2::VPNGateway":                  {id: "VpnGatewayId", tag: "vpn-gateway"},
 
@@ -103,7 +103,7 @@ var rows = map[string]row{
 	"AWS::Logs::LogGroup":  {name: "LogGroupName", longest: 512, read: "DescribeLogGroups log_groups", settle: groupAttributes, apart: "RetentionInDays:PutRetentionPolicy/DeleteRetentionPolicy", idle: idleOfLogGroups},
 	"AWS::Logs::LogStream": {name: "LogStreamName", longest: 512},
 
-	"AWS::Route53::HostedZone":     {id: "Id", create: createZone, apart: "VPCs:AssociateVPCWithHostedZone/DisassociateVPCFromHostedZone:VPC HostedZoneConfig", idle: "DelegationSetId HostedZoneFeatures QueryLoggingConfig"},
+	"AWS::Route53::HostedZone":     {id: "Id", create: createZone, update: describeZone, apart: "VPCs:AssociateVPCWithHostedZone/DisassociateVPCFromHostedZone:VPC", idle: "DelegationSetId HostedZoneFeatures QueryLoggingConfig"},
 	"AWS::Route53::RecordSet":      {ref: "{Name}", create: createRecords, update: updateRecords, remove: removeRecords},
 	"AWS::Route53::RecordSetGroup": {create: createRecords, update: updateRecords, remove: removeRecords},
 
@@ -141,6 +141,14 @@ var otherNames = map[string]string{
 	"AccessLogSetting": "AccessLogSettings", "ApiKeySourceType": "ApiKeySource", "BucketName": "Bucket", "CanarySetting": "CanarySettings",
 	"CloudWatchRoleArn": "CloudwatchRoleArn", "Id": "DomainNameId", "ManagedPolicyName": "PolicyName", "RestApiId": "RestapiId",
 	"TargetFunctionArn": "FunctionName", "UsagePlanName": "Name",
+}
+
+// initials are the values that resources have without a property, by its plainName, where those
+// aren't empty, false or 0.
+var initials = values{
+	"apikeysourcetype": "HEADER", "apikeysource": "HEADER", "minimumcompressionsize": "", "schema": "{}", "ipaddresstype": "ipv4", "authtype": "custom", "authorizerresultttlinseconds": "300",
+	"maxsessionduration": "3600", "enablednssupport": true, "timeout": "3", "memorysize": "128", "architectures": []any{"x86_64"}, "invokemode": "BUFFERED",
+	"tracingconfig": values{"Mode": "PassThrough"}, "ephemeralstorage": values{"Size": "512"}, "snapstart": values{"ApplyOn": "None"},
 }
 
 func isCustom(kind string) bool { return strings.HasPrefix(kind, "Custom::") }

@@ -2,7 +2,6 @@ package cloudformation
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 )
@@ -18,62 +17,81 @@ func operation(op, path string, value any) any {
 var escaped = strings.NewReplacer("~", "~0", "/", "~1")
 
 // patch returns the operations that make one value of another at a path.
-func patch(path string, before, now any) []any {
-	switch path {
-	case "/policy", "/schema", "/properties":
-		return []any{operation("replace", path, asText(or(now, "")))}
-	case "/apiStages":
-		before, now = stagesOf(before), stagesOf(now)
-	case "/methodSettings":
-		return settingPatches(before, now)
-	case "/endpointConfiguration/types":
-		return []any{operation("replace", path+"/0", listOf(now)[0])}
-	}
-	if same(before, now) {
+func patch(path string, before, now any) (out []any) {
+	switch {
+	case same(before, now):
 		return nil
+	case has("/policy /schema /properties", path):
+		return []any{operation("replace", path, or(now, initial(path[1:], "")))}
+	case has("/quota /throttle /canarySettings /accessLogSettings", path) && now == nil:
+		return []any{operation("remove", path, nil)}
+	case path == "/apiStages":
+		return stagePatches(before, now)
+	case path == "/methodSettings":
+		return settingPatches(before, now)
+	case path == "/endpointConfiguration":
+		return endpointPatches(path, mapOf(before), mapOf(now))
 	}
-	var out []any
-	a, wasMap := before.(map[string]any)
-	b, isMap := now.(map[string]any)
-	if wasMap || isMap {
+	name := path[strings.LastIndex(path, "/")+1:]
+	switch or(now, before).(type) {
+	case map[string]any:
+		a, b := mapOf(before), mapOf(now)
+		theirs := name == "variables" || strings.HasSuffix(name, "Templates") || strings.HasSuffix(name, "Parameters") || strings.HasSuffix(name, "Overrides") // the keys
 		for _, key := range keysOf(a, b) {
-			name := escaped.Replace(key)
-			if path != "/variables" && !strings.HasSuffix(path, "Templates") && !strings.HasSuffix(path, "Parameters") && !strings.HasSuffix(path, "Overrides") {
-				name = strings.ToLower(key[:1]) + key[1:]
-			}
-			out = append(out, patch(path+"/"+name, a[key], b[key])...)
-		}
-		return out
-	}
-	_, wasList := before.([]any)
-	_, isList := now.([]any)
-	if !wasList && !isList {
-		if now == nil {
-			return []any{operation("remove", path, nil)}
-		}
-		word, _ := text(now)
-		return []any{operation("replace", path, word)}
-	}
-	change := func(op string, items []any) {
-		for _, v := range items {
-			if word, _ := text(v); path == "/binaryMediaTypes" {
-				out = append(out, operation(op, path+"/"+escaped.Replace(word), nil))
-			} else {
-				out = append(out, operation(op, path, word))
+			switch at := path + "/" + escaped.Replace(key); {
+			case !theirs:
+				out = append(out, patch(path+"/"+strings.ToLower(key[:1])+key[1:], a[key], b[key])...)
+			case b[key] == nil:
+				out = append(out, operation("remove", at, nil))
+			case !same(a[key], b[key]):
+				out = append(out, operation("replace", at, b[key]))
 			}
 		}
+	case []any:
+		change := func(op string, items []any) {
+			for _, v := range items {
+				if word, _ := text(v); path == "/binaryMediaTypes" {
+					out = append(out, operation(op, path+"/"+escaped.Replace(word), nil))
+				} else {
+					out = append(out, operation(op, path, word))
+				}
+			}
+		}
+		change("remove", lacking(listOf(now), listOf(before)))
+		change("add", lacking(listOf(before), listOf(now)))
+	default:
+		return []any{operation("replace", path, or(now, initial(name, before)))}
 	}
-	change("remove", lacking(listOf(now), listOf(before)))
-	change("add", lacking(listOf(before), listOf(now)))
 	return out
 }
 
-// stagesOf returns the stages of a usage plan as patches name them.
-func stagesOf(v any) any {
-	out := []any{}
-	for _, item := range listOf(v) {
-		stage := item.(map[string]any)
-		out = append(out, fmt.Sprintf("%v:%v", stage["ApiId"], stage["Stage"]))
+// endpointPatches changes the type of an API between the removal and the addition of endpoints, which
+// only a private one can have.
+func endpointPatches(path string, before, now values) []any {
+	was, is := listOf(before["VpcEndpointIds"]), listOf(now["VpcEndpointIds"])
+	kept := lacking(lacking(is, was), was)
+	out := patch(path+"/vpcEndpointIds", was, kept)
+	kind := append(listOf(now["Types"]), "EDGE")[0]
+	if !same(before["Types"], now["Types"]) {
+		out = append(out, operation("replace", path+"/types/0", kind))
+	}
+	if kind != "PRIVATE" || now["IpAddressType"] != nil { // that type has only one
+		out = append(out, patch(path+"/ipAddressType", before["IpAddressType"], now["IpAddressType"])...)
+	}
+	return append(out, patch(path+"/vpcEndpointIds", kept, is)...)
+}
+
+// stagePatches replaces the stages of a usage plan that differ, each with the limits of its methods.
+func stagePatches(before, now any) (out []any) {
+	name := func(stage any) string { return fmt.Sprintf("%v:%v", mapOf(stage)["ApiId"], mapOf(stage)["Stage"]) }
+	for _, stage := range lacking(listOf(now), listOf(before)) {
+		out = append(out, operation("remove", "/apiStages", name(stage)))
+	}
+	for _, stage := range lacking(listOf(before), listOf(now)) {
+		out = append(out, operation("add", "/apiStages", name(stage)))
+		if limits := mapOf(stage)["Throttle"]; limits != nil {
+			out = append(out, operation("add", "/apiStages/"+name(stage)+"/throttle", limits))
+		}
 	}
 	return out
 }
@@ -104,15 +122,32 @@ func (s *step) definition() (text string) {
 }
 
 func updateAPI(s *step) {
+	if s.old["Description"] != nil && s.values["Description"] == nil { // only that of an API can't be empty
+		s.do("UpdateRestApi", values{"PatchOperations": operation("remove", "/description", nil)})
+		s.old = merged(s.old, values{"Description": nil})
+	}
 	if changed := s.changed(); slices.Contains(changed, "Body") || slices.Contains(changed, "BodyS3Location") {
-		stays := only(s.values, "Body", "BodyS3Location")
 		if body := s.definition(); body != "" {
-			s.do("PutRestApi", values{"Body": body, "Mode": or(s.values["Mode"], "overwrite")})
-			s.old, stays = only(s.old, "Tags"), only(s.values, "EndpointConfiguration", "BinaryMediaTypes", "Body", "BodyS3Location")
+			s.redefined(s.do("PutRestApi", values{"Body": body, "Mode": or(s.values["Mode"], "overwrite")}))
 		}
-		s.old = merged(s.old, stays)
+		s.old = merged(s.old, values{"Body": s.values["Body"], "BodyS3Location": s.values["BodyS3Location"]})
 	}
 	s.change("UpdateRestApi")
+}
+
+// redefined takes the properties of an API after a new definition, which may have set any: those of the
+// template are to be set again. Of its lists, what only the definition has put there stays.
+func (s *step) redefined(is answer) {
+	ours := func(name string, before, now values, of answer) []any {
+		all := listOf(of[plainName(name)])
+		return lacking(lacking(slices.Concat(listOf(before[name]), listOf(now[name])), all), all)
+	}
+	before, now := mapOf(s.old["EndpointConfiguration"]), mapOf(s.values["EndpointConfiguration"])
+	endpoint, _ := is["endpointconfiguration"].(answer)
+	s.old = values{
+		"Tags": s.old["Tags"], "BinaryMediaTypes": ours("BinaryMediaTypes", s.old, s.values, is),
+		"EndpointConfiguration": merged(before, values{"VpcEndpointIds": ours("VpcEndpointIds", before, now, endpoint)}),
+	}
 }
 
 func createMethod(s *step) {
@@ -164,47 +199,36 @@ func removeDeployment(s *step) {
 	s.do("DeleteDeployment", nil)
 }
 
-func settingPatches(was, is any) (patches []any) {
-	before, now := methodSettings(was), methodSettings(is)
-	for _, method := range slices.Sorted(maps.Keys(before)) {
-		if now[method] == nil {
-			patches = append(patches, operation("remove", "/"+method, nil))
+// settingPatches replaces all settings of a stage's methods: a single one can't be removed.
+func settingPatches(before, now any) (patches []any) {
+	for _, setting := range listOf(before) {
+		if remove := operation("remove", methodPath(setting), nil); len(lacking(patches, []any{remove})) > 0 {
+			patches = append(patches, remove)
 		}
 	}
-	for _, method := range slices.Sorted(maps.Keys(now)) {
-		for _, path := range slices.Sorted(maps.Keys(now[method])) {
-			if value := now[method][path]; before[method][path] != value {
-				patches = append(patches, operation("replace", "/"+method+"/"+path, value))
+	for _, setting := range listOf(now) {
+		for _, name := range keysOf(mapOf(setting)) {
+			if at, ok := settingPaths[name]; ok {
+				patches = append(patches, operation("replace", methodPath(setting)+"/"+at, mapOf(setting)[name]))
 			}
 		}
 	}
 	return patches
 }
 
+// methodPath returns where the settings of a method are. Templates write its resource as /a/b or /~1a~1b.
+func methodPath(setting any) string {
+	path, _ := text(or(mapOf(setting)["ResourcePath"], "/*"))
+	if path = strings.TrimLeft(strings.ReplaceAll(path, "~1", "/"), "/"); path != "*" {
+		path = escaped.Replace("/" + path)
+	}
+	return fmt.Sprintf("/%s/%v", path, or(mapOf(setting)["HttpMethod"], "*"))
+}
+
 // settingPaths are where a stage keeps the settings of its methods.
 var settingPaths = map[string]string{
 	"MetricsEnabled": "metrics/enabled", "LoggingLevel": "logging/loglevel", "DataTraceEnabled": "logging/dataTrace", "ThrottlingBurstLimit": "throttling/burstLimit",
 	"ThrottlingRateLimit": "throttling/rateLimit", "CachingEnabled": "caching/enabled", "CacheTtlInSeconds": "caching/ttlInSeconds", "CacheDataEncrypted": "caching/dataEncrypted",
-}
-
-func methodSettings(v any) map[string]map[string]string {
-	out := map[string]map[string]string{}
-	for _, item := range listOf(v) {
-		setting := item.(map[string]any)
-		path, _ := text(or(setting["ResourcePath"], "/*"))
-		method, _ := text(or(setting["HttpMethod"], "*"))
-		if path = strings.TrimPrefix(path, "/"); path != "*" {
-			path = "~1" + escaped.Replace(path)
-		}
-		values := map[string]string{}
-		for name, at := range settingPaths {
-			if word, ok := text(setting[name]); ok {
-				values[at] = word
-			}
-		}
-		out[path+"/"+method] = values
-	}
-	return out
 }
 
 func removePlan(s *step) {

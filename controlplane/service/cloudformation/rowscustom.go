@@ -14,7 +14,7 @@ import (
 )
 
 func createNested(s *step) {
-	in := merged(s.nested(), values{"StackName": s.stack + "-" + s.id + "-" + s.server.cfg.Alphanumeric(12)})
+	in := merged(s.nested(), values{"StackName": s.stack + "-" + s.id + "-" + s.random()})
 	s.physical = s.run("cloudformation.CreateStack", in).get("stack_id")
 	s.nestedDone("CREATE_COMPLETE")
 }
@@ -23,6 +23,7 @@ func updateNested(s *step) {
 	s.run("cloudformation.UpdateStack", merged(s.nested(), values{"StackName": s.physical}))
 	if s.err != nil && strings.Contains(s.err.Error(), "No updates are to be performed") {
 		s.err = nil
+		return
 	}
 	s.nestedDone("_COMPLETE")
 }
@@ -69,6 +70,14 @@ func (s *step) nestedDone(want string) {
 
 // customPatience is how long the function of a custom resource may take, as on AWS.
 const customPatience = time.Hour
+
+// unwanted returns an error if nobody waits for the resource any more.
+func (s *step) unwanted() error {
+	if s.ended != nil && s.ended() {
+		return apierr.BadRequest("Resource creation cancelled")
+	}
+	return nil
+}
 
 // asCluster makes a call that is not the caller's.
 func (s *step) asCluster(operation string, in values) answer {
@@ -136,7 +145,7 @@ func custom(request string) func(*step) {
 			if s.letter(key, &said) || s.err != nil {
 				return true
 			}
-			if s.err = failure; s.err == nil && time.Since(began) > customPatience {
+			if s.err = cmp.Or(failure, s.unwanted()); s.err == nil && time.Since(began) > customPatience {
 				s.err = apierr.BadRequest("CloudFormation did not receive a response from your Custom Resource")
 			}
 			return false
@@ -200,7 +209,7 @@ func awaitSignals(s *step) {
 			}
 			data[said.UniqueId] = said.Data
 		}
-		if len(data) < wanted && time.Since(began) > patience {
+		if s.err = cmp.Or(s.err, s.unwanted()); len(data) < wanted && time.Since(began) > patience {
 			s.err = apierr.BadRequest("WaitCondition timed out. Received %d conditions when expecting %d", len(data), wanted)
 		}
 		return len(data) >= wanted

@@ -82,6 +82,12 @@ func createRule(s *step) {
 	s.attributes = values{"Id": s.physical}
 }
 
+func describeRule(s *step) {
+	in := only(s.values, "GroupId", "GroupName")
+	in["IpPermissions"] = permission(s.values)
+	s.run("ec2.UpdateSecurityGroupRuleDescriptions"+strings.TrimPrefix(s.noun(), "SecurityGroup"), in)
+}
+
 func removeRule(s *step) {
 	noun := s.noun()
 	in := only(s.values, "GroupId", "GroupName")
@@ -97,8 +103,10 @@ func updateEndpoint(s *step) {
 			before, now := listOf(s.old[name]), listOf(s.values[name])
 			in["Add"+name], in["Remove"+name] = lacking(before, now), lacking(now, before)
 		default:
-			if in[name] = s.values[name]; name == "PolicyDocument" && in[name] == nil {
+			if name == "PolicyDocument" && s.values[name] == nil {
 				in["ResetPolicy"] = true
+			} else {
+				in[name] = or(s.values[name], initial(name, s.old[name]))
 			}
 		}
 	}

@@ -22,12 +22,14 @@ func createInline(s *step) {
 	nameOnly(s)
 }
 
-// managedPolicy makes the document the default version. A policy has at most five, so the one before goes.
+// managedPolicy makes the document the default version. A policy has at most five, so the others go.
 func managedPolicy(s *step) {
 	if document := s.values["PolicyDocument"]; document != nil && !same(s.old["PolicyDocument"], document) {
 		made := s.run("iam.CreatePolicyVersion", values{"PolicyArn": s.physical, "PolicyDocument": document, "SetAsDefault": true})
-		if before := s.attributes["DefaultVersionId"]; before != nil {
-			s.drop("iam.DeletePolicyVersion", values{"PolicyArn": s.physical, "VersionId": before})
+		for _, other := range s.do("ListPolicyVersions", nil).list("versions") {
+			if other.get("is_default_version") != "true" {
+				s.do("DeletePolicyVersion", values{"VersionId": other.get("version_id")})
+			}
 		}
 		s.attributes["DefaultVersionId"] = made.get("policy_version.version_id")
 	}
@@ -46,6 +48,10 @@ func createZone(s *step) {
 	s.attributes["NameServers"] = append([]any{}, listOf(s.attributes["NameServers"])...) // private zones have none
 }
 
+func describeZone(s *step) {
+	s.do("UpdateHostedZoneComment", values{"Comment": mapOf(s.values["HostedZoneConfig"])["Comment"]})
+}
+
 // recordSets returns those of a resource: itself, or all of a group.
 func (s *step) recordSets(of values) []any {
 	if s.noun() == "RecordSet" {
@@ -56,30 +62,33 @@ func (s *step) recordSets(of values) []any {
 
 func createRecords(s *step) {
 	s.learn(nil)
-	s.records("UPSERT", s.values, s.recordSets(s.values))
+	s.records(nil, "CREATE", s.recordSets(s.values))
 }
 
 func updateRecords(s *step) {
 	identity := func(v any) values { return only(mapOf(v), "Name", "Type", "SetIdentifier") }
-	s.records("DELETE", s.old, slices.DeleteFunc(slices.Clone(s.recordSets(s.old)), func(v any) bool {
+	s.records(slices.DeleteFunc(slices.Clone(s.recordSets(s.old)), func(v any) bool {
 		return slices.ContainsFunc(s.recordSets(s.values), func(o any) bool { return same(identity(v), identity(o)) })
-	}))
-	s.records("UPSERT", s.values, s.recordSets(s.values))
+	}), "UPSERT", s.recordSets(s.values))
 }
 
-func removeRecords(s *step) { s.records("DELETE", s.values, s.recordSets(s.values)) }
+func removeRecords(s *step) { s.records(s.recordSets(s.values), "", nil) }
 
-// records changes the record sets of the zone that a resource names.
-func (s *step) records(action string, of values, sets []any) {
-	if len(sets) == 0 {
+// records deletes some record sets and makes others, all at once, in the zone that a resource names.
+func (s *step) records(deleted []any, action string, made []any) {
+	changes := slices.Concat(recordChanges("DELETE", deleted), recordChanges(action, made))
+	if len(changes) == 0 {
 		return
 	}
-	zone := of["HostedZoneId"]
+	zone := s.values["HostedZoneId"]
 	if zone == nil {
-		found := s.run("route53.ListHostedZonesByName", values{"dnsname": of["HostedZoneName"]})
+		found := s.run("route53.ListHostedZonesByName", values{"dnsname": s.values["HostedZoneName"]})
 		zone = strings.TrimPrefix(found.get("hosted_zones.0.id"), "/hostedzone/")
 	}
-	var changes []any
+	s.run("route53.ChangeResourceRecordSets", values{"Id": zone, "ChangeBatch": values{"Changes": changes}})
+}
+
+func recordChanges(action string, sets []any) (changes []any) {
 	for _, v := range sets {
 		set := only(mapOf(v), "Name", "Type", "SetIdentifier", "Weight", "Region", "GeoLocation", "Failover", "MultiValueAnswer", "TTL", "HealthCheckId", "AliasTarget")
 		if alias, ok := set["AliasTarget"].(map[string]any); ok {
@@ -94,11 +103,11 @@ func (s *step) records(action string, of values, sets []any) {
 		}
 		changes = append(changes, values{"Action": action, "ResourceRecordSet": set})
 	}
-	s.run("route53.ChangeResourceRecordSets", values{"Id": zone, "ChangeBatch": values{"Changes": changes}})
+	return changes
 }
 
 func overwriteParameter(s *step) {
-	s.do("PutParameter", values{"Overwrite": true, "Tags": nil}) // which only new ones can have
+	s.do("PutParameter", values{"Overwrite": true, "Description": s.text("Description"), "AllowedPattern": s.text("AllowedPattern"), "Tags": nil}) // which only new ones can have
 }
 
 func groupAttributes(s *step) { s.attributes["Arn"] = s.arn("logs", "log-group:"+s.physical+":*") }
@@ -144,7 +153,7 @@ var (
 )
 
 func permit(s *step) {
-	s.physical = s.stack + "-" + s.id + "-" + s.server.cfg.Alphanumeric(12)
+	s.physical = s.stack + "-" + s.id + "-" + s.random()
 	s.make("AddPermission", nil)
 }
 
@@ -156,8 +165,8 @@ func createFunction(s *step) { s.make("CreateFunction", values{"Code": s.code()}
 
 func updateFunction(s *step) {
 	if changed := s.changed(); slices.Contains(changed, "Code") || slices.Contains(changed, "Architectures") {
-		s.do("UpdateFunctionCode", s.code())
-		s.old = merged(s.old, only(s.values, "Code", "Architectures"))
+		s.do("UpdateFunctionCode", merged(s.code(), values{"Architectures": or(s.values["Architectures"], initial("Architectures", nil))}))
+		s.old = merged(s.old, values{"Code": s.values["Code"], "Architectures": s.values["Architectures"]})
 	}
 	s.change("UpdateFunctionConfiguration")
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -52,13 +53,16 @@ func (s *Server) resume(ctx context.Context, leads func() bool) {
 			continue
 		}
 		go func() {
-			o := &operationRun{server: s, ctx: outgoing(ctx, r.GetStack().GetOperation().GetCaller()), key: key, stack: proto.CloneOf(r.GetStack()), leads: leads}
-			if err := o.run(); err != nil {
+			o := &operationRun{server: s, key: key, leads: leads}
+			if err := o.run(ctx); err != nil {
 				s.cfg.Logger.Info("the operation of a stack stops here", "component", "cloudformation", "stack", key.ID, "error", err)
 			}
 			s.mu.Lock()
 			delete(s.running, key)
 			s.mu.Unlock()
+			if errors.Is(o.err, errReplaced) {
+				s.wake()
+			}
 		}()
 	}
 }
@@ -76,34 +80,53 @@ type operationRun struct {
 	err       error  // which has stopped it: nothing is called or written any more
 }
 
-// errLost ends an operation that another node carries on.
-var errLost = errors.New("this node doesn't lead any more")
+var (
+	// errLost ends an operation that another node carries on.
+	errLost = errors.New("this node doesn't lead any more")
+	// errReplaced ends the creation of a stack that is deleted meanwhile.
+	errReplaced = errors.New("the stack has another operation")
+)
 
 // run takes the steps of an operation, by the status of the stack, until it has ended.
-func (o *operationRun) run() error {
-	for o.load(); o.err == nil && o.stack.GetOperation() != nil; {
-		status := o.stack.GetStack().GetStackStatus()
-		switch {
-		case status == deleteInProgress:
-			o.delete()
-		case strings.HasSuffix(status, "ROLLBACK_IN_PROGRESS"):
-			o.rollBack()
-		case strings.HasSuffix(status, "CLEANUP_IN_PROGRESS"):
-			o.cleanUp()
-		default:
-			o.apply()
-		}
+func (o *operationRun) run(ctx context.Context) error {
+	v, err := o.server.cfg.Cluster.ReadView(ctx) // which has all that earlier leaders have done
+	if err != nil {
+		return err
+	}
+	o.stack, o.resources, o.last = proto.CloneOf(v.Get(o.key).GetStack()), resourcesOf(v, o.key), lastEvent(v, o.key)
+	o.ctx = outgoing(ctx, o.stack.GetOperation().GetCaller())
+	for o.err == nil && o.stack.GetOperation() != nil {
+		o.phase(o.stack.GetStack().GetStackStatus())
 	}
 	return o.err
 }
 
-// load reads the resources and the time of the last event.
-func (o *operationRun) load() {
-	v := o.server.cfg.Cluster.StaleView()
-	o.resources = resourcesOf(v, o.key)
-	for r := range v.List(statev1.Type_TYPE_STACK_EVENT, o.key.Account, o.key.Region, idOf(o.key)+"/") {
-		o.last = eventTime(r)
+// phase takes the steps of a status. A mistake of Postern's fails the stack: if it ended the node, it
+// would end each next leader, too.
+func (o *operationRun) phase(status string) {
+	defer func() {
+		if mistake := recover(); mistake != nil {
+			o.server.cfg.Logger.Error("the operation of a stack panicked", "component", "cloudformation", "stack", o.key.ID, "panic", mistake, "trace", string(debug.Stack()))
+			failed := strings.TrimSuffix(strings.TrimSuffix(status, "_IN_PROGRESS"), "_COMPLETE_CLEANUP") + "_FAILED"
+			o.turn(failed, fmt.Sprintf("Internal failure: %v", mistake), true)
+		}
+	}()
+	switch {
+	case status == deleteInProgress:
+		o.delete()
+	case strings.HasSuffix(status, "ROLLBACK_IN_PROGRESS"):
+		o.rollBack()
+	case strings.HasSuffix(status, "CLEANUP_IN_PROGRESS"):
+		o.cleanUp()
+	default:
+		o.apply()
 	}
+}
+
+// unwanted reports whether the caller has cancelled the update, or deleted the stack that is being created.
+func (o *operationRun) unwanted() bool {
+	now := o.server.cfg.Cluster.StaleView().Get(o.key).GetStack().GetOperation()
+	return now.GetId() != o.stack.GetOperation().GetId() || now.GetCancelled() && o.stack.GetStack().GetStackStatus() == updateInProgress
 }
 
 func resourcesOf(v *state.View, key state.Key) map[string]*statev1.StackResource {
@@ -116,11 +139,11 @@ func resourcesOf(v *state.View, key state.Key) map[string]*statev1.StackResource
 
 // write commits what has happened.
 func (o *operationRun) write(events []*cfnv1.StackEvent, puts []*statev1.Record, deletes ...*statev1.Key) {
-	o.commit(events, func(*state.View) *statev1.Txn { return &statev1.Txn{Puts: puts, Deletes: deletes} })
+	o.commit(events, func(*state.View) (*statev1.Txn, error) { return &statev1.Txn{Puts: puts, Deletes: deletes}, nil })
 }
 
 // commit commits events with what change returns. Whoever does it must still lead.
-func (o *operationRun) commit(events []*cfnv1.StackEvent, change func(*state.View) *statev1.Txn) {
+func (o *operationRun) commit(events []*cfnv1.StackEvent, change func(*state.View) (*statev1.Txn, error)) {
 	if o.err == nil && !o.leads() {
 		o.err = errLost
 	}
@@ -141,15 +164,17 @@ func (o *operationRun) commit(events []*cfnv1.StackEvent, change func(*state.Vie
 		records = append(records, event(o.key, o.last, e))
 	}
 	_, o.err = service.Commit(o.ctx, o.server.cfg.Config, func(v *state.View) (*statev1.Txn, error) {
-		txn := change(v)
-		txn.Puts = slices.Concat(txn.Puts, records)
-		return txn, nil
+		txn, err := change(v)
+		if err == nil {
+			txn.Puts = slices.Concat(txn.Puts, records)
+		}
+		return txn, err
 	})
 }
 
 // turn gives the stack another status. An operation without one has ended.
 func (o *operationRun) turn(status, reason string, ended bool) {
-	stack, next := o.stack.GetStack(), ""
+	stack, id, next := o.stack.GetStack(), o.stack.GetOperation().GetId(), ""
 	if status == "UPDATE_COMPLETE" {
 		next = o.stack.GetOperation().GetNextPolicy()
 	}
@@ -160,23 +185,25 @@ func (o *operationRun) turn(status, reason string, ended bool) {
 	e := o.server.stackEvent(o.stack)
 	var letterboxes []*statev1.Key
 	if ended {
-		for r := range o.server.cfg.Cluster.StaleView().List(statev1.Type_TYPE_OBJECT, "", "", service.Letterboxes+"/"+o.stack.GetOperation().GetId()+"/") {
+		for r := range o.server.cfg.Cluster.StaleView().List(statev1.Type_TYPE_OBJECT, "", "", service.Letterboxes+"/"+id+"/") {
 			letterboxes = append(letterboxes, r.GetKey())
 		}
 		o.stack.Operation = nil
 	}
-	o.commit([]*cfnv1.StackEvent{e}, func(v *state.View) *statev1.Txn {
+	o.commit([]*cfnv1.StackEvent{e}, func(v *state.View) (*statev1.Txn, error) {
+		now := v.Get(o.key)
 		txn := &statev1.Txn{Deletes: letterboxes}
-		if now := v.Get(o.key); now != nil { // its callers may set these at any time
-			o.stack.Policy, stack.EnableTerminationProtection = now.GetStack().GetPolicy(), shownStack(now).EnableTerminationProtection
-			txn.Guards = []*statev1.Guard{service.Guard(now)}
+		if now.GetStack().GetOperation().GetId() != id {
+			return nil, errReplaced
 		}
-		o.stack.Policy = cmp.Or(next, o.stack.GetPolicy())
+		txn.Guards = []*statev1.Guard{service.Guard(now)}
+		// Its callers may set these at any time.
+		o.stack.Policy, stack.EnableTerminationProtection = cmp.Or(next, now.GetStack().GetPolicy()), shownStack(now).EnableTerminationProtection
 		if status == deleteComplete {
 			stack.EnableTerminationProtection = nil
 		}
 		txn.Puts = []*statev1.Record{state.NewRecord(o.key, proto.CloneOf(o.stack))}
-		return txn
+		return txn, nil
 	})
 }
 
@@ -240,7 +267,7 @@ func (o *operationRun) of(version *statev1.StackVersion) error {
 		}
 		return valueOfResource(o.resources[id], scope.t.resources[id], attribute)
 	}
-	scope.outside = o.outside
+	scope.outside = func(function string, argument any) (any, error) { return o.server.lookUp(o.ctx, function, argument) }
 	return nil
 }
 
@@ -294,7 +321,7 @@ func (o *operationRun) makeAll(status string) (why string) {
 		}
 	}
 	for _, id := range order {
-		if status != createInProgress && o.server.cfg.Cluster.StaleView().Get(o.key).GetStack().GetOperation().GetCancelled() {
+		if o.unwanted() {
 			return cancelled
 		}
 		if !o.make(id) {
@@ -319,9 +346,9 @@ func (o *operationRun) make(id string) (ok bool) {
 		return o.fail(r, id, err)
 	}
 	step := o.step(made.GetType(), id, o.scope.tagged(made.GetType(), id, now, o.stack.GetNext().GetTags()))
-	step.declared = asText(now)
+	step.declared, step.ended = o.scope.public(id, now), o.unwanted
 	made.State = &statev1.StackResourceState{Declared: step.declared}
-	if r != nil {
+	if r.GetState().GetPhysicalId() != "" {
 		return o.change(made, r, step)
 	}
 	if step.physical = o.stack.GetOperation().GetImported()[id]; step.physical != "" {
@@ -340,7 +367,7 @@ func (o *operationRun) make(id string) (ok bool) {
 // change makes a resource what the template says, in place or anew.
 func (o *operationRun) change(made, r *statev1.StackResource, step *step) (ok bool) {
 	name, was := step.row.name, r.GetState().GetPhysicalId()
-	made.State, made.Before = r.GetState(), r.GetBefore()
+	made.State, made.Before, made.Replaced = r.GetState(), r.GetBefore(), r.GetReplaced()
 	step.from(r.GetState()).old = decoded(r.GetState().GetProperties())
 	named := step.values[name] != nil
 	if name != "" && !named {
@@ -362,7 +389,10 @@ func (o *operationRun) change(made, r *statev1.StackResource, step *step) (ok bo
 		if made.Before == nil {
 			made.Before = r.GetState()
 		}
-		if err := step.update(); err != nil {
+		if stuck, err := step.tryUpdate(); err != nil {
+			if stuck { // so that the rollback tries again, or says that it can't
+				made.State = stateOf(step)
+			}
 			return o.refuse(made, step.physical, "UPDATE", err)
 		}
 		if made.State = stateOf(step); step.physical != was { // a custom resource that has made another one
@@ -408,6 +438,22 @@ func (s *scope) declared(id string) (*statev1.StackResource, values, error) {
 	return made, now, err
 }
 
+// public returns the properties of a resource as events show them: without secrets.
+func (s *scope) public(id string, properties values) string {
+	masked, secrets := *s, strings.Contains(asText(s.t.resources[id].properties), "{{resolve:")
+	masked.values, masked.outside = maps.Clone(s.values), discreet(s.outside)
+	for name := range s.t.parameters {
+		if s.t.secret(name) {
+			masked.values[name], secrets = "****", true
+		}
+	}
+	if !secrets {
+		return asText(properties)
+	}
+	v, _ := masked.evaluate(s.t.resources[id].properties) // what can't be made of stars is left out
+	return asText(shown(v))
+}
+
 // step prepares the calls that a resource needs.
 func (o *operationRun) step(kind, id string, now values) *step {
 	stack := o.stack.GetStack()
@@ -429,7 +475,7 @@ func (o *operationRun) name(step *step) {
 	if row.longest == 2048 { // of SSM, whose names have no stack
 		stack = "CFN"
 	}
-	random := "-" + o.server.cfg.Pick("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789", 12)
+	random := "-" + step.random()
 	if row.lower {
 		stack, id, random = strings.ToLower(stack), strings.ToLower(id), strings.ToLower(random)
 	}
@@ -468,11 +514,10 @@ func (o *operationRun) refuse(r *statev1.StackResource, physical, verb string, e
 // refusal returns the words of a service. If it could not even be asked, the operation stops here, and
 // another leader tries again.
 func (o *operationRun) refusal(err error) string {
-	e := apierr.FromGRPC(err)
-	if o.err = cmp.Or(o.err, o.ctx.Err()); o.err == nil && e.Kind == apierr.KindUnavailable {
+	if o.err = cmp.Or(o.err, o.ctx.Err()); o.err == nil && unavailable(err) {
 		o.err = err
 	}
-	return e.Message
+	return apierr.FromGRPC(err).Message
 }
 
 // fail notes that a resource could not even be tried.

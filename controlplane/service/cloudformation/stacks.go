@@ -42,12 +42,7 @@ func (s *Server) operation(ctx context.Context, token string) *statev1.StackOper
 func (s *Server) begin(v *state.View, key state.Key, stack *statev1.Stack, status string, puts ...*statev1.Record) *statev1.Txn {
 	stack.Stack.StackStatus, stack.Stack.StackStatusReason = new(status), new("User Initiated")
 	e := s.stackEvent(stack)
-	at := s.cfg.Now().UnixMilli()
-	for r := range v.List(statev1.Type_TYPE_STACK_EVENT, key.Account, key.Region, idOf(key)+"/") {
-		if last := eventTime(r); last >= at {
-			at = last + 1
-		}
-	}
+	at := max(s.cfg.Now().UnixMilli(), lastEvent(v, key)+1)
 	guard := service.Absent(key)
 	if r := v.Get(key); r != nil {
 		guard = service.Guard(r)
@@ -71,11 +66,15 @@ func (s *Server) deploy(v *state.View, key state.Key, stack *statev1.Stack, vers
 	if err != nil {
 		return nil, err
 	}
-	shown := stack.GetStack()
+	show(stack.GetStack(), t, version)
+	stack.Next, stack.Operation = version, operation
+	return s.begin(v, key, stack, status, obsolete(v, key, stack.GetStack().GetChangeSetId())...), nil
+}
+
+// show makes the description of a stack that of a version.
+func show(shown *cfnv1.Stack, t *template, version *statev1.StackVersion) {
 	shown.Description, shown.Parameters = optional(t.body, "Description"), hidden(t, version.GetParameters())
 	shown.Capabilities, shown.Tags, shown.NotificationArns = version.GetCapabilities(), version.GetTags(), version.GetNotificationArns()
-	stack.Next, stack.Operation = version, operation
-	return s.begin(v, key, stack, status, obsolete(v, key, shown.GetChangeSetId())...), nil
 }
 
 // hidden returns parameters without the values that nobody may see.
@@ -103,7 +102,7 @@ func (s *Server) CreateStack(ctx context.Context, req *cfnv1.CreateStackRequest)
 		return nil, err
 	}
 	operation := s.operation(ctx, req.GetClientRequestToken())
-	operation.DisableRollback = req.GetDisableRollback() || req.GetOnFailure() == "DO_NOTHING"
+	operation.DisableRollback = req.GetDisableRollback() || req.GetDeploymentConfig().GetDisableRollback() || req.GetOnFailure() == "DO_NOTHING"
 	operation.DeleteOnFailure, operation.RetainExceptOnCreate = req.GetOnFailure() == "DELETE", req.GetRetainExceptOnCreate()
 	defer s.wake()
 	return service.Write(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller, req *cfnv1.CreateStackRequest) (*service.Decision[*cfnv1.CreateStackResponse], error) {
@@ -149,7 +148,7 @@ func (s *Server) UpdateStack(ctx context.Context, req *cfnv1.UpdateStackRequest)
 	if err != nil {
 		return nil, apierr.FromGRPC(err)
 	}
-	_, none, err := s.changes(service.CallerOf(ctx), v, state.KeyOf(r.GetKey()), old, scope, version)
+	_, none, err := s.changes(ctx, v, state.KeyOf(r.GetKey()), old, scope, version)
 	if none {
 		err = invalid("No updates are to be performed.")
 	}
@@ -157,7 +156,7 @@ func (s *Server) UpdateStack(ctx context.Context, req *cfnv1.UpdateStackRequest)
 		return nil, err
 	}
 	operation := s.operation(ctx, req.GetClientRequestToken())
-	operation.DisableRollback = req.GetDisableRollback()
+	operation.DisableRollback = req.GetDisableRollback() || req.GetDeploymentConfig().GetDisableRollback()
 	if operation.Policy, err = s.policyText(ctx, req.GetStackPolicyDuringUpdateBody(), req.GetStackPolicyDuringUpdateUrl(), ""); err != nil {
 		return nil, err
 	}
@@ -193,41 +192,23 @@ func (s *Server) DeleteStack(ctx context.Context, req *cfnv1.DeleteStackRequest)
 			return nil, invalid("Stack [%s] cannot be deleted while TerminationProtection is enabled", stack.Stack.GetStackName())
 		case status == deleteInProgress:
 			return service.Decided[*cfnv1.EmptyResponse](nil, answer), nil
-		case inProgress(status):
+		case inProgress(status) && status != createInProgress:
 			return nil, invalid("Stack:%s is in %s state and can not be deleted.", stack.Stack.GetStackId(), status)
 		}
-		if export, users := inUse(v, c, stack.Stack); export != "" {
-			reason := "Export " + export + " cannot be deleted as it is in use by " + strings.Join(users, " and ")
-			stack.Stack.StackStatusReason = new(reason)
+		if why := s.inUse(v, c, stack.Stack.GetOutputs(), nil); why != "" {
+			stack.Stack.StackStatusReason = new(why)
 			return service.Decided(service.Replaced(r, stack), answer), nil
+		}
+		if req.GetDeletionMode() == "FORCE_DELETE_STACK" {
+			for id, r := range resourcesOf(v, key) {
+				if r.GetStatus() == "DELETE_FAILED" {
+					operation.Retained = append(operation.Retained, id)
+				}
+			}
 		}
 		stack.Operation = operation
 		return service.Decided(s.begin(v, key, stack, deleteInProgress), answer), nil
 	})
-}
-
-// inUse returns an export of a stack that others import, and their names.
-func inUse(v *state.View, c service.Caller, stack *cfnv1.Stack) (export string, users []string) {
-	for _, o := range stack.GetOutputs() {
-		if o.ExportName == nil {
-			continue
-		}
-		if users := importing(v, c, o.GetExportName()); len(users) > 0 {
-			return o.GetExportName(), users
-		}
-	}
-	return "", nil
-}
-
-// importing returns the names of the stacks that import a name.
-func importing(v *state.View, c service.Caller, export string) (names []string) {
-	for r := range v.List(statev1.Type_TYPE_STACK, c.Account, c.Region, "") {
-		stack := r.GetStack()
-		if stack.GetStack().GetStackStatus() != deleteComplete && strings.Contains(stack.GetCurrent().GetTemplate(), "ImportValue") && strings.Contains(stack.GetCurrent().GetTemplate(), export) {
-			names = append(names, stack.GetStack().GetStackName())
-		}
-	}
-	return names
 }
 
 // UpdateTerminationProtection implements the service.
@@ -263,22 +244,25 @@ func (s *Server) CancelUpdateStack(ctx context.Context, req *cfnv1.CancelUpdateS
 
 // ContinueUpdateRollback implements the service.
 func (s *Server) ContinueUpdateRollback(ctx context.Context, req *cfnv1.ContinueUpdateRollbackRequest) (*cfnv1.ContinueUpdateRollbackResponse, error) {
-	return &cfnv1.ContinueUpdateRollbackResponse{}, s.again(ctx, req, req.GetStackName(), req.GetClientRequestToken(), "UPDATE_ROLLBACK_FAILED")
+	operation := s.operation(ctx, req.GetClientRequestToken())
+	operation.Retained = req.GetResourcesToSkip()
+	return &cfnv1.ContinueUpdateRollbackResponse{}, s.rollBack(ctx, req, req.GetStackName(), operation, "UPDATE_ROLLBACK_FAILED")
 }
 
 // RollbackStack implements the service.
 func (s *Server) RollbackStack(ctx context.Context, req *cfnv1.RollbackStackRequest) (*cfnv1.RollbackStackResponse, error) {
-	return &cfnv1.RollbackStackResponse{}, s.again(ctx, req, req.GetStackName(), req.GetClientRequestToken(), "CREATE_FAILED", "UPDATE_FAILED", "UPDATE_ROLLBACK_FAILED")
+	operation := s.operation(ctx, req.GetClientRequestToken())
+	operation.RetainExceptOnCreate = req.GetRetainExceptOnCreate()
+	return &cfnv1.RollbackStackResponse{}, s.rollBack(ctx, req, req.GetStackName(), operation, "CREATE_FAILED UPDATE_FAILED UPDATE_ROLLBACK_FAILED")
 }
 
-// again rolls back a stack whose operation has failed.
-func (s *Server) again(ctx context.Context, req proto.Message, name, token string, from ...string) error {
-	operation := s.operation(ctx, token)
+// rollBack rolls back a stack whose operation has failed, with one of some statuses.
+func (s *Server) rollBack(ctx context.Context, req proto.Message, name string, operation *statev1.StackOperation, from string) error {
 	defer s.wake()
 	_, err := service.Change(ctx, s.cfg.Config, req, service.On(stackNamed, name, func(v *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*cfnv1.EmptyResponse], error) {
 		stack := proto.CloneOf(r.GetStack())
 		status := stack.Stack.GetStackStatus()
-		if !strings.Contains(strings.Join(from, " "), status) {
+		if !has(from, status) {
 			return nil, invalid("Stack:%s is in %s state and can not be rolled back.", stack.Stack.GetStackId(), status)
 		}
 		stack.Operation = operation

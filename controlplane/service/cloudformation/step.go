@@ -3,6 +3,9 @@ package cloudformation
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/base32"
+	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
@@ -34,6 +37,9 @@ type step struct {
 	wrote       bool   // a call has changed something
 	note        string // for the event: what the resource lacks
 	err         error  // of the first call that has failed
+	undoing     bool   // what it takes back may not have been done
+	// ended, if it isn't nil, reports whether the operation is not wanted any more.
+	ended func() bool
 }
 
 // from takes a resource as it was left: its id, its attributes and, if the step has none, its properties.
@@ -54,6 +60,13 @@ func (s *step) service() string {
 
 // noun returns what operations call a type.
 func (s *step) noun() string { return cmp.Or(s.row.noun, s.kind[strings.LastIndex(s.kind, ":")+1:]) }
+
+// random returns 12 characters for a name of the resource's own. They are the same if another node
+// repeats the step, so that it repeats the same calls.
+func (s *step) random() string {
+	sum := sha256.Sum256([]byte(s.operation + "/" + s.id))
+	return base32.StdEncoding.EncodeToString(sum[:])[:12]
+}
 
 // create makes the resource. What the creation can't set, an update does.
 func (s *step) create() error {
@@ -89,6 +102,26 @@ func (s *step) update() error {
 	s.retag()
 	return s.err
 }
+
+// tryUpdate is update, but takes back what it has done if it fails: most updates are several calls.
+// stuck means that this has failed, too.
+func (s *step) tryUpdate() (stuck bool, err error) {
+	back := *s
+	back.old, back.values = s.values, maps.Clone(s.old)
+	if err = s.update(); err == nil || !s.wrote {
+		return false, err
+	}
+	back.calls, back.undoing = s.calls+undoCalls, true
+	return back.update() != nil, err
+}
+
+// These are added to the numbers of calls, which are their invocation ids, to keep those apart that
+// one operation makes for one resource.
+const (
+	undoCalls    = 500
+	removeCalls  = 1000
+	restoreCalls = 2000
+)
 
 // remove deletes the resource.
 func (s *step) remove() error {
@@ -157,11 +190,32 @@ func (s *step) change(operation string) {
 		}
 	}
 	for _, name := range changes {
-		more[cmp.Or(otherNames[name], name)] = s.values[name]
+		more[cmp.Or(otherNames[name], name)] = or(s.values[name], initial(name, s.old[name]))
 	}
 	if len(more) > 0 {
 		s.do(operation, more)
 	}
+}
+
+// initial returns what a property becomes that the template has no more: operations leave alone
+// what they aren't told. was is its last value.
+func initial(name string, was any) any {
+	if v, ok := initials[plainName(name)]; ok {
+		return v
+	}
+	switch was.(type) {
+	case string:
+		return ""
+	case bool:
+		return false
+	case json.Number:
+		return json.Number("0")
+	case []any:
+		return []any{}
+	case map[string]any:
+		return values{}
+	}
+	return nil
 }
 
 // known returns what the step can tell an operation, by the names of members.
@@ -381,12 +435,16 @@ func (s *step) setApart() {
 	for part := range strings.FieldsSeq(s.row.apart) {
 		words := strings.Split(part+"::", ":")
 		set, unset, _ := strings.Cut(words[1], "/")
+		now := s.values
+		if name := words[0]; unset == "" && now[name] == nil && s.old[name] != nil {
+			now = merged(now, values{name: initial(name, s.old[name])})
+		}
 		calls := func(operation string, of values) []any { return s.requests(operation, words[0], words[2], of) }
 		for _, in := range lacking(calls(unset, s.values), calls(unset, s.old)) {
-			s.drop(s.service()+"."+unset, in.(values))
+			s.runBut(s.service()+"."+unset, in.(values), func(err error) bool { return gone(err) || s.undoing && !unavailable(err) })
 		}
-		for _, in := range lacking(calls(set, s.old), calls(set, s.values)) {
-			s.run(s.service()+"."+set, in.(values))
+		for _, in := range lacking(calls(set, s.old), calls(set, now)) {
+			s.runBut(s.service()+"."+set, in.(values), func(err error) bool { return s.undoing && strings.HasSuffix(apierr.FromGRPC(err).Code, "Duplicate") })
 		}
 	}
 }
@@ -431,7 +489,7 @@ func lacking(list, from []any) []any {
 func (s *step) undo() {
 	if s.wrote && s.physical != "" {
 		s.err = nil
-		s.calls += 500 // apart from those that have made it
+		s.calls += undoCalls
 		_ = s.remove() // the failure of the creation is what counts
 	}
 }
@@ -442,6 +500,9 @@ func gone(err error) bool {
 	return e != nil && (e.Kind == apierr.KindNotFound || strings.Contains(e.Code, "NotFound") || strings.Contains(e.Code, "NoSuch"))
 }
 
+// unavailable reports whether a service could not even be asked.
+func unavailable(err error) bool { return apierr.FromGRPC(err).Kind == apierr.KindUnavailable }
+
 // again removes a resource and makes it anew, as one that operations can't change.
 func again(s *step) {
 	before := *s
@@ -449,7 +510,7 @@ func again(s *step) {
 	if err := before.remove(); !gone(err) {
 		s.err = err
 	}
-	s.calls = before.calls
+	s.calls, s.wrote = before.calls, before.wrote
 	if s.err == nil {
 		s.err = s.create()
 	}
@@ -457,7 +518,7 @@ func again(s *step) {
 
 // unset takes a resource from what uses it.
 func unset(s *step) {
-	s.old, s.values = s.values, values{}
+	s.old, s.values = s.values, only(s.values, "AssumeRolePolicyDocument") // which a role can't lack
 	s.setApart()
 }
 

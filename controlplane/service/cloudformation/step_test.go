@@ -51,3 +51,11 @@ func TestOperations(t *testing.T) {
 		}
 	}
 }
+
+// A node that repeats the step of another one must repeat its calls, or it makes a second resource.
+func TestNamesAreRepeated(t *testing.T) {
+	name := func(operation, id string) string { return (&step{operation: operation, id: id}).random() }
+	if first := name("one", "Role"); first != name("one", "Role") || first == name("two", "Role") || first == name("one", "Other") {
+		t.Errorf("%s is not the name of this resource in this operation alone", first)
+	}
+}

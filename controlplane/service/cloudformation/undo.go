@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -26,7 +28,7 @@ func (o *operationRun) remove(r *statev1.StackResource, state *statev1.StackReso
 		return nil
 	}
 	step := o.step(r.GetType(), r.GetLogicalId(), nil).from(state)
-	step.calls = 1000 // apart from those that have made it
+	step.calls = removeCalls
 	if err := step.remove(); err != nil && !gone(err) {
 		return err
 	}
@@ -38,6 +40,9 @@ func (o *operationRun) discard(ids []string, kept func(*statev1.StackResource) b
 	for _, id := range ids {
 		r := o.resources[id]
 		physical := r.GetState().GetPhysicalId()
+		if r.GetReplaced() { // by an update that has failed
+			o.dispose(r, kept(r))
+		}
 		switch {
 		case kept(r):
 			o.forget(r, "DELETE_SKIPPED")
@@ -76,41 +81,62 @@ func (o *operationRun) delete() {
 	o.turn(deleteComplete, "", true)
 }
 
+// dispose deletes the one of a replacement that the stack doesn't go on with: r.Before. If its service
+// keeps it, it is no part of the stack any more.
+func (o *operationRun) dispose(r *statev1.StackResource, kept bool) (ok bool) {
+	tell := func(status string) *cfnv1.StackEvent {
+		e := resourceEvent(r, r.GetBefore().GetPhysicalId(), status)
+		e.ResourceProperties = nil // which are those of the other one
+		return e
+	}
+	events := []*cfnv1.StackEvent{tell("DELETE_SKIPPED")}
+	var err error
+	if !kept {
+		events = []*cfnv1.StackEvent{tell(deleteInProgress), tell(deleteComplete)}
+		if err = o.remove(r, r.GetBefore()); err != nil {
+			events[1].ResourceStatus, events[1].ResourceStatusReason = new("DELETE_FAILED"), new(o.refusal(err))
+		}
+	}
+	r.Before, r.Replaced = nil, false
+	o.write(events, []*statev1.Record{resourceRecord(o.key, r)})
+	return err == nil
+}
+
 // cleanUp deletes what an update, or its rollback, has left behind. What can't be deleted stays.
 func (o *operationRun) cleanUp() {
 	if o.err = o.of(o.stack.GetCurrent()); o.err != nil {
 		return
 	}
-	var dropped []string
+	back, whole := strings.HasPrefix(o.stack.GetStack().GetStackStatus(), "UPDATE_ROLLBACK"), true
 	for _, id := range o.deletionOrder() {
 		r := o.resources[id]
-		if r.GetReplaced() {
-			statuses := []string{"DELETE_SKIPPED"}
-			if r.GetUpdateReplacePolicy() == "Delete" {
-				statuses = []string{"DELETE_IN_PROGRESS", "DELETE_COMPLETE"}
-				_ = o.remove(r, r.GetBefore()) // it is no part of the stack any more
-			}
-			var events []*cfnv1.StackEvent
-			for _, status := range statuses {
-				e := resourceEvent(r, r.GetBefore().GetPhysicalId(), status)
-				e.ResourceProperties = nil // which are those of its successor
-				events = append(events, e)
-			}
-			o.write(events, nil)
+		if o.scope.t.resources[id] == nil {
+			whole = o.discard([]string{id}, func(r *statev1.StackResource) bool {
+				return r.GetDeletionPolicy() == "Retain" || r.GetDeletionPolicy() == "RetainExceptOnCreate" && !back
+			}) == nil && whole
+			continue
 		}
-		switch {
-		case o.scope.t.resources[id] == nil:
-			dropped = append(dropped, id)
-		case r.GetBefore() != nil:
-			r.Before, r.Replaced = nil, false
+		was := proto.CloneOf(r)
+		if r.GetReplaced() {
+			if back {
+				r.State, r.Before = r.GetBefore(), r.GetState()
+			}
+			whole = o.dispose(r, !back && r.GetUpdateReplacePolicy() != "Delete") && whole
+		}
+		if r.Before = nil; back {
+			if d, _, err := o.scope.declared(id); err == nil {
+				r.DependsOn, r.DeletionPolicy, r.UpdateReplacePolicy = d.GetDependsOn(), d.GetDeletionPolicy(), d.GetUpdateReplacePolicy()
+			}
+		}
+		if !proto.Equal(was, r) {
 			o.write(nil, []*statev1.Record{resourceRecord(o.key, r)})
 		}
 	}
-	failed := o.discard(dropped, func(r *statev1.StackResource) bool { return strings.HasPrefix(r.GetDeletionPolicy(), "Retain") })
 	switch {
-	case strings.HasPrefix(o.stack.GetStack().GetStackStatus(), "UPDATE_ROLLBACK"):
+	case back:
+		show(o.stack.GetStack(), o.scope.t, o.stack.GetCurrent())
 		o.turn("UPDATE_ROLLBACK_COMPLETE", "", true)
-	case failed != nil:
+	case !whole:
 		o.turn("UPDATE_COMPLETE", "Update successful. One or more resources could not be deleted.", true)
 	default:
 		o.turn("UPDATE_COMPLETE", "", true)
@@ -155,14 +181,16 @@ func (o *operationRun) restore(r *statev1.StackResource) (ok bool) {
 			o.keep(r, now.GetPhysicalId(), "UPDATE_COMPLETE")
 		}
 		return true
-	case r.GetReplaced():
-		r.State, r.Before, r.Replaced = before, nil, false
+	case r.GetReplaced(): // the cleanup goes back to the old one, when nothing needs the new one any more
 		o.keep(r, before.GetPhysicalId(), "UPDATE_COMPLETE")
-		_ = o.remove(r, now) // it is no part of the stack any more
+		return true
+	case slices.Contains(o.stack.GetOperation().GetRetained(), r.GetLogicalId()):
+		r.State, r.Before = before, nil
+		o.keep(r, before.GetPhysicalId(), "UPDATE_COMPLETE Resource skipped during UpdateRollback")
 		return true
 	}
 	step := o.step(r.GetType(), r.GetLogicalId(), nil).from(before)
-	step.calls = 2000 // apart from those of the update
+	step.calls, step.undoing = restoreCalls, strings.HasSuffix(r.GetStatus(), "_FAILED")
 	step.declared, step.old = before.GetDeclared(), decoded(now.GetProperties())
 	if err := step.update(); err != nil {
 		return o.refuse(r, before.GetPhysicalId(), "UPDATE", err)

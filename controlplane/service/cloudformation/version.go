@@ -4,15 +4,16 @@ import (
 	"context"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/internal/partition"
+	"github.com/posternhq/postern/internal/selection"
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -199,11 +200,17 @@ func (s *Server) parameters(ctx context.Context, t *template, given []*cfnv1.Par
 			}
 			value = usual
 		}
-		if err := checkParameter(name, declared, value); err != nil {
-			return nil, err
+		kind, _ := text(declared["Type"])
+		each := []any{value}
+		if kind == "CommaDelimitedList" {
+			each = entries(value)
+		}
+		for _, one := range each {
+			if err := checkParameter(name, declared, one.(string)); err != nil {
+				return nil, err
+			}
 		}
 		p := &cfnv1.Parameter{ParameterKey: new(name), ParameterValue: new(value)}
-		kind, _ := text(declared["Type"])
 		if strings.HasPrefix(kind, "AWS::SSM::Parameter::Value<") {
 			resolved, err := s.parameter(ctx, value)
 			if err != nil {
@@ -217,6 +224,14 @@ func (s *Server) parameters(ctx context.Context, t *template, given []*cfnv1.Par
 		return nil, invalid("Parameters: [%s] must have values", strings.Join(missing, ", "))
 	}
 	return out, nil
+}
+
+// entries returns those of a parameter that is a list.
+func entries(value string) (list []any) {
+	for part := range strings.SplitSeq(value, ",") {
+		list = append(list, strings.TrimSpace(part))
+	}
+	return list
 }
 
 // parameter returns the value of a parameter that SSM keeps.
@@ -241,7 +256,7 @@ func checkParameter(name string, declared map[string]any, value string) error {
 		return failed("must be one of AllowedValues")
 	}
 	if pattern, ok := text(declared["AllowedPattern"]); ok {
-		if matches, err := regexp.MatchString("^(?:"+pattern+")$", value); err == nil && !matches {
+		if java, err := selection.Compile(pattern); err == nil && !java.MatchString(value) {
 			return failed("must match pattern %s", pattern)
 		}
 	}
@@ -249,7 +264,7 @@ func checkParameter(name string, declared map[string]any, value string) error {
 	if declared["Type"] == "Number" && err != nil {
 		return invalid("Parameter '%s' must be a number.", name)
 	}
-	length := float64(len(value))
+	length := float64(utf8.RuneCountInString(value))
 	for _, c := range []struct {
 		key     string
 		is      float64
@@ -284,11 +299,7 @@ func (s *Server) scopeOf(c service.Caller, stack *cfnv1.Stack, t *template, vers
 		}
 		kind, _ := text(t.parameters[p.GetParameterKey()]["Type"])
 		if kind == "CommaDelimitedList" || strings.Contains(kind, "List<") {
-			var list []any
-			for part := range strings.SplitSeq(value, ",") {
-				list = append(list, strings.TrimSpace(part))
-			}
-			values[p.GetParameterKey()] = list
+			values[p.GetParameterKey()] = entries(value)
 		} else {
 			values[p.GetParameterKey()] = value
 		}
