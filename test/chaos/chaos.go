@@ -192,9 +192,6 @@ func run(ctx, asked context.Context, cfg Config, s system, shown *live) (*runner
 		Experiment: cfg.Experiment, Variables: cfg.Variables, Cluster: s, Watch: cfg.Watch, Changed: shown.changed, Inside: s.Inside(cfg.Binary), Environment: s.Environment(cfg.Binary),
 	})
 	stop()
-	if journal != nil && ctx.Err() == nil { // an interrupted terminal interrupts the cluster, too
-		journal.Programs = append(journal.Programs, s.Crashed(ctx, began)...)
-	}
 	if clients != nil {
 		if failed := <-loaded; failed != nil || err != nil {
 			return nil, errors.Join(err, failed)
@@ -203,6 +200,9 @@ func run(ctx, asked context.Context, cfg Config, s system, shown *live) (*runner
 		if stopped := journal.Deviated && cfg.Experiment.Runtime.FailFast || journal.Stopped != nil; asked.Err() == nil && !stopped {
 			lastQuestions(asked, cfg, s, clients, journal)
 		}
+	}
+	if journal != nil && ctx.Err() == nil { // an interrupted terminal interrupts the cluster, too
+		journal.Programs = append(journal.Programs, s.Crashed(ctx, began)...)
 	}
 	if journal != nil && asked.Err() != nil { // perhaps after the last step
 		journal.Status = runner.Interrupted
@@ -267,7 +267,7 @@ func (r *Result) Write(out string, page report.Input) error {
 func DelaysNames(e *experiment.Experiment) bool {
 	return slices.ContainsFunc(slices.Concat(e.Method, e.Rollbacks), func(a *experiment.Activity) bool {
 		p := a.Provider.Postern
-		return p != nil && check.DelaysNames(p.Fault)
+		return p != nil && check.DelaysNames(p.Fault, p.For)
 	})
 }
 

@@ -42,6 +42,7 @@ var threatened = []struct {
 	{"disk leader slow 50ms", []int{1, 2}},
 	{"disk leader hang", []int{1, 2, 11}},
 	{"disk follower full", []int{1, 2, 11}},
+	{"disk nodes lost", []int{1, 2, 11}},
 	{"disk edge1 full", []int{3, 4}},
 
 	{"process leader kill", []int{1, 2, 11, 14}},
@@ -112,7 +113,7 @@ func TestFaults(t *testing.T) {
 				}
 			}
 			if result.Journal.Status != runner.Completed {
-				t.Errorf("the experiment is %s", result.Journal.Status)
+				t.Errorf("the experiment is %s: %s", result.Journal.Status, result.Outcome.Sentence)
 			}
 			for _, v := range result.Verdicts {
 				if v.Result == check.Violated || v.Result == check.NotExercised && slices.Contains(f.guarantees, v.Guarantee) {

@@ -139,8 +139,10 @@ func TestVerdictsOfFaults(t *testing.T) {
 	}{
 		{"pauses: {after: 45}, provider: {type: postern, fault: dns ns1 lag 5s, for: 5s}", 0, 11, check.Held, ""},
 		{"pauses: {after: 45}, provider: {type: postern, fault: dns all lag 48h, for: 5s}", 0, 11, check.NotExercised, "did not wait for DNS servers"},
-		{"pauses: {after: 20}, provider: {type: postern, fault: clock dns1 jump +1h, for: 10s}", 0, 9, check.Held, "did not wait for DNS servers"},
-		{"pauses: {before: 5, after: 20}, provider: {type: postern, fault: clock dns1 jump -1h, for: 10s}", 0, 9, check.Held, ""},
+		{"pauses: {after: 20}, provider: {type: postern, fault: clock dns1 jump +1h, for: 10s}", 0, 9, check.NotExercised, "did not wait for DNS servers"},
+		{"pauses: {before: 5, after: 20}, provider: {type: postern, fault: clock dns1 jump -1h, for: 10s}", 0, 9, check.NotExercised, ""},
+		{"pauses: {after: 10}, provider: {type: postern, fault: clock leader rate 5, for: 10s}", 0, 11, check.NotExercised, "did not wait for DNS servers"},
+		{"pauses: {after: 10}, provider: {type: postern, fault: clock leader rate 1.5, for: 10s}", 0, 11, check.Held, ""},
 		{"provider: {type: postern, fault: links leader followers cut, for: 20s}", 2, 2, check.NotExercised, ""},
 		{"provider: {type: postern, cluster: pause leader}", 0, 2, check.NotExercised, "ended with the experiment after 0.0 s"},
 		{"pauses: {after: 5}, provider: {type: postern, fault: links leader followers cut, for: 20s}", 0, 2, check.Held, "after 5.0 s instead of 20s"},
@@ -156,6 +158,31 @@ func TestVerdictsOfFaults(t *testing.T) {
 		warnings := strings.Join(r.Outcome.Warnings, " ")
 		if r.Outcome.ExitCode != c.code || r.Verdicts[c.guarantee-1].Result != c.want || !strings.Contains(warnings, c.warning) || (warnings == "") != (c.warning == "") {
 			t.Errorf("%s: guarantee %d %s; %s %s", c.step, c.guarantee, r.Verdicts[c.guarantee-1].Result, r.Outcome.Sentence, warnings)
+		}
+	}
+}
+
+// A hypothesis holds neither by calls that are still to fail, nor by a fault that had no time.
+func TestHypothesisOfErrors(t *testing.T) {
+	for step, want := range map[string]string{
+		"pauses: {after: 4}, provider: {type: postern, cluster: pause edges}": "Deviated",
+		"provider: {type: postern, cluster: pause n1}":                        "Nothing was tested",
+		"pauses: {after: 4}, provider: {type: postern, cluster: pause dns1}":  "Held",
+	} {
+		e, mistakes := experiment.Parse([]byte(`
+title: t
+runtime: {hypothesis: {strategy: after-method-only}}
+steady-state-hypothesis: {title: edges answer, probes: [{type: probe, name: errors, tolerance: [0, 1], provider: {type: postern, errors: edges}}]}
+method: [{type: action, name: it, ` + step + "}]"))
+		if len(mistakes) > 0 {
+			t.Fatal(mistakes[0])
+		}
+		r, err := Run(t.Context(), Config{Experiment: e, Seed: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r.Outcome.Headline != want || want == "Deviated" && !strings.Contains(r.Outcome.Sentence, "after the method") {
+			t.Errorf("%s: %s. %s", step, r.Outcome.Headline, r.Outcome.Sentence)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/xml"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/posternhq/postern/test/chaos"
 	"github.com/posternhq/postern/test/chaos/verdict"
@@ -19,6 +20,7 @@ type testSuite struct {
 	Skipped  int        `xml:"skipped,attr"`
 	Time     float64    `xml:"time,attr"`
 	Cases    []testCase `xml:"testcase"`
+	Warnings string     `xml:"system-out,omitempty"`
 }
 
 type testCase struct {
@@ -41,7 +43,7 @@ var unfinished = testSuite{Name: "chaos", Tests: 1, Errors: 1, Cases: []testCase
 
 // writeJUnit writes a test for each finding.
 func writeJUnit(name, title string, result *chaos.Result) error {
-	suite := testSuite{Name: title, Time: result.Journal.Duration, Tests: len(result.Outcome.Findings)}
+	suite := testSuite{Name: title, Time: result.Journal.Duration, Tests: len(result.Outcome.Findings), Warnings: strings.Join(result.Outcome.Warnings, "\n")}
 	for _, f := range result.Outcome.Findings {
 		one := testCase{Name: f.Name, Class: f.Kind}
 		said := &message{Message: f.String()}

@@ -21,7 +21,9 @@ const (
 // Stats are the calls of some clients.
 type Stats struct {
 	Calls, Refused, Failed int
-	latencies              [steps]uint32
+	// Waiting is how long the oldest call has waited that has no answer so far. It is not counted.
+	Waiting   time.Duration
+	latencies [steps]uint32
 }
 
 // Counts reports whether a line is a call that is to be answered well.
@@ -117,12 +119,7 @@ func (t *Tally) Add(l history.Line) {
 	}
 }
 
-// soon is how long a call may wait until it counts, though it has no answer: most shorter ones
-// are about to get it.
-const soon = 100 * time.Millisecond
-
-// Of returns the calls of a process or a role. Those that are waiting for their answers took at
-// least as long as they have waited.
+// Of returns the calls of a process or a role. waiting are all that have no answer so far.
 func (t *Tally) Of(name string, waiting ...history.Line) (s Stats) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -131,8 +128,8 @@ func (t *Tally) Of(name string, waiting ...history.Line) (s Stats) {
 	}
 	for _, l := range waiting {
 		asked := name == All || name == l.Target || name == Role(l.Target)
-		if asked && Counts(l) && time.Duration(l.Return-l.Call)*time.Microsecond > soon {
-			s.Add(l)
+		if asked && Counts(l) {
+			s.Waiting = max(s.Waiting, time.Duration(l.Return-l.Call)*time.Microsecond)
 		}
 	}
 	return s

@@ -31,8 +31,8 @@ func TestTally(t *testing.T) {
 		t.Errorf("edge1 had %d calls", one.Calls)
 	}
 	hanging := history.Line{Kind: history.Invoke, Target: "edge1", Return: 3_000_000, Outcome: history.OK}
-	if one := all.Of("edge1", hanging, history.Line{Kind: history.Invoke, Target: "edge1", Return: 1, Outcome: history.OK}); one.Calls != 501 || one.Quantile(1) < 3*time.Second {
-		t.Errorf("with a call that hangs: %d calls, up to %v", one.Calls, one.Quantile(1))
+	if one := all.Of("edge1", hanging, history.Line{Kind: history.Invoke, Target: "edge1", Return: 1, Outcome: history.OK}); one.Calls != 500 || one.Waiting != 3*time.Second {
+		t.Errorf("with a call that hangs: %d calls, one has waited for %v", one.Calls, one.Waiting)
 	}
 	all.Add(history.Line{Kind: history.Invoke, Target: "edge3", Outcome: history.Refused})
 	if denying := all.Of("edge3"); denying.ErrorRate() != 100 {

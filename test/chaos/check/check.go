@@ -136,6 +136,9 @@ func (c *Checkers) Verdicts() []Verdict {
 func (c *Checkers) Verdict(guarantee int) Verdict {
 	c.mu.Lock()
 	v := c.all[guarantee-1].verdict()
+	if c.faults.disturbed&exercises[guarantee].disturbed == 0 || guarantee == 9 && (c.faults.delayed || c.warnings.edgesOnly) {
+		v.Checked = 0
+	}
 	c.mu.Unlock()
 	v.Guarantee, v.Title = guarantee, Titles[guarantee]
 	switch {
@@ -151,9 +154,10 @@ func (c *Checkers) Verdict(guarantee int) Verdict {
 
 // faults are those in force at the current line.
 type faults struct {
-	brief  time.Duration
-	young  []history.Line // active ones that exercise nothing so far
-	active map[string]history.Line
+	brief     time.Duration
+	young     []history.Line // active ones that have not lasted for that long
+	disturbed parts          // by the others
+	active    map[string]history.Line
 	// imposed has when all who were to have an active fault confirmed it.
 	imposed map[string]int64
 	healed  int64 // when the last one ended
@@ -178,17 +182,18 @@ func (f *faults) add(l history.Line) {
 		if l.Call-young.Call < f.brief.Microseconds() && !endsProcess(young) {
 			return l.Kind == history.Healed && l.Key == young.Key
 		}
-		for guarantee, could := range exercises {
-			if disturbed(young)&could.disturbed != 0 {
-				f.began[guarantee] = max(f.began[guarantee], young.Call)
-			}
-		}
+		f.disturbed |= disturbed(young)
 		return true
 	})
 	switch l.Kind {
 	case history.Fault:
 		f.active[l.Key], f.any = l, true
-		if parsed, err := fault.Parse(l.Value); err == nil && (parsed.Kind == fault.Clock || DelaysNames(parsed)) {
+		for guarantee, could := range exercises {
+			if disturbed(l)&could.disturbed != 0 {
+				f.began[guarantee] = l.Call
+			}
+		}
+		if parsed, err := fault.Parse(l.Value); err == nil && (parsed.Kind == fault.Clock || DelaysNames(parsed, 0)) {
 			f.delayed = true
 		}
 	case history.Machine:

@@ -139,8 +139,8 @@ func TestVerdicts(t *testing.T) {
 		{9, "not forgotten", "16 16 name key=x value=added\n19 19 name key=x value=removed within=100\n300 301 resolve key=x value=10.0.0.1", Violated, 2},
 		{9, "not forgotten long after a fault", crash + "16 16 name key=x value=added\n19 19 name key=x value=removed within=100\n20 20 healed key=1\n300 301 resolve key=x value=10.0.0.1", Violated, 2},
 		{9, "a fault delays the news", crash + "16 16 name key=x value=added\n19 19 name key=x value=removed within=100\n300 301 resolve key=x value=10.0.0.1", Held, 0},
-		{9, "a clock was ahead", "1 1 fault key=1 value=clock_n1_jump_+5m members=n1\n2 2 healed key=1\n16 16 name key=x value=added\n19 19 name key=x value=removed within=100\n300 301 resolve key=x value=10.0.0.1", Held, 0},
-		{9, "the removal lags", "1 1 fault key=1 value=dns_ns1_lag_5m members=clients\n16 16 name key=x value=added\n19 19 name key=x value=removed within=100\n20 20 healed key=1\n300 301 resolve key=x value=10.0.0.1", Held, 0},
+		{9, "a clock was ahead", "1 1 fault key=1 value=clock_n1_jump_+5m members=n1\n2 2 healed key=1\n16 16 name key=x value=added\n19 19 name key=x value=removed within=100\n300 301 resolve key=x value=10.0.0.1", NotExercised, 0},
+		{9, "the removal lags", "1 1 fault key=1 value=dns_ns1_lag_5m members=clients\n16 16 name key=x value=added\n19 19 name key=x value=removed within=100\n20 20 healed key=1\n300 301 resolve key=x value=10.0.0.1", NotExercised, 0},
 		{9, "back again", "16 16 name key=x value=added\n19 19 name key=x value=removed within=100\n20 20 name key=x value=added\n300 301 resolve key=x value=10.0.0.1", NotExercised, 0},
 		{9, "kept for too long", "16 16 name key=x value=added ttl=2\n17 18 resolve key=x value=10.0.0.1 ttl=3", Violated, 1},
 
@@ -227,6 +227,22 @@ func TestBriefFaults(t *testing.T) {
 		if v := all.Verdicts()[1]; v.Result != want {
 			t.Errorf("%s%+v, want %s", faults, v, want)
 		}
+	}
+}
+
+// What was seen in the first moments of a fault counts, once it has lasted.
+func TestFirstMoments(t *testing.T) {
+	all := New(Config{Brief: time.Second})
+	for text := range strings.Lines(`1 2 write key=r value=a version=5
+		3 3 fault key=1 value=disk_n1_slow_100ms members=n1
+		4 5 read key=r value=a version=5
+		6 7 write key=r value=b version=6
+		2000 2000 healed key=1
+		2001 2002 read key=r value=b version=6`) {
+		all.Add(line(t, text))
+	}
+	if v := all.Verdicts()[0]; v.Result != Held {
+		t.Errorf("%+v", v)
 	}
 }
 

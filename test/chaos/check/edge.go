@@ -202,9 +202,7 @@ func (s *snapshots) add(l history.Line) {
 		if l.Kind != history.Invoke || !f.Concerns(l.Target) || l.Call < f.Call {
 			continue
 		}
-		if !slices.ContainsFunc(s.faults.young, spoils) {
-			s.saw()
-		}
+		s.saw()
 		if l.Outcome != history.OK && !s.faults.touched(l) && !s.faults.mayDeny(l) {
 			s.violated("an edge did not go on with its last good snapshot", f, l)
 		}

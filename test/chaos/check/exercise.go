@@ -32,7 +32,7 @@ var exercises = [...]struct {
 	6:  {edges, "bad snapshots for an edge that is called"},
 	7:  {nodes, "a fault that leaves the cluster without a leader, and calls or DNS queries meanwhile"},
 	8:  {edges, "an edge with a staleness bound, cut off from all nodes for longer than that, and calls to it"},
-	9:  {nodes | servers, "a fault of a node or of DNS, and DNS queries after it"},
+	9:  {nodes | servers, "a fault of a node or of DNS, and DNS queries after it. After a wrong clock or a long delay of names, nobody knows when removed ones must be gone"},
 	10: {nodes | edges, "a fault of a node or an edge, a new association after it, and calls by other names at the same time"},
 	11: {nodes | edges | servers, "a fault that ends, and a wait for all edges and DNS servers after it. Where names take long to appear, nobody waits for DNS servers"},
 	12: {nodes, "a fault of a node, and two nodes that are seen with the same version after it"},
@@ -50,10 +50,13 @@ const Quick = 10 * time.Second
 
 // DelaysNames reports whether names that change during a fault may appear or disappear long after
 // its end, or never. That is by design: a change keeps the schedule with which it was committed.
-func DelaysNames(f fault.Fault) bool {
+// lasts is 0 if nobody knows it.
+func DelaysNames(f fault.Fault, lasts time.Duration) bool {
 	switch {
+	case f.Effect == fault.Jump:
+		return f.Time > 0
 	case f.Kind == fault.Clock:
-		return f.Effect == fault.Jump && f.Time > 0
+		return f.Factor > 1 && (lasts == 0 || (f.Factor-1)*lasts.Seconds() > Quick.Seconds())
 	case f.Recorded():
 		return f.Effect == fault.Lost || f.Effect == fault.Reorder || f.Time > Quick
 	}

@@ -24,10 +24,12 @@ const (
 
 // held is a fault of this run.
 type held struct {
-	key  string // in the history
-	done chan struct{}
-	stop context.CancelFunc
-	err  error // set when done is closed
+	fault fault.Fault
+	began time.Time
+	key   string // in the history
+	done  chan struct{}
+	stop  context.CancelFunc
+	err   error // set when done is closed
 }
 
 // wanted and added are the supervisor's commands.
@@ -55,14 +57,14 @@ func (l *Lab) Break(ctx context.Context, f fault.Fault, lasts time.Duration) (fa
 		return fault.Fault{}, err
 	}
 	// Clients notice a fault before the supervisor answers, so it is in the history before.
-	key := l.begins(in.String(), concerned(in))
+	began, key := time.Now(), l.begins(in.String(), concerned(in))
 	var a added
 	if err := l.client.Call(ctx, http.MethodPost, "/faults", wanted{in, leased.Milliseconds()}, &a); err != nil {
 		l.ends(key)
 		return fault.Fault{}, err
 	}
 	holding, stop := context.WithCancel(context.WithoutCancel(ctx))
-	h := &held{done: make(chan struct{}), stop: stop, key: key}
+	h := &held{fault: in, began: began, done: make(chan struct{}), stop: stop, key: key}
 	l.mu.Lock()
 	l.held[a.Fault.ID] = h
 	l.mu.Unlock()
@@ -136,7 +138,34 @@ func (l *Lab) hold(ctx context.Context, id string, h *held, lasts time.Duration)
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*leased)
 	defer cancel()
 	h.err = l.client.Call(ending, http.MethodDelete, "/faults", map[string][]string{"ids": {id}}, nil)
+	if f := h.fault; h.err == nil && f.Kind == fault.Disk && (f.Effect == fault.Lost || f.Effect == fault.Torn) {
+		h.err = l.powerOn(context.WithoutCancel(ctx), h)
+	}
 	l.ends(h.key)
+}
+
+// powerOn starts the nodes again that a torn or lost write has ended, as a power failure does.
+func (l *Lab) powerOn(ctx context.Context, h *held) error {
+	var status processes.Status
+	if err := l.client.Call(ctx, http.MethodGet, "/status", nil, &status); err != nil {
+		return err
+	}
+	var off fault.Targets
+	l.mu.Lock()
+	for _, m := range status.Members {
+		for _, crash := range m.Crashes {
+			if slices.Contains(h.fault.On, m.Name) && crash.Time.After(h.began) && strings.HasPrefix(crash.Why, "signal: killed") {
+				if l.meant[crash.Time.UnixNano()] = true; m.State == processes.Ended && !slices.Contains(off, m.Name) {
+					off = append(off, m.Name)
+				}
+			}
+		}
+	}
+	l.mu.Unlock()
+	if len(off) == 0 {
+		return nil
+	}
+	return l.client.Call(ctx, http.MethodPost, "/restart", processes.Selection{Targets: off}, nil)
 }
 
 // End implements runner.Cluster. It also starts what was killed or paused.

@@ -35,7 +35,9 @@ type Lab struct {
 	members []load.Member
 	held    map[string]*held // the faults of this run, by the supervisor's ids
 	ended   map[string]bool  // processes that were killed or paused
-	serial  int
+	// meant are the ends of processes that faults of this run have asked for, by their times.
+	meant  map[int64]bool
+	serial int
 }
 
 // Open finds the cluster in a folder; "" is the default one.
@@ -44,7 +46,7 @@ func Open(dir string, record *history.Recorder) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Lab{client: client, record: record, held: map[string]*held{}, ended: map[string]bool{}}
+	l := &Lab{client: client, record: record, held: map[string]*held{}, ended: map[string]bool{}, meant: map[int64]bool{}}
 	return l, l.refresh()
 }
 
@@ -200,10 +202,12 @@ func (l *Lab) Crashed(ctx context.Context, since time.Time) []*runner.Run {
 	if err := l.client.Call(ctx, http.MethodGet, "/status", nil, &status); err != nil {
 		return []*runner.Run{runner.Crashed("the cluster", time.Now(), err.Error())}
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	var out []*runner.Run
 	for _, m := range status.Members {
 		for _, crash := range m.Crashes {
-			if crash.Time.After(since) {
+			if crash.Time.After(since) && !l.meant[crash.Time.UnixNano()] {
 				out = append(out, runner.Crashed(m.Name, crash.Time, "it ended by itself: "+crash.Why))
 			}
 		}

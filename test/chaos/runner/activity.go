@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/sched"
-	"github.com/posternhq/postern/test/chaos/calls"
 	"github.com/posternhq/postern/test/chaos/experiment"
 )
 
@@ -90,7 +89,7 @@ func refused(output any, action bool) error {
 		return errors.New("a signal ended its program")
 	} else if program && status != 0 && action {
 		words := strings.TrimSpace(result["stderr"].(string))
-		return fmt.Errorf("it ended with exit code %d: %s", status, words[strings.LastIndexByte(words, '\n')+1:])
+		return errors.New(strings.TrimSuffix(fmt.Sprintf("it ended with exit code %d: %s", status, words[strings.LastIndexByte(words, '\n')+1:]), ": "))
 	}
 	if status >= http.StatusBadRequest && action {
 		return fmt.Errorf("the answer was %d %s", status, http.StatusText(status))
@@ -153,7 +152,7 @@ func (r *run) postern(ctx context.Context, p *experiment.Postern) (any, error) {
 		return map[string]any{"guarantee": p.Guarantee, "holds": holds, "evidence": evidence}, err
 	}
 	if p.Calls != "" {
-		return measure(c.Calls(p.Calls), p)
+		return r.measure(ctx, p)
 	}
 	if p.Operation != "" {
 		names, err := c.Operate(ctx, p.Operation, p.Targets)
@@ -166,8 +165,16 @@ func (r *run) postern(ctx context.Context, p *experiment.Postern) (any, error) {
 	return map[string]any{"fault": broken.String()}, nil
 }
 
-// measure returns a number for a tolerance, with one decimal.
-func measure(s calls.Stats, p *experiment.Postern) (any, error) {
+// measure returns a number for a tolerance, with one decimal. It waits for the calls that are under
+// way: those that hang are the ones that it is about.
+func (r *run) measure(ctx context.Context, p *experiment.Postern) (any, error) {
+	began := r.cfg.Sched.Now()
+	s := r.cfg.Cluster.Calls(p.Calls)
+	for ; s.Waiting > r.cfg.Sched.Now().Sub(began); s = r.cfg.Cluster.Calls(p.Calls) {
+		if sched.Pause(ctx, r.cfg.Sched, 20*time.Millisecond); ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+	}
 	number := s.ErrorRate()
 	switch {
 	case s.Calls == 0:

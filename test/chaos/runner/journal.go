@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/buildinfo"
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/test/chaos/experiment"
 )
 
@@ -100,6 +101,11 @@ func (r *Run) Dry() bool { return r.dry }
 
 // Broke reports whether the activity may have disturbed the system.
 func (r *Run) Broke() bool { return r.broke }
+
+// Killed reports whether the activity has ended a process of the cluster, which takes no time.
+func (r *Run) Killed() bool {
+	return r.fault != nil && (r.fault.Operation == "kill" || r.fault.Fault.Effect == fault.Kill)
+}
 
 // Crashed is the entry of a process that has ended though nobody ended it.
 func Crashed(name string, at time.Time, why string) *Run {

@@ -100,8 +100,8 @@ func Of(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict,
 			add("step", r.Name(), NotDone, Observed(r))
 		default:
 			output, _ := r.Output.(map[string]any)
-			if asked, ok := output["guarantee"].(int); ok && !cfg.Running && resultOf(asked, guarantees) == check.NotExercised {
-				add("step", r.Name(), NotChecked, fmt.Sprintf(notExercised, asked))
+			if asked, ok := output["guarantee"].(int); ok && !cfg.Running && verdictOf(asked, guarantees).Result == check.NotExercised {
+				add("step", r.Name(), NotChecked, notExercised(verdictOf(asked, guarantees)))
 			}
 		}
 	}
@@ -111,7 +111,7 @@ func Of(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict,
 	if stopped := j.Status == runner.Interrupted || j.Deviated && e.Runtime.FailFast; !stopped {
 		for i, r := range j.Run {
 			switch why, untested := cutShort(j, r); {
-			case untested && i == len(j.Run)-1:
+			case untested && !slices.ContainsFunc(j.Run[i+1:], func(later *runner.Run) bool { return later.ToleranceMet != nil }):
 				add("step", r.Name(), NotDone, why)
 			case why != "":
 				cfg.Warnings = append(cfg.Warnings, fmt.Sprintf("Of the step %q, %s.", r.Name(), why))
@@ -211,33 +211,41 @@ func hypothesis(e *experiment.Experiment, j *runner.Journal, guarantees []check.
 	}
 	for _, probe := range e.Hypothesis.Probes {
 		if p := probe.Provider.Postern; p != nil && p.Guarantee > 0 {
-			switch result := resultOf(p.Guarantee, guarantees); {
-			case result == check.Violated:
+			switch v := verdictOf(p.Guarantee, guarantees); {
+			case v.Result == check.Violated:
 				out.Result, out.Why = Deviated, fmt.Sprintf("guarantee %d was violated", p.Guarantee)
 				return out
 			case running: // a fault may still come
-			case result == check.NotExercised:
-				out.Result, out.Why = NotChecked, fmt.Sprintf(notExercised, p.Guarantee)
+			case v.Result == check.NotExercised:
+				out.Result, out.Why = NotChecked, notExercised(v)
 			}
 		}
 	}
-	broke := slices.ContainsFunc(j.Run, (*runner.Run).Broke) || states.Recovered != nil && slices.ContainsFunc(j.Rollbacks, (*runner.Run).Broke)
+	broke := slices.ContainsFunc(j.Run, func(r *runner.Run) bool {
+		lasted, _, ok := j.Lasted(r)
+		return r.Broke() && (!ok || lasted >= Brief || r.Killed())
+	}) || states.Recovered != nil && slices.ContainsFunc(j.Rollbacks, (*runner.Run).Broke)
 	if out.Result == Held && !running && !broke {
 		out.Result, out.Why = NotExercised, "nothing was broken"
+		if slices.ContainsFunc(j.Run, (*runner.Run).Broke) {
+			out.Why += " for as long as a second"
+		}
 	}
 	return out
 }
 
-const notExercised = "guarantee %d was not exercised: nothing in this run could have broken it, or nothing was seen after that"
+func notExercised(v check.Verdict) string {
+	return strings.TrimSuffix(fmt.Sprintf("guarantee %d was not exercised: %s", v.Guarantee, v.Why), ": ")
+}
 
-// resultOf returns the result of a guarantee. Without a load, there are no verdicts.
-func resultOf(guarantee int, all []check.Verdict) check.Result {
+// verdictOf returns the verdict on a guarantee. Without a load, there are none.
+func verdictOf(guarantee int, all []check.Verdict) check.Verdict {
 	for _, v := range all {
 		if v.Guarantee == guarantee {
-			return v.Result
+			return v
 		}
 	}
-	return check.NotExercised
+	return check.Verdict{Guarantee: guarantee, Result: check.NotExercised}
 }
 
 // tell makes the sentence of findings that are in order.
