@@ -31,8 +31,8 @@ type notifier struct {
 	secondary string
 	logger    *slog.Logger
 
-	wake chan struct{} // capacity 1: serials may have grown
-	told map[string]uint32
+	wake     chan struct{} // capacity 1: serials may have grown
+	notified map[string]uint32
 }
 
 // newNotifier returns a notifier for an authority that is already listening. It
@@ -46,7 +46,7 @@ func (s *Server) newNotifier(number int, secondary string) *notifier {
 		secondary: secondary,
 		logger:    s.cfg.Logger.With("place", s.authorityID(number)),
 		wake:      make(chan struct{}, 1),
-		told:      make(map[string]uint32),
+		notified:  make(map[string]uint32),
 	}
 	signal(n.wake)
 	return n
@@ -91,7 +91,7 @@ func (n *notifier) tell(ctx context.Context) {
 	if left := n.pending(); len(left) > 0 && ctx.Err() == nil {
 		n.logger.Warn("secondary does not answer notifications", "secondary", n.secondary, "zones", len(left))
 		for apex, serial := range left {
-			n.told[apex] = serial
+			n.notified[apex] = serial
 		}
 	}
 }
@@ -101,7 +101,7 @@ func (n *notifier) tell(ctx context.Context) {
 func (n *notifier) pending() map[string]uint32 {
 	serials := n.authority.Serials()
 	for apex, serial := range serials {
-		if told, ok := n.told[apex]; ok && told == serial {
+		if notified, ok := n.notified[apex]; ok && notified == serial {
 			delete(serials, apex)
 		}
 	}
@@ -149,7 +149,7 @@ func (n *notifier) round(ctx context.Context, zones map[string]uint32, wait time
 		// Any response confirms the notification, whatever its rcode (RFC 1996, 4.8).
 		apex := open[m.Id]
 		delete(open, m.Id)
-		n.told[apex] = zones[apex]
+		n.notified[apex] = zones[apex]
 		if m.Rcode != dns.RcodeSuccess {
 			n.logger.Debug("secondary refuses notification", "secondary", n.secondary, "zone", apex, "rcode", dns.RcodeToString[m.Rcode])
 		}

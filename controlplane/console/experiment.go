@@ -12,23 +12,23 @@ func (v *visit) experiment() error {
 	if v.cfg.Supervisor == nil {
 		return apierr.NotFound("There are no experiments here: `postern chaos run` needs a cluster that `postern cluster up` starts, or starts one itself")
 	}
-	var told struct {
+	var latest struct {
 		Title         string
 		Running, Died bool
 		Page          []byte
 	}
-	if err := v.cfg.Supervisor.Call(v.ctx, http.MethodGet, "/experiment", nil, &told); err != nil {
+	if err := v.cfg.Supervisor.Call(v.ctx, http.MethodGet, "/experiment", nil, &latest); err != nil {
 		return apierr.New(apierr.KindUnavailable, "", "%v", err)
 	}
 	page := frame{Title: "Experiment", Every: seldom, Data: struct {
 		Running, Died bool
 		DirFlag       string
 		Report        template.HTML
-	}{told.Running, told.Died, v.cfg.Supervisor.DirFlag(), template.HTML(told.Page)}} //nolint:gosec // only who may break the cluster can write it, and no page runs foreign scripts
-	if told.Title != "" {
-		page.Title = told.Title
+	}{latest.Running, latest.Died, v.cfg.Supervisor.DirFlag(), template.HTML(latest.Page)}} //nolint:gosec // only who may break the cluster can write it, and no page runs foreign scripts
+	if latest.Title != "" {
+		page.Title = latest.Title
 	}
-	if told.Running {
+	if latest.Running {
 		page.Every = often
 	}
 	return v.show("experiment", page)

@@ -36,7 +36,7 @@ func (b *Barrier) Wait(ctx context.Context, index uint64, kinds []string, progre
 	w := &waiting{b: b, election: election, index: index, counts: counts, began: b.cfg.Sched.Now()}
 	w.consider(v)
 	said := -1 // number of blocking places at the last call of progress
-	var told time.Time
+	var reportedAt time.Time
 	for {
 		// Get the channel before looking, to miss no change.
 		stored := b.cfg.Store.Watch()
@@ -55,9 +55,9 @@ func (b *Barrier) Wait(ctx context.Context, index uint64, kinds []string, progre
 			return w.response(found), nil
 		}
 		if progress != nil && said != len(found.blocking) {
-			if since := b.cfg.Sched.Now().Sub(told); since >= progressEvery {
+			if since := b.cfg.Sched.Now().Sub(reportedAt); since >= progressEvery {
 				progress(w.response(found))
-				said, told = len(found.blocking), b.cfg.Sched.Now()
+				said, reportedAt = len(found.blocking), b.cfg.Sched.Now()
 			} else {
 				found.again = sooner(found.again, progressEvery-since)
 			}

@@ -49,9 +49,9 @@ func (r Record) find(day int32) (int, bool) {
 	return slices.BinarySearchFunc(r.GetDays(), day, func(d *statev1.UsageDay, day int32) int { return int(d.GetDay()) - int(day) })
 }
 
-// standing returns how the quota stands at the end of a day: what remains, and the limit
+// quotaAt returns how the quota stands at the end of a day: what remains, and the limit
 // that it was counted from, nil if it was set by hand.
-func (r Record) standing(day int32) (remaining int64, limit *int64) {
+func (r Record) quotaAt(day int32) (remaining int64, limit *int64) {
 	i, ok := r.find(day)
 	if !ok {
 		i--
@@ -62,9 +62,9 @@ func (r Record) standing(day int32) (remaining int64, limit *int64) {
 	return r.Days[i].GetRemaining(), r.Days[i].Limit
 }
 
-// now is standing under the plan's current limit.
+// now is quotaAt under the plan's current limit.
 func (r Record) now(day int32) (remaining int64, limit *int64) {
-	remaining, limit = r.standing(day)
+	remaining, limit = r.quotaAt(day)
 	if limit != nil {
 		remaining, limit = remaining+r.limit()-*limit, new(r.limit())
 	}
@@ -105,7 +105,7 @@ func (r Record) Day(day, today int32) (used, remaining int64) {
 	if i, ok := r.find(day); ok {
 		used = r.Days[i].GetUsed()
 	}
-	remaining, _ = r.standing(day)
+	remaining, _ = r.quotaAt(day)
 	if day >= today {
 		remaining, _ = r.now(day)
 	}

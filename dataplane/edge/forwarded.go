@@ -24,10 +24,10 @@ var (
 // keeps what the client sent, as proxies before it do; only its last address is certain.
 // Requests to private APIs tell the endpoint in place of port, protocol and trace.
 func (q *request) forwarded(r *http.Request) {
-	if q.told {
+	if q.hasForwardedHeaders {
 		return // to the authorizer's function
 	}
-	q.told = true
+	q.hasForwardedHeaders = true
 	h := r.Header
 	for _, name := range onlyOurs {
 		delete(h, name)

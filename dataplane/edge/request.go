@@ -60,16 +60,16 @@ type request struct {
 	body      body
 
 	// For the call of the backend and the response.
-	head     *http.Request // from the beginning
-	sent     string        // its method, as it was sent
-	outgoing integration.Call
-	out      recorder
-	cached   cached
-	refused  verdict  // why the gateway answers itself, once it does
-	record   *record  // for the logs; nil if the stage has none
-	told     bool     // the headers have what backends learn about the connection
-	missing  []string // required parameters
-	reason   string   // for the log
+	head                *http.Request // from the beginning
+	sent                string        // its method, as it was sent
+	outgoing            integration.Call
+	out                 recorder
+	cached              cached
+	refused             verdict  // why the gateway answers itself, once it does
+	record              *record  // for the logs; nil if the stage has none
+	hasForwardedHeaders bool     // the headers have what backends learn about the connection
+	missing             []string // required parameters
+	reason              string   // for the log
 
 	requestID  string
 	extendedID string

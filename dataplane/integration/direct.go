@@ -247,9 +247,9 @@ func (d *direct) connect(ctx context.Context, r *http.Request) (*line, error) {
 	return l, nil
 }
 
-// settling is how long a connection is idle before it carries a request that can't be repeated:
+// minIdle is how long a connection is idle before it carries a request that can't be repeated:
 // some backends close each connection after an answer, without having said so.
-const settling = 10 * time.Millisecond
+const minIdle = 10 * time.Millisecond
 
 // take returns an idle connection to a backend, nil if there is none for the request.
 func (d *direct) take(to origin, safe bool) *line {
@@ -260,7 +260,7 @@ func (d *direct) take(to origin, safe bool) *line {
 		if !safe {
 			at = slices.IndexFunc(all, func(l *line) bool { return time.Since(l.since) <= d.once })
 		}
-		if at < 0 || safe && time.Since(all[at].since) > idleTimeout || !safe && time.Since(all[at].since) < settling {
+		if at < 0 || safe && time.Since(all[at].since) > idleTimeout || !safe && time.Since(all[at].since) < minIdle {
 			d.mu.Unlock()
 			return nil
 		}

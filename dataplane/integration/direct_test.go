@@ -183,7 +183,7 @@ func TestConnectionsSettle(t *testing.T) {
 		if d.take(to, false) != nil {
 			t.Error("a connection that was used just before carries a POST")
 		}
-		time.Sleep(settling)
+		time.Sleep(minIdle)
 		d.keep(all[1])
 		d.keep(all[2])
 		for _, c := range []struct {

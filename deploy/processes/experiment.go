@@ -31,16 +31,16 @@ const (
 
 // experiments has the last experiment.
 type experiments struct {
-	mu         sync.Mutex
-	last       Experiment
-	told, read time.Time
-	next       chan struct{} // closed by the next reader; nil if nobody waits for one
+	mu              sync.Mutex
+	last            Experiment
+	updatedAt, read time.Time
+	next            chan struct{} // closed by the next reader; nil if nobody waits for one
 }
 
 // current returns the last experiment; e.mu is held.
 func (e *experiments) current() Experiment {
 	out := e.last
-	if out.Running && time.Since(e.told) >= silentFor {
+	if out.Running && time.Since(e.updatedAt) >= silentFor {
 		out.Running, out.Died = false, true
 	}
 	return out
@@ -72,7 +72,7 @@ func (e *experiments) tell(ctx context.Context, in Experiment) (any, error) {
 	if in.Page == nil {
 		in.Page = now.Page
 	}
-	e.last, e.told = in, time.Now()
+	e.last, e.updatedAt = in, time.Now()
 	var next chan struct{}
 	watched := time.Since(e.read) < readEvery
 	if watched && !in.Running {

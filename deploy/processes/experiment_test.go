@@ -43,21 +43,21 @@ func TestExperiment(t *testing.T) {
 		}
 
 		// Whoever watches sees the outcome before the run, and perhaps the cluster, ends.
-		told := make(chan struct{})
+		updatedAt := make(chan struct{})
 		go func() {
 			tell(Experiment{Title: "a", Began: began, Page: []byte("outcome")})
-			close(told)
+			close(updatedAt)
 		}()
 		synctest.Wait()
 		select {
-		case <-told:
+		case <-updatedAt:
 			t.Error("the outcome did not wait for its reader")
 		default:
 		}
 		if x := shown(); x.Running || string(x.Page) != "outcome" {
 			t.Errorf("shows %+v", x)
 		}
-		<-told
+		<-updatedAt
 
 		// The next one begins anew, and one that has died does not run.
 		if by := tell(Experiment{Title: "b", Began: began.Add(1), Running: true}); by != "" || e.running() != "b" || len(shown().Page) > 0 {

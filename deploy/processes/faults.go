@@ -71,10 +71,10 @@ type Faults struct {
 	mux  *http.ServeMux
 	wake chan struct{}
 
-	mu   sync.Mutex
-	held []*lease
-	made int
-	told map[string]bool // members that have faults, as far as is known
+	mu     sync.Mutex
+	held   []*lease
+	made   int
+	faulty map[string]bool // members that have faults, as far as is known
 	// turns are held while a member is told, so that an older order never arrives last.
 	turns map[string]*sync.Mutex
 
@@ -97,7 +97,7 @@ type lease struct {
 
 // NewFaults returns Faults without any.
 func NewFaults(cfg FaultsConfig) *Faults {
-	f := &Faults{cfg: cfg, mux: http.NewServeMux(), wake: make(chan struct{}, 1), told: map[string]bool{}, turns: map[string]*sync.Mutex{}}
+	f := &Faults{cfg: cfg, mux: http.NewServeMux(), wake: make(chan struct{}, 1), faulty: map[string]bool{}, turns: map[string]*sync.Mutex{}}
 	f.mux.HandleFunc("GET /faults", answering(func(*http.Request, struct{}) (any, error) { return map[string]any{"faults": f.List()}, nil }))
 	f.mux.HandleFunc("POST /faults", answering(func(r *http.Request, w Wanted) (any, error) { return f.add(r.Context(), w.Fault, &w) }))
 	f.mux.HandleFunc("PUT /faults/{id}", answering(func(r *http.Request, w Wanted) (any, error) { return f.renew(r.PathValue("id"), w.lasting()) }))
@@ -332,7 +332,7 @@ func (f *Faults) expire(ending *sync.WaitGroup) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	next := time.Duration(0)
-	if len(f.held)+len(f.told) > 0 {
+	if len(f.held)+len(f.faulty) > 0 {
 		next = fault.Renew
 	}
 	for _, l := range f.held {
@@ -379,7 +379,7 @@ func concerns(f fault.Fault, name string) bool {
 func (f *Faults) has(name string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.told[name] || slices.ContainsFunc(f.held, func(l *lease) bool { return concerns(l.fault, name) })
+	return f.faulty[name] || slices.ContainsFunc(f.held, func(l *lease) bool { return concerns(l.fault, name) })
 }
 
 // tellPatience limits how long a process may take to answer. A paused one must not keep the
@@ -446,9 +446,9 @@ func (f *Faults) tellOne(ctx context.Context, name string, client fault.Client, 
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(got) > 0 {
-		f.told[name] = true
+		f.faulty[name] = true
 	} else {
-		delete(f.told, name)
+		delete(f.faulty, name)
 	}
 	if len(got) != len(want) {
 		return fmt.Errorf("%d faults are in force, not %d", len(got), len(want))

@@ -47,11 +47,11 @@ type Process struct {
 	// the processes end when it does, on any system: they notice the end of their standard input.
 	home string
 
-	mu    sync.Mutex
-	cmd   *exec.Cmd
-	ended chan struct{}
-	exit  int
-	told  bool // to end
+	mu       sync.Mutex
+	cmd      *exec.Cmd
+	ended    chan struct{}
+	exit     int
+	stopping bool // its end was asked for
 	// crashes are the ends that nobody had asked for.
 	crashes []Crash
 }
@@ -91,7 +91,7 @@ func (p *Process) Start(more ...string) error {
 		return fmt.Errorf("start %s: %w", p.ID, err)
 	}
 	ended := make(chan struct{})
-	p.cmd, p.ended, p.told = cmd, ended, false
+	p.cmd, p.ended, p.stopping = cmd, ended, false
 	go func() {
 		err := cmd.Wait()
 		code := 0
@@ -102,7 +102,7 @@ func (p *Process) Start(more ...string) error {
 		}
 		p.mu.Lock()
 		p.exit = code
-		if !p.told {
+		if !p.stopping {
 			p.crashes = append(p.crashes, Crash{time.Now(), strings.TrimSuffix(cmd.ProcessState.String()+": "+lastWords(p.Log), ": ")})
 		}
 		p.mu.Unlock()
@@ -176,7 +176,7 @@ func (p *Process) PID() int {
 // end sends a signal after which the process is to end.
 func (p *Process) end(send func(*os.Process) error) error {
 	p.mu.Lock()
-	p.told = true
+	p.stopping = true
 	p.mu.Unlock()
 	return p.signal(send)
 }

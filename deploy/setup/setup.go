@@ -58,7 +58,7 @@ type Config struct {
 // Commit commits the settings and creates the accounts, as soon as there is a leader. It
 // returns an error if the cluster refuses them, or ctx ends.
 func Commit(ctx context.Context, client adminv1.AdminClient, cfg Config) ([]Account, error) {
-	if err := retry(ctx, func() error { return settle(ctx, client, cfg) }); err != nil {
+	if err := retry(ctx, func() error { return applySettings(ctx, client, cfg) }); err != nil {
 		return nil, fmt.Errorf("settings: %w", err)
 	}
 	return makeAccounts(ctx, client, cfg.Accounts)
@@ -77,7 +77,7 @@ func retry(ctx context.Context, call func() error) error {
 	}
 }
 
-func settle(ctx context.Context, client adminv1.AdminClient, cfg Config) error {
+func applySettings(ctx context.Context, client adminv1.AdminClient, cfg Config) error {
 	settings := &adminv1.Settings{}
 	if cfg.Settings != nil {
 		settings = proto.CloneOf(cfg.Settings)

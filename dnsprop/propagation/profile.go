@@ -117,13 +117,13 @@ func (p Profile) IsLost(seed uint64, change string, attempt int) bool {
 
 // Pending returns how long a new VPC endpoint stays in the state "pending".
 func (p Profile) Pending(seed uint64, endpoint string) time.Duration {
-	return p.settle(seed, endpoint, stagePending)
+	return p.endpointDelay(seed, endpoint, stagePending)
 }
 
 // Deleting returns how long a deleted VPC endpoint stays visible in the state
 // "deleting".
 func (p Profile) Deleting(seed uint64, endpoint string) time.Duration {
-	return p.settle(seed, endpoint, stageDeleting)
+	return p.endpointDelay(seed, endpoint, stageDeleting)
 }
 
 // Unknown returns how long policies can't name a new user or role.
@@ -131,7 +131,7 @@ func (p Profile) Unknown(seed uint64, id string) time.Duration {
 	return p.Principal.Quantile(uniform(seed, id, 0, stagePrincipal, 0))
 }
 
-func (p Profile) settle(seed uint64, endpoint string, s stage) time.Duration {
+func (p Profile) endpointDelay(seed uint64, endpoint string, s stage) time.Duration {
 	return p.Endpoint.Quantile(uniform(seed, endpoint, 0, s, 0))
 }
 

@@ -61,7 +61,7 @@ func (r *Resolver) Explain(q message.Query, i Inquiry) Inquired {
 		}
 		if targets := rules.forwarding(q.Key, i.At); targets != nil {
 			i.tell(&dnsv1.Link{Name: q.Key, Source: dnsv1.Source_SOURCE_FOREIGN, Forwarded: targets[0].Address})
-			return elsewhere(targets), ""
+			return forwardTo(targets), ""
 		}
 		p := rules.private(q.Key, i.At)
 		switch {

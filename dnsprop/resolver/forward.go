@@ -48,7 +48,7 @@ func (s *rules) ruleFor(name string, at int64) *ForwardRule {
 	return nil
 }
 
-// elsewhere is the reply to a question that others answer.
-func elsewhere(targets []message.Target) message.Reply {
+// forwardTo is the reply to a question that others answer.
+func forwardTo(targets []message.Target) message.Reply {
 	return message.Reply{Rcode: dns.RcodeRefused, Foreign: true, Targets: targets}
 }

@@ -199,7 +199,7 @@ func (r *Resolver) step(rules *rules, q message.Query) (reply message.Reply, fol
 	set := r.cfg.Zones()
 	at := set.At(r.now())
 	if targets := rules.forwarding(q.Key, at); targets != nil {
-		return elsewhere(targets), ""
+		return forwardTo(targets), ""
 	}
 	caches := rules.cachesFor(q.Source)
 	p := rules.private(q.Key, at)

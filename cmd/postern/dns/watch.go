@@ -33,7 +33,7 @@ const maxBars = 32
 func (c *traceCmd) watch(ctx context.Context, g *cli.Globals, client adminv1.AdminClient) error {
 	interactive := cli.IsTerminal(g.Stderr) && g.Output == "text"
 	bars := cli.Screen{W: g.Stderr}
-	told := map[string]string{}
+	shown := map[string]string{}
 	for {
 		answer, err := client.FollowDnsChanges(ctx, &adminv1.FollowDnsChangesRequest{Subject: c.Subject})
 		if err != nil {
@@ -48,7 +48,7 @@ func (c *traceCmd) watch(ctx context.Context, g *cli.Globals, client adminv1.Adm
 		if interactive {
 			bars.Draw(barRows(all, answer.GetUnreached()))
 		} else {
-			tell(g, all, told)
+			tell(g, all, shown)
 		}
 		if !slices.ContainsFunc(all, func(s progress.Step) bool { return !s.Over() }) {
 			bars.Clear()
@@ -71,13 +71,13 @@ func (c *traceCmd) watch(ctx context.Context, g *cli.Globals, client adminv1.Adm
 }
 
 // tell prints a line for each place whose state has changed since its last line.
-func tell(g *cli.Globals, all []progress.Step, told map[string]string) {
+func tell(g *cli.Globals, all []progress.Step, shown map[string]string) {
 	for _, s := range all {
 		key := s.Change.GetId() + " " + s.Place
-		if told[key] == s.State || told[key] == "" && s.State == progress.Done {
+		if shown[key] == s.State || shown[key] == "" && s.State == progress.Done {
 			continue
 		}
-		told[key] = s.State
+		shown[key] = s.State
 		if g.Output == "json" {
 			j := stepJSON{Time: cli.Timestamp(s.Now), Change: "/change/" + s.Change.GetId(), Place: s.Place, Kind: s.Kind, State: strings.ReplaceAll(s.State, " ", "_")}
 			if !s.Until.IsZero() {

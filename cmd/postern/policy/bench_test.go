@@ -72,7 +72,7 @@ func TestElsewhere(t *testing.T) {
 		used, wall time.Duration
 		want       float64
 	}{{2 * time.Second, 2 * time.Second, 0}, {1500 * time.Millisecond, 2 * time.Second, 25}, {2100 * time.Millisecond, 2 * time.Second, 0}, {0, time.Second, 0}} {
-		if got := elsewhere(c.used, c.wall); got != c.want {
+		if got := lostShare(c.used, c.wall); got != c.want {
 			t.Errorf("%v of %v: %v %%, want %v", c.used, c.wall, got, c.want)
 		}
 	}

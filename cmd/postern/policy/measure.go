@@ -105,15 +105,15 @@ func (b *bench) run(ctx context.Context, processors int, duration time.Duration,
 	n := float64(decisions)
 	return benchRun{
 		Processors: processors, PerSecond: n / elapsed.Seconds(), NS: float64(elapsed.Nanoseconds()) * float64(processors) / n,
-		CPU: float64(used.Nanoseconds()) / n, Elsewhere: elsewhere(used, elapsed*time.Duration(processors)),
+		CPU: float64(used.Nanoseconds()) / n, Elsewhere: lostShare(used, elapsed*time.Duration(processors)),
 		P50: all.percentile(50), P90: all.percentile(90), P99: all.percentile(99), P999: all.percentile(99.9),
 		Bytes: perDecision(after.TotalAlloc-before.TotalAlloc, n), Allocations: perDecision(after.Mallocs-before.Mallocs, n), Batch: b.batch,
 	}, all, nil
 }
 
-// elsewhere returns the percentage of the wall time of processors in which they did not work for
+// lostShare returns the percentage of the wall time of processors in which they did not work for
 // this process, whose goroutines never rest.
-func elsewhere(used, wall time.Duration) float64 {
+func lostShare(used, wall time.Duration) float64 {
 	if used <= 0 || used >= wall {
 		return 0
 	}

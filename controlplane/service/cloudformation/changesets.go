@@ -85,7 +85,7 @@ func (s *scope) besides() any {
 
 // CreateChangeSet implements the service.
 func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSetRequest) (*cfnv1.CreateChangeSetResponse, error) {
-	v, err := s.settle(ctx, req.GetStackName(), patience)
+	v, err := s.awaitEnd(ctx, req.GetStackName(), patience)
 	if err != nil {
 		return nil, err
 	}

@@ -105,9 +105,9 @@ var (
 	stackNamed = missing("Stack [%s] does not exist")
 )
 
-// stackOf returns the stack that a request names, as settle finds it.
+// stackOf returns the stack that a request names, as awaitEnd finds it.
 func (s *Server) stackOf(ctx context.Context, name string, patience time.Duration, find service.Finder) (*state.View, *statev1.Record, error) {
-	v, err := s.settle(ctx, name, patience)
+	v, err := s.awaitEnd(ctx, name, patience)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -138,8 +138,8 @@ func inProgress(status string) bool {
 // asks again only after 30 seconds.
 const patience = 10 * time.Second
 
-// settle returns a View in which a stack has no operation under way, or the newest one.
-func (s *Server) settle(ctx context.Context, name string, patience time.Duration) (*state.View, error) {
+// awaitEnd returns a View in which a stack has no operation under way, or the newest one.
+func (s *Server) awaitEnd(ctx context.Context, name string, patience time.Duration) (*state.View, error) {
 	v, err := service.View(ctx, s.cfg.Config)
 	patient, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

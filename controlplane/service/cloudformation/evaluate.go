@@ -37,7 +37,7 @@ type scope struct {
 	visit func(reference)
 
 	conditions map[string]string // "true" or "false"
-	settling   bool              // only Fn::If is evaluated, by conditions that are known
+	onlyIf     bool              // only Fn::If is evaluated, by conditions that are known
 	err        error             // the first mistake of what is being evaluated
 }
 
@@ -94,7 +94,7 @@ func function(v any) (name string, argument any) {
 var dynamic = pattern.Lazy(`\{\{resolve:(ssm|ssm-secure|secretsmanager):([^}]+)\}\}`)
 
 func (s *scope) value(v any) any {
-	if name, argument := function(v); name != "" && (!s.settling || name == "Fn::If" || argument == "AWS::NoValue") {
+	if name, argument := function(v); name != "" && (!s.onlyIf || name == "Fn::If" || argument == "AWS::NoValue") {
 		if _, ok := argument.(string); ok || name != "Condition" {
 			return s.call(name, argument)
 		}
@@ -113,7 +113,7 @@ func (s *scope) value(v any) any {
 	case map[string]any:
 		m := make(map[string]any, len(v))
 		for _, key := range slices.Sorted(maps.Keys(v)) {
-			if s.settling && (key == "StageName" || key == "Domain") { // SAM names resources after what is written there
+			if s.onlyIf && (key == "StageName" || key == "Domain") { // SAM names resources after what is written there
 				m[key] = v[key]
 			} else if value := s.value(v[key]); value != (noValue{}) {
 				m[key] = value

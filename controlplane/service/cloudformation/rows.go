@@ -31,8 +31,8 @@ type row struct {
 
 	// These replace the usual operations.
 	create, update, remove func(*step)
-	// settle does what else there is to do after create and update.
-	settle func(*step)
+	// finish does what else there is to do after create and update.
+	finish func(*step)
 	// apart are the properties that these operations don't set. PROPERTY:SET/UNSET:MEMBER has operations
 	// of its own, for each value of a list: it is that member, the one with the name of the property, or
 	// has members itself.
@@ -73,22 +73,22 @@ var rows = map[string]row{
 	"AWS::EC2::EIP":                         {id: "AllocationId", ref: "{public_ip}", tag: "elastic-ip", idle: "InstanceId IpamPoolId PublicIpv4Pool TransferAddress", create: making("AllocateAddress"), remove: releaseAddress},
 	"AWS::EC2::InternetGateway":             {id: "InternetGatewayId", tag: "internet-gateway"},
 	"AWS::EC2::NatGateway":                  {id: "NatGatewayId", tag: "natgateway", read: "DescribeNatGateways nat_gateways", wait: true, idle: "MaxDrainDurationSeconds"},
-	"AWS::EC2::Route":                       {ref: "{RouteTableId}|{DestinationCidrBlock}{DestinationIpv6CidrBlock}{DestinationPrefixListId}", settle: routeAttributes, update: again},
+	"AWS::EC2::Route":                       {ref: "{RouteTableId}|{DestinationCidrBlock}{DestinationIpv6CidrBlock}{DestinationPrefixListId}", finish: routeAttributes, update: again},
 	"AWS::EC2::RouteTable":                  {id: "RouteTableId", tag: "route-table"},
 	"AWS::EC2::SecurityGroup":               {id: "GroupId", name: "GroupName", longest: 255, tag: "security-group", create: createGroup, apart: rulesOfGroups},
 	"AWS::EC2::SecurityGroupEgress":         {create: createRule, update: describeRule, remove: removeRule},
 	"AWS::EC2::SecurityGroupIngress":        {create: createRule, update: describeRule, remove: removeRule},
-	"AWS::EC2::Subnet":                      {id: "SubnetId", tag: "subnet", read: "DescribeSubnets subnets", settle: subnetAttributes, apart: "MapPublicIpOnLaunch:ModifySubnetAttribute", idle: idleOfSubnets},
+	"AWS::EC2::Subnet":                      {id: "SubnetId", tag: "subnet", read: "DescribeSubnets subnets", finish: subnetAttributes, apart: "MapPublicIpOnLaunch:ModifySubnetAttribute", idle: idleOfSubnets},
 	"AWS::EC2::SubnetRouteTableAssociation": {id: "AssociationId", create: making("AssociateRouteTable"), remove: calling("DisassociateRouteTable")},
-	"AWS::EC2::VPC":                         {id: "VpcId", tag: "vpc", read: "DescribeVpcs vpcs", settle: vpcAttributes, apart: "EnableDnsSupport:ModifyVpcAttribute EnableDnsHostnames:ModifyVpcAttribute", idle: "Ipv4IpamPoolId VpcEncryptionControl"},
-	"AWS::EC2::VPCEndpoint":                 {id: "VpcEndpointId", tag: "vpc-endpoint", read: "DescribeVpcEndpoints vpc_endpoints", wait: true, update: updateEndpoint, settle: endpointAttributes, remove: calling("DeleteVpcEndpoints"), usual: values{"PrivateDnsEnabled": false}},
+	"AWS::EC2::VPC":                         {id: "VpcId", tag: "vpc", read: "DescribeVpcs vpcs", finish: vpcAttributes, apart: "EnableDnsSupport:ModifyVpcAttribute EnableDnsHostnames:ModifyVpcAttribute", idle: "Ipv4IpamPoolId VpcEncryptionControl"},
+	"AWS::EC2::VPCEndpoint":                 {id: "VpcEndpointId", tag: "vpc-endpoint", read: "DescribeVpcEndpoints vpc_endpoints", wait: true, update: updateEndpoint, finish: endpointAttributes, remove: calling("DeleteVpcEndpoints"), usual: values{"PrivateDnsEnabled": false}},
 	"AWS::EC2::VPCGatewayAttachment":        {create: attach, update: again, remove: detach},
 	"AWS::EC2::VPNGateway":                  {id: "VpnGatewayId", tag: "vpn-gateway"},
 
 	"AWS::ECR::Repository": {name: "RepositoryName", longest: 256, lower: true, idle: "*"},
 
 	"AWS::IAM::InstanceProfile": {name: "InstanceProfileName", longest: 128, iam: true, apart: "Roles:AddRoleToInstanceProfile/RemoveRoleFromInstanceProfile:RoleName", remove: release},
-	"AWS::IAM::ManagedPolicy":   {id: "PolicyArn", ref: "{arn}", noun: "Policy", name: "ManagedPolicyName", longest: 128, iam: true, settle: managedPolicy, apart: holdersOfPolicies, remove: release},
+	"AWS::IAM::ManagedPolicy":   {id: "PolicyArn", ref: "{arn}", noun: "Policy", name: "ManagedPolicyName", longest: 128, iam: true, finish: managedPolicy, apart: holdersOfPolicies, remove: release},
 	"AWS::IAM::Policy":          {iam: true, create: createInline, update: nothing, apart: holdersOfInline, remove: unset},
 	"AWS::IAM::Role":            {name: "RoleName", longest: 64, iam: true, read: "GetRole role", apart: policiesOfRoles, remove: release},
 
@@ -100,14 +100,14 @@ var rows = map[string]row{
 	"AWS::Lambda::Url":               {ref: "{function_arn}", noun: "FunctionUrlConfig"},
 	"AWS::Lambda::Version":           {ref: "{function_arn}", create: making("PublishVersion"), apart: provisioned, idle: "FunctionScalingConfig RuntimePolicy", remove: calling("DeleteFunction")},
 
-	"AWS::Logs::LogGroup":  {name: "LogGroupName", longest: 512, read: "DescribeLogGroups log_groups", settle: groupAttributes, apart: "RetentionInDays:PutRetentionPolicy/DeleteRetentionPolicy", idle: idleOfLogGroups},
+	"AWS::Logs::LogGroup":  {name: "LogGroupName", longest: 512, read: "DescribeLogGroups log_groups", finish: groupAttributes, apart: "RetentionInDays:PutRetentionPolicy/DeleteRetentionPolicy", idle: idleOfLogGroups},
 	"AWS::Logs::LogStream": {name: "LogStreamName", longest: 512},
 
 	"AWS::Route53::HostedZone":     {id: "Id", create: createZone, update: describeZone, apart: "VPCs:AssociateVPCWithHostedZone/DisassociateVPCFromHostedZone:VPC", idle: "DelegationSetId HostedZoneFeatures QueryLoggingConfig"},
 	"AWS::Route53::RecordSet":      {ref: "{Name}", create: createRecords, update: updateRecords, remove: removeRecords},
 	"AWS::Route53::RecordSetGroup": {create: createRecords, update: updateRecords, remove: removeRecords},
 
-	"AWS::S3::Bucket":       {id: "Bucket", name: "BucketName", longest: 63, lower: true, settle: bucketAttributes, idle: "*"},
+	"AWS::S3::Bucket":       {id: "Bucket", name: "BucketName", longest: 63, lower: true, finish: bucketAttributes, idle: "*"},
 	"AWS::S3::BucketPolicy": {ref: "{Bucket}", create: putBucketPolicy, update: putBucketPolicy, remove: removeBucketPolicy},
 
 	"AWS::SSM::Parameter": {name: "Name", longest: 2048, read: "GetParameter parameter", create: making("PutParameter"), update: overwriteParameter},

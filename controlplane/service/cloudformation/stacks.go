@@ -173,7 +173,7 @@ func (s *Server) UpdateStack(ctx context.Context, req *cfnv1.UpdateStackRequest)
 
 // DeleteStack implements the service.
 func (s *Server) DeleteStack(ctx context.Context, req *cfnv1.DeleteStackRequest) (*cfnv1.EmptyResponse, error) {
-	if _, err := s.settle(ctx, req.GetStackName(), patience); err != nil {
+	if _, err := s.awaitEnd(ctx, req.GetStackName(), patience); err != nil {
 		return nil, err
 	}
 	operation := s.operation(ctx, req.GetClientRequestToken())

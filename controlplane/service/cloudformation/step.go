@@ -95,8 +95,8 @@ func (s *step) update() error {
 		s.await(func() bool { return s.read().get("state") != "pending" })
 	}
 	s.setApart()
-	if s.row.settle != nil && s.err == nil {
-		s.row.settle(s)
+	if s.row.finish != nil && s.err == nil {
+		s.row.finish(s)
 	}
 	s.without(slices.DeleteFunc(s.changed(), func(name string) bool { return !s.isIdle(name) }))
 	s.retag()

@@ -89,7 +89,7 @@ Resources:
 			return map[string]any{"": "api1", "RootResourceId": "root1"}[attribute], nil
 		}
 		var v any
-		if err = s.settle(); err == nil {
+		if err = s.applyConditions(); err == nil {
 			v, err = s.evaluate(s.t.resources["Value"].properties["V"])
 		}
 		got, _ := json.Marshal(v)
@@ -132,7 +132,7 @@ func FuzzTemplate(f *testing.F) {
 			return
 		}
 		s := (&Server{}).scopeOf(service.Caller{Region: "us-west-2"}, &cfnv1.Stack{StackName: new("s"), StackId: new("arn")}, parsed, &statev1.StackVersion{})
-		if s.settle() == nil {
+		if s.applyConditions() == nil {
 			_, _ = plan(s, nil, nil, nil)
 		}
 	})

@@ -48,7 +48,7 @@ func (s *Server) transform(ctx context.Context, scope *scope) (processed string,
 	}
 	scope.t = t
 	if sam {
-		if err := scope.settle(); err != nil {
+		if err := scope.applyConditions(); err != nil {
 			return "", err
 		}
 		if expanded, err = serverless.Expand(scope.t.body, scope.values); err != nil {
@@ -60,24 +60,24 @@ func (s *Server) transform(ctx context.Context, scope *scope) (processed string,
 	return asText(expanded), err
 }
 
-// settle makes the template what its conditions make it: whatever follows needn't know them.
-func (s *scope) settle() (err error) {
+// applyConditions makes the template what its conditions make it: whatever follows needn't know them.
+func (s *scope) applyConditions() (err error) {
 	s.err = nil
 	for name := range s.t.conditions {
 		if s.holds(name); s.err != nil {
 			return s.err
 		}
 	}
-	settling := *s
-	settling.settling = true
-	out := settling.value(s.t.body).(map[string]any)
+	pruned := *s
+	pruned.onlyIf = true
+	out := pruned.value(s.t.body).(map[string]any)
 	resources := mapOf(out["Resources"])
 	for _, all := range []map[string]any{resources, mapOf(out["Outputs"])} {
 		maps.DeleteFunc(all, func(_ string, v any) bool {
 			one, _ := v.(map[string]any)
 			condition, ok := one["Condition"].(string)
 			delete(one, "Condition")
-			return ok && !settling.holds(condition)
+			return ok && !pruned.holds(condition)
 		})
 	}
 	for id := range resources { // to depend on one that isn't there means nothing
@@ -88,10 +88,10 @@ func (s *scope) settle() (err error) {
 			})
 		}
 	}
-	if settling.err == nil {
-		s.t, settling.err = read(out)
+	if pruned.err == nil {
+		s.t, pruned.err = read(out)
 	}
-	return settling.err
+	return pruned.err
 }
 
 // expansion resolves what only exists before a template is processed: loops and inclusions.

@@ -120,7 +120,7 @@ func TestServerless(t *testing.T) {
 					want["error"] = strings.Join(strings.Fields(strings.ReplaceAll(strings.Trim(message, "'\n"), "''", "'")), " ")
 				} else {
 					out := scopeOfText(t, after)
-					if err := out.settle(); err != nil {
+					if err := out.applyConditions(); err != nil {
 						t.Fatal(err)
 					}
 					want = out.t.body

@@ -97,7 +97,7 @@ func (s *Server) version(ctx context.Context, stack *statev1.Stack, in asked) (*
 	if err := t.check(); err != nil {
 		return nil, nil, err
 	}
-	if err := scope.settle(); err != nil {
+	if err := scope.applyConditions(); err != nil {
 		return nil, nil, err
 	}
 	if err := scope.lacking(in.GetTags(), s.cfg.Cluster.StaleView().Settings().GetSkipUnknown()); err != nil {
@@ -314,7 +314,7 @@ func (s *Server) stored(c service.Caller, stack *cfnv1.Stack, version *statev1.S
 		return nil, err
 	}
 	scope := s.scopeOf(c, stack, t, version)
-	return scope, scope.settle()
+	return scope, scope.applyConditions()
 }
 
 // rules checks the assertions of a template about its parameters.

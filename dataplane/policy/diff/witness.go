@@ -170,9 +170,9 @@ func (s *shortening) resource(q *policy.Query) {
 // together.
 var through = []policy.Key{policy.KeySourceVpc, policy.KeySourceVpce, policy.KeyVpcSourceIP, policy.KeySourceIP}
 
-// elsewhere has other values for keys that every call at an edge has. The
+// otherValues has other values for keys that every call at an edge has. The
 // witness does not need such a key only if it works with all these values.
-var elsewhere = map[string][]string{
+var otherValues = map[string][]string{
 	"aws:CurrentTime":     {"2000-01-01T00:00:00Z", "2030-06-15T12:34:56Z", "2099-12-31T23:59:59Z"},
 	"aws:SecureTransport": {"true", "false"},
 	"aws:SourceVpc":       {"vpc-0", "vpc-zzz"},
@@ -232,7 +232,7 @@ func (s *shortening) context(q *policy.Query) {
 func (s *shortening) matters(q *policy.Query, key string) bool {
 	other := *q
 	other.Context = maps.Clone(q.Context)
-	return slices.ContainsFunc(elsewhere[key], func(v string) bool {
+	return slices.ContainsFunc(otherValues[key], func(v string) bool {
 		other.Context[key] = policy.Values{v}
 		return !s.shows(&other)
 	})

@@ -76,8 +76,8 @@ func (r *reader) unexpected(place, key string) {
 	r.warn("Parse issue: attribute %s is unexpected", key)
 }
 
-// elsewhere are members of extensions that have a meaning to APIs of the second version.
-var elsewhere = map[string]bool{"payloadFormatVersion": true, "integrationSubtype": true, "ipAddressType": true, "identitySource": true, "jwtConfiguration": true,
+// ofVersion2 are members of extensions that have a meaning to APIs of the second version.
+var ofVersion2 = map[string]bool{"payloadFormatVersion": true, "integrationSubtype": true, "ipAddressType": true, "identitySource": true, "jwtConfiguration": true,
 	"authorizerPayloadFormatVersion": true, "enableSimpleResponses": true}
 
 // own notes the members of an extension that it doesn't have. AWS ignores them without a word.
@@ -86,7 +86,7 @@ func (t table[M]) own(r *reader, v *document.Value, what string) {
 		return
 	}
 	for _, f := range v.Fields {
-		if !t.has(f.Key) && !elsewhere[f.Key] && !strings.HasPrefix(f.Key, "x-") && f.Key != "$ref" {
+		if !t.has(f.Key) && !ofVersion2[f.Key] && !strings.HasPrefix(f.Key, "x-") && f.Key != "$ref" {
 			r.note("%s has no member %s: ignored (line %d)", what, f.Key, f.At.Line)
 		}
 	}
