@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -190,6 +191,9 @@ const (
 	managed = `arn:aws:iam::aws:policy/`
 )
 
+// fails is a resource that can't be made, after the one with the name It.
+const fails = "\n  Wrong: {Type: AWS::ApiGateway::Resource, DependsOn: It, Properties: {RestApiId: none, ParentId: none, PathPart: x}}\n"
+
 // updates has for resource types the properties that they must have, sets of others, and a set that is
 // refused when a part of it has been done.
 var updates = []struct {
@@ -220,6 +224,16 @@ var updates = []struct {
 		`Variables: {Color: blue}, CacheClusterEnabled: true, CacheClusterSize: "0.5", CanarySetting: {PercentTraffic: 20},
 		 MethodSettings: [{ResourcePath: "/*", HttpMethod: "*", ThrottlingBurstLimit: 6}, {ResourcePath: /pets, HttpMethod: GET, MetricsEnabled: true}, {ResourcePath: /, HttpMethod: PUT, MetricsEnabled: true}]`,
 	}, ""},
+	{"ApiGateway::Deployment", anAPI + `
+  Ready: {Type: AWS::SSM::Parameter, DependsOn: Root, Properties: {Name: ready, Type: String, Value: ok}}`, "RestApiId: !Ref Api, Description: !GetAtt Ready.Value", []string{
+		"", `StageName: dev, StageDescription: {Variables: {a: "1"}, MetricsEnabled: true, ThrottlingRateLimit: 5}`,
+		`StageName: dev, StageDescription: {Variables: {a: "2"}, Description: one}`, `StageName: prod, StageDescription: {Variables: {a: "2"}}`,
+	}, `StageName: test, StageDescription: {LoggingLevel: LOUD}`},
+	{"EC2::SubnetRouteTableAssociation", aVPC + `
+  Subnet: {Type: AWS::EC2::Subnet, Properties: {VpcId: !Ref Vpc, CidrBlock: 10.9.0.0/24, AvailabilityZone: us-west-2a}}
+  One: {Type: AWS::EC2::RouteTable, Properties: {VpcId: !Ref Vpc}}
+  Two: {Type: AWS::EC2::RouteTable, Properties: {VpcId: !Ref Vpc}}`, "SubnetId: !Ref Subnet", []string{`RouteTableId: !Ref One`, `RouteTableId: !Ref Two`}, `RouteTableId: rtb-0123456789abcdef0`},
+	{"Logs::LogGroup", "", "RetentionInDays: 7", []string{"", "LogGroupName: own"}, ""},
 	{"ApiGateway::ApiKey", "", "Name: it, Value: abcdefghijklmnopqrstuvwxyz", []string{"", `Description: one, Enabled: true, CustomerId: seven, Tags: [{Key: a, Value: b}]`}, ""},
 	{"ApiGateway::UsagePlan", twoStages, "UsagePlanName: it", []string{"",
 		`Description: one, Quota: {Limit: 5, Period: DAY}, Throttle: {BurstLimit: 2, RateLimit: 1}, ApiStages: [{ApiId: !Ref Api, Stage: !Ref Test, Throttle: {//PUT: {BurstLimit: 1, RateLimit: 1}}}]`,
@@ -278,7 +292,6 @@ func TestStackUpdates(t *testing.T) {
 				properties := strings.Join(strings.Fields(strings.TrimSuffix(u.needs+", "+more, ", ")), " ")
 				return fmt.Sprintf("Resources:%s\n  It: {Type: AWS::%s, Properties: {%s}}\n", u.beside, u.kind, properties)
 			}
-			const fails = "  Wrong: {Type: AWS::ApiGateway::Resource, DependsOn: It, Properties: {RestApiId: none, ParentId: none, PathPart: x}}\n"
 			sets := u.may
 			nothing, created := s.made(), map[string][]string{}
 			t.Cleanup(func() { // so that one failure is not that of all later types
@@ -414,5 +427,103 @@ Resources:
 	events, err := s.DescribeStackEvents(t.Context(), &cloudformationv1.DescribeStackEventsRequest{StackName: new("door")})
 	if text := events.String(); err != nil || strings.Contains(text, "sesame") || !strings.Contains(text, "open ****") {
 		t.Errorf("%v: %s", err, text)
+	}
+}
+
+// The Serverless Framework gives each deployment a new logical id.
+func TestStageGoesBackToItsDeployment(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	const deployment = "Resources:" + anAPI + "\n  %s: {Type: AWS::ApiGateway::Deployment, DependsOn: Root, Properties: {RestApiId: !Ref Api, StageName: dev}}"
+	s.deploy("shop", fmt.Sprintf(deployment, "First"), "CREATE_COMPLETE")
+	before := s.made()
+	s.deploy("shop", fmt.Sprintf(deployment, "It")+fails, "UPDATE_ROLLBACK_COMPLETE")
+	s.has("rolled back", before)
+	s.deploy("shop", fmt.Sprintf(deployment, "It"), "UPDATE_COMPLETE")
+	s.delete("shop", "DELETE_COMPLETE")
+}
+
+func TestVersionOfAnUnchangedFunction(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	const version = "Resources:" + aFunction + "\n  It: {Type: AWS::Lambda::Version, Properties: {FunctionName: !Ref Function, Description: %s}}"
+	s.deploy("shop", fmt.Sprintf(version, "one"), "CREATE_COMPLETE")
+	before := s.made()
+	s.deploy("shop", fmt.Sprintf(version, "two"), "UPDATE_ROLLBACK_COMPLETE")
+	if s.has("rolled back", before); !strings.Contains(s.reasons("shop"), "A version for this Lambda function exists ( 1 ).") {
+		t.Error(s.reasons("shop"))
+	}
+}
+
+// Stacks whose operations have failed without a rollback go on, and leave nothing behind.
+func TestStackWithoutRollback(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	const group = "Resources:\n  It: {Type: AWS::Logs::LogGroup, Properties: {LogGroupName: %s}}"
+	nothing := s.made()
+	if _, err := s.CreateStack(t.Context(), &cloudformationv1.CreateStackRequest{StackName: new("shop"), TemplateBody: new(fmt.Sprintf(group, "a") + fails), DisableRollback: new(true)}); err != nil {
+		t.Fatal(err)
+	}
+	s.ends("shop", "CREATE_FAILED")
+	s.deploy("shop", fmt.Sprintf(group, "b")+fails, "UPDATE_FAILED")
+	s.deploy("shop", fmt.Sprintf(group, "c"), "UPDATE_COMPLETE")
+	s.delete("shop", "DELETE_COMPLETE")
+	s.has("deleted", nothing)
+}
+
+// What a stack inside another one replaces stays until the outer one has succeeded.
+func TestNestedStacks(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	const inner = `
+Parameters: {Block: {Type: String}}
+Resources:
+  Vpc: {Type: AWS::EC2::VPC, Properties: {CidrBlock: !Ref Block}}
+Outputs: {Vpc: {Value: !Ref Vpc}}`
+	const middle = `
+Parameters: {Block: {Type: String}}
+Resources:
+  Inner: {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: "https://s3.amazonaws.com/templates/inner", Parameters: {Block: !Ref Block}}}
+Outputs: {Vpc: {Value: !GetAtt Inner.Outputs.Vpc}}`
+	const outer = `
+Parameters: {Block: {Type: String}}
+Resources:
+  Middle: {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: "https://s3.amazonaws.com/templates/middle", Parameters: {Block: !Ref Block}}}
+  It: {Type: AWS::EC2::RouteTable, Properties: {VpcId: !GetAtt Middle.Outputs.Vpc}}`
+	for _, put := range [][2]string{{"", ""}, {"/inner", inner}, {"/middle", middle}} {
+		s.put("/templates"+put[0], put[1])
+	}
+	s.deploy("first", "Resources:"+aVPC, "CREATE_COMPLETE")
+	s.delete("first", "DELETE_COMPLETE")
+	nothing := s.made()
+	s.deploy("outer", outer, "CREATE_COMPLETE", "Block", "10.1.0.0/16")
+	before := s.made()
+	s.deploy("outer", outer+fails, "UPDATE_ROLLBACK_COMPLETE", "Block", "10.2.0.0/16")
+	s.has("rolled back", before)
+	s.deploy("outer", outer, "UPDATE_ROLLBACK_COMPLETE", "Block", "nonsense")
+	if s.has("refused inside", before); !strings.Contains(s.reasons("outer"), "was not successfully updated: The following resource(s) failed to update: [Inner]") {
+		t.Error(s.reasons("outer"))
+	}
+	s.deploy("outer", outer, "UPDATE_COMPLETE", "Block", "10.2.0.0/16")
+	all, err := s.DescribeStacks(t.Context(), &cloudformationv1.DescribeStacksRequest{})
+	if err != nil || len(all.GetStacks()) != 3 || slices.ContainsFunc(all.GetStacks(), func(one *cloudformationv1.Stack) bool {
+		return one.GetStackStatus() != "UPDATE_COMPLETE" || one.GetStackStatusReason() != ""
+	}) {
+		t.Errorf("%v, %v", all, err)
+	}
+	s.delete("outer", "DELETE_COMPLETE")
+	s.has("deleted", nothing)
+}
+
+// put makes a bucket or an object.
+func (s stacks) put(path, content string) {
+	s.Helper()
+	req, err := http.NewRequestWithContext(s.Context(), http.MethodPut, "http://"+s.node.cfg.API.Addr().String()+path, strings.NewReader(content))
+	if err != nil {
+		s.Fatal(err)
+	}
+	req.Header.Set("Authorization", "AWS4-HMAC-SHA256 Credential=test/20260101/us-west-2/s3/aws4_request, SignedHeaders=host, Signature=0")
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		s.Fatal(err)
+	}
+	if resp.Body.Close(); resp.StatusCode != http.StatusOK {
+		s.Fatalf("PUT %s: %s", path, resp.Status)
 	}
 }

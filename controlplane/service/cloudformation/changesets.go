@@ -70,7 +70,7 @@ func (s *Server) changes(ctx context.Context, v *state.View, key state.Key, stac
 		})
 	}
 	changes, err = plan(scope, before, existing, version.GetTags())
-	return changes, none && len(changes) == 0 && !strings.HasSuffix(stack.GetStack().GetStackStatus(), "_FAILED"), err
+	return changes, none && err == nil && len(changes) == 0 && !strings.HasSuffix(stack.GetStack().GetStackStatus(), "_FAILED"), err
 }
 
 // besides returns what a template says besides properties, as far as it is known without its resources.

@@ -6,6 +6,7 @@
 //   - plan.go: what a deployment would change
 //   - run.go: operations. They run on the leader, write down each step, and go on where they were
 //     if another node leads.
+//   - nested.go: stacks that are resources of others
 //   - rows.go: a row for each resource type. step.go makes, changes and removes resources by it, and
 //     the other rows*.go have what the names of AWS's operations don't tell.
 //
@@ -128,6 +129,8 @@ const (
 	deleteInProgress = "DELETE_IN_PROGRESS"
 	deleteComplete   = "DELETE_COMPLETE"
 	rollbackComplete = "ROLLBACK_COMPLETE"
+	updateCleanup    = "UPDATE_COMPLETE_CLEANUP_IN_PROGRESS"
+	rollbackCleanup  = "UPDATE_ROLLBACK_COMPLETE_CLEANUP_IN_PROGRESS"
 )
 
 func inProgress(status string) bool {
@@ -144,8 +147,7 @@ func (s *Server) awaitEnd(ctx context.Context, name string, patience time.Durati
 	patient, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for err == nil {
-		r := find(v, service.CallerOf(ctx), name)
-		if r == nil || !inProgress(r.GetStack().GetStack().GetStackStatus()) {
+		if find(v, service.CallerOf(ctx), name).GetStack().GetOperation() == nil {
 			break
 		}
 		next, waitErr := s.cfg.Cluster.WaitIndex(patient, v.Index()+1)

@@ -157,11 +157,16 @@ func valueOfResource(r *statev1.StackResource, d *declaration, attribute string)
 	return nil, invalid("Resource type %s does not support attribute {%s}.", d.kind, attribute)
 }
 
+// unnamed reports whether a resource is replaced if its template has no name for it, because it had one.
+func unnamed(r *statev1.StackResource, property string) bool {
+	return decoded(r.GetState().GetDeclared())[property] != nil && schemaOf(r.GetType()).Properties[property].Replaces == "yes"
+}
+
 // modification returns how a resource would change, nil if it wouldn't.
 func modification(t *template, d *declaration, r *statev1.StackResource, declared, now map[string]any) *cfnv1.ResourceChange {
 	before := decoded(r.GetState().GetProperties())
 	step := step{old: before, values: now}
-	if row := rows[d.kind]; row.name != "" && now[row.name] == nil {
+	if row := rows[d.kind]; row.name != "" && now[row.name] == nil && !unnamed(r, row.name) {
 		delete(before, row.name) // it got its name from the stack
 	}
 	s := schemaOf(d.kind)

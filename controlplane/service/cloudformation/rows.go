@@ -24,6 +24,8 @@ type row struct {
 	// read is the operation that describes one, and where in the answer it does. Types without it
 	// can't be imported, and their drift is not checked.
 	read string
+	// sole resources can't be there beside their replacements, so update removes them first.
+	sole bool
 	wait bool   // making and removing one goes on after the answer
 	idle string // properties without effect, which the events say; "*" are all but the name and the tags
 	// usual are the members of requests that a template need not give.
@@ -47,7 +49,7 @@ var rows = map[string]row{
 	"AWS::ApiGateway::BasePathMapping":             {ref: "{DomainName}|{BasePath}"},
 	"AWS::ApiGateway::BasePathMappingV2":           {ref: "{DomainNameArn}/basepathmappings/{base_path}", noun: "BasePathMapping", apart: "DomainNameArn"},
 	"AWS::ApiGateway::ClientCertificate":           {id: "ClientCertificateId", create: making("GenerateClientCertificate")},
-	"AWS::ApiGateway::Deployment":                  {id: "DeploymentId", read: "GetDeployment", create: createDeployment, remove: removeDeployment, apart: "StageName StageDescription"},
+	"AWS::ApiGateway::Deployment":                  {id: "DeploymentId", read: "GetDeployment", create: createDeployment, finish: deploymentStage, remove: removeDeployment, apart: "StageName StageDescription"},
 	"AWS::ApiGateway::DocumentationPart":           {id: "DocumentationPartId"},
 	"AWS::ApiGateway::DocumentationVersion":        {ref: "{DocumentationVersion}|{RestApiId}"},
 	"AWS::ApiGateway::DomainName":                  {ref: "{DomainName}"},
@@ -66,7 +68,7 @@ var rows = map[string]row{
 
 	"AWS::CDK::Metadata":                       {create: nameOnly, update: nothing, remove: nothing},
 	"AWS::CloudFormation::CustomResource":      {create: custom("Create"), update: custom("Update"), remove: custom("Delete")},
-	"AWS::CloudFormation::Stack":               {create: createNested, update: updateNested, remove: removeNested},
+	nestedStack:                                {create: createNested, update: updateNested, remove: removeNested},
 	"AWS::CloudFormation::WaitCondition":       {create: awaitSignals, update: awaitSignals, remove: nothing},
 	"AWS::CloudFormation::WaitConditionHandle": {create: createHandle, remove: nothing},
 
@@ -79,7 +81,7 @@ var rows = map[string]row{
 	"AWS::EC2::SecurityGroupEgress":         {create: createRule, update: describeRule, remove: removeRule},
 	"AWS::EC2::SecurityGroupIngress":        {create: createRule, update: describeRule, remove: removeRule},
 	"AWS::EC2::Subnet":                      {id: "SubnetId", tag: "subnet", read: "DescribeSubnets subnets", finish: subnetAttributes, apart: "MapPublicIpOnLaunch:ModifySubnetAttribute", idle: idleOfSubnets},
-	"AWS::EC2::SubnetRouteTableAssociation": {id: "AssociationId", create: making("AssociateRouteTable"), remove: calling("DisassociateRouteTable")},
+	"AWS::EC2::SubnetRouteTableAssociation": {id: "AssociationId", sole: true, create: making("AssociateRouteTable"), update: again, remove: calling("DisassociateRouteTable")},
 	"AWS::EC2::VPC":                         {id: "VpcId", tag: "vpc", read: "DescribeVpcs vpcs", finish: vpcAttributes, apart: "EnableDnsSupport:ModifyVpcAttribute EnableDnsHostnames:ModifyVpcAttribute", idle: "Ipv4IpamPoolId VpcEncryptionControl"},
 	"AWS::EC2::VPCEndpoint":                 {id: "VpcEndpointId", tag: "vpc-endpoint", read: "DescribeVpcEndpoints vpc_endpoints", wait: true, update: updateEndpoint, finish: endpointAttributes, remove: calling("DeleteVpcEndpoints"), usual: values{"PrivateDnsEnabled": false}},
 	"AWS::EC2::VPCGatewayAttachment":        {create: attach, update: again, remove: detach},

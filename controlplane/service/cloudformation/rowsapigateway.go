@@ -2,6 +2,7 @@ package cloudformation
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -171,31 +172,82 @@ func createMethod(s *step) {
 	}
 }
 
+// formerDeployment is the attribute of a deployment with the one that its stage had before.
+const formerDeployment = "FormerDeployment"
+
 func createDeployment(s *step) {
-	atOnce := []string{"Variables", "CacheClusterEnabled", "CacheClusterSize", "TracingEnabled"}
-	description, _ := s.values["StageDescription"].(map[string]any)
-	in := merged(only(s.values, "DeploymentCanarySettings=CanarySettings"), only(description, atOnce...))
-	in["StageDescription"] = description["Description"]
-	s.learn(s.do("CreateDeployment", in))
-	if len(description) == 0 || s.err != nil {
-		return
+	former := s.deployed(s.values)
+	in := merged(only(s.values, "DeploymentCanarySettings=CanarySettings"), values{"StageDescription": nil})
+	if s.learn(s.do("CreateDeployment", in)); former != s.physical {
+		s.attributes[formerDeployment] = former
 	}
-	stage, at := *s, only(s.values, "RestApiId", "StageName")
-	stage.kind, stage.row, stage.physical = "AWS::ApiGateway::Stage", row{id: "StageName"}, s.text("StageName")
-	stage.old, stage.values = merged(at, only(description, append(atOnce, "Description")...)), merged(at, description)
-	s.err = stage.update()
-	s.calls = stage.calls
+	s.old = merged(s.values, values{"StageDescription": nil})
 }
 
-// removeDeployment also removes the stage that the deployment has made, unless a newer deployment
-// has taken it over.
-func removeDeployment(s *step) {
-	if at := only(s.values, "RestApiId", "StageName"); len(at) == 2 {
-		stage, err := s.call("apigateway.GetStage", at)
-		if err == nil && stage.get("deployment_id") == s.physical {
-			s.run("apigateway.DeleteStage", at)
+// deployed returns the deployment of the stage that the properties of a deployment name, "" if there is none.
+func (s *step) deployed(of values) string {
+	at := only(of, "RestApiId", "StageName")
+	if len(at) < 2 {
+		return ""
+	}
+	stage, _ := s.call("apigateway.GetStage", at) // whatever else is wrong shows in the next call
+	return stage.get("deployment_id")
+}
+
+// deploymentStage makes the stage of a deployment what its properties say.
+func deploymentStage(s *step) {
+	before := s.old["StageDescription"]
+	if !same(s.old["StageName"], s.values["StageName"]) {
+		before = nil
+		s.leaveStage(s.old)
+		if s.deployed(s.values) != "" {
+			s.pointStage(s.values, s.physical)
+		} else if s.values["StageName"] != nil {
+			s.run("apigateway.CreateStage", merged(only(s.values, "RestApiId", "StageName"), values{"DeploymentId": s.physical}))
 		}
 	}
+	if s.values["StageName"] == nil || s.err != nil {
+		return
+	}
+	stage := *s
+	stage.kind, stage.row, stage.physical = "AWS::ApiGateway::Stage", row{id: "StageName"}, s.text("StageName")
+	stage.old, stage.values = s.stageOf(before), s.stageOf(s.values["StageDescription"])
+	s.err = stage.update()
+	s.calls, s.wrote = stage.calls, stage.wrote
+}
+
+// stageOf returns the properties of the stage that a deployment describes. The settings of all methods
+// stand among the others there.
+func (s *step) stageOf(description any) values {
+	stage := merged(only(s.values, "RestApiId", "StageName"), description)
+	if all := only(stage, slices.Collect(maps.Keys(settingPaths))...); len(all) > 0 {
+		maps.DeleteFunc(stage, func(name string, _ any) bool { return all[name] != nil })
+		stage["MethodSettings"] = append([]any{all}, listOf(stage["MethodSettings"])...)
+	}
+	return stage
+}
+
+func (s *step) pointStage(of values, deployment any) {
+	s.run("apigateway.UpdateStage", merged(only(of, "RestApiId", "StageName"), values{"PatchOperations": operation("replace", "/deploymentId", deployment)}))
+}
+
+// leaveStage gives the stage of a deployment back to the former one if that is still there, as in a
+// rollback, or else removes it. One that a newer deployment has taken over stays.
+func (s *step) leaveStage(of values) {
+	if s.deployed(of) != s.physical {
+		return
+	}
+	if former, _ := text(s.attributes[formerDeployment]); former != "" {
+		if _, err := s.call("apigateway.GetDeployment", values{"RestApiId": of["RestApiId"], "DeploymentId": former}); !gone(err) {
+			s.pointStage(of, former)
+			return
+		}
+	}
+	s.run("apigateway.DeleteStage", only(of, "RestApiId", "StageName"))
+}
+
+func removeDeployment(s *step) {
+	s.leaveStage(s.values)
 	s.do("DeleteDeployment", nil)
 }
 

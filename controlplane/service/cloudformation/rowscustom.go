@@ -13,61 +13,6 @@ import (
 	"github.com/posternhq/postern/controlplane/service"
 )
 
-func createNested(s *step) {
-	in := merged(s.nested(), values{"StackName": s.stack + "-" + s.id + "-" + s.random()})
-	s.physical = s.run("cloudformation.CreateStack", in).get("stack_id")
-	s.nestedDone("CREATE_COMPLETE")
-}
-
-func updateNested(s *step) {
-	s.run("cloudformation.UpdateStack", merged(s.nested(), values{"StackName": s.physical}))
-	if s.err != nil && strings.Contains(s.err.Error(), "No updates are to be performed") {
-		s.err = nil
-		return
-	}
-	s.nestedDone("_COMPLETE")
-}
-
-func removeNested(s *step) {
-	s.run("cloudformation.DeleteStack", values{"StackName": s.physical})
-	s.nestedDone("DELETE_COMPLETE")
-}
-
-// nested returns the request for a stack inside this one, which acknowledges what this one has.
-func (s *step) nested() values {
-	var parameters []any
-	for name, value := range mapOf(s.values["Parameters"]) {
-		if list, ok := value.([]any); ok {
-			value = joined(list)
-		}
-		parameters = append(parameters, values{"ParameterKey": name, "ParameterValue": value})
-	}
-	return values{
-		"TemplateURL": s.values["TemplateURL"], "Parameters": parameters, "Tags": tagList(s.values["Tags"]),
-		"Capabilities": []any{"CAPABILITY_IAM", "CAPABILITY_NAMED_IAM", "CAPABILITY_AUTO_EXPAND"},
-	}
-}
-
-// nestedDone waits until the operation of a stack inside this one has ended well.
-func (s *step) nestedDone(want string) {
-	s.await(func() bool {
-		found := s.run("cloudformation.DescribeStacks", values{"StackName": s.physical})
-		status := found.get("stacks.0.stack_status")
-		if s.err != nil || inProgress(status) {
-			return false
-		}
-		if !strings.HasSuffix(status, want) || strings.Contains(status, "ROLLBACK") {
-			s.err = apierr.BadRequest("Embedded stack %s was not successfully created: %s", s.physical, found.get("stacks.0.stack_status_reason"))
-			return false
-		}
-		s.attributes = values{}
-		for _, output := range found.list("stacks")[0].list("outputs") {
-			s.attributes["Outputs."+output.get("output_key")] = output.get("output_value")
-		}
-		return true
-	})
-}
-
 // customPatience is how long the function of a custom resource may take, as on AWS.
 const customPatience = time.Hour
 

@@ -284,9 +284,9 @@ func (o *operationRun) apply() {
 	case o.err != nil:
 	case status == importInProgress:
 		o.imported(why)
-	case why == cancelled:
+	case why == cancelled && o.stack.GetCurrent() != nil:
 		o.turn("UPDATE_ROLLBACK_IN_PROGRESS", why, false)
-	case why != "" && operation.GetDisableRollback():
+	case why != "" && (operation.GetDisableRollback() || !creates && o.stack.GetCurrent() == nil): // which has nothing to go back to
 		o.turn(map[bool]string{true: "CREATE_FAILED", false: "UPDATE_FAILED"}[creates], why, true)
 	case why != "" && operation.GetDeleteOnFailure():
 		o.turn(deleteInProgress, why, false)
@@ -294,14 +294,12 @@ func (o *operationRun) apply() {
 		o.turn("ROLLBACK_IN_PROGRESS", why+"Rollback requested by user.", false)
 	case why != "":
 		o.turn("UPDATE_ROLLBACK_IN_PROGRESS", why, false)
-	default:
+	case creates:
 		o.stack.Current, o.stack.Next = o.stack.GetNext(), nil
-		if creates {
-			o.turn("CREATE_COMPLETE", "", true)
-			return
-		}
+		o.turn("CREATE_COMPLETE", "", true)
+	default:
 		stack.LastUpdatedTime = new(o.server.now())
-		o.turn("UPDATE_COMPLETE_CLEANUP_IN_PROGRESS", "", false)
+		o.turn(updateCleanup, "", operation.GetToken() == pausing)
 	}
 }
 
@@ -355,13 +353,26 @@ func (o *operationRun) make(id string) (ok bool) {
 		return o.adopt(made, step)
 	}
 	o.name(step)
-	if err := step.create(); err != nil {
-		step.undo()
+	if err := o.create(step); err != nil {
 		return o.refuse(made, "", "CREATE", err)
 	}
 	made.State = stateOf(step)
 	o.keep(made, "", "CREATE_IN_PROGRESS", "CREATE_IN_PROGRESS Resource creation Initiated", "CREATE_COMPLETE "+step.note)
 	return true
+}
+
+// create makes a resource, or nothing of it.
+func (o *operationRun) create(step *step) error {
+	if err := step.create(); err != nil {
+		step.undo()
+		return err
+	}
+	for _, r := range o.resources { // Lambda gives the last version again for a function that has not changed
+		if step.kind == "AWS::Lambda::Version" && r.GetType() == step.kind && r.GetState().GetPhysicalId() == step.physical {
+			return apierr.BadRequest("A version for this Lambda function exists ( %v ). Modify the function to create a new version.", step.attributes["Version"])
+		}
+	}
+	return nil
 }
 
 // change makes a resource what the template says, in place or anew.
@@ -370,7 +381,7 @@ func (o *operationRun) change(made, r *statev1.StackResource, step *step) (ok bo
 	made.State, made.Before, made.Replaced = r.GetState(), r.GetBefore(), r.GetReplaced()
 	step.from(r.GetState()).old = decoded(r.GetState().GetProperties())
 	named := step.values[name] != nil
-	if name != "" && !named {
+	if name != "" && !named && !unnamed(r, name) {
 		step.values[name] = step.old[name]
 	}
 	changed := step.changed()
@@ -382,20 +393,19 @@ func (o *operationRun) change(made, r *statev1.StackResource, step *step) (ok bo
 		}
 		return true
 	}
-	if !slices.ContainsFunc(changed, func(name string) bool { return schemaOf(step.kind).Properties[name].Replaces == "yes" }) {
+	if step.row.sole || !slices.ContainsFunc(changed, func(name string) bool { return schemaOf(step.kind).Properties[name].Replaces == "yes" }) {
 		if err := o.forbidden("Update:Modify", r); err != nil {
 			return o.fail(r, step.id, err)
 		}
 		if made.Before == nil {
 			made.Before = r.GetState()
 		}
-		if stuck, err := step.tryUpdate(); err != nil {
-			if stuck { // so that the rollback tries again, or says that it can't
-				made.State = stateOf(step)
-			}
+		if err := step.tryUpdate(); err != nil {
+			step.physical, step.declared = cmp.Or(step.physical, was), r.GetState().GetDeclared()
+			made.State = stateOf(step) // what is left of the change is for the rollback
 			return o.refuse(made, step.physical, "UPDATE", err)
 		}
-		if made.State = stateOf(step); step.physical != was { // a custom resource that has made another one
+		if made.State = stateOf(step); step.physical != was && schemaOf(step.kind).Properties == nil { // a custom resource that has made another one
 			made.Before, made.Replaced = r.GetState(), true
 		}
 		o.keep(made, was, "UPDATE_IN_PROGRESS", "UPDATE_COMPLETE "+step.note)
@@ -409,12 +419,15 @@ func (o *operationRun) change(made, r *statev1.StackResource, step *step) (ok bo
 		o.name(step)
 	}
 	step.physical, step.attributes = "", nil
-	if err := step.create(); err != nil {
-		step.undo()
+	if err := o.create(step); err != nil {
 		return o.refuse(made, "", "UPDATE", err)
 	}
-	// The old one is deleted when all else has succeeded.
-	made.Before, made.Replaced, made.State = r.GetState(), true, stateOf(step)
+	if r.GetReplaced() { // by an update that has failed without a rollback
+		_ = o.remove(r, r.GetState()) // it is no part of the stack any more
+	} else {
+		made.Before = r.GetState() // which is deleted when all else has succeeded
+	}
+	made.Replaced, made.State = true, stateOf(step)
 	o.keep(made, was, "UPDATE_IN_PROGRESS Requested update requires the creation of a new physical resource; hence creating one.",
 		"UPDATE_IN_PROGRESS Resource creation Initiated", "UPDATE_COMPLETE "+step.note)
 	return true
@@ -457,7 +470,8 @@ func (s *scope) public(id string, properties values) string {
 // step prepares the calls that a resource needs.
 func (o *operationRun) step(kind, id string, now values) *step {
 	stack := o.stack.GetStack()
-	return &step{server: o.server, ctx: o.ctx, operation: o.stack.GetOperation().GetId(), stack: stack.GetStackName(), stackID: stack.GetStackId(), kind: kind, row: rowOf(kind), id: id, values: now, err: o.err}
+	return &step{server: o.server, ctx: o.ctx, operation: o.stack.GetOperation().GetId(), stack: stack.GetStackName(), stackID: stack.GetStackId(), kind: kind, row: rowOf(kind), id: id, values: now, err: o.err,
+		undoable: o.stack.GetCurrent() != nil && !o.stack.GetOperation().GetDisableRollback()}
 }
 
 func stateOf(s *step) *statev1.StackResourceState {

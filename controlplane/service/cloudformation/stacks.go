@@ -128,11 +128,13 @@ func updatable(v *state.View, c service.Caller, name string) (*statev1.Record, e
 	}
 	stack := r.GetStack().GetStack()
 	switch status := stack.GetStackStatus(); {
-	case strings.HasSuffix(status, "_IN_PROGRESS"), status == deleteComplete, status == rollbackComplete, status == "ROLLBACK_FAILED", status == "UPDATE_ROLLBACK_FAILED", status == "DELETE_FAILED":
+	case r.GetStack().GetOperation() != nil, status == reviewInProgress, status == deleteComplete, status == rollbackComplete, status == "ROLLBACK_FAILED", status == "UPDATE_ROLLBACK_FAILED", status == "DELETE_FAILED":
 		return nil, invalid("Stack:%s is in %s state and can not be updated.", stack.GetStackId(), status)
 	}
 	return r, nil
 }
+
+const noUpdates = "No updates are to be performed."
 
 // UpdateStack implements the service.
 func (s *Server) UpdateStack(ctx context.Context, req *cfnv1.UpdateStackRequest) (*cfnv1.UpdateStackResponse, error) {
@@ -150,7 +152,7 @@ func (s *Server) UpdateStack(ctx context.Context, req *cfnv1.UpdateStackRequest)
 	}
 	_, none, err := s.changes(ctx, v, state.KeyOf(r.GetKey()), old, scope, version)
 	if none {
-		err = invalid("No updates are to be performed.")
+		err = invalid(noUpdates)
 	}
 	if err != nil {
 		return nil, err
@@ -192,7 +194,7 @@ func (s *Server) DeleteStack(ctx context.Context, req *cfnv1.DeleteStackRequest)
 			return nil, invalid("Stack [%s] cannot be deleted while TerminationProtection is enabled", stack.Stack.GetStackName())
 		case status == deleteInProgress:
 			return service.Decided[*cfnv1.EmptyResponse](nil, answer), nil
-		case inProgress(status) && status != createInProgress:
+		case stack.GetOperation() != nil && status != createInProgress:
 			return nil, invalid("Stack:%s is in %s state and can not be deleted.", stack.Stack.GetStackId(), status)
 		}
 		if why := s.inUse(v, c, stack.Stack.GetOutputs(), nil); why != "" {
@@ -267,7 +269,7 @@ func (s *Server) rollBack(ctx context.Context, req proto.Message, name string, o
 		}
 		stack.Operation = operation
 		next := "UPDATE_ROLLBACK_IN_PROGRESS"
-		if status == "CREATE_FAILED" {
+		if stack.GetCurrent() == nil {
 			next = "ROLLBACK_IN_PROGRESS"
 		}
 		return service.Decided(s.begin(v, state.KeyOf(r.GetKey()), stack, next), &cfnv1.EmptyResponse{}), nil

@@ -38,6 +38,8 @@ type step struct {
 	note        string // for the event: what the resource lacks
 	err         error  // of the first call that has failed
 	undoing     bool   // what it takes back may not have been done
+	restoring   bool   // it is a part of a rollback
+	undoable    bool   // its operation may be rolled back
 	// ended, if it isn't nil, reports whether the operation is not wanted any more.
 	ended func() bool
 }
@@ -104,15 +106,16 @@ func (s *step) update() error {
 }
 
 // tryUpdate is update, but takes back what it has done if it fails: most updates are several calls.
-// stuck means that this has failed, too.
-func (s *step) tryUpdate() (stuck bool, err error) {
+// Then the step has the properties of before, unless that has failed, too.
+func (s *step) tryUpdate() error {
 	back := *s
 	back.old, back.values = s.values, maps.Clone(s.old)
-	if err = s.update(); err == nil || !s.wrote {
-		return false, err
-	}
+	err := s.update()
 	back.calls, back.undoing = s.calls+undoCalls, true
-	return back.update() != nil, err
+	if err != nil && (!s.wrote || back.update() == nil) {
+		s.values, s.physical, s.attributes = back.values, back.physical, back.attributes
+	}
+	return err
 }
 
 // These are added to the numbers of calls, which are their invocation ids, to keep those apart that
@@ -168,7 +171,7 @@ func keysOf(all ...values) []string {
 // changes returns the names of the properties that update is to change.
 func (s *step) changes() []string {
 	tags := schemaOf(s.kind).Tags.Property
-	if s.kind == "AWS::CloudFormation::Stack" { // which gives them to its resources
+	if s.kind == nestedStack { // which gives them to its resources
 		tags = ""
 	}
 	return slices.DeleteFunc(s.changed(), func(name string) bool { return s.row.isApart(name) || s.isIdle(name) || name == tags })
@@ -512,6 +515,7 @@ func again(s *step) {
 	}
 	s.calls, s.wrote = before.calls, before.wrote
 	if s.err == nil {
+		s.physical = ""
 		s.err = s.create()
 	}
 }

@@ -1,6 +1,7 @@
 package cloudformation
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/apierr"
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -104,12 +106,21 @@ func (o *operationRun) dispose(r *statev1.StackResource, kept bool) (ok bool) {
 
 // cleanUp deletes what an update, or its rollback, has left behind. What can't be deleted stays.
 func (o *operationRun) cleanUp() {
-	if o.err = o.of(o.stack.GetCurrent()); o.err != nil {
+	back, whole := o.stack.GetStack().GetStackStatus() == rollbackCleanup, true
+	o.stack.Current, o.stack.Next = cmp.Or(o.stack.GetNext(), o.stack.GetCurrent()), nil
+	if err := o.of(o.stack.GetCurrent()); err != nil {
+		o.turn("UPDATE_FAILED", apierr.FromGRPC(err).Message, true)
 		return
 	}
-	back, whole := strings.HasPrefix(o.stack.GetStack().GetStackStatus(), "UPDATE_ROLLBACK"), true
 	for _, id := range o.deletionOrder() {
 		r := o.resources[id]
+		if r.GetType() == nestedStack && r.GetState().GetPhysicalId() != "" {
+			step := o.step(nestedStack, id, nil).from(r.GetState())
+			if cleanUpNested(step); step.err != nil {
+				o.refusal(step.err)
+				whole = false
+			}
+		}
 		if o.scope.t.resources[id] == nil {
 			whole = o.discard([]string{id}, func(r *statev1.StackResource) bool {
 				return r.GetDeletionPolicy() == "Retain" || r.GetDeletionPolicy() == "RetainExceptOnCreate" && !back
@@ -135,6 +146,7 @@ func (o *operationRun) cleanUp() {
 	switch {
 	case back:
 		show(o.stack.GetStack(), o.scope.t, o.stack.GetCurrent())
+		_ = o.outputs() // which only a paused update has changed; they were evaluated before
 		o.turn("UPDATE_ROLLBACK_COMPLETE", "", true)
 	case !whole:
 		o.turn("UPDATE_COMPLETE", "Update successful. One or more resources could not be deleted.", true)
@@ -169,7 +181,7 @@ func (o *operationRun) rollBack() {
 		o.turn("UPDATE_ROLLBACK_FAILED", fmt.Sprintf("The following resource(s) failed to update: [%s]. ", strings.Join(failed, ", ")), true)
 		return
 	}
-	o.turn("UPDATE_ROLLBACK_COMPLETE_CLEANUP_IN_PROGRESS", "", false)
+	o.turn(rollbackCleanup, "", o.stack.GetOperation().GetToken() == pausing)
 }
 
 // restore makes a resource what it was before an update.
@@ -189,8 +201,8 @@ func (o *operationRun) restore(r *statev1.StackResource) (ok bool) {
 		o.keep(r, before.GetPhysicalId(), "UPDATE_COMPLETE Resource skipped during UpdateRollback")
 		return true
 	}
-	step := o.step(r.GetType(), r.GetLogicalId(), nil).from(before)
-	step.calls, step.undoing = restoreCalls, strings.HasSuffix(r.GetStatus(), "_FAILED")
+	step := o.step(r.GetType(), r.GetLogicalId(), decoded(before.GetProperties())).from(now)
+	step.calls, step.restoring, step.undoing = restoreCalls, true, strings.HasSuffix(r.GetStatus(), "_FAILED")
 	step.declared, step.old = before.GetDeclared(), decoded(now.GetProperties())
 	if err := step.update(); err != nil {
 		return o.refuse(r, before.GetPhysicalId(), "UPDATE", err)
