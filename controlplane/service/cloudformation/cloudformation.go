@@ -5,7 +5,7 @@
 //   - version.go: a template with its parameters, ready to be deployed
 //   - plan.go: what a deployment would change
 //   - run.go: operations. They run on the leader, write down each step, and go on where they were
-//     if another node leads.
+//     if another node leads. apply.go has the way forward, undo.go rollbacks and deletions.
 //   - nested.go: stacks that are resources of others
 //   - rows.go: a row for each resource type. step.go makes, changes and removes resources by it, and
 //     the other rows*.go have what the names of AWS's operations don't tell.

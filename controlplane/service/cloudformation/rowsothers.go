@@ -5,8 +5,6 @@ import (
 	"bytes"
 	"cmp"
 	_ "embed"
-	"encoding/xml"
-	"maps"
 	"slices"
 	"strings"
 
@@ -127,21 +125,6 @@ func putBucketPolicy(s *step) {
 
 func removeBucketPolicy(s *step) {
 	s.run("s3.PutBucketSetting", values{"Bucket": s.text("Bucket"), "Setting": "BucketPolicy"})
-}
-
-// tagging returns the document with the tags of a bucket.
-func tagging(tags map[string]any) string {
-	type tag struct{ Key, Value string }
-	document := struct {
-		XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ Tagging"`
-		Tags    []tag    `xml:"TagSet>Tag"`
-	}{}
-	for _, key := range slices.Sorted(maps.Keys(tags)) {
-		value, _ := text(tags[key])
-		document.Tags = append(document.Tags, tag{key, value})
-	}
-	out, _ := xml.Marshal(document) // which has only texts
-	return string(out)
 }
 
 // What functions with inline code find beside it.

@@ -14,8 +14,6 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/controlplane/service"
-	"github.com/posternhq/postern/internal/partition"
 	"github.com/posternhq/postern/internal/pattern"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -361,65 +359,6 @@ func (s *step) read() answer {
 		}
 	}
 	return nil
-}
-
-// retag changes the tags of a resource by the operations that its service has for that.
-func (s *step) retag() {
-	property := schemaOf(s.kind).Tags.Property
-	before, now := mapOf(s.old[property]), mapOf(s.values[property])
-	of, noun := s.service(), s.noun()
-	if same(before, now) {
-		return
-	}
-	var gone []string
-	for _, key := range keysOf(before) {
-		if _, kept := now[key]; !kept {
-			gone = append(gone, key)
-		}
-	}
-	add, remove := "TagResource", "UntagResource"
-	in, added, removed := values{}, values{"Tags": now}, values{"TagKeys": gone}
-	switch of {
-	case "apigateway":
-		in["ResourceArn"] = s.physical
-		if !strings.HasPrefix(s.physical, "arn:") {
-			path := "/" + strings.ToLower(noun) + "s/" + s.physical
-			if noun == "Stage" {
-				path = "/restapis/" + s.text("RestApiId") + "/stages/" + s.physical
-			}
-			in["ResourceArn"] = partition.ARN(of, service.CallerOf(s.ctx).Region, "", path)
-		}
-	case "ec2":
-		add, remove = "CreateTags", "DeleteTags"
-		in["ResourceIds"] = or(s.attributes[s.row.id], s.physical)
-		removed = values{"Tags": tagList(only(before, gone...))}
-	case "ecr":
-		in["ResourceArn"] = s.attributes["Arn"]
-	case "iam":
-		add, remove, in["RoleName"] = "TagRole", "UntagRole", s.physical
-	case "lambda":
-		in["Resource"] = s.attributes["Arn"]
-	case "logs":
-		in["ResourceArn"] = s.arn("logs", "log-group:"+s.physical)
-	case "route53":
-		add, remove = "ChangeTagsForResource", "ChangeTagsForResource"
-		in["ResourceType"], in["ResourceId"] = "hostedzone", s.physical
-		added, removed = values{"AddTags": now}, values{"RemoveTagKeys": gone}
-	case "s3":
-		s.run("s3.PutBucketSetting", values{"Bucket": s.physical, "Setting": "BucketTagging", "Document": tagging(now)})
-		return
-	case "ssm":
-		add, remove = "AddTagsToResource", "RemoveTagsFromResource"
-		in["ResourceType"], in["ResourceId"] = "Parameter", s.physical
-	default:
-		return
-	}
-	if len(gone) > 0 {
-		s.run(of+"."+remove, merged(in, removed))
-	}
-	if len(now) > 0 {
-		s.run(of+"."+add, merged(in, added))
-	}
 }
 
 // await asks again until something is so, or a call has failed.
