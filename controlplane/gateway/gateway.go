@@ -449,6 +449,9 @@ func readBody(w http.ResponseWriter, r *http.Request, protocol *awsv1.Protocol) 
 			hint = "; an OpenAPI definition can have 6 MB"
 		case "lambda":
 			hint = "; upload larger code to S3, and name its S3Bucket and S3Key"
+		case "cloudformation":
+			return nil, apierr.New(apierr.KindInvalid, "ValidationError",
+				"1 validation error detected: Value at 'templateBody' failed to satisfy constraint: Member must have length less than or equal to 51200")
 		}
 		return nil, apierr.New(apierr.KindTooLarge, "", "Request size exceeded %d bytes%s", limit, hint)
 	}

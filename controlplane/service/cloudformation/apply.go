@@ -67,6 +67,9 @@ func (o *operationRun) makeAll(status string) (why string) {
 			return fmt.Sprintf("The following resource(s) failed to %s: [%s]. ", verb, id)
 		}
 	}
+	if o.unwanted() {
+		return cancelled
+	}
 	if err := o.outputs(); err != nil {
 		return mistake(err)
 	}

@@ -69,6 +69,9 @@ func (s *Server) changes(ctx context.Context, v *state.View, key state.Key, stac
 			return unknown{}, nil // the deployment tells why
 		})
 	}
+	for _, r := range existing { // whose template may have changed under its URL
+		none = none && r.GetType() != nestedStack
+	}
 	changes, err = plan(scope, before, existing, version.GetTags())
 	return changes, none && err == nil && len(changes) == 0 && !strings.HasSuffix(stack.GetStack().GetStackStatus(), "_FAILED"), err
 }
@@ -81,6 +84,10 @@ func (s *scope) besides() any {
 	}
 	v, _ := s.evaluate(all) // the deployment tells of mistakes
 	return v
+}
+
+func errExists(req *cfnv1.CreateChangeSetRequest) error {
+	return invalid("Stack [%s] already exists and cannot be created again with the changeSet [%s].", req.GetStackName(), req.GetChangeSetName())
 }
 
 // CreateChangeSet implements the service.
@@ -98,7 +105,7 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 	fresh := r == nil || r.GetStack().GetStack().GetStackStatus() == reviewInProgress
 	switch {
 	case kind == "CREATE" && !fresh:
-		return nil, invalid("Stack [%s] already exists and cannot be created again with the changeSet [%s].", req.GetStackName(), req.GetChangeSetName())
+		return nil, errExists(req)
 	case kind == "UPDATE" && r == nil:
 		return nil, invalid("Stack [%s] does not exist", req.GetStackName())
 	case kind != "CREATE" && !fresh:
@@ -151,6 +158,9 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 		record := state.NewRecord(of, &statev1.ChangeSet{Described: set, Version: version, Type: kind, Imported: imported})
 		answer := &cfnv1.CreateChangeSetResponse{Id: set.ChangeSetId, StackId: set.StackId}
 		if v.Get(key) == nil {
+			if find(v, c, req.GetStackName()) != nil {
+				return nil, errExists(req)
+			}
 			return service.Decided(s.begin(v, key, proto.CloneOf(stack), reviewInProgress, record), answer), nil
 		}
 		return service.Decided(&statev1.Txn{Guards: []*statev1.Guard{service.Absent(of)}, Puts: []*statev1.Record{record}}, answer), nil

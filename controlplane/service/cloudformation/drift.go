@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -44,6 +45,9 @@ func (s *Server) detect(ctx context.Context, stack string, r *statev1.StackResou
 		found.StackResourceDriftStatus = new("DELETED")
 		return found, nil
 	}
+	if step.readRest(is); step.err != nil {
+		return nil, step.err
+	}
 	caller := service.CallerOf(ctx)
 	c := comparison{policy.Target{Region: caller.Region, Account: caller.Account, APIID: step.physical}}
 	expected, actual := map[string]any{}, map[string]any{}
@@ -63,6 +67,41 @@ func (s *Server) detect(ctx context.Context, stack string, r *statev1.StackResou
 		found.StackResourceDriftStatus = new("MODIFIED")
 	}
 	return found, nil
+}
+
+// aligned has what there is for each item of a property that is a list of structures, nil for one that is gone.
+type aligned []any
+
+// readRest adds the properties that the description of a resource lacks, or has in another form.
+func (s *step) readRest(is answer) {
+	switch s.noun() {
+	case "Method":
+		is["integration"] = is["methodintegration"]
+	case "Stage":
+		var all aligned
+		for _, setting := range listOf(s.values["MethodSettings"]) {
+			all = append(all, mapOf(is["methodsettings"])[methodPath(setting)[1:]])
+		}
+		is["methodsettings"] = all
+	case "VPC":
+		for _, name := range []string{"enableDnsHostnames", "enableDnsSupport"} {
+			is[plainName(name)] = s.do("DescribeVpcAttribute", values{"Attribute": name}).get(name + ".value")
+		}
+	case "Role":
+		attached, inline := []any{}, aligned{}
+		for _, one := range s.do("ListAttachedRolePolicies", nil).list("attached_policies") {
+			attached = append(attached, one.get("policy_arn"))
+		}
+		for _, one := range listOf(s.values["Policies"]) { // other resources may add more
+			found, err := s.call("iam.GetRolePolicy", values{"RoleName": s.physical, "PolicyName": mapOf(one)["PolicyName"]})
+			if inline = append(inline, found); gone(err) {
+				inline[len(inline)-1] = nil
+			} else {
+				s.err = cmp.Or(s.err, err)
+			}
+		}
+		is["managedpolicyarns"], is["policies"] = attached, inline
+	}
 }
 
 // comparison is that of one resource. Policies may name it.
@@ -90,6 +129,14 @@ func (c comparison) shownLike(is answer, name string, want any) (got any, compar
 			}
 		}
 		return out, isObject
+	case aligned:
+		out := []any{}
+		for i, item := range got {
+			if one, _ := c.shownLike(answer{"item": item}, "item", listOf(want)[i]); one != nil {
+				out = append(out, one)
+			}
+		}
+		return out, true
 	case map[string]any:
 		return got, !hasStructures(slices.Collect(maps.Values(got)))
 	case []any:
@@ -105,6 +152,9 @@ func (c comparison) shownLike(is answer, name string, want any) (got any, compar
 // document returns a document that a service has as text. A policy that means the same is the same:
 // services write it in a form of their own.
 func (c comparison) document(stored string, want any) (got any, comparable bool) {
+	if plain, err := url.PathUnescape(stored); err == nil && strings.HasPrefix(stored, "%") { // as IAM gives it
+		stored = plain
+	}
 	stored = strings.ReplaceAll(stored, `\"`, `"`)
 	before, err := policy.Parse([]byte(asText(want)))
 	now, other := policy.Parse([]byte(stored))

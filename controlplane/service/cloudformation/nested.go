@@ -27,8 +27,10 @@ func createNested(s *step) {
 }
 
 func updateNested(s *step) {
-	if status := s.nestedStatus(); s.restoring && status == updateCleanup {
-		s.resumeNested("UPDATE_ROLLBACK_IN_PROGRESS", pausing)
+	if status := s.nestedStatus(); s.restoring && (inProgress(status) || status == "UPDATE_ROLLBACK_FAILED") {
+		if status != rollbackCleanup {
+			s.resumeNested("UPDATE_ROLLBACK_IN_PROGRESS", pausing)
+		}
 		s.nestedDone("rolled back", rollbackCleanup)
 		return
 	}
@@ -45,7 +47,7 @@ func updateNested(s *step) {
 	s.nestedDone("updated", "UPDATE_COMPLETE "+updateCleanup)
 }
 
-// cleanUpNested lets a paused stack go on.
+// cleanUpNested lets a paused stack go on, and takes the outputs that it has then.
 func cleanUpNested(s *step) {
 	if status := s.nestedStatus(); inProgress(status) {
 		s.resumeNested(status, "")
@@ -53,6 +55,7 @@ func cleanUpNested(s *step) {
 			s.err = apierr.BadRequest("%s", stack.GetStack().GetStackStatusReason())
 		}
 	}
+	s.nestedDone("updated", s.nestedStatus())
 }
 
 func removeNested(s *step) {
@@ -99,6 +102,9 @@ func (s *step) resumeNested(status, token string) {
 		r := find(v, service.CallerOf(s.ctx), s.physical)
 		stack := proto.CloneOf(r.GetStack())
 		stack.Operation = s.server.operation(s.ctx, token)
+		for _, skipped := range s.skipped {
+			stack.Operation.Retained = append(stack.Operation.Retained, strings.TrimPrefix(skipped, stack.GetStack().GetStackName()+"."))
+		}
 		return s.server.begin(v, state.KeyOf(r.GetKey()), stack, status), nil
 	})
 }

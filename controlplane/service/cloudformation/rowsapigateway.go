@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/posternhq/postern/controlplane/service"
 )
 
 func operation(op, path string, value any) any {
@@ -206,20 +208,25 @@ func deploymentStage(s *step) {
 			s.run("apigateway.CreateStage", merged(only(s.values, "RestApiId", "StageName"), values{"DeploymentId": s.physical}))
 		}
 	}
-	if s.values["StageName"] == nil || s.err != nil {
+	s.describeStage(s.values, before, s.values["StageDescription"])
+}
+
+// describeStage changes the stage that the properties of a deployment name from one description to another.
+func (s *step) describeStage(of values, before, now any) {
+	if of["StageName"] == nil || s.err != nil {
 		return
 	}
 	stage := *s
-	stage.kind, stage.row, stage.physical = "AWS::ApiGateway::Stage", row{id: "StageName"}, s.text("StageName")
-	stage.old, stage.values = s.stageOf(before), s.stageOf(s.values["StageDescription"])
+	stage.kind, stage.row, stage.physical = "AWS::ApiGateway::Stage", row{id: "StageName"}, asText(of["StageName"])
+	stage.old, stage.values = stageOf(of, before), stageOf(of, now)
 	s.err = stage.update()
 	s.calls, s.wrote = stage.calls, stage.wrote
 }
 
 // stageOf returns the properties of the stage that a deployment describes. The settings of all methods
 // stand among the others there.
-func (s *step) stageOf(description any) values {
-	stage := merged(only(s.values, "RestApiId", "StageName"), description)
+func stageOf(deployment values, description any) values {
+	stage := merged(only(deployment, "RestApiId", "StageName"), description)
 	if all := only(stage, slices.Collect(maps.Keys(settingPaths))...); len(all) > 0 {
 		maps.DeleteFunc(stage, func(name string, _ any) bool { return all[name] != nil })
 		stage["MethodSettings"] = append([]any{all}, listOf(stage["MethodSettings"])...)
@@ -240,6 +247,8 @@ func (s *step) leaveStage(of values) {
 	if former, _ := text(s.attributes[formerDeployment]); former != "" {
 		if _, err := s.call("apigateway.GetDeployment", values{"RestApiId": of["RestApiId"], "DeploymentId": former}); !gone(err) {
 			s.pointStage(of, former)
+			r, _ := resourceOf(s.kind)(s.server.cfg.Cluster.StaleView(), service.CallerOf(s.ctx), former) // which no stack need have
+			s.describeStage(of, of["StageDescription"], decoded(r.GetStackResource().GetState().GetProperties())["StageDescription"])
 			return
 		}
 	}

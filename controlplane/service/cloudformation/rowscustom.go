@@ -8,13 +8,20 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
+
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/service"
 )
 
-// customPatience is how long the function of a custom resource may take, as on AWS.
-const customPatience = time.Hour
+// patience returns how long an answer may take: the seconds of a property, or an hour, as on AWS.
+func (s *step) patience(property string) time.Duration {
+	if n, err := strconv.Atoi(s.text(property)); err == nil {
+		return time.Duration(n) * time.Second
+	}
+	return time.Hour
+}
 
 // unwanted returns an error if nobody waits for the resource any more.
 func (s *step) unwanted() error {
@@ -71,7 +78,7 @@ func custom(request string) func(*step) {
 			return
 		}
 		event := map[string]any{
-			"RequestType": request, "RequestId": s.operation, "ResponseURL": address,
+			"RequestType": request, "RequestId": uuid.NewSHA1(uuid.Nil, []byte(address)).String(), "ResponseURL": address,
 			"StackId": s.stackID, "ResourceType": s.kind, "LogicalResourceId": s.id, "ResourceProperties": shown(s.values),
 		}
 		if s.physical != "" {
@@ -90,12 +97,13 @@ func custom(request string) func(*step) {
 			if s.letter(key, &said) || s.err != nil {
 				return true
 			}
-			if s.err = cmp.Or(failure, s.unwanted()); s.err == nil && time.Since(began) > customPatience {
+			if s.err = cmp.Or(failure, s.unwanted()); s.err == nil && time.Since(began) > s.patience("ServiceTimeout") {
 				s.err = apierr.BadRequest("CloudFormation did not receive a response from your Custom Resource")
 			}
 			return false
 		})
 		if s.err == nil && said.Status != "SUCCESS" {
+			s.physical = cmp.Or(s.physical, said.PhysicalResourceId) // which is deleted if this was to create it
 			s.err = apierr.BadRequest("Received response status [%s] from custom resource. Message returned: %s", said.Status, said.Reason)
 		}
 		if s.err == nil {
@@ -128,12 +136,9 @@ func awaitSignals(s *step) {
 		s.err = apierr.BadRequest("Handle must be the Ref of an AWS::CloudFormation::WaitConditionHandle")
 		return
 	}
-	wanted, patience := 1, customPatience
+	wanted, patience := 1, s.patience("Timeout")
 	if n, err := strconv.Atoi(s.text("Count")); err == nil {
 		wanted = n
-	}
-	if n, err := strconv.Atoi(s.text("Timeout")); err == nil {
-		patience = time.Duration(n) * time.Second
 	}
 	key += service.Signals
 	s.physical = key

@@ -43,12 +43,15 @@ func (s *Server) begin(v *state.View, key state.Key, stack *statev1.Stack, statu
 	stack.Stack.StackStatus, stack.Stack.StackStatusReason = new(status), new("User Initiated")
 	e := s.stackEvent(stack)
 	at := max(s.cfg.Now().UnixMilli(), lastEvent(v, key)+1)
-	guard := service.Absent(key)
-	if r := v.Get(key); r != nil {
-		guard = service.Guard(r)
+	guarded := key
+	if v.Get(key) == nil {
+		// Each new stack has a key of its own. So that two can't take one name at once, its first event
+		// is also kept under the name.
+		guarded.Type, guarded.ID = statev1.Type_TYPE_STACK_EVENT, "name/"+stack.GetStack().GetStackName()
+		puts = append(puts, state.NewRecord(guarded, e))
 	}
 	puts = append(puts, state.NewRecord(key, stack), event(key, at, e))
-	return &statev1.Txn{Guards: []*statev1.Guard{guard}, Puts: puts}
+	return &statev1.Txn{Guards: []*statev1.Guard{{Key: guarded.Proto(), ModifyIndex: v.Get(guarded).GetModifyIndex()}}, Puts: puts}
 }
 
 // wake lets Run begin what was just committed.

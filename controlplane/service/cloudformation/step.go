@@ -32,12 +32,13 @@ type step struct {
 	physical    string
 	attributes  values
 	calls       int
-	wrote       bool   // a call has changed something
-	note        string // for the event: what the resource lacks
-	err         error  // of the first call that has failed
-	undoing     bool   // what it takes back may not have been done
-	restoring   bool   // it is a part of a rollback
-	undoable    bool   // its operation may be rolled back
+	wrote       bool     // a call has changed something
+	note        string   // for the event: what the resource lacks
+	err         error    // of the first call that has failed
+	undoing     bool     // what it takes back may not have been done
+	restoring   bool     // it is a part of a rollback
+	undoable    bool     // its operation may be rolled back
+	skipped     []string // by the rollback, as STACK.ID if they are those of a stack inside this one
 	// ended, if it isn't nil, reports whether the operation is not wanted any more.
 	ended func() bool
 }
@@ -154,7 +155,9 @@ func has(names, name string) bool { return slices.Contains(strings.Fields(names)
 
 // changed returns the names of the properties that differ.
 func (s *step) changed() []string {
-	return slices.DeleteFunc(keysOf(s.old, s.values), func(name string) bool { return same(s.old[name], s.values[name]) })
+	return slices.DeleteFunc(keysOf(s.old, s.values), func(name string) bool {
+		return same(s.old[name], s.values[name]) && (s.kind != nestedStack || name != "TemplateURL") // whose template may have changed
+	})
 }
 
 // keysOf returns the keys of some maps in their order, each once.

@@ -147,6 +147,8 @@ func read(body map[string]any) (*template, error) {
 		for _, name := range slices.Sorted(maps.Keys(all)) {
 			m, ok := all[name].(map[string]any)
 			switch {
+			case strings.HasPrefix(name, "Fn::"): // a loop, or an inclusion, which a transform resolves
+				continue
 			case !alphanumeric().MatchString(name):
 				return nil, badFormat("%s name %s is non alphanumeric.", strings.TrimSuffix(section, "s"), name)
 			case !ok:

@@ -114,12 +114,14 @@ func (o *operationRun) cleanUp() {
 	}
 	for _, id := range o.deletionOrder() {
 		r := o.resources[id]
+		was := proto.CloneOf(r)
 		if r.GetType() == nestedStack && r.GetState().GetPhysicalId() != "" {
 			step := o.step(nestedStack, id, nil).from(r.GetState())
 			if cleanUpNested(step); step.err != nil {
 				o.refusal(step.err)
 				whole = false
 			}
+			r.State.Attributes = asText(step.attributes)
 		}
 		if o.scope.t.resources[id] == nil {
 			whole = o.discard([]string{id}, func(r *statev1.StackResource) bool {
@@ -127,7 +129,6 @@ func (o *operationRun) cleanUp() {
 			}) == nil && whole
 			continue
 		}
-		was := proto.CloneOf(r)
 		if r.GetReplaced() {
 			if back {
 				r.State, r.Before = r.GetBefore(), r.GetState()
@@ -203,6 +204,7 @@ func (o *operationRun) restore(r *statev1.StackResource) (ok bool) {
 	}
 	step := o.step(r.GetType(), r.GetLogicalId(), decoded(before.GetProperties())).from(now)
 	step.calls, step.restoring, step.undoing = restoreCalls, true, strings.HasSuffix(r.GetStatus(), "_FAILED")
+	step.skipped = slices.DeleteFunc(slices.Clone(o.stack.GetOperation().GetRetained()), func(id string) bool { return !strings.Contains(id, ".") })
 	step.declared, step.old = before.GetDeclared(), decoded(now.GetProperties())
 	if err := step.update(); err != nil {
 		return o.refuse(r, before.GetPhysicalId(), "UPDATE", err)

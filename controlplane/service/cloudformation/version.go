@@ -41,7 +41,11 @@ func (s *Server) templateText(ctx context.Context, body, address string) (string
 	if (body == "") == (address == "") {
 		return "", invalid("Either Template URL or Template Body must be specified.")
 	}
-	return s.sent(ctx, body, address, "TemplateURL must be a supported URL.")
+	text, err := s.sent(ctx, body, address, "TemplateURL must be a supported URL.")
+	if err != nil && apierr.FromGRPC(err).Kind == apierr.KindTooLarge {
+		err = invalid("Template may not exceed 1000000 bytes in size.")
+	}
+	return text, err
 }
 
 // sent returns a text that a request passes, or names by the URL of an object.

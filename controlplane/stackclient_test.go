@@ -1,0 +1,193 @@
+package controlplane
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	cloudformationv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// stacks deploys templates on a node.
+type stacks struct {
+	*testing.T
+	node *Server
+	cloudformationv1.CloudFormationClient
+}
+
+func stacksOn(t *testing.T, node *Server) stacks {
+	return stacks{t, node, cloudformationv1.NewCloudFormationClient(node.Conn())}
+}
+
+func parameters(pairs ...string) (all []*cloudformationv1.Parameter) {
+	for pair := range slices.Chunk(pairs, 2) {
+		all = append(all, &cloudformationv1.Parameter{ParameterKey: &pair[0], ParameterValue: &pair[1]})
+	}
+	return all
+}
+
+// deploy creates or updates a stack, which must end with a status.
+func (s stacks) deploy(name, template, want string, pairs ...string) {
+	s.Helper()
+	ctx, capabilities := within(s.T, time.Minute), []string{"CAPABILITY_NAMED_IAM"}
+	var err error
+	if strings.HasPrefix(want, "UPDATE") {
+		_, err = s.UpdateStack(ctx, &cloudformationv1.UpdateStackRequest{StackName: &name, TemplateBody: &template, Capabilities: capabilities, Parameters: parameters(pairs...)})
+	} else {
+		_, err = s.CreateStack(ctx, &cloudformationv1.CreateStackRequest{StackName: &name, TemplateBody: &template, Capabilities: capabilities, Parameters: parameters(pairs...)})
+	}
+	if err != nil {
+		s.Fatalf("%v\n%s", err, template)
+	}
+	s.ends(name, want)
+}
+
+// ends waits until the operation of a stack has ended, with a status.
+func (s stacks) ends(name, want string) {
+	s.Helper()
+	if got := stackStatus(s.T, s.node.Conn(), name); got != want {
+		s.Fatalf("%s is %s, want %s: %s", name, got, want, s.reasons(name))
+	}
+}
+
+// reasons returns those of a stack's events, the newest first.
+func (s stacks) reasons(name string) (all string) {
+	answer, _ := s.DescribeStackEvents(within(s.T, time.Minute), &cloudformationv1.DescribeStackEventsRequest{StackName: &name})
+	for _, e := range answer.GetStackEvents() {
+		if status := e.GetResourceStatus(); strings.Contains(status, "FAILED") || strings.HasSuffix(status, "ROLLBACK_IN_PROGRESS") {
+			all += fmt.Sprintf("\n%s %s %s", e.GetLogicalResourceId(), status, e.GetResourceStatusReason())
+		}
+	}
+	return all
+}
+
+func (s stacks) describe(name string) *cloudformationv1.Stack {
+	s.Helper()
+	answer, err := s.DescribeStacks(within(s.T, time.Minute), &cloudformationv1.DescribeStacksRequest{StackName: &name})
+	if err != nil {
+		s.Fatal(err)
+	}
+	return answer.GetStacks()[0]
+}
+
+// delete deletes a stack, which must then have a status.
+func (s stacks) delete(name, want string) {
+	s.Helper()
+	id := s.describe(name).GetStackId()
+	if _, err := s.DeleteStack(within(s.T, time.Minute), &cloudformationv1.DeleteStackRequest{StackName: &id}); err != nil {
+		s.Fatal(err)
+	}
+	s.ends(id, want)
+}
+
+var (
+	// bookkeeping are the records that tell what has happened, and not what there is.
+	bookkeeping = regexp.MustCompile(`^TYPE_(STACK.*|CHANGE_SET|TOKEN|AUDIT_EVENT|DNS_CHANGE|PARAMETER_VERSION|SIGNING_DAY|SETTINGS|IAM_ACCOUNT|ACCOUNT|API_KEY_VALUE|DEPLOYMENT)$`)
+	// incidental are the fields that tell when something was made, how often it has changed, or what was drawn for it.
+	incidental = regexp.MustCompile(`(?i)\.(\w*(index|date|time|timestamp|modified|modifiedMs|revisionId|versionId)|\w*[a-z](?-i:At)|serial|version|sealed\w*|nameServers|delegationSet|callerReference|roleId|macAddress|defaultVersion|box|functionUrl|dnsSuffix|lastVersion|versions\.number|privateIpAddress\w*|privateDnsName|dnsEntr\w+|model\.id)\b`)
+	drawn      = regexp.MustCompile(`\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|-[0-9a-f]{17}\b|\b(AROA|ANPA|AIPA)\w+`)
+)
+
+// made returns all that the services keep, a line for each value, with logical ids for physical ones.
+func (s stacks) made() (lines []string) {
+	s.Helper()
+	v, err := s.node.node.ReadView(within(s.T, time.Minute))
+	if err != nil {
+		s.Fatal(err)
+	}
+	var names [][2]string
+	for r := range v.All(statev1.Type_TYPE_STACK_RESOURCE) {
+		var attributes struct{ RootResourceID string }
+		one := r.GetStackResource()
+		_ = json.Unmarshal([]byte(one.GetState().GetAttributes()), &attributes)
+		names = append(names, [2]string{one.GetState().GetPhysicalId(), "<" + one.GetLogicalId() + ">"}, [2]string{attributes.RootResourceID, "<Root>"})
+	}
+	slices.SortFunc(names, func(a, b [2]string) int { return cmp.Compare(len(b[0]), len(a[0])) })
+	var flatten func(path string, v any)
+	flatten = func(path string, v any) {
+		switch v := v.(type) {
+		case map[string]any:
+			for key, member := range v {
+				flatten(path+"."+key, member)
+			}
+		case []any:
+			for _, item := range v {
+				flatten(path, item)
+			}
+		default:
+			if v == "" || v == false || incidental.MatchString(path) {
+				return
+			}
+			line := fmt.Sprint(path, " = ", v)
+			for _, name := range names {
+				if name[0] != "" {
+					line = strings.ReplaceAll(line, name[0], name[1])
+				}
+			}
+			lines = append(lines, drawn.ReplaceAllString(line, "…"))
+		}
+	}
+	for r := range v.Records() {
+		if !bookkeeping.MatchString(r.GetKey().GetType().String()) {
+			var record any
+			if err := json.Unmarshal([]byte(protojson.Format(r)), &record); err != nil {
+				s.Fatal(err)
+			}
+			flatten("", record)
+		}
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+// has checks that the services keep the same as at another time.
+func (s stacks) has(when string, want []string) {
+	s.Helper()
+	more := map[string]int{}
+	for _, line := range s.made() {
+		more[line]++
+	}
+	for _, line := range want {
+		more[line]--
+	}
+	if maps.DeleteFunc(more, func(_ string, n int) bool { return n == 0 }); len(more) > 0 {
+		s.Errorf("%s, there are too many (1) and too few (-1) of: %v", when, more)
+	}
+}
+
+// put makes a bucket or an object.
+func (s stacks) put(path, content string) {
+	s.Helper()
+	if status, body := s.send(http.MethodPut, path, "s3", content); status != http.StatusOK {
+		s.Fatalf("PUT %s: %d %s", path, status, body)
+	}
+}
+
+// send calls a service over HTTP.
+func (s stacks) send(method, path, service, content string) (status int, body string) {
+	s.Helper()
+	req, err := http.NewRequestWithContext(s.Context(), method, "http://"+s.node.cfg.API.Addr().String()+path, strings.NewReader(content))
+	if err != nil {
+		s.Fatal(err)
+	}
+	req.Header.Set("Authorization", "AWS4-HMAC-SHA256 Credential=test/20260101/us-west-2/"+service+"/aws4_request, SignedHeaders=host, Signature=0")
+	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		s.Fatal(err)
+	}
+	defer resp.Body.Close()
+	text, _ := io.ReadAll(resp.Body) // what is missing fails the comparison
+	return resp.StatusCode, string(text)
+}

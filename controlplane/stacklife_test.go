@@ -1,0 +1,296 @@
+package controlplane
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/posternhq/postern/test/poll"
+
+	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
+	cloudformationv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
+	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
+)
+
+// An export stays while another stack imports it, under whatever name, and no longer.
+func TestStackExports(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	const template = `
+Parameters: {From: {Type: String, Default: ""}, Value: {Type: String, Default: one}}
+Conditions: {First: !Equals [!Ref From, ""]}
+Resources:
+  It: {Type: AWS::SSM::Parameter, Properties: {Type: String, Value: !If [First, none, {Fn::ImportValue: !Sub "${From}-out"}]}}
+Outputs:
+  Out: {Value: !Ref Value, Export: {Name: !Sub "${AWS::StackName}-out"}}
+  Own: {Value: !Ref Value, Export: {Name: !If [First, first, second]}}
+`
+	s.deploy("base", template, "CREATE_COMPLETE")
+	s.deploy("user", template, "CREATE_COMPLETE", "From", "base")
+	_, err := s.UpdateStack(t.Context(), &cloudformationv1.UpdateStackRequest{StackName: new("user"), TemplateBody: new(template), Parameters: parameters("From", "base")})
+	if err == nil || !strings.Contains(err.Error(), "No updates are to be performed.") {
+		t.Errorf("the same template with the same import: %v", err)
+	}
+	s.deploy("base", template, "UPDATE_ROLLBACK_COMPLETE", "Value", "two")
+	if base := s.describe("base"); base.GetParameters()[1].GetParameterValue() != "one" || !strings.Contains(s.reasons("base"), "Export base-out cannot be updated as it is in use by user") {
+		t.Errorf("%v%s", base.GetParameters(), s.reasons("base"))
+	}
+	s.delete("base", "UPDATE_ROLLBACK_COMPLETE")
+	s.delete("user", "DELETE_COMPLETE")
+	s.deploy("base", template, "UPDATE_COMPLETE", "Value", "two")
+	s.delete("base", "DELETE_COMPLETE")
+}
+
+// What a failed update has made in a new VPC is gone before that is deleted. The deletion policies are
+// those of the template that holds.
+func TestStackReplacementRollsBack(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	const template = `
+Resources:
+  Kept: {Type: AWS::SSM::Parameter, DeletionPolicy: %s, Properties: {Name: kept, Type: String, Value: x}}
+  Vpc: {Type: AWS::EC2::VPC, Properties: {CidrBlock: 10.%d.0.0/16}}
+`
+	const more = `  Subnet: {Type: AWS::EC2::Subnet, Properties: {VpcId: !Ref Vpc, CidrBlock: 10.2.0.0/24}}
+  Wrong: {Type: AWS::EC2::Subnet, DependsOn: Subnet, Properties: {VpcId: !Ref Vpc, CidrBlock: 10.3.0.0/24}}
+`
+	s.deploy("net", fmt.Sprintf(template, "Delete", 1), "CREATE_COMPLETE")
+	s.deploy("net", fmt.Sprintf(template, "Retain", 1), "UPDATE_COMPLETE")
+	before := s.made()
+	s.deploy("net", fmt.Sprintf(template, "Delete", 2)+more, "UPDATE_ROLLBACK_COMPLETE")
+	s.has("rolled back", before)
+	s.delete("net", "DELETE_COMPLETE")
+	if !slices.Contains(s.made(), ".key.id = kept") {
+		t.Errorf("the parameter was not retained: %v", s.made())
+	}
+}
+
+// Nobody has to wait for a signal that never comes.
+func TestStackIsDeletedWhileItIsCreated(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	template := "Resources:" + anAPI + `
+  Handle: {Type: AWS::CloudFormation::WaitConditionHandle, DependsOn: Root}
+  Wait: {Type: AWS::CloudFormation::WaitCondition, Properties: {Handle: !Ref Handle, Timeout: 3600}}`
+	if _, err := s.CreateStack(t.Context(), &cloudformationv1.CreateStackRequest{StackName: new("slow"), TemplateBody: &template}); err != nil {
+		t.Fatal(err)
+	}
+	poll.Until(t, "it waits", func() bool {
+		_, err := s.DescribeStackResource(t.Context(), &cloudformationv1.DescribeStackResourceRequest{StackName: new("slow"), LogicalResourceId: new("Handle")})
+		return err == nil
+	})
+	all, err := s.ListStacks(t.Context(), &cloudformationv1.ListStacksRequest{})
+	if err == nil {
+		_, err = s.DeleteStack(t.Context(), &cloudformationv1.DeleteStackRequest{StackName: new("slow")})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if s.ends(all.GetStackSummaries()[0].GetStackId(), "DELETE_COMPLETE"); apisOf(t, s.node.Conn()) != 0 {
+		t.Error("its API is left")
+	}
+}
+
+func TestLargeTemplate(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	template := "Description: " + strings.Repeat("x", 2<<20)
+	s.put("/templates", "")
+	s.put("/templates/large", template)
+	_, err := s.CreateStack(t.Context(), &cloudformationv1.CreateStackRequest{StackName: new("large"), TemplateUrl: new("https://s3.amazonaws.com/templates/large")})
+	if err == nil || !strings.Contains(err.Error(), "Template may not exceed 1000000 bytes in size.") {
+		t.Error(err)
+	}
+	if status, body := s.send(http.MethodPost, "/", "cloudformation", "Action=CreateStack&Version=2010-05-15&StackName=large&TemplateBody="+template); status != http.StatusBadRequest || !strings.Contains(body, "less than or equal to 51200") {
+		t.Error(status, body)
+	}
+}
+
+func TestLoopOfOutputs(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s.deploy("shop", "Transform: AWS::LanguageExtensions\nOutputs: {'Fn::ForEach::All': [Name, [A, B], {'Out${Name}': {Value: !Ref Name}}]}\nResources:"+anAPI, "CREATE_COMPLETE")
+	if all := s.describe("shop").GetOutputs(); len(all) != 2 || all[1].GetOutputKey() != "OutB" || all[1].GetOutputValue() != "B" {
+		t.Error(all)
+	}
+}
+
+func TestStackParameters(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	const template = `
+Parameters:
+  Secret: {Type: String, NoEcho: true, Default: sesame7, AllowedPattern: "(?=.*[0-9]).+"}
+  Zones: {Type: CommaDelimitedList, Default: "a, b", AllowedValues: [a, b, c, d]}
+Rules:
+  Near: {Assertions: [{Assert: {Fn::EachMemberIn: [!Ref Zones, [a, b, c]]}, AssertDescription: too far}, {Assert: {Fn::Contains: [!Ref Zones, a]}, AssertDescription: not at home}]}
+Resources:
+  It: {Type: AWS::SSM::Parameter, Properties: {Type: String, Value: !Sub "open ${Secret}"}}
+`
+	for want, pair := range map[string][]string{
+		"must match pattern": {"Secret", "sesame"}, "must be one of AllowedValues": {"Zones", "a,e"}, "too far": {"Zones", "a,d"}, "not at home": {"Zones", "b,c"},
+	} {
+		_, err := s.CreateStack(t.Context(), &cloudformationv1.CreateStackRequest{StackName: new("door"), TemplateBody: new(template), Parameters: parameters(pair...)})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: %v, want %s", pair, err, want)
+		}
+	}
+	s.deploy("door", template, "CREATE_COMPLETE")
+	events, err := s.DescribeStackEvents(t.Context(), &cloudformationv1.DescribeStackEventsRequest{StackName: new("door")})
+	if text := events.String(); err != nil || strings.Contains(text, "sesame") || !strings.Contains(text, "open ****") {
+		t.Errorf("%v: %s", err, text)
+	}
+}
+
+// The Serverless Framework gives each deployment a new logical id.
+func TestStageGoesBackToItsDeployment(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	const deployment = "Resources:" + anAPI + "\n  %s: {Type: AWS::ApiGateway::Deployment, DependsOn: Root, Properties: {RestApiId: !Ref Api, StageName: dev, StageDescription: %s}}"
+	s.deploy("shop", fmt.Sprintf(deployment, "First", "{Variables: {a: b}}"), "CREATE_COMPLETE")
+	before := s.made()
+	s.deploy("shop", fmt.Sprintf(deployment, "It", "{Variables: {a: c, d: e}, ThrottlingRateLimit: 0}")+fails, "UPDATE_ROLLBACK_COMPLETE")
+	s.has("rolled back", before)
+	s.deploy("shop", fmt.Sprintf(deployment, "It", "{}"), "UPDATE_COMPLETE")
+	s.delete("shop", "DELETE_COMPLETE")
+}
+
+func TestVersionOfAnUnchangedFunction(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	const version = "Resources:" + aFunction + "\n  It: {Type: AWS::Lambda::Version, Properties: {FunctionName: !Ref Function, Description: %s}}"
+	s.deploy("shop", fmt.Sprintf(version, "one"), "CREATE_COMPLETE")
+	before := s.made()
+	s.deploy("shop", fmt.Sprintf(version, "two"), "UPDATE_ROLLBACK_COMPLETE")
+	if s.has("rolled back", before); !strings.Contains(s.reasons("shop"), "A version for this Lambda function exists ( 1 ).") {
+		t.Error(s.reasons("shop"))
+	}
+}
+
+// Stacks whose operations have failed without a rollback go on, and leave nothing behind.
+func TestStackWithoutRollback(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	const group = "Resources:\n  It: {Type: AWS::Logs::LogGroup, Properties: {LogGroupName: %s}}"
+	nothing := s.made()
+	if _, err := s.CreateStack(t.Context(), &cloudformationv1.CreateStackRequest{StackName: new("shop"), TemplateBody: new(fmt.Sprintf(group, "a") + fails), DisableRollback: new(true)}); err != nil {
+		t.Fatal(err)
+	}
+	s.ends("shop", "CREATE_FAILED")
+	s.deploy("shop", fmt.Sprintf(group, "b")+fails, "UPDATE_FAILED")
+	s.deploy("shop", fmt.Sprintf(group, "c"), "UPDATE_COMPLETE")
+	s.delete("shop", "DELETE_COMPLETE")
+	s.has("deleted", nothing)
+}
+
+// What a stack inside another one replaces stays until the outer one has succeeded.
+func TestNestedStacks(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	const inner = `
+Parameters: {Block: {Type: String}}
+Resources:
+  Vpc: {Type: AWS::EC2::VPC, Properties: {CidrBlock: !Ref Block}}
+Outputs: {Vpc: {Value: !Ref Vpc}}`
+	const middle = `
+Parameters: {Block: {Type: String}}
+Resources:
+  Inner: {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: "https://s3.amazonaws.com/templates/inner", Parameters: {Block: !Ref Block}}}
+Outputs: {Vpc: {Value: !GetAtt Inner.Outputs.Vpc}}`
+	const outer = `
+Parameters: {Block: {Type: String}}
+Outputs: {Vpc: {Value: !GetAtt Middle.Outputs.Vpc}}
+Resources:
+  Middle: {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: "https://s3.amazonaws.com/templates/middle", Parameters: {Block: !Ref Block}}}
+  It: {Type: AWS::EC2::RouteTable, Properties: {VpcId: !GetAtt Middle.Outputs.Vpc}}`
+	for _, put := range [][2]string{{"", ""}, {"/inner", inner}, {"/middle", middle}} {
+		s.put("/templates"+put[0], put[1])
+	}
+	s.deploy("first", "Resources:"+aVPC, "CREATE_COMPLETE")
+	s.delete("first", "DELETE_COMPLETE")
+	nothing := s.made()
+	s.deploy("outer", outer, "CREATE_COMPLETE", "Block", "10.1.0.0/16")
+	before, vpc := s.made(), s.describe("outer").GetOutputs()[0].GetOutputValue()
+	s.deploy("outer", outer+fails, "UPDATE_ROLLBACK_COMPLETE", "Block", "10.2.0.0/16")
+	if s.has("rolled back", before); s.describe("outer").GetOutputs()[0].GetOutputValue() != vpc {
+		t.Errorf("the outputs are %v instead of %s", s.describe("outer").GetOutputs(), vpc)
+	}
+	s.deploy("outer", outer, "UPDATE_ROLLBACK_COMPLETE", "Block", "nonsense")
+	if s.has("refused inside", before); !strings.Contains(s.reasons("outer"), "was not successfully updated: The following resource(s) failed to update: [Inner]") {
+		t.Error(s.reasons("outer"))
+	}
+	s.deploy("outer", outer, "UPDATE_COMPLETE", "Block", "10.2.0.0/16")
+	all, err := s.DescribeStacks(t.Context(), &cloudformationv1.DescribeStacksRequest{})
+	if err != nil || len(all.GetStacks()) != 3 || slices.ContainsFunc(all.GetStacks(), func(one *cloudformationv1.Stack) bool {
+		return one.GetStackStatus() != "UPDATE_COMPLETE" || one.GetStackStatusReason() != ""
+	}) {
+		t.Errorf("%v, %v", all, err)
+	}
+	before = s.made()
+	s.put("/templates/inner", strings.Replace(inner, "!Ref Block", "!Ref Block, EnableDnsHostnames: true", 1))
+	if s.deploy("outer", outer, "UPDATE_COMPLETE", "Block", "10.2.0.0/16"); slices.Equal(s.made(), before) {
+		t.Error("another template under the same URL has changed nothing")
+	}
+	s.put("/templates/inner", inner)
+	s.delete("outer", "DELETE_COMPLETE")
+	s.has("deleted", nothing)
+}
+
+func TestTwoCreationsAtOnce(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	template := "Resources:" + anAPI
+	var all sync.WaitGroup
+	for range 4 { // of which all but one are refused
+		all.Go(func() {
+			_, _ = s.CreateStack(t.Context(), &cloudformationv1.CreateStackRequest{StackName: new("direct"), TemplateBody: &template})
+		})
+		all.Go(func() {
+			_, _ = s.CreateChangeSet(t.Context(), &cloudformationv1.CreateChangeSetRequest{StackName: new("reviewed"), ChangeSetName: new("first"), ChangeSetType: new("CREATE"), TemplateBody: &template})
+		})
+	}
+	all.Wait()
+	if listed, err := s.ListStacks(t.Context(), &cloudformationv1.ListStacksRequest{}); err != nil || len(listed.GetStackSummaries()) != 2 {
+		t.Errorf("%v, %v", listed, err)
+	}
+}
+
+// Drift is also that of properties which the description of a resource lacks, or has in another form.
+func TestStackDrift(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s.deploy("shop", "Resources:"+aDeployment+`
+  Vpc: {Type: AWS::EC2::VPC, Properties: {CidrBlock: 10.9.0.0/16, EnableDnsHostnames: true, EnableDnsSupport: true}}
+  Get:
+    Type: AWS::ApiGateway::Method
+    Properties: {RestApiId: !Ref Api, ResourceId: !GetAtt Api.RootResourceId, HttpMethod: GET, Integration: {Type: MOCK, RequestTemplates: {a/b: one}, IntegrationResponses: [{StatusCode: "200"}]}}
+  Stage:
+    Type: AWS::ApiGateway::Stage
+    Properties: {RestApiId: !Ref Api, DeploymentId: !Ref Deployment, StageName: dev, MethodSettings: [{ResourcePath: "/*", HttpMethod: "*", ThrottlingRateLimit: 5, MetricsEnabled: false}, {ResourcePath: /~1pets, HttpMethod: GET, ThrottlingBurstLimit: 2}]}
+  Role: {Type: AWS::IAM::Role, Properties: {RoleName: it, `+trust+`, ManagedPolicyArns: [`+managed+`ReadOnlyAccess], Policies: [{PolicyName: a, PolicyDocument: `+reading+`}]}}`, "CREATE_COMPLETE")
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	drifted := func(want string) {
+		t.Helper()
+		must(s.DetectStackDrift(t.Context(), &cloudformationv1.DetectStackDriftRequest{StackName: new("shop")}))
+		all, err := s.DescribeStackResourceDrifts(t.Context(), &cloudformationv1.DescribeStackResourceDriftsRequest{StackName: new("shop"), StackResourceDriftStatusFilters: []string{"MODIFIED"}})
+		var got []string
+		for _, r := range all.GetStackResourceDrifts() {
+			for _, d := range r.GetPropertyDifferences() {
+				got = append(got, r.GetLogicalResourceId()+d.GetPropertyPath())
+			}
+		}
+		if err != nil || strings.Join(got, " ") != want {
+			t.Errorf("%v, %v, want %s", all, err, want)
+		}
+	}
+	drifted("")
+	iam, gateway := iamv1.NewIAMClient(s.node.Conn()), apigatewayv1.NewApiGatewayClient(s.node.Conn())
+	must(iam.DetachRolePolicy(t.Context(), &iamv1.DetachRolePolicyRequest{RoleName: new("it"), PolicyArn: new(managed + "ReadOnlyAccess")}))
+	must(iam.PutRolePolicy(t.Context(), &iamv1.PutRolePolicyRequest{RoleName: new("it"), PolicyName: new("a"), PolicyDocument: new(`{"Statement": {"Effect": "Allow", "Action": "*", "Resource": "*"}}`)}))
+	apis, err := gateway.GetRestApis(t.Context(), &apigatewayv1.GetRestApisRequest{})
+	must(nil, err)
+	api := apis.GetItem()[0]
+	replace := func(path, value string) []*awsv1.PatchOperation {
+		return []*awsv1.PatchOperation{{Op: new("replace"), Path: &path, Value: &value}}
+	}
+	must(gateway.UpdateStage(t.Context(), &apigatewayv1.UpdateStageRequest{RestApiId: api.GetId(), StageName: "dev", PatchOperations: replace("/*/*/throttling/rateLimit", "99")}))
+	must(gateway.UpdateIntegration(t.Context(), &apigatewayv1.UpdateIntegrationRequest{RestApiId: api.GetId(), ResourceId: api.GetRootResourceId(), HttpMethod: "GET", PatchOperations: replace("/requestTemplates/a~1b", "two")}))
+	drifted("Get/Integration/RequestTemplates/a/b Role/ManagedPolicyArns Role/Policies Stage/MethodSettings")
+}
