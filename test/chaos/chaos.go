@@ -53,6 +53,8 @@ type Config struct {
 	// Binary is the postern command, which makes programs clients in a VPC; "" is this program.
 	Binary string
 	Watch  func(phase runner.Phase, r *runner.Run, ended bool)
+	// Begun, if set, is called when the folder of the results is there.
+	Begun func() error
 	// Judging, if set, is called when the history has ended. The search for an order of its
 	// operations can take a minute.
 	Judging func()
@@ -126,6 +128,11 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	}
 	if err := os.Mkdir(cfg.Out, 0o700); err != nil {
 		return nil, fmt.Errorf("folder of the results: %w", err)
+	}
+	if cfg.Begun != nil {
+		if err := cfg.Begun(); err != nil {
+			return nil, err
+		}
 	}
 	judges := check.New(Bounds)
 	shown := &live{cfg: cfg}

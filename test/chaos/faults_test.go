@@ -57,8 +57,9 @@ var threatened = []struct {
 	{"snapshots edge1 unsigned", []int{3, 6}},
 	{"snapshots edge1 uncompilable", []int{3, 6}},
 	{"snapshots edge1 old", []int{3, 6}},
-	{"certificate edge1 expired", []int{3, 4}},
-	{"certificate follower wrong-name", []int{1, 2, 12}},
+	// Connections that exist go on, so these may not strike.
+	{"certificate edge1 expired", nil},
+	{"certificate follower wrong-name", nil},
 
 	{"dns ns1 down", []int{9}},
 	{"dns all servfail", []int{9}},

@@ -75,7 +75,7 @@ func describe(now chaos.Now) string {
 		if f[0].Result == verdict.Held {
 			state = "holds"
 		}
-		parts = append(parts, fmt.Sprintf("%q %s", f[0].Name, state))
+		parts = append(parts, fmt.Sprintf("%s: %q", state, f[0].Name)) // a narrow terminal cuts off the end
 	}
 	return strings.Join(parts, " · ")
 }

@@ -237,15 +237,15 @@ func (c *onCluster) one(ctx context.Context, g *cli.Globals, dir, name string, e
 		shown.say("%-9s  %s: %s", phase, r.Name(), state)
 	}
 	judging := func() { shown.say("judging what the clients were answered") }
+	begun := func() error { // so that a run that is killed can be repeated, too
+		return append(c.again, "--seed", fmt.Sprint(c.Seed), "--rate", fmt.Sprint(c.rate(usualRate))).keep(out, text)
+	}
 	result, err := chaos.Run(ctx, chaos.Config{
 		Experiment: e, Variables: variables, Cluster: dir, Out: out, Rate: c.rate(usualRate), Seed: c.Seed, Judged: verdict.Config{Drawn: c.drawn},
-		Replay: c.Dir == "", Command: again, Watch: watch, Judging: judging, Now: shown.show,
+		Replay: c.Dir == "", Command: again, Watch: watch, Begun: begun, Judging: judging, Now: shown.show,
 	})
 	shown.end()
 	if err != nil {
-		return 0, err
-	}
-	if err := append(c.again, "--seed", fmt.Sprint(c.Seed), "--rate", fmt.Sprint(c.rate(usualRate))).keep(out, text); err != nil {
 		return 0, err
 	}
 	return result.Outcome.ExitCode, c.tell(g, e, result, out)

@@ -155,7 +155,8 @@ func (c *Checkers) Verdict(guarantee int) Verdict {
 // faults are those in force at the current line.
 type faults struct {
 	brief     time.Duration
-	young     []history.Line // active ones that have not lasted for that long
+	young     []history.Line // active ones that have not struck so far
+	missed    []string       // those that had their time, and ended without
 	disturbed parts          // by the others
 	active    map[string]history.Line
 	// imposed has when all who were to have an active fault confirmed it.
@@ -179,11 +180,15 @@ func (f *faults) add(l history.Line) {
 		f.young = append(f.young, l)
 	}
 	f.young = slices.DeleteFunc(f.young, func(young history.Line) bool {
-		if l.Call-young.Call < f.brief.Microseconds() && !endsProcess(young) {
-			return l.Kind == history.Healed && l.Key == young.Key
+		if struck(young, l, f.brief) {
+			f.disturbed |= disturbed(young)
+			return true
 		}
-		f.disturbed |= disturbed(young)
-		return true
+		over := l.Kind == history.Healed && l.Key == young.Key
+		if over && l.Call-young.Call >= f.brief.Microseconds() && !slices.Contains(f.missed, young.Value) {
+			f.missed = append(f.missed, young.Value)
+		}
+		return over
 	})
 	switch l.Kind {
 	case history.Fault:

@@ -213,12 +213,18 @@ func TestExercises(t *testing.T) {
 func TestBriefFaults(t *testing.T) {
 	const reads = "3000 3001 write key=r value=a version=5\n3002 3003 read key=r value=a version=5"
 	for faults, want := range map[string]Result{
-		"1 1 fault key=1 value=links_n1_n2_cut members=n1,n2\n9 9 healed key=1\n":       NotExercised,
-		"1 1 fault key=1 value=process_n1_pause members=n1\n9 9 healed key=1\n":         NotExercised,
-		"1 1 fault key=1 value=links_n1_n2_cut members=n1,n2\n1001 1001 healed key=1\n": Held,
-		"1 1 fault key=1 value=links_n1_n2_cut members=n1,n2\n":                         Held,
-		"1 1 fault key=1 value=process_n1_kill members=n1\n9 9 healed key=1\n":          Held,
-		"1 1 fault key=1 value=process_n1_restart members=n1\n9 9 healed key=1\n":       Held,
+		"1 1 fault key=1 value=links_n1_n2_cut members=n1,n2\n9 9 healed key=1\n":                                         NotExercised,
+		"1 1 fault key=1 value=process_n1_pause members=n1\n9 9 healed key=1\n":                                           NotExercised,
+		"1 1 fault key=1 value=links_n1_n2_cut members=n1,n2\n1001 1001 healed key=1\n":                                   Held,
+		"1 1 fault key=1 value=links_n1_n2_cut members=n1,n2\n":                                                           Held,
+		"1 1 fault key=1 value=process_n1_loop_1m members=n1\n2001 2001 healed key=1\n":                                   NotExercised,
+		"1 1 fault key=1 value=process_n1_loop_1s members=n1\n2001 2001 healed key=1\n":                                   Held,
+		"1 1 fault key=1 value=snapshots_n1_corrupt members=n1\n2001 2001 healed key=1\n":                                 NotExercised,
+		"1 1 fault key=1 value=certificate_n1_expired members=n1\n2001 2001 healed key=1\n":                               NotExercised,
+		"1 1 fault key=1 value=process_n1_memory_1GB members=n1\n5 6 read at=n2 outcome=failed\n2001 2001 healed key=1\n": NotExercised,
+		"1 1 fault key=1 value=process_n1_memory_1GB members=n1\n5 6 read at=n1 outcome=failed\n2001 2001 healed key=1\n": Held,
+		"1 1 fault key=1 value=process_n1_kill members=n1\n9 9 healed key=1\n":                                            Held,
+		"1 1 fault key=1 value=process_n1_restart members=n1\n9 9 healed key=1\n":                                         Held,
 	} {
 		all := New(Config{Brief: time.Second})
 		for text := range strings.Lines(faults + reads) {
@@ -255,6 +261,8 @@ func TestWarnings(t *testing.T) {
 		{"rarely busy", busy + strings.Repeat("1 1 machine key=load value=1\n", 20), ""},
 		{"a clock", "1 1 machine key=clock value=-3600000", "jumped by -1h0m0s"},
 		{"others", "1 1 others key=apigateway:CreateRestApi\n1 1 others key=apigateway:DeleteRestApi", "2 of the writes"},
+		{"a fault without an occasion", "1 1 fault key=1 value=certificate_n1_expired members=n1\n2001 2001 healed key=1", "has struck"},
+		{"a flipped bit", "1 1 fault key=1 value=disk_n1_flip members=n1", "damages data for good"},
 		{"slow names", "2 3 wait by=settle at=edges version=5", "DNS servers"},
 	} {
 		all := New(Config{})

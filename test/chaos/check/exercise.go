@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/test/chaos/calls"
 	"github.com/posternhq/postern/test/chaos/history"
 )
 
@@ -40,9 +41,20 @@ var exercises = [...]struct {
 	14: {nodes | clients, "a fault of a node or of its clients' connections, and a repeated create after it"},
 }
 
-// endsProcess reports whether a fault has its whole effect at once.
-func endsProcess(l history.Line) bool {
-	return strings.HasPrefix(l.Value, "process ") && (strings.HasSuffix(l.Value, " kill") || strings.HasSuffix(l.Value, " restart"))
+// struck reports whether a fault has had an effect by the time of another line. Most have when they
+// have lasted for a brief time. Some need an occasion, which shows in a call that fails.
+func struck(began, now history.Line, brief time.Duration) bool {
+	lasted := time.Duration(now.Call-began.Call) * time.Microsecond
+	switch f, err := fault.Parse(began.Value); {
+	case err != nil, f.Effect == fault.Kill: // what Parse doesn't know is a restart
+		return true
+	case f.Effect == fault.Loop:
+		return lasted >= f.Time
+	case f.Kind == fault.Certificate, f.Effect == fault.Memory, f.Kind == fault.Snapshots && disturbed(began) == 0,
+		f.Kind == fault.DNS && strings.Contains(f.On.String(), "."): // of some names only
+		return calls.Counts(now) && now.Outcome != history.OK && lasted > 0 && began.Concerns(now.Target)
+	}
+	return lasted >= brief
 }
 
 // Quick is how soon names must come and go for their servers to be waited for.
@@ -89,6 +101,9 @@ func disturbed(l history.Line) (out parts) {
 	}
 	for _, member := range l.Members {
 		out |= partOf(member)
+	}
+	if f.Kind == fault.Snapshots { // which no node is sent
+		out &^= nodes
 	}
 	return out
 }

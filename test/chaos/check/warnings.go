@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/test/chaos/history"
 )
 
@@ -29,6 +30,7 @@ const oftenPercent = 10
 type warnings struct {
 	samples, over map[string]int
 	others        int
+	flips         []string // faults of that kind
 	jumped        time.Duration
 	edgesOnly     bool // were waited for at the end
 }
@@ -52,6 +54,10 @@ func (w *warnings) add(l history.Line) {
 				w.over[l.Key]++
 			}
 		}
+	case history.Fault:
+		if f, err := fault.Parse(l.Value); err == nil && f.Effect == fault.Flip {
+			w.flips = append(w.flips, l.Value)
+		}
 	case history.Others:
 		w.others++
 	case history.Wait:
@@ -60,7 +66,8 @@ func (w *warnings) add(l history.Line) {
 }
 
 // Warnings returns sentences on what makes this run say less than others: a machine without
-// processors to spare, whose clock jumps, other users of the cluster, slow DNS.
+// processors to spare, whose clock jumps, other users of the cluster, faults that may have done
+// nothing or whose damage stays, slow DNS.
 func (c *Checkers) Warnings() (out []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -76,6 +83,12 @@ func (c *Checkers) Warnings() (out []string) {
 	}
 	if w.others > 0 {
 		out = append(out, fmt.Sprintf("The cluster had other users: the load did not make %d of the writes. What they changed may explain what the clients saw.", w.others))
+	}
+	for _, text := range c.faults.missed {
+		out = append(out, fmt.Sprintf("Nothing shows that the fault %q has struck, so it counts for no guarantee.", text))
+	}
+	for _, text := range w.flips {
+		out = append(out, fmt.Sprintf("The fault %q damages data for good. A node goes on from its memory, and refuses to start the next time.", text))
 	}
 	if w.edgesOnly {
 		out = append(out, "Names of this cluster come and go long after their change, so the run did not wait for DNS servers at its end: it does not show that they get there (guarantees 9 and 11).")

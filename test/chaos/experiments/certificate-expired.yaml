@@ -14,5 +14,9 @@ steady-state-hypothesis:
 method:
 - type: action
   name: certificate edge1 expired
-  pauses: {before: 2, after: 7}
+  pauses: {before: 2}
   provider: {type: postern, fault: certificate edge1 expired, for: 6s}
+- type: action
+  name: process edge1 kill
+  pauses: {after: 7}
+  provider: {type: postern, fault: process edge1 kill, for: 1s}

@@ -52,7 +52,7 @@ func Import(text []byte, targets map[string]string) (experiment []byte, left []L
 		root = inner
 	}
 	actions := root.Get("actions")
-	if actions == nil || actions.Kind != document.Map {
+	if actions == nil || actions.Kind != document.Map || len(actions.Fields) == 0 {
 		return nil, nil, root.Errorf("not a template of AWS Fault Injection Service: it has no actions")
 	}
 	for name := range targets {
@@ -277,6 +277,9 @@ func (i *importer) target(v *document.Value, usual string) string {
 		zones := itemsOf(filter.Get("values"))
 		if strings.HasSuffix(text(filter.Get("path")), "AvailabilityZone") && len(zones) > 0 && zones[0].Text != "" {
 			members = "az " + zones[0].Text[len(zones[0].Text)-1:]
+			for _, other := range zones[1:] {
+				by = append(by, "the zone "+other.Text)
+			}
 			continue
 		}
 		by = append(by, "the filter "+text(filter.Get("path")))

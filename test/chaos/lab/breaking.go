@@ -67,6 +67,9 @@ func (l *Lab) Break(ctx context.Context, f fault.Fault, lasts time.Duration) (fa
 	h := &held{fault: in, began: began, done: make(chan struct{}), stop: stop, key: key}
 	l.mu.Lock()
 	l.held[a.Fault.ID] = h
+	for _, name := range in.On {
+		l.flipped[name] = l.flipped[name] || in.Effect == fault.Flip
+	}
 	l.mu.Unlock()
 	if len(a.Silent) == 0 {
 		l.record.Event(history.Line{Kind: history.Imposed, Key: key})

@@ -36,8 +36,9 @@ type Lab struct {
 	held    map[string]*held // the faults of this run, by the supervisor's ids
 	ended   map[string]bool  // processes that were killed or paused
 	// meant are the ends of processes that faults of this run have asked for, by their times.
-	meant  map[int64]bool
-	serial int
+	meant   map[int64]bool
+	flipped map[string]bool // members that are to find their data damaged
+	serial  int
 }
 
 // Open finds the cluster in a folder; "" is the default one.
@@ -46,7 +47,7 @@ func Open(dir string, record *history.Recorder) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Lab{client: client, record: record, held: map[string]*held{}, ended: map[string]bool{}, meant: map[int64]bool{}}
+	l := &Lab{client: client, record: record, held: map[string]*held{}, ended: map[string]bool{}, meant: map[int64]bool{}, flipped: map[string]bool{}}
 	return l, l.refresh()
 }
 
@@ -207,7 +208,7 @@ func (l *Lab) Crashed(ctx context.Context, since time.Time) []*runner.Run {
 	var out []*runner.Run
 	for _, m := range status.Members {
 		for _, crash := range m.Crashes {
-			if crash.Time.After(since) && !l.meant[crash.Time.UnixNano()] {
+			if crash.Time.After(since) && !l.meant[crash.Time.UnixNano()] && !(l.flipped[m.Name] && strings.Contains(crash.Why, "data is damaged")) {
 				out = append(out, runner.Crashed(m.Name, crash.Time, "it ended by itself: "+crash.Why))
 			}
 		}

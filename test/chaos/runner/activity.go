@@ -29,6 +29,15 @@ func (r *run) activity(ctx context.Context, phase Phase, a *experiment.Activity)
 	wrong := r.pause(ctx, a.Before)
 	now := r.cfg.Sched.Now()
 	out := &Run{name: a.Name, dry: a.Dry, Activity: a.At.Any(), instant: now, Start: Time(now), Status: succeeded}
+	if list, ok := out.Tolerance().([]any); ok {
+		for _, bound := range list {
+			filled := r.settings().Fill(bound)
+			if _, isText := filled.(string); isText { // which may be a secret
+				filled = bound
+			}
+			out.bounds = append(out.bounds, filled)
+		}
+	}
 	r.tell(phase, out, false)
 	raw, err := any(nil), wrong
 	if err == nil {

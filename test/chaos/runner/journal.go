@@ -85,12 +85,22 @@ type Run struct {
 	undone, broke, dry bool
 	unknown            bool                // it was interrupted, or there was nothing to measure
 	fault              *experiment.Postern // what it has broken in the cluster for some time
+	bounds             []any               // its tolerance, if that is a list
 	// instant is when it started, with a monotonic clock.
 	instant time.Time
 }
 
 // Name is that of the activity.
 func (r *Run) Name() string { return r.name }
+
+// Tolerance is that of the activity, nil if it has none. A list has the values of its settings.
+func (r *Run) Tolerance() any {
+	if r.bounds != nil {
+		return r.bounds
+	}
+	activity, _ := r.Activity.(map[string]any)
+	return activity["tolerance"]
+}
 
 // Undone reports whether the activity was not done as the experiment says: an action that had no
 // effect, or a probe that got no result.

@@ -15,8 +15,7 @@ const longest = 160
 
 // Observed says what an activity gave, beside its tolerance if that was not met.
 func Observed(r *runner.Run) string {
-	activity, _ := r.Activity.(map[string]any)
-	tolerance := activity["tolerance"]
+	tolerance := r.Tolerance()
 	if r.Dry() {
 		return "left out, because it is dry"
 	}
@@ -32,15 +31,14 @@ func Observed(r *runner.Run) string {
 
 // Expected says what the tolerance of an activity accepts, "" without one.
 func Expected(r *runner.Run) string {
-	activity, _ := r.Activity.(map[string]any)
-	if activity["tolerance"] == nil {
+	if r.Tolerance() == nil {
 		return ""
 	}
 	status, _ := r.Output.(map[string]any)
-	if list, ok := activity["tolerance"].([]any); ok && len(list) == 2 && status["status"] == nil {
+	if list, ok := r.Tolerance().([]any); ok && len(list) == 2 && status["status"] == nil {
 		return quoted(list[0]) + " to " + quoted(list[1]) // of a status, it would be either
 	}
-	return expected(activity["tolerance"])
+	return expected(r.Tolerance())
 }
 
 // output is the part of a result that the tolerance is about.
