@@ -69,6 +69,7 @@ Resources:
 
 // Nobody has to wait for a signal that never comes.
 func TestStackIsDeletedWhileItIsCreated(t *testing.T) {
+	t.Parallel() // the deletion first waits whether the creation ends
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	template := "Resources:" + anAPI + `
   Handle: {Type: AWS::CloudFormation::WaitConditionHandle, DependsOn: Root}

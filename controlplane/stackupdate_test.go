@@ -126,6 +126,9 @@ var updates = []struct {
 // An update makes of a resource what a creation would, from whatever it was. One that fails leaves
 // everything as it was, and a deletion leaves nothing.
 func TestStackUpdates(t *testing.T) {
+	if testing.Short() {
+		t.Skip("some hundred deployments are not for -short")
+	}
 	node := startTrio(t, nil).nodes[0]
 	first := stacksOn(t, node) // which makes what an account has from its first use
 	first.deploy("first", "Resources:"+aVPC+aFunction+anAPI, "CREATE_COMPLETE")

@@ -103,7 +103,8 @@ func (s *step) resumeNested(status, token string) {
 		stack := proto.CloneOf(r.GetStack())
 		stack.Operation = s.server.operation(s.ctx, token)
 		for _, skipped := range s.skipped {
-			stack.Operation.Retained = append(stack.Operation.Retained, strings.TrimPrefix(skipped, stack.GetStack().GetStackName()+"."))
+			skipped = strings.TrimPrefix(strings.TrimPrefix(skipped, stack.GetStack().GetStackName()+"."), s.id+".")
+			stack.Operation.Retained = append(stack.Operation.Retained, skipped)
 		}
 		return s.server.begin(v, state.KeyOf(r.GetKey()), stack, status), nil
 	})
