@@ -87,12 +87,14 @@ func (s *step) readRest(is answer) {
 		for _, name := range []string{"enableDnsHostnames", "enableDnsSupport"} {
 			is[plainName(name)] = s.do("DescribeVpcAttribute", values{"Attribute": name}).get(name + ".value")
 		}
-	case "Role":
+	case "Role": // to which other resources may add policies
 		attached, inline := []any{}, aligned{}
 		for _, one := range s.do("ListAttachedRolePolicies", nil).list("attached_policies") {
-			attached = append(attached, one.get("policy_arn"))
+			if arn := one.get("policy_arn"); slices.Contains(listOf(s.values["ManagedPolicyArns"]), any(arn)) {
+				attached = append(attached, arn)
+			}
 		}
-		for _, one := range listOf(s.values["Policies"]) { // other resources may add more
+		for _, one := range listOf(s.values["Policies"]) {
 			found, err := s.call("iam.GetRolePolicy", values{"RoleName": s.physical, "PolicyName": mapOf(one)["PolicyName"]})
 			if inline = append(inline, found); gone(err) {
 				inline[len(inline)-1] = nil
