@@ -66,7 +66,9 @@ func removeNested(s *step) {
 // nested returns the request for a stack inside this one, which acknowledges what this one has.
 func (s *step) nested() values {
 	var parameters []any
-	for name, value := range mapOf(s.values["Parameters"]) {
+	given := mapOf(s.values["Parameters"])
+	for _, name := range keysOf(given) { // in an order, so that another leader repeats the same call
+		value := given[name]
 		if list, ok := value.([]any); ok {
 			value = joined(list)
 		}

@@ -59,3 +59,16 @@ func TestNamesAreRepeated(t *testing.T) {
 		t.Errorf("%s is not the name of this resource in this operation alone", first)
 	}
 }
+
+func TestNestedParametersHaveAnOrder(t *testing.T) {
+	s := &step{values: values{"Parameters": values{"A": "1", "B": "2", "C": "3", "D": "4", "E": "5"}}}
+	for range 20 {
+		names := ""
+		for _, p := range listOf(s.nested()["Parameters"]) {
+			names += asText(mapOf(p)["ParameterKey"])
+		}
+		if names != "ABCDE" {
+			t.Fatal(names)
+		}
+	}
+}
