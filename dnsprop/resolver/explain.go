@@ -38,7 +38,7 @@ type Inquired struct {
 
 // Explain answers a question as Respond does, with addresses in the order of the set.
 func (r *Resolver) Explain(q message.Query, i Inquiry) Inquired {
-	r.now()
+	r.checkClock()
 	rules := r.rules.Load()
 	out := Inquired{Next: zone.Never}
 	if !rules.vpc.DNSSupport {

@@ -123,9 +123,9 @@ func (r *Resolver) Install(vpc VPC) {
 // setBack is more than a clock goes back when it is merely kept in time.
 const setBack = time.Second
 
-// now returns the time of day. If the clock was set back, it empties the caches, whose answers
-// would outlive their TTLs by as much. No cache may be locked.
-func (r *Resolver) now() time.Time {
+// checkClock empties the caches if the clock was set back: their answers would outlive their TTLs
+// by as much. It returns the time of day. No cache may be locked.
+func (r *Resolver) checkClock() time.Time {
 	seen := r.seen.Load()
 	now := r.cfg.Now()
 	passed := time.Duration(now.UnixNano() - seen)
@@ -197,7 +197,7 @@ func (e *entry) facts(set *zone.Set, left int64) message.Facts {
 // continue.
 func (r *Resolver) step(rules *rules, q message.Query) (reply message.Reply, follow string) {
 	set := r.cfg.Zones()
-	at := set.At(r.now())
+	at := set.At(r.checkClock())
 	if targets := rules.forwarding(q.Key, at); targets != nil {
 		return forwardTo(targets), ""
 	}
@@ -337,7 +337,7 @@ func (r *Resolver) span(a authority.Answer, q message.Query, at int64) Span {
 // Stale returns the last instant at which a cache may still answer for one of a
 // change's sets with data older than the change; 0 if none can.
 func (r *Resolver) Stale(c *zone.Change, at int64) int64 {
-	r.now()
+	r.checkClock()
 	var last int64
 	for _, caches := range r.rules.Load().caches {
 		last = max(last, caches.older(c, at))
@@ -347,7 +347,7 @@ func (r *Resolver) Stale(c *zone.Change, at int64) int64 {
 
 // StaleIn is Stale for the caches of one availability zone.
 func (r *Resolver) StaleIn(az string, c *zone.Change, at int64) int64 {
-	r.now()
+	r.checkClock()
 	return r.rules.Load().in(az).older(c, at)
 }
 

@@ -148,7 +148,7 @@ var otherNames = map[string]string{
 // initials are the values that resources have without a property, by its plainName, where those
 // aren't empty, false or 0.
 var initials = values{
-	"apikeysourcetype": "HEADER", "apikeysource": "HEADER", "minimumcompressionsize": "", "schema": "{}", "ipaddresstype": "ipv4", "authtype": "custom", "authorizerresultttlinseconds": "300",
+	"apikeysource": "HEADER", "minimumcompressionsize": "", "schema": "{}", "ipaddresstype": "ipv4", "authtype": "custom", "authorizerresultttlinseconds": "300",
 	"maxsessionduration": "3600", "enablednssupport": true, "timeout": "3", "memorysize": "128", "architectures": []any{"x86_64"}, "invokemode": "BUFFERED",
 	"tracingconfig": values{"Mode": "PassThrough"}, "ephemeralstorage": values{"Size": "512"}, "snapstart": values{"ApplyOn": "None"},
 }

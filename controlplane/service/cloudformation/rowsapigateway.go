@@ -39,10 +39,10 @@ func patch(path string, before, now any) (out []any) {
 	switch or(now, before).(type) {
 	case map[string]any:
 		a, b := mapOf(before), mapOf(now)
-		theirs := name == "variables" || strings.HasSuffix(name, "Templates") || strings.HasSuffix(name, "Parameters") || strings.HasSuffix(name, "Overrides") // the keys
+		verbatim := name == "variables" || strings.HasSuffix(name, "Templates") || strings.HasSuffix(name, "Parameters") || strings.HasSuffix(name, "Overrides") // the user has chosen the keys
 		for _, key := range keysOf(a, b) {
 			switch at := path + "/" + escaped.Replace(key); {
-			case !theirs:
+			case !verbatim:
 				out = append(out, patch(path+"/"+strings.ToLower(key[:1])+key[1:], a[key], b[key])...)
 			case b[key] == nil:
 				out = append(out, operation("remove", at, nil))
@@ -72,7 +72,7 @@ func patch(path string, before, now any) (out []any) {
 // only a private one can have.
 func endpointPatches(path string, before, now values) []any {
 	was, is := listOf(before["VpcEndpointIds"]), listOf(now["VpcEndpointIds"])
-	kept := lacking(lacking(is, was), was)
+	kept := common(was, is)
 	out := patch(path+"/vpcEndpointIds", was, kept)
 	kind := append(listOf(now["Types"]), "EDGE")[0]
 	if !same(before["Types"], now["Types"]) {
@@ -142,8 +142,7 @@ func updateAPI(s *step) {
 // template are to be set again. Of its lists, what only the definition has put there stays.
 func (s *step) redefined(is answer) {
 	ours := func(name string, before, now values, of answer) []any {
-		all := listOf(of[plainName(name)])
-		return lacking(lacking(slices.Concat(listOf(before[name]), listOf(now[name])), all), all)
+		return common(listOf(of[plainName(name)]), slices.Concat(listOf(before[name]), listOf(now[name])))
 	}
 	before, now := mapOf(s.old["EndpointConfiguration"]), mapOf(s.values["EndpointConfiguration"])
 	endpoint, _ := is["endpointconfiguration"].(answer)

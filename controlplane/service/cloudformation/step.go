@@ -430,6 +430,9 @@ func lacking(list, from []any) []any {
 	})
 }
 
+// common returns the values of a list that another one has, too.
+func common(list, other []any) []any { return lacking(lacking(other, list), list) }
+
 // undo removes what a creation has made before it failed.
 func (s *step) undo() {
 	if s.wrote && s.physical != "" {

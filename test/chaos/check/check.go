@@ -155,9 +155,9 @@ func (c *Checkers) Verdict(guarantee int) Verdict {
 // faults are those in force at the current line.
 type faults struct {
 	brief     time.Duration
-	young     []history.Line // active ones that have not struck so far
-	missed    []string       // those that had their time, and ended without
-	disturbed parts          // by the others
+	young     []history.Line // in force, but without an effect so far (see struck)
+	missed    []string       // faults that lasted, and ended without an effect
+	disturbed parts          // by faults that had an effect
 	active    map[string]history.Line
 	// imposed has when all who were to have an active fault confirmed it.
 	imposed map[string]int64

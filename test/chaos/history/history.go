@@ -227,7 +227,7 @@ func (r *Recorder) Waiting() (all []Line) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, l := range r.waiting {
-		l.Return, l.Outcome = now, OK
+		l.Return = now
 		all = append(all, l)
 	}
 	return all
