@@ -65,7 +65,7 @@ var updates = []struct {
 	}, ""},
 	{"ApiGateway::Stage", aDeployment, "RestApiId: !Ref Api, DeploymentId: !Ref Deployment, StageName: it", []string{"",
 		`Description: one, Variables: {Color: red, size: big}, TracingEnabled: true, Tags: [{Key: a, Value: b}], CanarySetting: {PercentTraffic: 10, StageVariableOverrides: {Color: green}},
-		 MethodSettings: [{ResourcePath: "/*", HttpMethod: "*", MetricsEnabled: true, ThrottlingBurstLimit: 5}, {ResourcePath: /~1pets, HttpMethod: GET, CachingEnabled: true}]`,
+		 MethodSettings: [{ResourcePath: "/*", HttpMethod: "*", MetricsEnabled: true, ThrottlingBurstLimit: 5}, {ResourcePath: /~1pets, HttpMethod: GET, CachingEnabled: true}, {ResourcePath: /bare, HttpMethod: GET}]`,
 		`Variables: {Color: blue}, CacheClusterEnabled: true, CacheClusterSize: "0.5", CanarySetting: {PercentTraffic: 20},
 		 MethodSettings: [{ResourcePath: "/*", HttpMethod: "*", ThrottlingBurstLimit: 6}, {ResourcePath: /pets, HttpMethod: GET, MetricsEnabled: true}, {ResourcePath: /, HttpMethod: PUT, MetricsEnabled: true}]`,
 	}, ""},

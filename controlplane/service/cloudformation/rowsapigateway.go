@@ -262,9 +262,9 @@ func removeDeployment(s *step) {
 // settingPatches replaces all settings of a stage's methods: a single one can't be removed.
 func settingPatches(before, now any) (patches []any) {
 	for _, setting := range listOf(before) {
-		if remove := operation("remove", methodPath(setting), nil); len(lacking(patches, []any{remove})) > 0 {
-			patches = append(patches, remove)
-		}
+		// To remove settings that the stage lacks is an error, so one is set first.
+		path := methodPath(setting)
+		patches = append(patches, operation("replace", path+"/metrics/enabled", false), operation("remove", path, nil))
 	}
 	for _, setting := range listOf(now) {
 		for _, name := range keysOf(mapOf(setting)) {
