@@ -86,7 +86,13 @@ func (v *Value) Errorf(format string, args ...any) *Error {
 }
 
 // Parse reads one document. Its errors are of type *Error. maxBytes bounds its size.
-func Parse(text []byte, maxBytes int) (*Value, error) {
+func Parse(text []byte, maxBytes int) (*Value, error) { return parse(text, maxBytes, false) }
+
+// ParseLax is Parse as CloudFormation has it: a map may have a key twice, which is then twice among its
+// Fields, and yes, no, on and off without quotes are true and false, as in YAML 1.1.
+func ParseLax(text []byte, maxBytes int) (*Value, error) { return parse(text, maxBytes, true) }
+
+func parse(text []byte, maxBytes int, lax bool) (*Value, error) {
 	if len(text) > maxBytes {
 		return nil, (*Value)(nil).Errorf("the document has %d bytes, more than %d", len(text), maxBytes)
 	}
@@ -98,17 +104,17 @@ func Parse(text []byte, maxBytes int) (*Value, error) {
 		return nil, &Error{Line: wrong.Line, Column: wrong.Column, Message: wrong.Message()}
 	}
 	if trimmed := bytes.TrimLeft(text, " \t\r\n"); len(trimmed) > 0 && (trimmed[0] == '{' || trimmed[0] == '[') {
-		v, jsonErr := parseJSON(text)
+		v, jsonErr := parseJSON(text, lax)
 		if jsonErr == nil {
 			return v, nil
 		}
 		// YAML has the same brackets, with fewer quotes.
-		if v, err := parseYAML(text); err == nil {
+		if v, err := parseYAML(text, lax); err == nil {
 			return v, nil
 		}
 		return nil, jsonErr
 	}
-	return parseYAML(text)
+	return parseYAML(text, lax)
 }
 
 // count sets how many values a list or map stands for.

@@ -15,13 +15,14 @@ import (
 type jsonReader struct {
 	text    []byte
 	decoder *json.Decoder
+	lax     bool
 	// at is the place of the byte at offset.
 	offset       int
 	line, column int
 }
 
-func parseJSON(text []byte) (*Value, error) {
-	r := &jsonReader{text: text, decoder: json.NewDecoder(bytes.NewReader(text)), line: 1, column: 1}
+func parseJSON(text []byte, lax bool) (*Value, error) {
+	r := &jsonReader{text: text, decoder: json.NewDecoder(bytes.NewReader(text)), lax: lax, line: 1, column: 1}
 	r.decoder.UseNumber()
 	v, err := r.value(0)
 	if err == nil {
@@ -143,7 +144,7 @@ func (r *jsonReader) fields(v *Value, depth int) error {
 			return err
 		}
 		key, _ := token.(string)
-		if seen[key] {
+		if seen[key] && !r.lax {
 			return at.Errorf("the key %q is there twice", key)
 		}
 		seen[key] = true

@@ -21,9 +21,10 @@ const mergeTag = "!!merge"
 // its anchor itself, not a copy.
 type yamlReader struct {
 	anchors map[*yaml.Node]*Value
+	lax     bool
 }
 
-func parseYAML(text []byte) (*Value, error) {
+func parseYAML(text []byte, lax bool) (*Value, error) {
 	documents := yaml.NewDecoder(strings.NewReader(string(text)))
 	var first, second yaml.Node
 	if err := documents.Decode(&first); err != nil {
@@ -43,7 +44,7 @@ func parseYAML(text []byte) (*Value, error) {
 	case !errors.Is(err, io.EOF):
 		return nil, syntaxError(text, err)
 	}
-	r := yamlReader{anchors: map[*yaml.Node]*Value{}}
+	r := yamlReader{anchors: map[*yaml.Node]*Value{}, lax: lax}
 	return r.value(first.Content[0], 0)
 }
 
@@ -118,6 +119,9 @@ func (r yamlReader) value(n *yaml.Node, depth int) (*Value, error) {
 		err = r.fields(v, n.Content, depth)
 	default:
 		err = v.scan(n)
+		if is := false; r.lax && n.Style == 0 && v.Kind == Text && len(n.Value) > 1 && n.Decode(&is) == nil { // y and n stay letters
+			v.Kind, v.scalar = Bool, is
+		}
 	}
 	if tag, own := strings.CutPrefix(n.Tag, "!"); own && !strings.HasPrefix(tag, "!") {
 		v.Tag = tag
@@ -188,7 +192,7 @@ func (r yamlReader) fields(v *Value, content []*yaml.Node, depth int) error {
 			}
 			continue
 		}
-		if seen[key.Text] {
+		if seen[key.Text] && !r.lax {
 			return key.Errorf("the key %q is there twice", key.Text)
 		}
 		seen[key.Text] = true
