@@ -76,6 +76,7 @@ func (r *resource) define() any {
 	definition, isInline := p["DefinitionBody"].(object)
 	version, _ := p["OpenApiVersion"].(string)
 	r.failIf(isSet(p["DefinitionUri"]) && isInline, "Specify either 'DefinitionUri' or 'DefinitionBody' property and not both.")
+	r.failIf(isSet(p["DefinitionUri"]) && isSet(p["MergeDefinitions"]), "Cannot set 'MergeDefinitions' to True when using `DefinitionUri`.")
 	if version != "" && !openAPIVersion().MatchString(version) {
 		r.fail("The OpenApiVersion value must be of the format '3.0.0'.")
 	}

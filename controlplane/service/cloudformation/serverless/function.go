@@ -1,6 +1,7 @@
 package serverless
 
 import (
+	"fmt"
 	"maps"
 	"strings"
 
@@ -38,6 +39,10 @@ func (r *resource) function() {
 		if r.properties["ProvisionedConcurrencyConfig"] != nil {
 			r.fail("To set ProvisionedConcurrencyConfig AutoPublishALias must be defined on the function")
 		}
+	}
+	if preference, _ := r.resolve(r.properties["DeploymentPreference"]).(object); preference != nil && !strings.EqualFold(fmt.Sprint(preference["Enabled"]), "false") {
+		r.failIf(r.properties["AutoPublishAlias"] == nil, "'DeploymentPreference' requires AutoPublishAlias property to be specified.")
+		r.add(r.id+"DeploymentGroup", "AWS::CodeDeploy::DeploymentGroup", r.inherited(), object{})
 	}
 	r.addURL(to)
 	r.addInvokeConfig()

@@ -104,22 +104,22 @@ func (v *event) addMethod() {
 }
 
 // addMethods writes the methods of events into the API's definition. In one that the template has, events can only
-// say who may call.
+// say who may call, unless the API has MergeDefinitions.
 func (r *resource) addMethods(definition object, isOurs bool) {
 	var restricted []*event
 	for _, v := range r.events[r.id] {
 		auth, _ := v.properties["Auth"].(object)
 		name := methodName(v.method)
-		if isOurs {
+		if isOurs || isSet(r.properties["MergeDefinitions"]) {
 			item := child(pathsOf(definition), v.path)
-			if item[name] != nil {
+			if isOurs && item[name] != nil {
 				v.fail(`API method "%s" defined multiple times for path "%s".`, v.method, v.path)
 				return
 			}
 			m := object{integrationKey: v.integration(r.properties), "responses": object{}}
 			v.authorize(r.properties, definition, m)
 			v.checkRequests(r.properties, definition, m)
-			item[name] = m
+			maps.Copy(child(item, name), m)
 		} else if isSet(auth["OverrideApiAuth"]) {
 			for each, m := range methods(definition, v.path) {
 				if each == name {

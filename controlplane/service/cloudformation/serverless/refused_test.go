@@ -9,11 +9,9 @@ import (
 func TestRefused(t *testing.T) {
 	const function = "A: {Type: AWS::Serverless::Function, Properties: {Handler: a, Runtime: b, InlineCode: c, "
 	for _, c := range []struct{ name, resources, want string }{
-		{"attribute", "A: {Type: AWS::S3::Bucket, Connectors: {B: {}}}", "the attribute 'Connectors'"},
-		{"property", function + "DeploymentPreference: {Type: AllAtOnce}}}", "the property 'DeploymentPreference'"},
+		{"property", function + "DurableConfig: {ExecutionTimeout: 5}}}", "the property 'DurableConfig'"},
 		{"policy template", function + "Policies: [{AthenaQueryPolicy: {WorkGroupName: w}}]}}", "the policy template 'AthenaQueryPolicy'"},
 		{"application", "A: {Type: AWS::Serverless::Application, Properties: {Location: {ApplicationId: a, SemanticVersion: '1'}}}", "Serverless Application Repository"},
-		{"merging", "A: {Type: AWS::Serverless::Api, Properties: {StageName: a, MergeDefinitions: true}}", "the property 'MergeDefinitions'"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := Expand(decode(t, "Resources: {"+c.resources+"}"), nil)

@@ -70,8 +70,6 @@ func Expand(template, parameters map[string]any) (map[string]any, error) {
 	for id, v := range e.resources {
 		if r, ok := v.(object); !ok {
 			e.failTemplate("All 'Resources' must be Objects. If you're using YAML, this may be an indentation issue.")
-		} else if r["Connectors"] != nil {
-			e.refuse(id, "the attribute 'Connectors'")
 		} else if properties := r["Properties"]; isServerless(r) && properties == nil {
 			r["Properties"] = object{}
 		} else if _, ok := properties.(object); isServerless(r) && !ok {
@@ -114,6 +112,12 @@ func (e *expansion) expandResources() {
 	slices.SortStableFunc(ids, func(a, b string) int { return rank(a) - rank(b) })
 	for _, id := range ids {
 		r := e.resources[id].(object)
+		connectors, _ := r["Connectors"].(object)
+		for name := range connectors {
+			e.made[id+name] = object{"Type": typePrefix + "Connector"}
+		}
+		delete(r, "Connectors")
+		delete(r, "IgnoreGlobals")
 		kind, _ := r["Type"].(string)
 		if do := expand[kind]; do != nil {
 			do(&resource{expansion: e, id: id, attributes: r, properties: r["Properties"].(object)})
