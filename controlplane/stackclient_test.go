@@ -40,7 +40,7 @@ func parameters(pairs ...string) (all []*cloudformationv1.Parameter) {
 // deploy creates or updates a stack, which must end with a status.
 func (s stacks) deploy(name, template, want string, pairs ...string) {
 	s.Helper()
-	ctx, capabilities := within(s.T, time.Minute), []string{"CAPABILITY_NAMED_IAM"}
+	ctx, capabilities := within(s.T, time.Minute), []string{"CAPABILITY_NAMED_IAM", "CAPABILITY_AUTO_EXPAND"}
 	var err error
 	if strings.HasPrefix(want, "UPDATE") {
 		_, err = s.UpdateStack(ctx, &cloudformationv1.UpdateStackRequest{StackName: &name, TemplateBody: &template, Capabilities: capabilities, Parameters: parameters(pairs...)})
@@ -51,6 +51,44 @@ func (s stacks) deploy(name, template, want string, pairs ...string) {
 		s.Fatalf("%v\n%s", err, template)
 	}
 	s.ends(name, want)
+}
+
+// refuses checks that an error has all of some words.
+func (s stacks) refuses(err error, words ...string) {
+	s.Helper()
+	if err == nil || slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(err.Error(), word) }) {
+		s.Errorf("got %v, want %q", err, words)
+	}
+}
+
+func (s stacks) create(name, template string, pairs ...string) error {
+	_, err := s.CreateStack(s.Context(), &cloudformationv1.CreateStackRequest{StackName: &name, TemplateBody: &template, Parameters: parameters(pairs...)})
+	return err
+}
+
+func (s stacks) must(_ any, err error) {
+	s.Helper()
+	if err != nil {
+		s.Fatal(err)
+	}
+}
+
+// execute makes and executes a change set of the stack shop, and returns the id of that.
+func (s stacks) execute(req *cloudformationv1.CreateChangeSetRequest) string {
+	s.Helper()
+	req.StackName, req.ChangeSetName = new("shop"), new("next")
+	made, err := s.CreateChangeSet(s.Context(), req)
+	s.must(nil, err)
+	s.must(s.ExecuteChangeSet(s.Context(), &cloudformationv1.ExecuteChangeSetRequest{StackName: req.StackName, ChangeSetName: req.ChangeSetName}))
+	return made.GetStackId()
+}
+
+// physical returns the id that a resource of a stack has.
+func (s stacks) physical(stack, id string) string {
+	s.Helper()
+	answer, err := s.DescribeStackResource(s.Context(), &cloudformationv1.DescribeStackResourceRequest{StackName: &stack, LogicalResourceId: &id})
+	s.must(nil, err)
+	return answer.GetStackResourceDetail().GetPhysicalResourceId()
 }
 
 // ends waits until the operation of a stack has ended, with a status.
@@ -96,7 +134,7 @@ var (
 	bookkeeping = regexp.MustCompile(`^TYPE_(STACK.*|CHANGE_SET|TOKEN|AUDIT_EVENT|DNS_CHANGE|PARAMETER_VERSION|SIGNING_DAY|SETTINGS|IAM_ACCOUNT|ACCOUNT|API_KEY_VALUE|DEPLOYMENT)$`)
 	// incidental are the fields that tell when something was made, how often it has changed, or what was drawn for it.
 	incidental = regexp.MustCompile(`(?i)\.(\w*(index|date|time|timestamp|modified|modifiedMs|revisionId|versionId)|\w*[a-z](?-i:At)|serial|version|sealed\w*|nameServers|delegationSet|callerReference|roleId|macAddress|defaultVersion|box|functionUrl|dnsSuffix|lastVersion|versions\.number|privateIpAddress\w*|privateDnsName|dnsEntr\w+|model\.id)\b`)
-	drawn      = regexp.MustCompile(`\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|-[0-9a-f]{17}\b|\b(AROA|ANPA|AIPA)\w+`)
+	drawn      = regexp.MustCompile(`\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|-[0-9a-f]{17}\b|\b(AROA|ANPA|AIPA|AIDA|AGPA)\w+`)
 )
 
 // made returns all that the services keep, a line for each value, with logical ids for physical ones.

@@ -7,13 +7,16 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
+	"github.com/posternhq/postern/controlplane/service/cloudformation"
 	"github.com/posternhq/postern/test/poll"
 
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 	cloudformationv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // An export stays while another stack imports it, under whatever name, and no longer.
@@ -179,58 +182,6 @@ func TestStackWithoutRollback(t *testing.T) {
 	s.has("deleted", nothing)
 }
 
-// What a stack inside another one replaces stays until the outer one has succeeded.
-func TestNestedStacks(t *testing.T) {
-	s := stacksOn(t, startTrio(t, nil).nodes[0])
-	const inner = `
-Parameters: {Block: {Type: String}}
-Resources:
-  Vpc: {Type: AWS::EC2::VPC, Properties: {CidrBlock: !Ref Block}}
-Outputs: {Vpc: {Value: !Ref Vpc}}`
-	const middle = `
-Parameters: {Block: {Type: String}}
-Resources:
-  Inner: {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: "https://s3.amazonaws.com/templates/inner", Parameters: {Block: !Ref Block}}}
-Outputs: {Vpc: {Value: !GetAtt Inner.Outputs.Vpc}}`
-	const outer = `
-Parameters: {Block: {Type: String}}
-Outputs: {Vpc: {Value: !GetAtt Middle.Outputs.Vpc}}
-Resources:
-  Middle: {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: "https://s3.amazonaws.com/templates/middle", Parameters: {Block: !Ref Block}}}
-  It: {Type: AWS::EC2::RouteTable, Properties: {VpcId: !GetAtt Middle.Outputs.Vpc}}`
-	for _, put := range [][2]string{{"", ""}, {"/inner", inner}, {"/middle", middle}} {
-		s.put("/templates"+put[0], put[1])
-	}
-	s.deploy("first", "Resources:"+aVPC, "CREATE_COMPLETE")
-	s.delete("first", "DELETE_COMPLETE")
-	nothing := s.made()
-	s.deploy("outer", outer, "CREATE_COMPLETE", "Block", "10.1.0.0/16")
-	before, vpc := s.made(), s.describe("outer").GetOutputs()[0].GetOutputValue()
-	s.deploy("outer", outer+fails, "UPDATE_ROLLBACK_COMPLETE", "Block", "10.2.0.0/16")
-	if s.has("rolled back", before); s.describe("outer").GetOutputs()[0].GetOutputValue() != vpc {
-		t.Errorf("the outputs are %v instead of %s", s.describe("outer").GetOutputs(), vpc)
-	}
-	s.deploy("outer", outer, "UPDATE_ROLLBACK_COMPLETE", "Block", "nonsense")
-	if s.has("refused inside", before); !strings.Contains(s.reasons("outer"), "was not successfully updated: The following resource(s) failed to update: [Inner]") {
-		t.Error(s.reasons("outer"))
-	}
-	s.deploy("outer", outer, "UPDATE_COMPLETE", "Block", "10.2.0.0/16")
-	all, err := s.DescribeStacks(t.Context(), &cloudformationv1.DescribeStacksRequest{})
-	if err != nil || len(all.GetStacks()) != 3 || slices.ContainsFunc(all.GetStacks(), func(one *cloudformationv1.Stack) bool {
-		return one.GetStackStatus() != "UPDATE_COMPLETE" || one.GetStackStatusReason() != ""
-	}) {
-		t.Errorf("%v, %v", all, err)
-	}
-	before = s.made()
-	s.put("/templates/inner", strings.Replace(inner, "!Ref Block", "!Ref Block, EnableDnsHostnames: true", 1))
-	if s.deploy("outer", outer, "UPDATE_COMPLETE", "Block", "10.2.0.0/16"); slices.Equal(s.made(), before) {
-		t.Error("another template under the same URL has changed nothing")
-	}
-	s.put("/templates/inner", inner)
-	s.delete("outer", "DELETE_COMPLETE")
-	s.has("deleted", nothing)
-}
-
 func TestTwoCreationsAtOnce(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	template := "Resources:" + anAPI
@@ -261,12 +212,7 @@ func TestStackDrift(t *testing.T) {
     Type: AWS::ApiGateway::Stage
     Properties: {RestApiId: !Ref Api, DeploymentId: !Ref Deployment, StageName: dev, MethodSettings: [{ResourcePath: "/*", HttpMethod: "*", ThrottlingRateLimit: 5, MetricsEnabled: false}, {ResourcePath: /~1pets, HttpMethod: GET, ThrottlingBurstLimit: 2}]}
   Role: {Type: AWS::IAM::Role, Properties: {RoleName: it, `+trust+`, ManagedPolicyArns: [`+managed+`ReadOnlyAccess], Policies: [{PolicyName: a, PolicyDocument: `+reading+`}]}}`, "CREATE_COMPLETE")
-	must := func(_ any, err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+	must := s.must
 	drifted := func(want string) {
 		t.Helper()
 		must(s.DetectStackDrift(t.Context(), &cloudformationv1.DetectStackDriftRequest{StackName: new("shop")}))
@@ -294,4 +240,83 @@ func TestStackDrift(t *testing.T) {
 	must(gateway.UpdateStage(t.Context(), &apigatewayv1.UpdateStageRequest{RestApiId: api.GetId(), StageName: "dev", PatchOperations: replace("/*/*/throttling/rateLimit", "99")}))
 	must(gateway.UpdateIntegration(t.Context(), &apigatewayv1.UpdateIntegrationRequest{RestApiId: api.GetId(), ResourceId: api.GetRootResourceId(), HttpMethod: "GET", PatchOperations: replace("/requestTemplates/a~1b", "two")}))
 	drifted("Get/Integration/RequestTemplates/a/b Role/ManagedPolicyArns Role/Policies Stage/MethodSettings")
+}
+
+// A setting that gets another logical id stays, and goes back in a rollback.
+func TestStackRenamesASetting(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	const response = "Resources:" + anAPI + "\n  %s: {Type: AWS::ApiGateway::GatewayResponse, Properties: {RestApiId: !Ref Api, ResponseType: DEFAULT_4XX, StatusCode: %d}}"
+	has := func(status string) {
+		t.Helper()
+		got, err := apigatewayv1.NewApiGatewayClient(s.node.Conn()).GetGatewayResponse(t.Context(), &apigatewayv1.GetGatewayResponseRequest{RestApiId: s.physical("shop", "Api"), ResponseType: "DEFAULT_4XX"})
+		if got.GetStatusCode() != status {
+			t.Errorf("%v, %v, want %s", got, err, status)
+		}
+	}
+	s.deploy("shop", fmt.Sprintf(response, "First", 418), "CREATE_COMPLETE")
+	s.deploy("shop", fmt.Sprintf(response, "It", 420)+fails, "UPDATE_ROLLBACK_COMPLETE")
+	has("418")
+	s.deploy("shop", fmt.Sprintf(response, "It", 420), "UPDATE_COMPLETE")
+	has("420")
+}
+
+// A stack can always be deleted: by force, it leaves what its service keeps.
+func TestStackIsDeletedByForce(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s.deploy("shop", "Resources:"+aParameter+"  Bucket: {Type: AWS::S3::Bucket, Properties: {BucketName: full}}", "CREATE_COMPLETE")
+	s.put("/full/file", "text")
+	id := s.describe("shop").GetStackId()
+	_, err := s.DeleteStack(t.Context(), &cloudformationv1.DeleteStackRequest{StackName: &id, RetainResources: []string{"Bucket"}})
+	s.refuses(err, "only when the stack is in the DELETE_FAILED state")
+	s.delete("shop", "DELETE_FAILED")
+	s.must(s.DeleteStack(t.Context(), &cloudformationv1.DeleteStackRequest{StackName: &id, DeletionMode: new("FORCE_DELETE_STACK")}))
+	s.ends(id, "DELETE_COMPLETE")
+	if status, _ := s.send(http.MethodGet, "/full/file", "s3", ""); status != http.StatusOK || strings.Contains(fmt.Sprint(s.made()), "TYPE_PARAMETER") {
+		t.Errorf("the file: %d; %v", status, s.made())
+	}
+}
+
+func TestChangeSetSaysWhatFollowsAFailure(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	for _, c := range [][2]string{{"DELETE", "DELETE_COMPLETE"}, {"DO_NOTHING", "CREATE_FAILED"}} {
+		s.ends(s.execute(&cloudformationv1.CreateChangeSetRequest{ChangeSetType: new("CREATE"), TemplateBody: new("Resources:" + aParameter + fails), OnStackFailure: &c[0]}), c[1])
+		if kept := strings.Contains(fmt.Sprint(s.made()), "TYPE_PARAMETER"); kept != (c[0] == "DO_NOTHING") {
+			t.Errorf("after %s, the parameter is there: %v", c[0], kept)
+		}
+	}
+}
+
+// Neither change sets nor deleted stacks pile up. A change of metadata alone is one.
+func TestStackHistoryIsBounded(t *testing.T) {
+	c := startTrio(t, nil)
+	s := stacksOn(t, c.leader(t, c.nodes...))
+	const template = "Resources:\n  It: {Type: AWS::Logs::LogGroup, Metadata: {Turn: %d, Of: !Ref AWS::StackName}}"
+	s.deploy("shop", fmt.Sprintf(template, 0), "CREATE_COMPLETE")
+	for i := range 5 {
+		s.ends(s.execute(&cloudformationv1.CreateChangeSetRequest{TemplateBody: new(fmt.Sprintf(template, i+1))}), "UPDATE_COMPLETE")
+	}
+	it, err := s.DescribeStackResource(t.Context(), &cloudformationv1.DescribeStackResourceRequest{StackName: new("shop"), LogicalResourceId: new("It")})
+	if it.GetStackResourceDetail().GetMetadata() != `{"Of":"shop","Turn":5}` {
+		t.Errorf("%v, %v", it, err)
+	}
+	count := func(kinds ...statev1.Type) (n int) {
+		v, err := s.node.node.ReadView(t.Context())
+		s.must(nil, err)
+		for _, kind := range kinds {
+			n += len(slices.Collect(v.All(kind)))
+		}
+		return n
+	}
+	if n := count(statev1.Type_TYPE_CHANGE_SET); n != 1 {
+		t.Errorf("%d change sets are kept", n)
+	}
+	s.delete("shop", "DELETE_COMPLETE")
+	leader := s.node.writes
+	for _, days := range []int{89, 91} {
+		leader.Now = func() time.Time { return time.Now().AddDate(0, 0, days) }
+		s.must(nil, cloudformation.ClearDeleted(t.Context(), leader))
+		if n := count(statev1.Type_TYPE_STACK, statev1.Type_TYPE_STACK_EVENT, statev1.Type_TYPE_CHANGE_SET); (n == 0) != (days > 90) {
+			t.Errorf("%d records after %d days", n, days)
+		}
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/apigateway"
+	"github.com/posternhq/postern/controlplane/service/cloudformation"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/controlplane/service/iam"
 	"github.com/posternhq/postern/internal/clock"
@@ -68,14 +69,15 @@ func (s *Server) forgetChanges(ctx context.Context) error {
 // upkeep does the periodic work of the leader. It records the day for which edges
 // get signing keys. That is a version like any other, so edges change at an index
 // and not at midnight by their own clocks. It also deletes old sessions, the
-// usage of API keys on old days, and the answers that no client will ask for again.
+// usage of API keys on old days, stacks deleted long ago, and the answers that no client will ask for again.
 func (s *Server) upkeep(ctx context.Context) error {
 	self := envelope.With(ctx, metadata.Pairs(envelope.Role, pki.Name(pki.RoleServer, s.cfg.ID)))
 	for {
 		changed := s.node.LeadershipChanged()
 		if s.node.IsLeader() {
 			attempt, cancel := context.WithTimeout(self, upkeepEvery)
-			if err := errors.Join(iam.WriteSigningDay(attempt, s.writes), iam.ClearSessions(attempt, s.writes), service.ClearTokens(attempt, s.writes), apigateway.ClearUsage(attempt, s.writes)); err != nil && ctx.Err() == nil {
+			if err := errors.Join(iam.WriteSigningDay(attempt, s.writes), iam.ClearSessions(attempt, s.writes), service.ClearTokens(attempt, s.writes), apigateway.ClearUsage(attempt, s.writes),
+				cloudformation.ClearDeleted(attempt, s.writes)); err != nil && ctx.Err() == nil {
 				s.cfg.Logger.Info("upkeep failed; retrying", "component", "upkeep", "node", s.cfg.ID, "error", err)
 			}
 			cancel()

@@ -118,7 +118,7 @@ func (c *diffCmd) changes(ctx context.Context, client cfnv1.CloudFormationClient
 			return nil, err
 		}
 	} else if stack := described.GetStacks()[0]; stack.GetStackStatus() != "REVIEW_IN_PROGRESS" {
-		req.ChangeSetType, req.Tags = new("UPDATE"), stack.GetTags()
+		req.ChangeSetType = new("UPDATE")
 		summary, err := client.GetTemplateSummary(ctx, &cfnv1.GetTemplateSummaryRequest{TemplateBody: &d.template})
 		if err != nil {
 			return nil, err
@@ -148,7 +148,8 @@ func (c *diffCmd) changes(ctx context.Context, client cfnv1.CloudFormationClient
 	if err != nil {
 		return nil, err
 	}
-	if why := set.GetStatusReason(); set.GetStatus() == "FAILED" && !strings.Contains(why, "didn't contain changes") {
+	// What a stack imports may come from another one of the same deployment.
+	if why := set.GetStatusReason(); set.GetStatus() == "FAILED" && !strings.Contains(why, "didn't contain changes") && !strings.HasPrefix(why, "No export named") {
 		return nil, errors.New(why)
 	}
 	changes := []change{}

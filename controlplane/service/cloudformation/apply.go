@@ -53,6 +53,9 @@ func (o *operationRun) makeAll(status string) (why string) {
 	if err != nil {
 		return mistake(err)
 	}
+	if err := o.server.exported(o.ctx, o.scope); err != nil {
+		return apierr.FromGRPC(err).Message + ". "
+	}
 	if status != createInProgress {
 		if why := o.undeletable(); why != "" {
 			return why
@@ -82,12 +85,12 @@ func (o *operationRun) make(id string) (ok bool) {
 	if r != nil && r.GetOperation() == o.stack.GetOperation().GetId() && strings.HasSuffix(r.GetStatus(), "_COMPLETE") {
 		return true // before another node led
 	}
-	made, now, err := o.scope.declared(id)
+	made, now, strange, err := o.scope.declared(id)
 	if err != nil {
 		return o.fail(r, id, err)
 	}
 	step := o.step(made.GetType(), id, o.scope.tagged(made.GetType(), id, now, o.stack.GetNext().GetTags()))
-	step.declared, step.ended = o.scope.public(id, now), o.unwanted
+	step.declared, step.strange, step.ended = o.scope.public(id, now), strange, func() bool { return o.unwanted() || o.overdue() }
 	made.State = &statev1.StackResourceState{Declared: step.declared}
 	if r.GetState().GetPhysicalId() != "" {
 		return o.change(made, r, step)
@@ -95,7 +98,7 @@ func (o *operationRun) make(id string) (ok bool) {
 	if step.physical = o.stack.GetOperation().GetImported()[id]; step.physical != "" {
 		return o.adopt(made, step)
 	}
-	o.name(step)
+	step.name()
 	if err := o.create(step); err != nil {
 		return o.refuse(made, "", "CREATE", err)
 	}
@@ -127,8 +130,7 @@ func (o *operationRun) change(made, r *statev1.StackResource, step *step) (ok bo
 	if name != "" && !named && !unnamed(r, name) {
 		step.values[name] = step.old[name]
 	}
-	changed := step.changed()
-	if len(changed) == 0 {
+	if len(step.changed()) == 0 {
 		if r.GetDeletionPolicy() != made.GetDeletionPolicy() || r.GetUpdateReplacePolicy() != made.GetUpdateReplacePolicy() || !slices.Equal(r.GetDependsOn(), made.GetDependsOn()) {
 			made.Status, made.Timestamp, made.Operation = r.GetStatus(), r.GetTimestamp(), r.GetOperation()
 			o.resources[step.id] = made
@@ -136,7 +138,7 @@ func (o *operationRun) change(made, r *statev1.StackResource, step *step) (ok bo
 		}
 		return true
 	}
-	if step.row.sole || !slices.ContainsFunc(changed, func(name string) bool { return schemaOf(step.kind).Properties[name].Replaces == "yes" }) {
+	if step.row.sole || !step.replaces() {
 		if err := o.forbidden("Update:Modify", r); err != nil {
 			return o.fail(r, step.id, err)
 		}
@@ -159,7 +161,7 @@ func (o *operationRun) change(made, r *statev1.StackResource, step *step) (ok bo
 	}
 	if !named {
 		delete(step.values, name)
-		o.name(step)
+		step.name()
 	}
 	step.physical, step.attributes = "", nil
 	if err := o.create(step); err != nil {
@@ -176,22 +178,22 @@ func (o *operationRun) change(made, r *statev1.StackResource, step *step) (ok bo
 	return true
 }
 
-// declared returns a resource as a template has it, and its properties.
-func (s *scope) declared(id string) (*statev1.StackResource, values, error) {
+// declared returns a resource as a template has it, its properties, and those that its type doesn't have.
+func (s *scope) declared(id string) (made *statev1.StackResource, properties values, strange []string, err error) {
 	d := s.t.resources[id]
 	v, err := s.evaluate(map[string]any{"deletion": d.deletionPolicy, "replacement": d.replacementPolicy, "properties": d.properties})
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	all := v.(map[string]any)
 	deletion, isText := all["deletion"].(string)
 	replacement, alsoText := all["replacement"].(string)
 	if !isText || !alsoText {
-		return nil, nil, templateError("DeletionPolicy and UpdateReplacePolicy must be strings")
+		return nil, nil, nil, templateError("DeletionPolicy and UpdateReplacePolicy must be strings")
 	}
-	made := &statev1.StackResource{LogicalId: id, Type: d.kind, DependsOn: s.t.dependencies(id), DeletionPolicy: deletion, UpdateReplacePolicy: replacement}
-	now, err := schemaOf(d.kind).typed(all["properties"].(map[string]any), "")
-	return made, now, err
+	made = &statev1.StackResource{LogicalId: id, Type: d.kind, DependsOn: s.t.dependencies(id), DeletionPolicy: deletion, UpdateReplacePolicy: replacement}
+	properties, strange, err = schemaOf(d.kind).typed(mapOf(all["properties"]))
+	return made, properties, strange, err
 }
 
 // public returns the properties of a resource as events show them: without secrets.
@@ -214,32 +216,9 @@ func (s *scope) public(id string, properties values) string {
 func (o *operationRun) step(kind, id string, now values) *step {
 	stack := o.stack.GetStack()
 	return &step{server: o.server, ctx: o.ctx, operation: o.stack.GetOperation().GetId(), stack: stack.GetStackName(), stackID: stack.GetStackId(), kind: kind, row: rowOf(kind), id: id, values: now, err: o.err,
-		undoable: o.stack.GetCurrent() != nil && !o.stack.GetOperation().GetDisableRollback()}
+		capabilities: cmp.Or(o.stack.GetNext(), o.stack.GetCurrent()).GetCapabilities(), undoable: o.stack.GetCurrent() != nil && !o.stack.GetOperation().GetDisableRollback()}
 }
 
 func stateOf(s *step) *statev1.StackResourceState {
 	return &statev1.StackResourceState{PhysicalId: s.physical, Properties: asText(s.values), Attributes: asText(s.attributes), Declared: s.declared}
-}
-
-// name gives a resource a name of its own if the template has none: those of the stack and the
-// resource with 12 random characters.
-func (o *operationRun) name(step *step) {
-	row, now, id := step.row, step.values, step.id
-	if row.name == "" || now[row.name] != nil || now["Body"] != nil || now["BodyS3Location"] != nil { // the definition of an API names it
-		return
-	}
-	stack := o.stack.GetStack().GetStackName()
-	if row.longest == 2048 { // of SSM, whose names have no stack
-		stack = "CFN"
-	}
-	random := "-" + step.random()
-	if row.lower {
-		stack, id, random = strings.ToLower(stack), strings.ToLower(id), strings.ToLower(random)
-	}
-	most := row.longest - len(random) - 1
-	if len(stack)+len(id) > most {
-		stack = stack[:min(len(stack), max(most/2, most-len(id)))]
-		id = id[:min(len(id), most-len(stack))]
-	}
-	now[row.name] = stack + "-" + id + random
 }

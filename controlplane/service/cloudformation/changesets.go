@@ -1,6 +1,7 @@
 package cloudformation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -34,10 +35,15 @@ func changeSetOf(stack string) service.Finder {
 			}
 			prefix = idOf(state.KeyOf(r.GetKey())) + "/" + name + "/"
 		}
+		var newest *statev1.Record
 		for r := range v.List(statev1.Type_TYPE_CHANGE_SET, c.Account, c.Region, prefix) {
-			if prefix != "" || r.GetChangeSet().GetDescribed().GetChangeSetId() == name {
-				return r, nil
+			set := r.GetChangeSet().GetDescribed() // a name may be that of spent ones, too
+			if (prefix != "" || set.GetChangeSetId() == name) && set.GetCreationTime() >= newest.GetChangeSet().GetDescribed().GetCreationTime() {
+				newest = r
 			}
+		}
+		if newest != nil {
+			return newest, nil
 		}
 		return nil, apierr.New(apierr.KindNotFound, "ChangeSetNotFound", "ChangeSet [%s] does not exist", name)
 	}
@@ -56,14 +62,14 @@ func (s *Server) before(c service.Caller, stack *statev1.Stack) *scope {
 }
 
 // changes returns what a version would change of a stack. none means nothing at all, not even of the
-// outputs, the tags and the deletion policies, which make no change of their own.
+// outputs, the tags, the metadata and the deletion policies, which make no change of their own.
 func (s *Server) changes(ctx context.Context, v *state.View, key state.Key, stack *statev1.Stack, scope *scope, version *statev1.StackVersion) (changes []*cfnv1.Change, none bool, err error) {
 	before, existing := s.before(service.CallerOf(ctx), stack), resourcesOf(v, key)
 	if before != nil {
 		none = same(before.t.body["Outputs"], scope.t.body["Outputs"]) && same(before.besides(), scope.besides()) &&
 			proto.Equal(&statev1.StackVersion{Tags: version.GetTags()}, &statev1.StackVersion{Tags: stack.GetCurrent().GetTags()})
 		scope.outside = discreet(func(function string, argument any) (any, error) {
-			if v, err := s.lookUp(envelope.ForCaller(ctx), function, argument); err == nil {
+			if v, err := s.lookUp(envelope.ForCaller(ctx))(function, argument); err == nil {
 				return v, nil
 			}
 			return unknown{}, nil // the deployment tells why
@@ -80,7 +86,8 @@ func (s *Server) changes(ctx context.Context, v *state.View, key state.Key, stac
 func (s *scope) besides() any {
 	all := []any{s.t.body["Outputs"]}
 	for _, id := range slices.Sorted(maps.Keys(s.t.resources)) {
-		all = append(all, s.t.resources[id].deletionPolicy, s.t.resources[id].replacementPolicy)
+		d := s.t.resources[id]
+		all = append(all, d.deletionPolicy, d.replacementPolicy, d.metadata)
 	}
 	v, _ := s.evaluate(all) // the deployment tells of mistakes
 	return v
@@ -97,10 +104,7 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 		return nil, err
 	}
 	c := service.CallerOf(ctx)
-	kind := req.GetChangeSetType()
-	if kind == "" {
-		kind = "UPDATE"
-	}
+	kind := cmp.Or(req.GetChangeSetType(), "UPDATE")
 	r := find(v, c, req.GetStackName())
 	fresh := r == nil || r.GetStack().GetStack().GetStackStatus() == reviewInProgress
 	switch {
@@ -118,16 +122,19 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 		key, stack = state.KeyOf(r.GetKey()), r.GetStack()
 	}
 	version, scope, err := s.version(ctx, stack, req)
-	late, isLate := errors.AsType[*transformError](err)
-	if err != nil && !isLate {
-		return nil, err
-	}
 	var changes []*cfnv1.Change
 	var none bool
-	if !isLate {
-		if changes, none, err = s.changes(ctx, v, key, stack, scope, version); err != nil {
-			return nil, err
+	var failure error // which clients learn from the change set
+	if late, ok := errors.AsType[*transformError](err); ok {
+		failure, err = late.error, nil
+	} else if err == nil {
+		changes, none, err = s.changes(ctx, v, key, stack, scope, version)
+		if failure = s.exported(ctx, scope); none {
+			failure = invalid(noChanges)
 		}
+	}
+	if err != nil {
+		return nil, err
 	}
 	var imported map[string]string
 	if kind == "IMPORT" {
@@ -139,13 +146,11 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 		ChangeSetName: req.ChangeSetName, ChangeSetId: new(partition.ARN("cloudformation", c.Region, c.Account, "changeSet/"+req.GetChangeSetName()+"/"+s.cfg.UUID())),
 		StackId: stack.GetStack().StackId, StackName: stack.GetStack().StackName, Description: req.Description, CreationTime: new(s.now()), Parameters: hidden(scope.t, version.GetParameters()),
 		ExecutionStatus: new("AVAILABLE"), Status: new("CREATE_COMPLETE"), NotificationArns: req.GetNotificationArns(), RollbackConfiguration: &cfnv1.RollbackConfiguration{},
-		Capabilities: version.GetCapabilities(), Tags: req.GetTags(), IncludeNestedStacks: new(req.GetIncludeNestedStacks()), Changes: changes,
+		Capabilities: version.GetCapabilities(), Tags: version.GetTags(), IncludeNestedStacks: new(req.GetIncludeNestedStacks()), Changes: changes,
 		OnStackFailure: req.OnStackFailure,
 	}
-	if isLate {
-		set.Status, set.ExecutionStatus, set.StatusReason = new("FAILED"), new("UNAVAILABLE"), new(apierr.FromGRPC(late.error).Message)
-	} else if none {
-		set.Status, set.ExecutionStatus, set.StatusReason = new("FAILED"), new("UNAVAILABLE"), new(noChanges)
+	if failure != nil {
+		set.Status, set.ExecutionStatus, set.StatusReason = new("FAILED"), new("UNAVAILABLE"), new(apierr.FromGRPC(failure).Message)
 	}
 	return service.Write(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller, req *cfnv1.CreateChangeSetRequest) (*service.Decision[*cfnv1.CreateChangeSetResponse], error) {
 		if r := v.Get(key); r != nil {
@@ -217,9 +222,13 @@ func (s *Server) ExecuteChangeSet(ctx context.Context, req *cfnv1.ExecuteChangeS
 }
 
 // obsolete returns the change sets of a stack after another deployment: they were made for what the
-// stack was. That with the id executed was the deployment.
-func obsolete(v *state.View, stack state.Key, executed string) (puts []*statev1.Record) {
+// stack was. That with the id executed was the deployment. Those that earlier deployments have left go.
+func obsolete(v *state.View, stack state.Key, executed string) (puts []*statev1.Record, deletes []*statev1.Key) {
 	for r := range v.List(statev1.Type_TYPE_CHANGE_SET, stack.Account, stack.Region, idOf(stack)+"/") {
+		if isSpent(r.GetChangeSet().GetDescribed()) {
+			deletes = append(deletes, r.GetKey())
+			continue
+		}
 		set := proto.CloneOf(r.GetChangeSet())
 		set.Described.ExecutionStatus = new("OBSOLETE")
 		if set.GetDescribed().GetChangeSetId() == executed {
@@ -227,7 +236,11 @@ func obsolete(v *state.View, stack state.Key, executed string) (puts []*statev1.
 		}
 		puts = append(puts, state.NewRecord(state.KeyOf(r.GetKey()), set))
 	}
-	return puts
+	return puts, deletes
+}
+
+func isSpent(set *cfnv1.DescribeChangeSetResponse) bool {
+	return has("EXECUTE_COMPLETE OBSOLETE", set.GetExecutionStatus())
 }
 
 // DeleteChangeSet implements the service.
@@ -252,11 +265,9 @@ func (s *Server) ListChangeSets(ctx context.Context, req *cfnv1.ListChangeSetsRe
 	}
 	key, answer := state.KeyOf(of.GetKey()), &cfnv1.ListChangeSetsResponse{}
 	for r := range v.List(statev1.Type_TYPE_CHANGE_SET, key.Account, key.Region, idOf(key)+"/") {
-		set := r.GetChangeSet().GetDescribed()
-		if status := set.GetExecutionStatus(); status == "EXECUTE_COMPLETE" || status == "OBSOLETE" {
-			continue
+		if set := r.GetChangeSet().GetDescribed(); !isSpent(set) {
+			answer.Summaries = append(answer.Summaries, like(&cfnv1.ChangeSetSummary{}, set))
 		}
-		answer.Summaries = append(answer.Summaries, like(&cfnv1.ChangeSetSummary{}, set))
 	}
 	return answer, nil
 }

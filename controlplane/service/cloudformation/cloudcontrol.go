@@ -68,11 +68,17 @@ func (c Control) UpdateResource(ctx context.Context, req *ccv1.UpdateResourceReq
 			now[name] = p.Value
 		}
 	}
-	if now, err = schemaOf(r.GetType()).typed(now, ""); err != nil {
+	now, strange, err := schemaOf(r.GetType()).typed(now)
+	if strange != nil {
+		err = invalid("The type has no properties %v", strange)
+	}
+	if err != nil {
 		return nil, apierr.New(apierr.KindInvalid, "InvalidRequestException", "%s", apierr.FromGRPC(err).Message)
 	}
 	s := c.step(ctx, r)
-	s.old, s.values = s.values, now
+	if s.old, s.values = s.values, now; s.replaces() {
+		return nil, apierr.New(apierr.KindInvalid, "NotUpdatableException", "The change of %v replaces the resource, which only a deployment of its stack can do", s.changed())
+	}
 	if err := s.update(); err != nil {
 		return nil, err
 	}

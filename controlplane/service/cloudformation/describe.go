@@ -67,6 +67,10 @@ func (s *Server) ListStacks(ctx context.Context, req *cfnv1.ListStacksRequest) (
 	return answer, nil
 }
 
+// eventsAtOnce are more than one operation has. Some tools read the first page alone, and here a whole
+// operation may lie between two of their calls.
+const eventsAtOnce = 3000
+
 // DescribeStackEvents implements the service.
 func (s *Server) DescribeStackEvents(ctx context.Context, req *cfnv1.DescribeStackEventsRequest) (*cfnv1.DescribeStackEventsResponse, error) {
 	v, of, err := s.stackOf(ctx, req.GetStackName(), time.Second, stackNamed)
@@ -78,6 +82,12 @@ func (s *Server) DescribeStackEvents(ctx context.Context, req *cfnv1.DescribeSta
 		answer.StackEvents = append(answer.StackEvents, r.GetStackEvent())
 	}
 	slices.Reverse(answer.StackEvents)
+	if last := slices.IndexFunc(answer.StackEvents, func(e *cfnv1.StackEvent) bool { return e.GetTimestamp() == req.GetNextToken() }); last >= 0 {
+		answer.StackEvents = answer.StackEvents[last+1:]
+	}
+	if len(answer.StackEvents) > eventsAtOnce {
+		answer.StackEvents, answer.NextToken = answer.StackEvents[:eventsAtOnce], answer.StackEvents[eventsAtOnce-1].Timestamp
+	}
 	return answer, nil
 }
 
@@ -96,6 +106,9 @@ func (s *Server) resources(ctx context.Context, name, physical, id string) ([]*c
 				}
 			}
 		}
+		if name == "" {
+			return nil, invalid("Stack for %s does not exist", physical)
+		}
 	}
 	r, err := existing(v, c, name)
 	if err != nil {
@@ -103,6 +116,7 @@ func (s *Server) resources(ctx context.Context, name, physical, id string) ([]*c
 	}
 	all := resourcesOf(v, state.KeyOf(r.GetKey()))
 	var out []*cfnv1.StackResourceDetail
+	stored := r.GetStack()
 	for _, logical := range slices.Sorted(maps.Keys(all)) {
 		if id != "" && id != logical {
 			continue
@@ -118,9 +132,23 @@ func (s *Server) resources(ctx context.Context, name, physical, id string) ([]*c
 		if drift := r.GetDrift(); drift != nil {
 			detail.DriftInformation = &cfnv1.StackResourceDriftInformation{StackResourceDriftStatus: drift.StackResourceDriftStatus, LastCheckTimestamp: drift.Timestamp}
 		}
+		if id != "" {
+			detail.Metadata = new(s.metadata(c, stored, all, id))
+		}
 		out = append(out, detail)
 	}
 	return out, nil
+}
+
+// metadata returns that of a resource as JSON.
+func (s *Server) metadata(c service.Caller, stack *statev1.Stack, resources map[string]*statev1.StackResource, id string) string {
+	scope, err := s.stored(c, stack.GetStack(), cmp.Or(stack.GetNext(), stack.GetCurrent()))
+	if err != nil || scope.t.resources[id] == nil {
+		return "{}"
+	}
+	scope.among(resources)
+	v, _ := scope.evaluate(or(scope.t.resources[id].metadata, values{})) // what it refers to may not be there yet
+	return asText(v)
 }
 
 // DescribeStackResource implements the service.
@@ -132,7 +160,6 @@ func (s *Server) DescribeStackResource(ctx context.Context, req *cfnv1.DescribeS
 	if len(all) == 0 {
 		return nil, noResource(req.GetLogicalResourceId(), req.GetStackName())
 	}
-	all[0].Metadata = new("{}")
 	return &cfnv1.DescribeStackResourceResponse{StackResourceDetail: all[0]}, nil
 }
 
@@ -165,7 +192,7 @@ func (s *Server) ListExports(ctx context.Context, _ *cfnv1.ListExportsRequest) (
 	answer := &cfnv1.ListExportsResponse{}
 	for _, stack := range stacksOf(v, service.CallerOf(ctx)) {
 		for _, o := range stack.GetOutputs() {
-			if o.ExportName != nil {
+			if o.ExportName != nil && stack.GetStackStatus() != deleteComplete {
 				answer.Exports = append(answer.Exports, &cfnv1.Export{ExportingStackId: stack.StackId, Name: o.ExportName, Value: o.OutputValue})
 			}
 		}
@@ -275,10 +302,9 @@ func (t *template) summary() *cfnv1.GetTemplateSummaryResponse {
 		if s := schemas()[kind]; s != nil && len(s.Identifier) > 0 {
 			answer.ResourceIdentifierSummaries = append(answer.ResourceIdentifierSummaries, &cfnv1.ResourceIdentifierSummary{ResourceType: new(kind), LogicalResourceIds: ids[kind], ResourceIdentifiers: s.Identifier})
 		}
-		if rows[kind].iam && answer.Capabilities == nil {
-			answer.Capabilities = []string{"CAPABILITY_IAM"}
-			answer.CapabilitiesReason = new("The following resource(s) require capabilities: [" + kind + "]")
-		}
+	}
+	if needed, kinds := t.capability(); needed != "" {
+		answer.Capabilities, answer.CapabilitiesReason = []string{needed}, new("The following resource(s) require capabilities: ["+strings.Join(kinds, ", ")+"]")
 	}
 	return answer
 }
@@ -295,7 +321,7 @@ func (s *Server) GetTemplateSummary(ctx context.Context, req *cfnv1.GetTemplateS
 // ValidateTemplate implements the service.
 func (s *Server) ValidateTemplate(ctx context.Context, req *cfnv1.ValidateTemplateRequest) (*cfnv1.ValidateTemplateResponse, error) {
 	t, err := s.summarized(ctx, req.GetTemplateBody(), req.GetTemplateUrl(), "")
-	if err == nil {
+	if err == nil && t.isFinal() {
 		err = t.check()
 	}
 	if err != nil {

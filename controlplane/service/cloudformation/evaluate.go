@@ -2,14 +2,9 @@ package cloudformation
 
 import (
 	"cmp"
-	"encoding/base64"
-	"encoding/binary"
-	"encoding/json"
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/posternhq/postern/internal/pattern"
@@ -141,7 +136,10 @@ func (s *scope) dynamic(text string) any {
 func (s *scope) call(name string, argument any) any {
 	switch name {
 	case "Ref":
-		id, _ := argument.(string)
+		id, ok := argument.(string)
+		if !ok {
+			return s.fail(templateError("every Ref object must have a single String value."))
+		}
 		if id == "AWS::NoValue" {
 			return noValue{}
 		}
@@ -175,12 +173,12 @@ func (s *scope) call(name string, argument any) any {
 	case "Fn::Sub":
 		return s.substitute(argument)
 	}
-	value := s.value(argument)
-	if anyUnknown(value) || s.err != nil {
-		return unknown{}
-	}
 	f, known := functions[name]
-	if !known && s.outside == nil {
+	if !known && !has(outsideFunctions, name) {
+		return s.fail(unsupportedFunction(name))
+	}
+	value := s.value(argument)
+	if anyUnknown(value) || s.err != nil || !known && s.outside == nil {
 		return unknown{}
 	}
 	if !known {
@@ -192,6 +190,19 @@ func (s *scope) call(name string, argument any) any {
 		s.fail(templateError("%s", f.usage))
 	}
 	return value
+}
+
+func unsupportedFunction(name string) error {
+	return invalid("Template Error: Encountered unsupported function: %s", name)
+}
+
+// tooLong fails the evaluation if a function makes more text than a template may have: functions inside each
+// other can double it at each level.
+func (s *scope) tooLong(length int) bool {
+	if length > maxTemplate {
+		s.fail(templateError("a function makes a text of more than %d bytes", maxTemplate))
+	}
+	return length > maxTemplate
 }
 
 func anyUnknown(v any) bool {
@@ -223,8 +234,19 @@ func (s *scope) of(id, attribute string) any {
 var inText = pattern.Lazy(`\$\{(!?)([^}]*)\}`)
 
 func (s *scope) substitute(argument any) any {
-	pattern, own := substitution(argument)
-	open := false
+	if _, alone := argument.(string); alone {
+		argument = []any{argument, values{}}
+	}
+	pattern, isText := arguments(argument, 2)[0].(string)
+	given, isMap := arguments(argument, 2)[1].(values)
+	if !isText || !isMap {
+		return s.fail(templateError("One or more Fn::Sub intrinsic functions don't specify expected arguments. " +
+			"Specify a string as first argument, and an optional second argument to specify a mapping of values to replace in the string"))
+	}
+	own, open, length := values{}, false, 0
+	for _, name := range keysOf(given) {
+		own[name] = s.value(given[name])
+	}
 	out := inText().ReplaceAllStringFunc(pattern, func(found string) string {
 		parts := inText().FindStringSubmatch(found)
 		if parts[1] != "" { // ${!Literal}
@@ -233,7 +255,7 @@ func (s *scope) substitute(argument any) any {
 		var v any
 		name := strings.TrimSpace(parts[2])
 		if mine, ok := own[name]; ok {
-			v = s.value(mine)
+			v = mine
 		} else if id, attribute, ok := strings.Cut(name, "."); ok {
 			v = s.of(id, attribute)
 		} else {
@@ -245,192 +267,13 @@ func (s *scope) substitute(argument any) any {
 		} else if !ok {
 			s.fail(templateError("variable %s in Fn::Sub expression does not resolve to a string", name))
 		}
+		if length += len(word); s.tooLong(length) {
+			return ""
+		}
 		return word
 	})
 	if open {
 		return unknown{}
 	}
 	return s.dynamic(out)
-}
-
-// functions are those that need nothing but their argument, which is evaluated. Without a result, the
-// argument isn't what the usage says.
-var functions = map[string]struct {
-	usage string
-	call  func(s *scope, v any) any
-}{
-	"Fn::And": {"every Fn::And object requires a list of at least 2 and at most 10 boolean parameters.",
-		func(_ *scope, v any) any { return all(v, true) }},
-	"Fn::Or": {"every Fn::Or object requires a list of at least 2 and at most 10 boolean parameters.",
-		func(_ *scope, v any) any { return all(v, false) }},
-	"Fn::Not": {"every Fn::Not object requires one boolean parameter.", func(_ *scope, v any) any {
-		if b, ok := arguments(v, 1)[0].(bool); ok {
-			return !b
-		}
-		return nil
-	}},
-	"Fn::Equals": {"every Fn::Equals object requires a list of 2 string parameters.", func(_ *scope, v any) any {
-		if list, _ := v.([]any); len(list) == 2 {
-			return same(list[0], list[1])
-		}
-		return nil
-	}},
-	"Fn::Contains": {"Fn::Contains requires a list and a string", func(_ *scope, v any) any {
-		list := arguments(v, 2)
-		return len(lacking(listOf(list[0]), list[1:])) == 0
-	}},
-	"Fn::EachMemberEquals": {"Fn::EachMemberEquals requires a list and a string", eachMemberIn},
-	"Fn::EachMemberIn":     {"Fn::EachMemberIn requires two lists", eachMemberIn},
-	"Fn::Base64": {"every Fn::Base64 object must have a String-typed value.", func(_ *scope, v any) any {
-		if word, ok := text(v); ok {
-			return base64.StdEncoding.EncodeToString([]byte(word))
-		}
-		return nil
-	}},
-	"Fn::Length": {"Fn::Length needs a list", func(_ *scope, v any) any {
-		if list, ok := v.([]any); ok {
-			return json.Number(strconv.Itoa(len(list)))
-		}
-		return nil
-	}},
-	"Fn::ToJsonString": {"", func(s *scope, v any) any {
-		out, err := json.Marshal(v)
-		s.fail(err)
-		return string(out)
-	}},
-	"Fn::Join": {"every Fn::Join object requires two parameters, (1) a string delimiter and (2) a list of strings to be joined or a function that returns a list of strings (such as Fn::GetAZs) to be joined.",
-		func(_ *scope, v any) any {
-			list := arguments(v, 2)
-			delimiter, ok := text(list[0])
-			parts, isList := list[1].([]any)
-			words := make([]string, len(parts))
-			for i := range parts {
-				var word bool
-				words[i], word = text(parts[i])
-				ok = ok && word
-			}
-			if ok && isList {
-				return strings.Join(words, delimiter)
-			}
-			return nil
-		}},
-	"Fn::Split": {"every Fn::Split object requires two parameters, (1) a string delimiter and (2) a string to be split or a function that returns a string to be split.",
-		func(_ *scope, v any) any {
-			list := arguments(v, 2)
-			delimiter, _ := text(list[0])
-			if whole, ok := text(list[1]); ok && delimiter != "" {
-				return wordList(strings.Split(whole, delimiter))
-			}
-			return nil
-		}},
-	"Fn::Select": {"Fn::Select requires a list argument with two elements: an integer index and a list", func(s *scope, v any) any {
-		list := arguments(v, 2)
-		word, _ := text(list[0])
-		at, err := strconv.Atoi(word)
-		from, ok := list[1].([]any)
-		switch {
-		case err != nil || !ok || s.visit != nil && at >= len(from): // AWS says no more of what is written so
-			return nil
-		case at < 0 || at >= len(from):
-			return s.fail(templateError("Fn::Select cannot select nonexistent value at index %d", at))
-		}
-		return from[at]
-	}},
-	"Fn::Cidr": {"Fn::Cidr requires a block, a number of blocks and their host bits",
-		func(s *scope, v any) any { return cidr(s, arguments(v, 3)) }},
-	"Fn::FindInMap": {"every Fn::FindInMap object requires three parameters, the map name, map key and the attribute for return value", findInMap},
-}
-
-// arguments returns the arguments of a function, each nil if there is another number of them.
-func arguments(v any, n int) []any {
-	if list, _ := v.([]any); len(list) == n {
-		return list
-	}
-	return make([]any, n)
-}
-
-func eachMemberIn(_ *scope, v any) any {
-	list := arguments(v, 2)
-	return len(lacking(listOf(list[1]), listOf(list[0]))) == 0
-}
-
-func findInMap(s *scope, v any) any {
-	list, _ := v.([]any)
-	if len(list) < 3 {
-		return nil
-	}
-	var found any = s.t.mappings
-	for _, key := range list[:3] {
-		word, _ := text(key)
-		within, _ := found.(map[string]any)
-		found = within[word]
-	}
-	if found == nil && len(list) > 3 {
-		found = mapOf(list[3])["DefaultValue"]
-	}
-	if found == nil {
-		return s.fail(templateError("Unable to get mapping for %v::%v::%v", list[0], list[1], list[2]))
-	}
-	return found
-}
-
-// all reports whether all conditions have a value (Fn::And), or not all have the other (Fn::Or). It is nil
-// if they are no conditions.
-func all(v any, value bool) any {
-	list, _ := v.([]any)
-	if len(list) < 2 || len(list) > 10 {
-		return nil
-	}
-	for _, item := range list {
-		if b, ok := item.(bool); !ok {
-			return nil
-		} else if b != value {
-			return !value
-		}
-	}
-	return value
-}
-
-// cidr divides a block.
-func cidr(s *scope, list []any) any {
-	words := make([]string, 3)
-	for i := range words {
-		words[i], _ = text(list[i])
-	}
-	if words[0] == "" {
-		return nil
-	}
-	block, err := netip.ParsePrefix(words[0])
-	count, countErr := strconv.Atoi(words[1])
-	hostBits, bitsErr := strconv.Atoi(words[2])
-	if err != nil || countErr != nil || bitsErr != nil || !block.Addr().Is4() || hostBits < 1 || hostBits > 32-block.Bits() || count < 1 || count > 256 || count > 1<<(32-block.Bits()-hostBits) {
-		return s.fail(templateError("Fn::Cidr can't take %s blocks with %s host bits from %s", words[1], words[2], words[0]))
-	}
-	base := block.Masked().Addr().As4()
-	first := binary.BigEndian.Uint32(base[:])
-	var out []any
-	for i := range count {
-		binary.BigEndian.PutUint32(base[:], first+uint32(i)<<hostBits)
-		out = append(out, netip.PrefixFrom(netip.AddrFrom4(base), 32-hostBits).String())
-	}
-	return out
-}
-
-// same reports whether two values without functions are equal. Numbers and booleans equal
-// their texts.
-func same(a, b any) bool {
-	x, isText := text(a)
-	y, alsoText := text(b)
-	if isText || alsoText {
-		return isText && alsoText && x == y
-	}
-	switch a := a.(type) {
-	case []any:
-		b, ok := b.([]any)
-		return ok && slices.EqualFunc(a, b, same)
-	case map[string]any:
-		b, ok := b.(map[string]any)
-		return ok && maps.EqualFunc(a, b, same)
-	}
-	return a == b
 }

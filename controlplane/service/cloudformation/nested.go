@@ -1,6 +1,7 @@
 package cloudformation
 
 import (
+	"maps"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -21,7 +22,7 @@ const (
 )
 
 func createNested(s *step) {
-	in := merged(s.nested(), values{"StackName": s.stack + "-" + s.id + "-" + s.random()})
+	in := merged(s.nested(), values{"StackName": s.ownName(), "ParentId": s.stackID, "TimeoutInMinutes": s.values["TimeoutInMinutes"]})
 	s.physical = s.run("cloudformation.CreateStack", in).get("stack_id")
 	s.nestedDone("created", "CREATE_COMPLETE")
 }
@@ -74,10 +75,9 @@ func (s *step) nested() values {
 		}
 		parameters = append(parameters, values{"ParameterKey": name, "ParameterValue": value})
 	}
-	return values{
-		"TemplateURL": s.values["TemplateURL"], "Parameters": parameters, "Tags": tagList(s.values["Tags"]),
-		"Capabilities": []any{"CAPABILITY_IAM", "CAPABILITY_NAMED_IAM", "CAPABILITY_AUTO_EXPAND"},
-	}
+	tags := maps.Clone(mapOf(s.values["Tags"]))
+	maps.DeleteFunc(tags, func(key string, _ any) bool { return strings.HasPrefix(key, "aws:") }) // which would name this stack
+	return values{"TemplateURL": s.values["TemplateURL"], "Parameters": parameters, "Tags": tags, "Capabilities": s.capabilities}
 }
 
 // nestedEnd returns the stack inside this one when its operation has ended or paused.

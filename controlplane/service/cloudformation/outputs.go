@@ -18,9 +18,11 @@ import (
 // outputs evaluates the outputs of the next version.
 func (o *operationRun) outputs() error {
 	var all []*cfnv1.Output
+	public := *o.scope
+	public.outside = discreet(o.scope.outside)
 	for _, name := range slices.Sorted(maps.Keys(o.scope.t.outputs)) {
 		declared := o.scope.t.outputs[name]
-		v, err := o.scope.evaluate(declared["Value"])
+		v, err := public.evaluate(declared["Value"])
 		if err != nil {
 			if e, ok := errors.AsType[*apierr.Error](err); ok && strings.HasPrefix(e.Message, "Resource type") {
 				return invalid("/Outputs/%s/Value/Fn::GetAtt: %s", name, e.Message)
@@ -41,6 +43,9 @@ func (o *operationRun) outputs() error {
 				return err
 			}
 			word, _ := text(v)
+			if slices.ContainsFunc(all, func(other *cfnv1.Output) bool { return other.GetExportName() == word }) {
+				return badFormat("The Outputs section contains duplicate Export names: [%s]. Specify a unique name for each export.", word)
+			}
 			output.ExportName = new(word)
 			if other, _ := exporting(o.server.cfg.Cluster.StaleView(), service.CallerOf(o.ctx), word); other != nil && other.GetStackId() != o.stack.GetStack().GetStackId() {
 				return invalid("Export with name %s is already exported by stack %s", word, other.GetStackName())
@@ -89,67 +94,33 @@ func (s *Server) importing(v *state.View, c service.Caller, export string) (name
 		if stack.GetStackStatus() == deleteComplete || !strings.Contains(cmp.Or(current.GetProcessed(), current.GetTemplate()), "ImportValue") {
 			continue
 		}
-		scope, err := s.stored(c, stack, current)
-		if err != nil {
-			continue
+		if scope, err := s.stored(c, stack, current); err == nil && slices.Contains(scope.imports(), export) {
+			names = append(names, stack.GetStackName())
 		}
-		scope.outside = func(function string, argument any) (any, error) {
-			if function == "Fn::ImportValue" && argument == export {
-				names = append(names, stack.GetStackName())
-			}
-			return unknown{}, nil
-		}
-		_, _ = scope.evaluate(only(scope.t.body, "Resources", "Outputs")) // as its deployment has done
 	}
-	return slices.Compact(names)
+	return names
 }
 
-// discreet leaves references to secrets as they are written, for what is shown to others.
-func discreet(outside lookUp) lookUp {
-	return func(function string, argument any) (any, error) {
-		if function == "ssm-secure" || function == "secretsmanager" {
-			return "{{resolve:" + function + ":" + asText(argument) + "}}", nil
+// imports returns the names that a template imports.
+func (s *scope) imports() (names []string) {
+	blind := *s
+	blind.resource = func(string, string) (any, error) { return unknown{}, nil }
+	blind.outside = func(function string, argument any) (any, error) {
+		if function == "Fn::ImportValue" {
+			names = append(names, asText(argument))
 		}
-		return outside(function, argument)
+		return unknown{}, nil
 	}
+	_, _ = blind.evaluate(only(s.t.body, "Resources", "Outputs")) // the deployment tells of mistakes
+	return names
 }
 
-// lookUp answers a function that looks beyond a stack, with the permissions of a caller.
-func (s *Server) lookUp(ctx context.Context, function string, argument any) (any, error) {
-	step, c := &step{server: s, ctx: ctx, operation: s.cfg.UUID()}, service.CallerOf(ctx)
-	v := s.cfg.Cluster.StaleView()
-	switch function {
-	case "Fn::ImportValue":
-		name, _ := text(argument)
-		if stack, value := exporting(v, c, name); stack != nil {
-			return value, nil
+// exported checks that all that a template imports is there.
+func (s *Server) exported(ctx context.Context, scope *scope) error {
+	for _, name := range scope.imports() {
+		if _, err := s.lookUp(ctx)("Fn::ImportValue", name); err != nil {
+			return err
 		}
-		return nil, invalid("No export named %s found. Rollback requested by user.", name)
-	case "Fn::GetStackOutput":
-		m := mapOf(argument)
-		name, _ := text(m["StackName"])
-		region, _ := text(m["Region"])
-		of := find(v, service.Caller{Account: c.Account, Region: cmp.Or(region, c.Region)}, name)
-		for _, output := range shownStack(of).GetOutputs() {
-			if output.GetOutputKey() == m["OutputName"] {
-				return output.GetOutputValue(), nil
-			}
-		}
-		return nil, invalid("The stack %s has no output %v", name, m["OutputName"])
-	case "Fn::GetAZs":
-		found, err := step.call("ec2.DescribeAvailabilityZones", values{})
-		if err != nil {
-			return nil, err
-		}
-		zones := []any{}
-		for _, zone := range found.list("availability_zones") {
-			zones = append(zones, zone.get("zone_name"))
-		}
-		slices.SortFunc(zones, func(a, b any) int { return cmp.Compare(a.(string), b.(string)) })
-		return zones, nil
-	case "ssm", "ssm-secure":
-		found, err := step.call("ssm.GetParameter", values{"Name": argument, "WithDecryption": true})
-		return found.get("parameter.value"), err
 	}
-	return nil, templateError("%s is not a function that stacks can use", function)
+	return nil
 }

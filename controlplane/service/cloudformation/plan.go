@@ -45,10 +45,7 @@ func plan(s, before *scope, existing map[string]*statev1.StackResource, tags []*
 		if err != nil {
 			return nil, err
 		}
-		now := properties.(map[string]any)
-		if typed, err := schemaOf(d.kind).typed(now, ""); err == nil {
-			now = typed
-		}
+		now, _, _ := schemaOf(d.kind).typed(mapOf(properties)) // the deployment tells of mistakes
 		r := existing[id]
 		if r == nil {
 			changes[id] = &cfnv1.ResourceChange{Action: new("Add"), AfterContext: contextOf(now)}
@@ -150,6 +147,12 @@ func valueOfResource(r *statev1.StackResource, d *declaration, attribute string)
 	}
 	if v, ok := decoded(state.GetAttributes())[attribute]; ok {
 		return v, nil
+	}
+	if d.kind == nestedStack {
+		return nil, invalid("Output '%s' not found in stack '%s'", strings.TrimPrefix(attribute, "Outputs."), state.GetPhysicalId())
+	}
+	if isCustom(d.kind) {
+		return nil, invalid("CustomResource attribute error: Vendor response doesn't contain %s attribute in object %s", attribute, r.GetLogicalId())
 	}
 	if _, known := rows[d.kind]; !known { // it was left out
 		return "arn:aws:postern:::" + state.GetPhysicalId() + "/" + attribute, nil

@@ -26,6 +26,8 @@ type row struct {
 	read string
 	// sole resources can't be there beside their replacements, so update removes them first.
 	sole bool
+	// put resources are settings of another one: to make one that exists overwrites it.
+	put  bool
 	wait bool   // making and removing one goes on after the answer
 	idle string // properties without effect, which the events say; "*" are all but the name and the tags
 	// usual are the members of requests that a template need not give.
@@ -55,7 +57,7 @@ var rows = map[string]row{
 	"AWS::ApiGateway::DomainName":                  {ref: "{DomainName}"},
 	"AWS::ApiGateway::DomainNameAccessAssociation": {id: "DomainNameAccessAssociationArn"},
 	"AWS::ApiGateway::DomainNameV2":                {id: "DomainNameArn", noun: "DomainName"},
-	"AWS::ApiGateway::GatewayResponse":             {ref: "{RestApiId}|{ResponseType}", create: making("PutGatewayResponse"), update: calling("PutGatewayResponse")},
+	"AWS::ApiGateway::GatewayResponse":             {ref: "{RestApiId}|{ResponseType}", put: true, create: making("PutGatewayResponse"), update: calling("PutGatewayResponse")},
 	"AWS::ApiGateway::Method":                      {ref: "{RestApiId}|{ResourceId}|{HttpMethod}", read: "GetMethod", create: createMethod, update: again, usual: values{"AuthorizationType": "NONE"}},
 	"AWS::ApiGateway::Model":                       {id: "ModelName", ref: "{Name}", name: "Name", longest: 128, read: "GetModel", usual: values{"Schema": values{}}},
 	"AWS::ApiGateway::RequestValidator":            {id: "RequestValidatorId", name: "Name", longest: 128, read: "GetRequestValidator"},
@@ -68,7 +70,7 @@ var rows = map[string]row{
 
 	"AWS::CDK::Metadata":                       {create: nameOnly, update: nothing, remove: nothing},
 	"AWS::CloudFormation::CustomResource":      {create: custom("Create"), update: custom("Update"), remove: custom("Delete")},
-	nestedStack:                                {create: createNested, update: updateNested, remove: removeNested},
+	nestedStack:                                {longest: 128, create: createNested, update: updateNested, remove: removeNested},
 	"AWS::CloudFormation::WaitCondition":       {create: awaitSignals, update: awaitSignals, remove: nothing},
 	"AWS::CloudFormation::WaitConditionHandle": {create: createHandle, remove: nothing},
 
@@ -89,13 +91,15 @@ var rows = map[string]row{
 
 	"AWS::ECR::Repository": {name: "RepositoryName", longest: 256, lower: true, idle: "*"},
 
+	"AWS::IAM::Group":           {name: "GroupName", longest: 128, iam: true, update: movePath, apart: policiesOfGroups, remove: release},
 	"AWS::IAM::InstanceProfile": {name: "InstanceProfileName", longest: 128, iam: true, apart: "Roles:AddRoleToInstanceProfile/RemoveRoleFromInstanceProfile:RoleName", remove: release},
 	"AWS::IAM::ManagedPolicy":   {id: "PolicyArn", ref: "{arn}", noun: "Policy", name: "ManagedPolicyName", longest: 128, iam: true, finish: managedPolicy, apart: holdersOfPolicies, remove: release},
 	"AWS::IAM::Policy":          {iam: true, create: createInline, update: nothing, apart: holdersOfInline, remove: unset},
 	"AWS::IAM::Role":            {name: "RoleName", longest: 64, iam: true, read: "GetRole role", apart: policiesOfRoles, remove: release},
+	"AWS::IAM::User":            {name: "UserName", longest: 64, iam: true, update: movePath, apart: policiesOfUsers, idle: "LoginProfile", remove: release},
 
 	"AWS::Lambda::Alias":             {ref: "{alias_arn}", apart: provisioned, idle: "RoutingConfig"},
-	"AWS::Lambda::EventInvokeConfig": {ref: "{FunctionName}|{Qualifier}", noun: "FunctionEventInvokeConfig", create: making("PutFunctionEventInvokeConfig"), update: calling("PutFunctionEventInvokeConfig")},
+	"AWS::Lambda::EventInvokeConfig": {ref: "{FunctionName}|{Qualifier}", noun: "FunctionEventInvokeConfig", put: true, create: making("PutFunctionEventInvokeConfig"), update: calling("PutFunctionEventInvokeConfig")},
 	"AWS::Lambda::Function":          {name: "FunctionName", longest: 64, read: "GetFunctionConfiguration", create: createFunction, update: updateFunction, apart: "ReservedConcurrentExecutions:PutFunctionConcurrency/DeleteFunctionConcurrency CodeSigningConfigArn PackageType", idle: "RecursiveLoop RuntimeManagementConfig"},
 	"AWS::Lambda::LayerVersion":      {ref: "{layer_version_arn}", name: "LayerName", longest: 140, create: making("PublishLayerVersion"), remove: removeLayer},
 	"AWS::Lambda::Permission":        {id: "StatementId", create: permit, remove: calling("RemovePermission")},
@@ -110,7 +114,7 @@ var rows = map[string]row{
 	"AWS::Route53::RecordSetGroup": {create: createRecords, update: updateRecords, remove: removeRecords},
 
 	"AWS::S3::Bucket":       {id: "Bucket", name: "BucketName", longest: 63, lower: true, finish: bucketAttributes, idle: "*"},
-	"AWS::S3::BucketPolicy": {ref: "{Bucket}", create: putBucketPolicy, update: putBucketPolicy, remove: removeBucketPolicy},
+	"AWS::S3::BucketPolicy": {ref: "{Bucket}", put: true, create: putBucketPolicy, update: putBucketPolicy, remove: removeBucketPolicy},
 
 	"AWS::SSM::Parameter": {name: "Name", longest: 2048, read: "GetParameter parameter", create: making("PutParameter"), update: overwriteParameter},
 }
@@ -130,6 +134,9 @@ const (
 	policiesOfRoles = `AssumeRolePolicyDocument:UpdateAssumeRolePolicy:PolicyDocument
 		PermissionsBoundary:PutRolePermissionsBoundary/DeleteRolePermissionsBoundary
 		ManagedPolicyArns:AttachRolePolicy/DetachRolePolicy:PolicyArn Policies:PutRolePolicy/DeleteRolePolicy`
+	policiesOfGroups = "ManagedPolicyArns:AttachGroupPolicy/DetachGroupPolicy:PolicyArn Policies:PutGroupPolicy/DeleteGroupPolicy"
+	policiesOfUsers  = `Groups:AddUserToGroup/RemoveUserFromGroup:GroupName PermissionsBoundary:PutUserPermissionsBoundary/DeleteUserPermissionsBoundary
+		ManagedPolicyArns:AttachUserPolicy/DetachUserPolicy:PolicyArn Policies:PutUserPolicy/DeleteUserPolicy`
 	provisioned = "ProvisionedConcurrencyConfig:PutProvisionedConcurrencyConfig/DeleteProvisionedConcurrencyConfig"
 
 	idleOfSubnets = `AssignIpv6AddressOnCreation EnableDns64 EnableLniAtDeviceIndex Ipv4IpamPoolId Ipv6CidrBlock Ipv6IpamPoolId Ipv6Native

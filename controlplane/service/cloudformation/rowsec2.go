@@ -8,11 +8,16 @@ func vpcAttributes(s *step) {
 	if s.attributes["DefaultSecurityGroup"] != nil {
 		return
 	}
-	own := values{"Name": "vpc-id", "Values": []any{s.physical}}
-	groups := s.run("ec2.DescribeSecurityGroups", values{"Filters": []any{own, values{"Name": "group-name", "Values": []any{"default"}}}})
-	acls := s.run("ec2.DescribeNetworkAcls", values{"Filters": []any{own}})
+	s.attributes = merged(s.attributes, s.defaultsOf(s.physical))
 	s.attributes["CidrBlockAssociations"], s.attributes["Ipv6CidrBlocks"] = []any{s.read().get("cidr_block_associations.0.association_id")}, []any{}
-	s.attributes["DefaultSecurityGroup"], s.attributes["DefaultNetworkAcl"] = groups.get("security_groups.0.group_id"), acls.get("network_acls.0.network_acl_id")
+}
+
+// defaultsOf returns what a VPC has from its beginning.
+func (s *step) defaultsOf(vpc string) values {
+	own := values{"Name": "vpc-id", "Values": []any{vpc}}
+	groups := s.run("ec2.DescribeSecurityGroups", values{"Filters": []any{own, values{"Name": "group-name", "Values": []any{"default"}}}})
+	acls := s.run("ec2.DescribeNetworkAcls", values{"Filters": []any{own, values{"Name": "default", "Values": []any{"true"}}}})
+	return values{"DefaultSecurityGroup": groups.get("security_groups.0.group_id"), "DefaultNetworkAcl": acls.get("network_acls.0.network_acl_id")}
 }
 
 func subnetAttributes(s *step) {

@@ -20,6 +20,12 @@ func createInline(s *step) {
 	nameOnly(s)
 }
 
+// movePath gives a user or a group another path, which is a part of its ARN.
+func movePath(s *step) {
+	s.do("Update"+s.noun(), values{"NewPath": or(s.values["Path"], "/")})
+	s.learn(s.do("Get"+s.noun(), nil))
+}
+
 // managedPolicy makes the document the default version. A policy has at most five, so the others go.
 func managedPolicy(s *step) {
 	if document := s.values["PolicyDocument"]; document != nil && !same(s.old["PolicyDocument"], document) {

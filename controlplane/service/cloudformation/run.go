@@ -128,6 +128,13 @@ func (o *operationRun) unwanted() bool {
 	return now.GetId() != o.stack.GetOperation().GetId() || now.GetCancelled() && o.stack.GetStack().GetStackStatus() == updateInProgress
 }
 
+// overdue reports whether a creation takes longer than its caller allows.
+func (o *operationRun) overdue() bool {
+	stack := o.stack.GetStack()
+	began := service.Timestamp(o.server.cfg.Now().Add(-time.Duration(stack.GetTimeoutInMinutes()) * time.Minute))
+	return stack.TimeoutInMinutes != nil && stack.GetStackStatus() == createInProgress && stack.GetCreationTime() < began
+}
+
 func resourcesOf(v *state.View, key state.Key) map[string]*statev1.StackResource {
 	all := map[string]*statev1.StackResource{}
 	for r := range v.List(statev1.Type_TYPE_STACK_RESOURCE, key.Account, key.Region, idOf(key)+"/") {
@@ -259,15 +266,19 @@ func (o *operationRun) of(version *statev1.StackVersion) error {
 	if err != nil {
 		return err
 	}
-	o.scope = scope
-	scope.resource = func(id, attribute string) (any, error) {
-		if o.resources[id] == nil {
+	o.scope, scope.outside = scope, o.server.lookUp(o.ctx)
+	scope.among(o.resources)
+	return nil
+}
+
+// among lets references be those to resources that exist.
+func (s *scope) among(resources map[string]*statev1.StackResource) {
+	s.resource = func(id, attribute string) (any, error) {
+		if resources[id] == nil {
 			return nil, invalid("The resource %s does not exist", id)
 		}
-		return valueOfResource(o.resources[id], scope.t.resources[id], attribute)
+		return valueOfResource(resources[id], s.t.resources[id], attribute)
 	}
-	scope.outside = func(function string, argument any) (any, error) { return o.server.lookUp(o.ctx, function, argument) }
-	return nil
 }
 
 // refuse notes that a service has refused a call.

@@ -1,6 +1,7 @@
 package cloudformation
 
 import (
+	"cmp"
 	_ "embed"
 	"encoding/json"
 	"fmt"
@@ -61,82 +62,72 @@ func schemaOf(kind string) *schema {
 }
 
 // typed returns properties with the types that their schema says: templates write true as "true"
-// as often as not. Unknown properties and missing ones are errors.
-func (s *schema) typed(v map[string]any, path string) (map[string]any, error) {
+// as often as not. Those that it doesn't have are left out, and their paths returned.
+func (s *schema) typed(v values) (out values, strange []string, err error) {
+	var t typing
+	out = t.structure(s, v, "")
+	return out, t.strange, t.err
+}
+
+// typing goes on after a mistake, so that it finds all strange properties.
+type typing struct {
+	strange []string
+	err     error
+}
+
+func (t *typing) fail(format string, args ...any) {
+	t.err = cmp.Or(t.err, invalid("Property validation failure: ["+format+"]", args...))
+}
+
+func (t *typing) structure(s *schema, v values, path string) values {
 	if len(s.Properties) == 0 {
-		return v, nil
+		return v
 	}
-	out := make(map[string]any, len(v))
-	var strange []string
-	for _, name := range slices.Sorted(maps.Keys(v)) {
-		p, ok := s.Properties[name]
-		if !ok {
-			strange = append(strange, name)
-			continue
+	out := values{}
+	for _, name := range keysOf(v) {
+		if p, ok := s.Properties[name]; ok {
+			out[name] = t.value(p.Type, v[name], path+"/"+name)
+		} else {
+			t.strange = append(t.strange, strings.ReplaceAll(path+"/"+name, "/", ".")[1:])
 		}
-		value, err := typed(p.Type, v[name], path+"/"+name)
-		if err != nil {
-			return nil, err
-		}
-		out[name] = value
-	}
-	if len(strange) > 0 {
-		return nil, invalidProperty("Encountered unsupported properties in {%s}: [%s]", path+"/", strings.Join(strange, ", "))
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Properties)) {
 		if _, given := v[name]; s.Properties[name].Required && !given {
-			return nil, invalidProperty("The property {%s/%s} is required", path, name)
+			t.fail("The property {%s/%s} is required", path, name)
 		}
 	}
-	return out, nil
+	return out
 }
 
-func invalidProperty(format string, args ...any) error {
-	return invalid("Property validation failure: ["+format+"]", args...)
-}
-
-func typed(k kind, v any, path string) (any, error) {
-	if _, later := v.(unknown); later {
-		return v, nil
-	}
+func (t *typing) value(k kind, v any, path string) any {
 	word, scalar := text(v)
 	m, isMap := v.(map[string]any)
-	ok := true
-	switch k.Name {
-	case "string", "date-time":
-		v, ok = word, scalar
-	case "boolean":
-		is, err := strconv.ParseBool(strings.ToLower(word))
-		v, ok = is, err == nil
-	case "integer", "number":
-		_, err := strconv.ParseFloat(word, 64)
-		v, ok = json.Number(word), err == nil
-	case "array":
+	is, notBool := strconv.ParseBool(strings.ToLower(word))
+	_, notNumber := strconv.ParseFloat(word, 64)
+	switch {
+	case v == unknown{} || !has("string date-time boolean integer number array ref map", k.Name):
+		return v
+	case has("string date-time", k.Name) && scalar:
+		return word
+	case k.Name == "boolean" && notBool == nil:
+		return is
+	case has("integer number", k.Name) && notNumber == nil:
+		return json.Number(word)
+	case k.Name == "array":
 		out := slices.Clone(listOf(v)) // one is taken for a list of one
 		for i := range out {
-			var err error
-			if out[i], err = typed(*k.Element, out[i], fmt.Sprintf("%s/%d", path, i)); err != nil {
-				return nil, err
-			}
+			out[i] = t.value(*k.Element, out[i], fmt.Sprintf("%s/%d", path, i))
 		}
-		return out, nil
-	case "ref":
-		if isMap {
-			return schemas()[k.Structure.ID].typed(m, path)
+		return out
+	case k.Name == "ref" && isMap:
+		return t.structure(schemas()[k.Structure.ID], m, path)
+	case k.Name == "map" && isMap:
+		out := values{}
+		for _, key := range keysOf(m) {
+			out[key] = t.value(*k.Element, m[key], path+"/"+key)
 		}
-		ok = false
-	case "map":
-		out := make(map[string]any, len(m))
-		for key := range m {
-			var err error
-			if out[key], err = typed(*k.Element, m[key], path+"/"+key); err != nil {
-				return nil, err
-			}
-		}
-		v, ok = out, isMap
+		return out
 	}
-	if !ok {
-		return nil, invalidProperty("Value of property {%s} does not match type {%s}", path, k.Name)
-	}
-	return v, nil
+	t.fail("Value of property {%s} does not match type {%s}", path, k.Name)
+	return v
 }

@@ -1,6 +1,7 @@
 package cloudformation
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -45,13 +46,18 @@ func (s *Server) begin(v *state.View, key state.Key, stack *statev1.Stack, statu
 	at := max(s.cfg.Now().UnixMilli(), lastEvent(v, key)+1)
 	guarded := key
 	if v.Get(key) == nil {
-		// Each new stack has a key of its own. So that two can't take one name at once, its first event
-		// is also kept under the name.
-		guarded.Type, guarded.ID = statev1.Type_TYPE_STACK_EVENT, "name/"+stack.GetStack().GetStackName()
+		guarded = claimKey(key, stack.GetStack().GetStackName())
 		puts = append(puts, state.NewRecord(guarded, e))
 	}
 	puts = append(puts, state.NewRecord(key, stack), event(key, at, e))
 	return &statev1.Txn{Guards: []*statev1.Guard{{Key: guarded.Proto(), ModifyIndex: v.Get(guarded).GetModifyIndex()}}, Puts: puts}
+}
+
+// claimKey is where the first event of a stack is also kept. Each new stack has a key of its own: this one
+// keeps two from taking one name at once.
+func claimKey(stack state.Key, name string) state.Key {
+	stack.Type, stack.ID = statev1.Type_TYPE_STACK_EVENT, "name/"+name
+	return stack
 }
 
 // wake lets Run begin what was just committed.
@@ -71,7 +77,10 @@ func (s *Server) deploy(v *state.View, key state.Key, stack *statev1.Stack, vers
 	}
 	show(stack.GetStack(), t, version)
 	stack.Next, stack.Operation = version, operation
-	return s.begin(v, key, stack, status, obsolete(v, key, stack.GetStack().GetChangeSetId())...), nil
+	puts, deletes := obsolete(v, key, stack.GetStack().GetChangeSetId())
+	txn := s.begin(v, key, stack, status, puts...)
+	txn.Deletes = deletes
+	return txn, nil
 }
 
 // show makes the description of a stack that of a version.
@@ -95,6 +104,9 @@ func hidden(t *template, all []*cfnv1.Parameter) []*cfnv1.Parameter {
 
 // CreateStack implements the service.
 func (s *Server) CreateStack(ctx context.Context, req *cfnv1.CreateStackRequest) (*cfnv1.CreateStackResponse, error) {
+	if req.DisableRollback != nil && req.OnFailure != nil {
+		return nil, invalid("You cannot specify both DisableRollback and OnFailure.")
+	}
 	key, stack := s.new(service.CallerOf(ctx), req.GetStackName())
 	version, _, err := s.version(ctx, stack, req)
 	if err != nil {
@@ -117,7 +129,10 @@ func (s *Server) CreateStack(ctx context.Context, req *cfnv1.CreateStackRequest)
 			stack, key = proto.CloneOf(r.GetStack()), state.KeyOf(r.GetKey())
 		}
 		stack.Stack.DisableRollback, stack.Stack.EnableTerminationProtection = new(operation.DisableRollback), new(req.GetEnableTerminationProtection())
-		stack.Policy = policy
+		stack.Policy, stack.Stack.TimeoutInMinutes = policy, req.TimeoutInMinutes
+		if parent := shownStack(find(v, c, req.GetParentId())); parent != nil {
+			stack.Stack.ParentId, stack.Stack.RootId = parent.StackId, cmp.Or(parent.RootId, parent.StackId)
+		}
 		txn, err := s.deploy(v, key, stack, version, operation, createInProgress)
 		return service.Decided(txn, &cfnv1.CreateStackResponse{StackId: stack.Stack.StackId}), err
 	})
@@ -146,9 +161,6 @@ func (s *Server) UpdateStack(ctx context.Context, req *cfnv1.UpdateStackRequest)
 		return nil, err
 	}
 	old := r.GetStack()
-	if req.Tags == nil {
-		req.Tags = old.GetCurrent().GetTags()
-	}
 	version, scope, err := s.version(ctx, old, req)
 	if err != nil {
 		return nil, apierr.FromGRPC(err)
@@ -197,6 +209,8 @@ func (s *Server) DeleteStack(ctx context.Context, req *cfnv1.DeleteStackRequest)
 			return nil, invalid("Stack [%s] cannot be deleted while TerminationProtection is enabled", stack.Stack.GetStackName())
 		case status == deleteInProgress:
 			return service.Decided[*cfnv1.EmptyResponse](nil, answer), nil
+		case len(req.GetRetainResources()) > 0 && status != "DELETE_FAILED":
+			return nil, invalid("Invalid operation on stack [%s]. When you delete a stack, specify which resources to retain only when the stack is in the DELETE_FAILED state.", stack.Stack.GetStackId())
 		case stack.GetOperation() != nil && status != createInProgress:
 			return nil, invalid("Stack:%s is in %s state and can not be deleted.", stack.Stack.GetStackId(), status)
 		}
@@ -251,20 +265,21 @@ func (s *Server) CancelUpdateStack(ctx context.Context, req *cfnv1.CancelUpdateS
 func (s *Server) ContinueUpdateRollback(ctx context.Context, req *cfnv1.ContinueUpdateRollbackRequest) (*cfnv1.ContinueUpdateRollbackResponse, error) {
 	operation := s.operation(ctx, req.GetClientRequestToken())
 	operation.Retained = req.GetResourcesToSkip()
-	return &cfnv1.ContinueUpdateRollbackResponse{}, s.rollBack(ctx, req, req.GetStackName(), operation, "UPDATE_ROLLBACK_FAILED")
+	_, err := s.rollBack(ctx, req, req.GetStackName(), operation, "UPDATE_ROLLBACK_FAILED")
+	return &cfnv1.ContinueUpdateRollbackResponse{}, err
 }
 
 // RollbackStack implements the service.
 func (s *Server) RollbackStack(ctx context.Context, req *cfnv1.RollbackStackRequest) (*cfnv1.RollbackStackResponse, error) {
 	operation := s.operation(ctx, req.GetClientRequestToken())
 	operation.RetainExceptOnCreate = req.GetRetainExceptOnCreate()
-	return &cfnv1.RollbackStackResponse{}, s.rollBack(ctx, req, req.GetStackName(), operation, "CREATE_FAILED UPDATE_FAILED UPDATE_ROLLBACK_FAILED")
+	return s.rollBack(ctx, req, req.GetStackName(), operation, "CREATE_FAILED UPDATE_FAILED UPDATE_ROLLBACK_FAILED")
 }
 
 // rollBack rolls back a stack whose operation has failed, with one of some statuses.
-func (s *Server) rollBack(ctx context.Context, req proto.Message, name string, operation *statev1.StackOperation, from string) error {
+func (s *Server) rollBack(ctx context.Context, req proto.Message, name string, operation *statev1.StackOperation, from string) (*cfnv1.RollbackStackResponse, error) {
 	defer s.wake()
-	_, err := service.Change(ctx, s.cfg.Config, req, service.On(stackNamed, name, func(v *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*cfnv1.EmptyResponse], error) {
+	return service.Change(ctx, s.cfg.Config, req, service.On(stackNamed, name, func(v *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*cfnv1.RollbackStackResponse], error) {
 		stack := proto.CloneOf(r.GetStack())
 		status := stack.Stack.GetStackStatus()
 		if !has(from, status) {
@@ -275,7 +290,6 @@ func (s *Server) rollBack(ctx context.Context, req proto.Message, name string, o
 		if stack.GetCurrent() == nil {
 			next = "ROLLBACK_IN_PROGRESS"
 		}
-		return service.Decided(s.begin(v, state.KeyOf(r.GetKey()), stack, next), &cfnv1.EmptyResponse{}), nil
+		return service.Decided(s.begin(v, state.KeyOf(r.GetKey()), stack, next), &cfnv1.RollbackStackResponse{StackId: stack.Stack.StackId}), nil
 	}))
-	return err
 }

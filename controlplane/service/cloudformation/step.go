@@ -34,13 +34,21 @@ type step struct {
 	calls       int
 	wrote       bool     // a call has changed something
 	note        string   // for the event: what the resource lacks
+	strange     []string // properties that the type doesn't have, in a stack that does without them
 	err         error    // of the first call that has failed
 	undoing     bool     // what it takes back may not have been done
 	restoring   bool     // it is a part of a rollback
 	undoable    bool     // its operation may be rolled back
-	skipped     []string // by the rollback, as STACK.ID if they are those of a stack inside this one
+	// capabilities are those that the caller has acknowledged, which hold for stacks inside this one.
+	capabilities []string
+	skipped      []string // by the rollback, as STACK.ID if they are those of a stack inside this one
 	// ended, if it isn't nil, reports whether the operation is not wanted any more.
 	ended func() bool
+}
+
+// asker returns a step of no resource, for calls that read.
+func (s *Server) asker(ctx context.Context) *step {
+	return &step{server: s, ctx: ctx, operation: s.cfg.UUID()}
 }
 
 // from takes a resource as it was left: its id, its attributes and, if the step has none, its properties.
@@ -69,9 +77,34 @@ func (s *step) random() string {
 	return base32.StdEncoding.EncodeToString(sum[:])[:12]
 }
 
+// name gives a resource a name of its own if the template has none.
+func (s *step) name() {
+	if s.row.name != "" && s.values[s.row.name] == nil && s.values["Body"] == nil && s.values["BodyS3Location"] == nil { // the definition of an API names it
+		s.values[s.row.name] = s.ownName()
+	}
+}
+
+// ownName returns the names of the stack and the resource with 12 random characters, as long as the type allows.
+func (s *step) ownName() string {
+	stack, id, random := s.stack, s.id, "-"+s.random()
+	if s.service() == "ssm" {
+		stack = "CFN"
+	}
+	most := s.row.longest - len(random) - 1
+	if len(stack)+len(id) > most {
+		stack = stack[:min(len(stack), max(most/2, most-len(id)))]
+		id = id[:min(len(id), most-len(stack))]
+	}
+	if s.row.lower {
+		return strings.ToLower(stack + "-" + id + random)
+	}
+	return stack + "-" + id + random
+}
+
 // create makes the resource. What the creation can't set, an update does.
 func (s *step) create() error {
 	s.old = nil
+	s.without(nil)
 	if s.row.create != nil {
 		s.row.create(s)
 	} else {
@@ -140,7 +173,7 @@ func (s *step) remove() error {
 
 // without says in the event which properties have no effect.
 func (s *step) without(idle []string) {
-	if len(idle) > 0 {
+	if idle = append(idle, s.strange...); len(idle) > 0 {
 		s.note = "Without effect in Postern: " + strings.Join(idle, ", ") + "."
 	}
 }
@@ -150,9 +183,6 @@ func (s *step) isIdle(name string) bool {
 	return has(s.row.idle, name) || s.row.idle == "*" && name != s.row.name && name != schemaOf(s.kind).Tags.Property
 }
 
-// has reports whether a name is among some.
-func has(names, name string) bool { return slices.Contains(strings.Fields(names), name) }
-
 // changed returns the names of the properties that differ.
 func (s *step) changed() []string {
 	return slices.DeleteFunc(keysOf(s.old, s.values), func(name string) bool {
@@ -160,13 +190,9 @@ func (s *step) changed() []string {
 	})
 }
 
-// keysOf returns the keys of some maps in their order, each once.
-func keysOf(all ...values) []string {
-	united := values{}
-	for _, m := range all {
-		maps.Copy(united, m)
-	}
-	return slices.Sorted(maps.Keys(united))
+// replaces reports whether a property differs that can't be changed in place.
+func (s *step) replaces() bool {
+	return slices.ContainsFunc(s.changed(), func(name string) bool { return schemaOf(s.kind).Properties[name].Replaces == "yes" })
 }
 
 // changes returns the names of the properties that update is to change.
@@ -422,16 +448,6 @@ func (s *step) requests(operation, property, member string, of values) (all []an
 	}
 	return all
 }
-
-// lacking returns the values that a list lacks.
-func lacking(list, from []any) []any {
-	return slices.DeleteFunc(slices.Clone(from), func(v any) bool {
-		return slices.ContainsFunc(list, func(o any) bool { return same(o, v) })
-	})
-}
-
-// common returns the values of a list that another one has, too.
-func common(list, other []any) []any { return lacking(lacking(other, list), list) }
 
 // undo removes what a creation has made before it failed.
 func (s *step) undo() {

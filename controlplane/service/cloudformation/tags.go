@@ -62,7 +62,7 @@ func (s *step) retag() {
 	case "ecr":
 		in["ResourceArn"] = s.attributes["Arn"]
 	case "iam":
-		add, remove, in["RoleName"] = "TagRole", "UntagRole", s.physical
+		add, remove, in[noun+"Name"] = "Tag"+noun, "Untag"+noun, s.physical
 	case "lambda":
 		in["Resource"] = s.attributes["Arn"]
 	case "logs":

@@ -1,8 +1,6 @@
 package cloudformation
 
 import (
-	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,7 +9,6 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/internal/document"
-	"github.com/posternhq/postern/internal/pattern"
 )
 
 // maxTemplate is the size of a template that comes from a bucket.
@@ -48,7 +45,7 @@ func badFormat(format string, args ...any) error {
 
 // parse reads a template and finds mistakes that need no values.
 func parse(text string) (*template, error) {
-	root, err := document.Parse([]byte(text), maxTemplate)
+	root, err := document.ParseLax([]byte(text), maxTemplate)
 	if err != nil {
 		at, _ := errors.AsType[*document.Error](err)
 		if strings.HasPrefix(strings.TrimSpace(text), "{") {
@@ -113,16 +110,13 @@ func plain(v *document.Value) any {
 	return map[string]any{"Fn::" + v.Tag: out}
 }
 
-var (
-	alphanumeric = pattern.Lazy(`^[A-Za-z0-9]+$`)
-	sections     = []string{"AWSTemplateFormatVersion", "Description", "Metadata", "Parameters", "Rules", "Mappings", "Conditions", "Transform", "Resources", "Outputs", "Hooks"}
-)
+const sections = "AWSTemplateFormatVersion Description Metadata Parameters Rules Mappings Conditions Transform Resources Outputs Hooks"
 
 // read finds the parts of a template.
 func read(body map[string]any) (*template, error) {
 	t := &template{body: body, resources: map[string]*declaration{}, parameters: map[string]map[string]any{}, outputs: map[string]map[string]any{}}
-	for _, name := range slices.Sorted(maps.Keys(body)) {
-		if !slices.Contains(sections, name) && (name != "Globals" || body["Transform"] == nil) {
+	for _, name := range keysOf(body) {
+		if !has(sections, name) && (name != "Globals" || body["Transform"] == nil) {
 			return nil, badFormat("Invalid template property or properties [%s]", name)
 		}
 	}
@@ -149,8 +143,6 @@ func read(body map[string]any) (*template, error) {
 			switch {
 			case strings.HasPrefix(name, "Fn::"): // a loop, or an inclusion, which a transform resolves
 				continue
-			case !alphanumeric().MatchString(name):
-				return nil, badFormat("%s name %s is non alphanumeric.", strings.TrimSuffix(section, "s"), name)
 			case !ok:
 				return nil, badFormat("Every %s member must be an object.", section)
 			}
@@ -160,9 +152,6 @@ func read(body map[string]any) (*template, error) {
 	for _, id := range slices.Sorted(maps.Keys(resources)) {
 		if strings.HasPrefix(id, "Fn::") { // a loop, or an inclusion, which a transform resolves
 			continue
-		}
-		if !alphanumeric().MatchString(id) {
-			return nil, badFormat("Resource name %s is non alphanumeric.", id)
 		}
 		d, err := declared(id, resources[id])
 		if err != nil {
@@ -212,21 +201,20 @@ func declared(id string, v any) (*declaration, error) {
 		}
 	}
 	d.condition, _ = m["Condition"].(string)
-	switch on := m["DependsOn"].(type) {
-	case string:
-		d.dependsOn = []string{on}
-	case []any:
-		for _, one := range on {
-			d.dependsOn = append(d.dependsOn, fmt.Sprint(one))
-		}
+	for _, on := range listOf(m["DependsOn"]) {
+		d.dependsOn = append(d.dependsOn, fmt.Sprint(on))
 	}
 	return d, nil
 }
 
+// isFinal reports whether no transform will change the template.
+func (t *template) isFinal() bool {
+	return len(t.transforms) == 0 && !strings.Contains(asText(t.body), `"Fn::Transform"`)
+}
+
 // secret reports whether nobody may see the value of a parameter.
 func (t *template) secret(parameter string) bool {
-	word, _ := text(t.parameters[parameter]["NoEcho"])
-	return word == "true"
+	return strings.EqualFold(fmt.Sprint(t.parameters[parameter]["NoEcho"]), "true")
 }
 
 // reference is a mention of a parameter, a resource or an attribute.
@@ -251,17 +239,6 @@ func attributeOf(v any) (id string, name any, ok bool) {
 		}
 	}
 	return "", nil, false
-}
-
-// substitution returns the arguments of Fn::Sub.
-func substitution(v any) (text string, own map[string]any) {
-	if list, ok := v.([]any); ok && len(list) == 2 {
-		text, _ = list[0].(string)
-		own, _ = list[1].(map[string]any)
-		return text, own
-	}
-	text, _ = v.(string)
-	return text, nil
 }
 
 // dependencies returns the resources that one must come after.
@@ -313,64 +290,6 @@ func ordered(ids []string, dependencies func(string) []string) ([]string, error)
 	return order, nil
 }
 
-// pseudo are the names that need no declaration.
-var pseudo = []string{"AWS::AccountId", "AWS::NoValue", "AWS::NotificationARNs", "AWS::Partition", "AWS::Region", "AWS::StackId", "AWS::StackName", "AWS::URLSuffix"}
-
-// check finds what is mentioned but not declared.
-func (t *template) check() error {
-	var mistake error
-	for section, value := range map[string]any{"Resources": t.properties(), "Outputs": t.body["Outputs"]} {
-		missing := map[string]bool{}
-		err := t.mentions(value, func(r reference) {
-			if t.resources[r.id] == nil && (r.attribute != "" || t.parameters[r.id] == nil && !slices.Contains(pseudo, r.id)) {
-				missing[r.id] = true
-			}
-		})
-		mistake = cmp.Or(mistake, err)
-		if section == "Resources" {
-			for _, id := range slices.Sorted(maps.Keys(t.resources)) {
-				d := t.resources[id]
-				if d.condition != "" && t.conditions[d.condition] == nil {
-					return badFormat("Unresolved condition dependency %s in the Resources block of the template", d.condition)
-				}
-				for _, on := range d.dependsOn {
-					if t.resources[on] == nil {
-						missing[on] = true
-					}
-				}
-			}
-		}
-		if len(missing) > 0 {
-			return badFormat("Unresolved resource dependencies [%s] in the %s block of the template", strings.Join(slices.Sorted(maps.Keys(missing)), ", "), section)
-		}
-	}
-	if mistake == nil {
-		_, mistake = t.order()
-	}
-	return mistake
-}
-
-func (t *template) properties() map[string]any {
-	all := map[string]any{}
-	for id, d := range t.resources {
-		all[id] = d.properties
-	}
-	return all
-}
-
 func templateError(format string, args ...any) error {
 	return invalid("Template error: "+format, args...)
-}
-
-// text writes a scalar as CloudFormation does.
-func text(v any) (string, bool) {
-	switch v := v.(type) {
-	case string:
-		return v, true
-	case json.Number:
-		return v.String(), true
-	case bool:
-		return fmt.Sprint(v), true
-	}
-	return "", false
 }

@@ -2,6 +2,7 @@ package cloudformation
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -14,6 +15,11 @@ import (
 // Mistakes have CloudFormation's own words.
 func TestMistakes(t *testing.T) {
 	const parameter = "Type: AWS::SSM::Parameter, Properties: {Type: String, Value: "
+	const one = "Resources: {A: {Type: X}}\n"
+	doubled, many := strings.Repeat("!Sub ['${A}${A}', {A: ", 60)+"a"+strings.Repeat("}]", 60), ""
+	for i := range 501 {
+		many += fmt.Sprintf("A%d: {Type: X}, ", i)
+	}
 	for text, want := range map[string]string{
 		`{"Resources": {"A": 1 "B"`:                                                 "Template format error: JSON not well-formed. (line 1, column 24)",
 		"a: 1":                                                                      "Template format error: Invalid template property or properties [a]",
@@ -32,6 +38,24 @@ func TestMistakes(t *testing.T) {
 		"Resources: {A: {" + parameter + "!Ref B}}, B: {" + parameter + "!Ref A}}}": "Circular dependency between resources: [A, B]",
 		"Resources: {A: {" + parameter + "null}}}":                                  "[/Resources/A/Properties/Value] 'null' values are not allowed in templates",
 		"Resources: {A: {" + parameter + "x}}}\nOutputs: {O: {Value: !Ref B}}":      "Template format error: Unresolved resource dependencies [B] in the Outputs block of the template",
+		"Resources: {A: {Type: X, Dependson: B}}":                                   "Invalid template resource property 'Dependson'",
+		"Resources: {A: {Type: X, DependsOn: !Ref B}}":                              "Template format error: DependsOn must be a string or list of strings.",
+		"Resources: {A: {Type: X, DependsOn: B}}":                                   "Template format error: Unresolved resource dependencies [B] in the Resources block of the template",
+		"Resources: {A: {Type: X, DeletionPolicy: retain}}":                         "Template format error: Unrecognized DeletionPolicy retain for resource A",
+		"Resources: {A: {Type: X, Condition: [C]}}":                                 "Template format error: Every Condition member must be a string.",
+		"Resources: {'Fn::ForEach::A': [B, [c], {}]}":                               "Template format error: Resource name Fn::ForEach::A is non alphanumeric.",
+		"Resources: {A: {" + parameter + "!Joni [a]}}}":                             "Template Error: Encountered unsupported function: Fn::Joni",
+		"Resources: {A: {" + parameter + "{Ref: !Sub a}}}}":                         "Template error: every Ref object must have a single String value.",
+		"Resources: {A: {" + parameter + doubled + "}}}":                            "Template error: a function makes a text of more than 1048576 bytes",
+		"Resources: {" + many + "}":                                                 "Template format error: Number of resources, 501, is greater than maximum allowed, 500",
+		one + "AWSTemplateFormatVersion: 2020-01-01":                                "Template format error: 2020-01-01 is not a supported value for AWSTemplateFormatVersion.",
+		one + "Conditions: {C: !Equals [!Ref A, a]}":                                "Template format error: Unresolved dependencies [A]. Cannot reference resources in the Conditions block of the template",
+		one + "Parameters: {A: {Type: String}}":                                     "Template error: all resources and parameters must have unique names. Common name(s):[A]",
+		one + "Parameters: {P: {Default: a}}":                                       "Template format error: Every Parameters object must contain a Type member.",
+		one + "Parameters: {P: {Type: Strng}}":                                      "Template format error: Unrecognized parameter type: Strng",
+		one + "Parameters: {P: {Type: String, Defualt: a}}":                         "Invalid template parameter property 'Defualt'",
+		one + "Parameters: {P: {Type: String, Default: [a]}}":                       "Template format error: Every Default member must be a string.",
+		one + "Outputs: {O: {Description: a}}":                                      "Template format error: Every Outputs member must contain a Value object",
 	} {
 		parsed, err := parse(text)
 		if err == nil {
@@ -58,6 +82,10 @@ var functionValues = map[string]string{
 	"!Split [',', 'a,,b']":                                 `["a","","b"]`,
 	"!Base64 hello":                                        `"aGVsbG8="`,
 	"!Cidr [10.0.0.0/16, 2, 8]":                            `["10.0.0.0/24","10.0.1.0/24"]`,
+	"!Cidr ['2001:db8::/56', 2, 64]":                       `["2001:db8::/64","2001:db8:0:1::/64"]`,
+	"!Cidr [10.0.0.0/24, 3, 7]":                            "Template error: Fn::Cidr can't take 3 blocks with 7 host bits from 10.0.0.0/24",
+	"{a: 1, a: 2}":                                         `{"a":2}`,
+	"[yes, Off, 'no', n]":                                  `[true,false,"no","n"]`,
 	"!FindInMap [Sizes, !Ref Stage, Memory]":               `512`,
 	"!FindInMap [Sizes, !Ref Stage, Disk]":                 "Template error: Unable to get mapping for Sizes::prod::Disk",
 	"!If [IsProd, 1, 2]":                                   `1`,
@@ -105,17 +133,19 @@ Resources:
 // What templates write as text gets the type of its property, and what no property is named.
 func TestTyped(t *testing.T) {
 	s := schemaOf("AWS::ApiGateway::Stage")
-	got, err := s.typed(map[string]any{"RestApiId": json.Number("7"), "TracingEnabled": "true", "MethodSettings": []any{map[string]any{"ThrottlingRateLimit": "10"}}}, "")
+	got, strange, err := s.typed(values{"RestApiId": json.Number("7"), "Stagename": "x", "TracingEnabled": "true", "MethodSettings": []any{values{"ThrottlingRateLimit": "10", "Rate": "1"}}})
+	if want := "MethodSettings.0.Rate Stagename"; strings.Join(strange, " ") != want {
+		t.Errorf("strange are %v, want %s", strange, want)
+	}
 	text, _ := json.Marshal(got)
 	if want := `{"MethodSettings":[{"ThrottlingRateLimit":10}],"RestApiId":"7","TracingEnabled":true}`; err != nil || string(text) != want {
 		t.Errorf("%s, %v", text, err)
 	}
 	for want, in := range map[string]map[string]any{
 		"Property validation failure: [The property {/RestApiId} is required]":                             {},
-		"Property validation failure: [Encountered unsupported properties in {/}: [Stagename]]":            {"RestApiId": "x", "Stagename": "x"},
 		"Property validation failure: [Value of property {/TracingEnabled} does not match type {boolean}]": {"RestApiId": "x", "TracingEnabled": "maybe"},
 	} {
-		if _, err := s.typed(in, ""); err == nil || apierr.FromGRPC(err).Message != want {
+		if _, _, err := s.typed(in); err == nil || apierr.FromGRPC(err).Message != want {
 			t.Errorf("%v, want %s", err, want)
 		}
 	}

@@ -103,6 +103,7 @@ type expansion struct {
 	extended bool // by the transform AWS::LanguageExtensions
 	changed  bool
 	includes int
+	turns    int // of all loops
 	err      error
 }
 
@@ -126,13 +127,13 @@ func (x *expansion) expand(v any, loop map[string]string) any {
 			if word = named(word, loop); !strings.Contains(word, "${") {
 				return word
 			}
-		case x.extended && (name == "Fn::Length" || name == "Fn::ToJsonString"):
-			out := map[string]any{name: x.expand(argument, loop)}
-			value, err := x.scope.evaluate(out)
-			if err != nil || anyUnknown(value) {
-				return out
+		case name == "Fn::Length" || name == "Fn::ToJsonString":
+			if !x.extended {
+				x.err = cmp.Or(x.err, unsupportedFunction(name))
 			}
-			return value
+			return x.resolved(values{name: x.expand(argument, loop)})
+		case x.extended && (name == "Ref" || name == "Fn::GetAtt"): // whose names may be computed
+			return values{name: x.resolved(x.expand(argument, loop))}
 		}
 		out := make(map[string]any, len(v))
 		for _, key := range slices.Sorted(maps.Keys(v)) {
@@ -148,6 +149,14 @@ func (x *expansion) expand(v any, loop map[string]string) any {
 			x.err = x.include(argument, out)
 		}
 		return out
+	}
+	return v
+}
+
+// resolved returns a value without functions, or as it is if they need resources.
+func (x *expansion) resolved(v any) any {
+	if value, err := x.scope.evaluate(v); err == nil && !anyUnknown(value) {
+		return value
 	}
 	return v
 }
@@ -168,9 +177,12 @@ func (x *expansion) each(argument any, into map[string]any, loop map[string]stri
 	x.changed = true
 	list := arguments(argument, 3)
 	name, ok := list[0].(string)
-	collection, err := x.scope.evaluate(list[1])
+	collection, err := x.scope.evaluate(x.expand(list[1], loop))
 	if !ok {
 		err = invalid("Fn::ForEach requires an identifier, a collection and a body")
+	}
+	if x.turns += len(listOf(collection)); x.turns > maxTurns {
+		err = invalid("Fn::ForEach repeats more than %d times", maxTurns)
 	}
 	if x.err = cmp.Or(x.err, err); x.err != nil {
 		return
@@ -184,7 +196,10 @@ func (x *expansion) each(argument any, into map[string]any, loop map[string]stri
 	}
 }
 
-const maxIncludes = 100
+const (
+	maxIncludes = 100
+	maxTurns    = 10_000
+)
 
 // include puts the content of an object beside the keys of the map that names it.
 func (x *expansion) include(argument any, into map[string]any) error {
@@ -215,7 +230,7 @@ func (x *expansion) include(argument any, into map[string]any) error {
 	if err != nil {
 		return err
 	}
-	root, err := document.Parse([]byte(content), maxTemplate)
+	root, err := document.ParseLax([]byte(content), maxTemplate)
 	if err != nil {
 		return failed("%v", err)
 	}

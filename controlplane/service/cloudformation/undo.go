@@ -31,6 +31,12 @@ func (o *operationRun) remove(r *statev1.StackResource, state *statev1.StackReso
 	}
 	step := o.step(r.GetType(), r.GetLogicalId(), nil).from(state)
 	step.calls = removeCalls
+	for _, other := range o.resources { // as when a template gives it another logical id
+		if step.row.put && other != r && other.GetType() == r.GetType() && other.GetState().GetPhysicalId() == state.GetPhysicalId() {
+			step.old, step.values = step.values, decoded(other.GetState().GetProperties())
+			return step.update()
+		}
+	}
 	if err := step.remove(); err != nil && !gone(err) {
 		return err
 	}
@@ -136,7 +142,7 @@ func (o *operationRun) cleanUp() {
 			whole = o.dispose(r, !back && r.GetUpdateReplacePolicy() != "Delete") && whole
 		}
 		if r.Before = nil; back {
-			if d, _, err := o.scope.declared(id); err == nil {
+			if d, _, _, err := o.scope.declared(id); err == nil {
 				r.DependsOn, r.DeletionPolicy, r.UpdateReplacePolicy = d.GetDependsOn(), d.GetDeletionPolicy(), d.GetUpdateReplacePolicy()
 			}
 		}

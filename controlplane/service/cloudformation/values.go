@@ -115,3 +115,57 @@ func joined(v any) any {
 	}
 	return strings.Join(words, ",")
 }
+
+// same reports whether two values without functions are equal. Numbers and booleans equal
+// their texts.
+func same(a, b any) bool {
+	x, isText := text(a)
+	y, alsoText := text(b)
+	if isText || alsoText {
+		return isText && alsoText && x == y
+	}
+	switch a := a.(type) {
+	case []any:
+		b, ok := b.([]any)
+		return ok && slices.EqualFunc(a, b, same)
+	case map[string]any:
+		b, ok := b.(map[string]any)
+		return ok && maps.EqualFunc(a, b, same)
+	}
+	return a == b
+}
+
+// keysOf returns the keys of some maps in their order, each once.
+func keysOf(all ...values) []string {
+	united := values{}
+	for _, m := range all {
+		maps.Copy(united, m)
+	}
+	return slices.Sorted(maps.Keys(united))
+}
+
+// lacking returns the values that a list lacks.
+func lacking(list, from []any) []any {
+	return slices.DeleteFunc(slices.Clone(from), func(v any) bool {
+		return slices.ContainsFunc(list, func(o any) bool { return same(o, v) })
+	})
+}
+
+// common returns the values of a list that another one has, too.
+func common(list, other []any) []any { return lacking(lacking(other, list), list) }
+
+// has reports whether a name is among some.
+func has(names, name string) bool { return slices.Contains(strings.Fields(names), name) }
+
+// text writes a scalar as CloudFormation does.
+func text(v any) (string, bool) {
+	switch v := v.(type) {
+	case string:
+		return v, true
+	case json.Number:
+		return v.String(), true
+	case bool:
+		return fmt.Sprint(v), true
+	}
+	return "", false
+}

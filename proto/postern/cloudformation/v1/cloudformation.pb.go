@@ -302,6 +302,51 @@ func (x *DeploymentConfig) GetDisableRollback() bool {
 	return false
 }
 
+// Tags of a request. Without them a stack keeps its own, and an empty list removes those.
+type Tags struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Items         []*Tag                 `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Tags) Reset() {
+	*x = Tags{}
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Tags) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Tags) ProtoMessage() {}
+
+func (x *Tags) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Tags.ProtoReflect.Descriptor instead.
+func (*Tags) Descriptor() ([]byte, []int) {
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Tags) GetItems() []*Tag {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
 type CreateStackRequest struct {
 	state                       protoimpl.MessageState `protogen:"open.v1"`
 	StackName                   *string                `protobuf:"bytes,1,opt,name=stack_name,json=stackName,proto3,oneof" json:"stack_name,omitempty"`
@@ -318,18 +363,20 @@ type CreateStackRequest struct {
 	OnFailure                   *string                `protobuf:"bytes,12,opt,name=on_failure,json=onFailure,proto3,oneof" json:"on_failure,omitempty"`
 	StackPolicyBody             *string                `protobuf:"bytes,13,opt,name=stack_policy_body,json=stackPolicyBody,proto3,oneof" json:"stack_policy_body,omitempty"`
 	StackPolicyUrl              *string                `protobuf:"bytes,14,opt,name=stack_policy_url,json=stackPolicyUrl,proto3,oneof" json:"stack_policy_url,omitempty"`
-	Tags                        []*Tag                 `protobuf:"bytes,15,rep,name=tags,proto3" json:"tags,omitempty"`
+	Tags                        *Tags                  `protobuf:"bytes,15,opt,name=tags,proto3" json:"tags,omitempty"`
 	ClientRequestToken          *string                `protobuf:"bytes,16,opt,name=client_request_token,json=clientRequestToken,proto3,oneof" json:"client_request_token,omitempty"`
 	EnableTerminationProtection *bool                  `protobuf:"varint,17,opt,name=enable_termination_protection,json=enableTerminationProtection,proto3,oneof" json:"enable_termination_protection,omitempty"`
 	RetainExceptOnCreate        *bool                  `protobuf:"varint,18,opt,name=retain_except_on_create,json=retainExceptOnCreate,proto3,oneof" json:"retain_except_on_create,omitempty"`
 	DeploymentConfig            *DeploymentConfig      `protobuf:"bytes,40,opt,name=deployment_config,json=deploymentConfig,proto3" json:"deployment_config,omitempty"`
-	unknownFields               protoimpl.UnknownFields
-	sizeCache                   protoimpl.SizeCache
+	// The stack of which this one is a resource.
+	ParentId      *string `protobuf:"bytes,41,opt,name=parent_id,json=parentId,proto3,oneof" json:"parent_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateStackRequest) Reset() {
 	*x = CreateStackRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[5]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -341,7 +388,7 @@ func (x *CreateStackRequest) String() string {
 func (*CreateStackRequest) ProtoMessage() {}
 
 func (x *CreateStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[5]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -354,7 +401,7 @@ func (x *CreateStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateStackRequest.ProtoReflect.Descriptor instead.
 func (*CreateStackRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{5}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CreateStackRequest) GetStackName() string {
@@ -455,7 +502,7 @@ func (x *CreateStackRequest) GetStackPolicyUrl() string {
 	return ""
 }
 
-func (x *CreateStackRequest) GetTags() []*Tag {
+func (x *CreateStackRequest) GetTags() *Tags {
 	if x != nil {
 		return x.Tags
 	}
@@ -490,6 +537,13 @@ func (x *CreateStackRequest) GetDeploymentConfig() *DeploymentConfig {
 	return nil
 }
 
+func (x *CreateStackRequest) GetParentId() string {
+	if x != nil && x.ParentId != nil {
+		return *x.ParentId
+	}
+	return ""
+}
+
 type CreateStackResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	StackId       *string                `protobuf:"bytes,1,opt,name=stack_id,json=stackId,proto3,oneof" json:"stack_id,omitempty"`
@@ -500,7 +554,7 @@ type CreateStackResponse struct {
 
 func (x *CreateStackResponse) Reset() {
 	*x = CreateStackResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[6]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -512,7 +566,7 @@ func (x *CreateStackResponse) String() string {
 func (*CreateStackResponse) ProtoMessage() {}
 
 func (x *CreateStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[6]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -525,7 +579,7 @@ func (x *CreateStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateStackResponse.ProtoReflect.Descriptor instead.
 func (*CreateStackResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{6}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CreateStackResponse) GetStackId() string {
@@ -558,7 +612,7 @@ type UpdateStackRequest struct {
 	StackPolicyBody             *string                `protobuf:"bytes,12,opt,name=stack_policy_body,json=stackPolicyBody,proto3,oneof" json:"stack_policy_body,omitempty"`
 	StackPolicyUrl              *string                `protobuf:"bytes,13,opt,name=stack_policy_url,json=stackPolicyUrl,proto3,oneof" json:"stack_policy_url,omitempty"`
 	NotificationArns            []string               `protobuf:"bytes,14,rep,name=notification_arns,json=notificationArns,proto3" json:"notification_arns,omitempty"`
-	Tags                        []*Tag                 `protobuf:"bytes,15,rep,name=tags,proto3" json:"tags,omitempty"`
+	Tags                        *Tags                  `protobuf:"bytes,15,opt,name=tags,proto3" json:"tags,omitempty"`
 	DisableRollback             *bool                  `protobuf:"varint,16,opt,name=disable_rollback,json=disableRollback,proto3,oneof" json:"disable_rollback,omitempty"`
 	ClientRequestToken          *string                `protobuf:"bytes,17,opt,name=client_request_token,json=clientRequestToken,proto3,oneof" json:"client_request_token,omitempty"`
 	RetainExceptOnCreate        *bool                  `protobuf:"varint,18,opt,name=retain_except_on_create,json=retainExceptOnCreate,proto3,oneof" json:"retain_except_on_create,omitempty"`
@@ -569,7 +623,7 @@ type UpdateStackRequest struct {
 
 func (x *UpdateStackRequest) Reset() {
 	*x = UpdateStackRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[7]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -581,7 +635,7 @@ func (x *UpdateStackRequest) String() string {
 func (*UpdateStackRequest) ProtoMessage() {}
 
 func (x *UpdateStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[7]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -594,7 +648,7 @@ func (x *UpdateStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateStackRequest.ProtoReflect.Descriptor instead.
 func (*UpdateStackRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{7}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *UpdateStackRequest) GetStackName() string {
@@ -695,7 +749,7 @@ func (x *UpdateStackRequest) GetNotificationArns() []string {
 	return nil
 }
 
-func (x *UpdateStackRequest) GetTags() []*Tag {
+func (x *UpdateStackRequest) GetTags() *Tags {
 	if x != nil {
 		return x.Tags
 	}
@@ -740,7 +794,7 @@ type UpdateStackResponse struct {
 
 func (x *UpdateStackResponse) Reset() {
 	*x = UpdateStackResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[8]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -752,7 +806,7 @@ func (x *UpdateStackResponse) String() string {
 func (*UpdateStackResponse) ProtoMessage() {}
 
 func (x *UpdateStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[8]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -765,7 +819,7 @@ func (x *UpdateStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateStackResponse.ProtoReflect.Descriptor instead.
 func (*UpdateStackResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{8}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *UpdateStackResponse) GetStackId() string {
@@ -796,7 +850,7 @@ type DeleteStackRequest struct {
 
 func (x *DeleteStackRequest) Reset() {
 	*x = DeleteStackRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[9]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -808,7 +862,7 @@ func (x *DeleteStackRequest) String() string {
 func (*DeleteStackRequest) ProtoMessage() {}
 
 func (x *DeleteStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[9]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -821,7 +875,7 @@ func (x *DeleteStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteStackRequest.ProtoReflect.Descriptor instead.
 func (*DeleteStackRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{9}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DeleteStackRequest) GetStackName() string {
@@ -876,7 +930,7 @@ type DescribeStacksRequest struct {
 
 func (x *DescribeStacksRequest) Reset() {
 	*x = DescribeStacksRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[10]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -888,7 +942,7 @@ func (x *DescribeStacksRequest) String() string {
 func (*DescribeStacksRequest) ProtoMessage() {}
 
 func (x *DescribeStacksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[10]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -901,7 +955,7 @@ func (x *DescribeStacksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeStacksRequest.ProtoReflect.Descriptor instead.
 func (*DescribeStacksRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{10}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DescribeStacksRequest) GetStackName() string {
@@ -930,7 +984,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[11]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -942,7 +996,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[11]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -955,7 +1009,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{11}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Output) GetOutputKey() string {
@@ -996,7 +1050,7 @@ type StackDriftInformation struct {
 
 func (x *StackDriftInformation) Reset() {
 	*x = StackDriftInformation{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[12]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1008,7 +1062,7 @@ func (x *StackDriftInformation) String() string {
 func (*StackDriftInformation) ProtoMessage() {}
 
 func (x *StackDriftInformation) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[12]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1021,7 +1075,7 @@ func (x *StackDriftInformation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackDriftInformation.ProtoReflect.Descriptor instead.
 func (*StackDriftInformation) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{12}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StackDriftInformation) GetStackDriftStatus() string {
@@ -1048,7 +1102,7 @@ type OperationEntry struct {
 
 func (x *OperationEntry) Reset() {
 	*x = OperationEntry{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[13]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1060,7 +1114,7 @@ func (x *OperationEntry) String() string {
 func (*OperationEntry) ProtoMessage() {}
 
 func (x *OperationEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[13]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1073,7 +1127,7 @@ func (x *OperationEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationEntry.ProtoReflect.Descriptor instead.
 func (*OperationEntry) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{13}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *OperationEntry) GetOperationType() string {
@@ -1124,7 +1178,7 @@ type Stack struct {
 
 func (x *Stack) Reset() {
 	*x = Stack{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[14]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1136,7 +1190,7 @@ func (x *Stack) String() string {
 func (*Stack) ProtoMessage() {}
 
 func (x *Stack) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[14]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1149,7 +1203,7 @@ func (x *Stack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stack.ProtoReflect.Descriptor instead.
 func (*Stack) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{14}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Stack) GetStackId() string {
@@ -1344,7 +1398,7 @@ type DescribeStacksResponse struct {
 
 func (x *DescribeStacksResponse) Reset() {
 	*x = DescribeStacksResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[15]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1356,7 +1410,7 @@ func (x *DescribeStacksResponse) String() string {
 func (*DescribeStacksResponse) ProtoMessage() {}
 
 func (x *DescribeStacksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[15]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1369,7 +1423,7 @@ func (x *DescribeStacksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeStacksResponse.ProtoReflect.Descriptor instead.
 func (*DescribeStacksResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{15}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DescribeStacksResponse) GetStacks() []*Stack {
@@ -1396,7 +1450,7 @@ type ListStacksRequest struct {
 
 func (x *ListStacksRequest) Reset() {
 	*x = ListStacksRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[16]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1408,7 +1462,7 @@ func (x *ListStacksRequest) String() string {
 func (*ListStacksRequest) ProtoMessage() {}
 
 func (x *ListStacksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[16]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1421,7 +1475,7 @@ func (x *ListStacksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStacksRequest.ProtoReflect.Descriptor instead.
 func (*ListStacksRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{16}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListStacksRequest) GetNextToken() string {
@@ -1448,7 +1502,7 @@ type StackDriftInformationSummary struct {
 
 func (x *StackDriftInformationSummary) Reset() {
 	*x = StackDriftInformationSummary{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[17]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1460,7 +1514,7 @@ func (x *StackDriftInformationSummary) String() string {
 func (*StackDriftInformationSummary) ProtoMessage() {}
 
 func (x *StackDriftInformationSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[17]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1473,7 +1527,7 @@ func (x *StackDriftInformationSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackDriftInformationSummary.ProtoReflect.Descriptor instead.
 func (*StackDriftInformationSummary) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{17}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *StackDriftInformationSummary) GetStackDriftStatus() string {
@@ -1510,7 +1564,7 @@ type StackSummary struct {
 
 func (x *StackSummary) Reset() {
 	*x = StackSummary{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[18]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1522,7 +1576,7 @@ func (x *StackSummary) String() string {
 func (*StackSummary) ProtoMessage() {}
 
 func (x *StackSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[18]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1535,7 +1589,7 @@ func (x *StackSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackSummary.ProtoReflect.Descriptor instead.
 func (*StackSummary) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{18}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *StackSummary) GetStackId() string {
@@ -1632,7 +1686,7 @@ type ListStacksResponse struct {
 
 func (x *ListStacksResponse) Reset() {
 	*x = ListStacksResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[19]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1644,7 +1698,7 @@ func (x *ListStacksResponse) String() string {
 func (*ListStacksResponse) ProtoMessage() {}
 
 func (x *ListStacksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[19]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1657,7 +1711,7 @@ func (x *ListStacksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStacksResponse.ProtoReflect.Descriptor instead.
 func (*ListStacksResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{19}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListStacksResponse) GetStackSummaries() []*StackSummary {
@@ -1684,7 +1738,7 @@ type DescribeStackEventsRequest struct {
 
 func (x *DescribeStackEventsRequest) Reset() {
 	*x = DescribeStackEventsRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[20]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1696,7 +1750,7 @@ func (x *DescribeStackEventsRequest) String() string {
 func (*DescribeStackEventsRequest) ProtoMessage() {}
 
 func (x *DescribeStackEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[20]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1709,7 +1763,7 @@ func (x *DescribeStackEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeStackEventsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeStackEventsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{20}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DescribeStackEventsRequest) GetStackName() string {
@@ -1753,7 +1807,7 @@ type StackEvent struct {
 
 func (x *StackEvent) Reset() {
 	*x = StackEvent{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[21]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1765,7 +1819,7 @@ func (x *StackEvent) String() string {
 func (*StackEvent) ProtoMessage() {}
 
 func (x *StackEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[21]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1778,7 +1832,7 @@ func (x *StackEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackEvent.ProtoReflect.Descriptor instead.
 func (*StackEvent) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{21}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *StackEvent) GetStackId() string {
@@ -1924,7 +1978,7 @@ type DescribeStackEventsResponse struct {
 
 func (x *DescribeStackEventsResponse) Reset() {
 	*x = DescribeStackEventsResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[22]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1936,7 +1990,7 @@ func (x *DescribeStackEventsResponse) String() string {
 func (*DescribeStackEventsResponse) ProtoMessage() {}
 
 func (x *DescribeStackEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[22]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1949,7 +2003,7 @@ func (x *DescribeStackEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeStackEventsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeStackEventsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{22}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DescribeStackEventsResponse) GetStackEvents() []*StackEvent {
@@ -1976,7 +2030,7 @@ type DescribeStackResourceRequest struct {
 
 func (x *DescribeStackResourceRequest) Reset() {
 	*x = DescribeStackResourceRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[23]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1988,7 +2042,7 @@ func (x *DescribeStackResourceRequest) String() string {
 func (*DescribeStackResourceRequest) ProtoMessage() {}
 
 func (x *DescribeStackResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[23]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2001,7 +2055,7 @@ func (x *DescribeStackResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeStackResourceRequest.ProtoReflect.Descriptor instead.
 func (*DescribeStackResourceRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{23}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DescribeStackResourceRequest) GetStackName() string {
@@ -2028,7 +2082,7 @@ type StackResourceDriftInformation struct {
 
 func (x *StackResourceDriftInformation) Reset() {
 	*x = StackResourceDriftInformation{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[24]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2040,7 +2094,7 @@ func (x *StackResourceDriftInformation) String() string {
 func (*StackResourceDriftInformation) ProtoMessage() {}
 
 func (x *StackResourceDriftInformation) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[24]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2053,7 +2107,7 @@ func (x *StackResourceDriftInformation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackResourceDriftInformation.ProtoReflect.Descriptor instead.
 func (*StackResourceDriftInformation) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{24}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *StackResourceDriftInformation) GetStackResourceDriftStatus() string {
@@ -2080,7 +2134,7 @@ type ModuleInfo struct {
 
 func (x *ModuleInfo) Reset() {
 	*x = ModuleInfo{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[25]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2092,7 +2146,7 @@ func (x *ModuleInfo) String() string {
 func (*ModuleInfo) ProtoMessage() {}
 
 func (x *ModuleInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[25]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2105,7 +2159,7 @@ func (x *ModuleInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModuleInfo.ProtoReflect.Descriptor instead.
 func (*ModuleInfo) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{25}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ModuleInfo) GetTypeHierarchy() string {
@@ -2142,7 +2196,7 @@ type StackResourceDetail struct {
 
 func (x *StackResourceDetail) Reset() {
 	*x = StackResourceDetail{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[26]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2154,7 +2208,7 @@ func (x *StackResourceDetail) String() string {
 func (*StackResourceDetail) ProtoMessage() {}
 
 func (x *StackResourceDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[26]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2167,7 +2221,7 @@ func (x *StackResourceDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackResourceDetail.ProtoReflect.Descriptor instead.
 func (*StackResourceDetail) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{26}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *StackResourceDetail) GetStackName() string {
@@ -2263,7 +2317,7 @@ type DescribeStackResourceResponse struct {
 
 func (x *DescribeStackResourceResponse) Reset() {
 	*x = DescribeStackResourceResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[27]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2275,7 +2329,7 @@ func (x *DescribeStackResourceResponse) String() string {
 func (*DescribeStackResourceResponse) ProtoMessage() {}
 
 func (x *DescribeStackResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[27]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2288,7 +2342,7 @@ func (x *DescribeStackResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeStackResourceResponse.ProtoReflect.Descriptor instead.
 func (*DescribeStackResourceResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{27}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DescribeStackResourceResponse) GetStackResourceDetail() *StackResourceDetail {
@@ -2309,7 +2363,7 @@ type DescribeStackResourcesRequest struct {
 
 func (x *DescribeStackResourcesRequest) Reset() {
 	*x = DescribeStackResourcesRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[28]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2321,7 +2375,7 @@ func (x *DescribeStackResourcesRequest) String() string {
 func (*DescribeStackResourcesRequest) ProtoMessage() {}
 
 func (x *DescribeStackResourcesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[28]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2334,7 +2388,7 @@ func (x *DescribeStackResourcesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeStackResourcesRequest.ProtoReflect.Descriptor instead.
 func (*DescribeStackResourcesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{28}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DescribeStackResourcesRequest) GetStackName() string {
@@ -2377,7 +2431,7 @@ type StackResource struct {
 
 func (x *StackResource) Reset() {
 	*x = StackResource{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[29]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2389,7 +2443,7 @@ func (x *StackResource) String() string {
 func (*StackResource) ProtoMessage() {}
 
 func (x *StackResource) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[29]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2402,7 +2456,7 @@ func (x *StackResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackResource.ProtoReflect.Descriptor instead.
 func (*StackResource) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{29}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *StackResource) GetStackName() string {
@@ -2491,7 +2545,7 @@ type DescribeStackResourcesResponse struct {
 
 func (x *DescribeStackResourcesResponse) Reset() {
 	*x = DescribeStackResourcesResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[30]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2503,7 +2557,7 @@ func (x *DescribeStackResourcesResponse) String() string {
 func (*DescribeStackResourcesResponse) ProtoMessage() {}
 
 func (x *DescribeStackResourcesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[30]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2516,7 +2570,7 @@ func (x *DescribeStackResourcesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeStackResourcesResponse.ProtoReflect.Descriptor instead.
 func (*DescribeStackResourcesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{30}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DescribeStackResourcesResponse) GetStackResources() []*StackResource {
@@ -2536,7 +2590,7 @@ type ListStackResourcesRequest struct {
 
 func (x *ListStackResourcesRequest) Reset() {
 	*x = ListStackResourcesRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[31]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2548,7 +2602,7 @@ func (x *ListStackResourcesRequest) String() string {
 func (*ListStackResourcesRequest) ProtoMessage() {}
 
 func (x *ListStackResourcesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[31]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2561,7 +2615,7 @@ func (x *ListStackResourcesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStackResourcesRequest.ProtoReflect.Descriptor instead.
 func (*ListStackResourcesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{31}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListStackResourcesRequest) GetStackName() string {
@@ -2588,7 +2642,7 @@ type StackResourceDriftInformationSummary struct {
 
 func (x *StackResourceDriftInformationSummary) Reset() {
 	*x = StackResourceDriftInformationSummary{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[32]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2600,7 +2654,7 @@ func (x *StackResourceDriftInformationSummary) String() string {
 func (*StackResourceDriftInformationSummary) ProtoMessage() {}
 
 func (x *StackResourceDriftInformationSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[32]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2613,7 +2667,7 @@ func (x *StackResourceDriftInformationSummary) ProtoReflect() protoreflect.Messa
 
 // Deprecated: Use StackResourceDriftInformationSummary.ProtoReflect.Descriptor instead.
 func (*StackResourceDriftInformationSummary) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{32}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *StackResourceDriftInformationSummary) GetStackResourceDriftStatus() string {
@@ -2646,7 +2700,7 @@ type StackResourceSummary struct {
 
 func (x *StackResourceSummary) Reset() {
 	*x = StackResourceSummary{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[33]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2658,7 +2712,7 @@ func (x *StackResourceSummary) String() string {
 func (*StackResourceSummary) ProtoMessage() {}
 
 func (x *StackResourceSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[33]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2671,7 +2725,7 @@ func (x *StackResourceSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackResourceSummary.ProtoReflect.Descriptor instead.
 func (*StackResourceSummary) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{33}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StackResourceSummary) GetLogicalResourceId() string {
@@ -2740,7 +2794,7 @@ type ListStackResourcesResponse struct {
 
 func (x *ListStackResourcesResponse) Reset() {
 	*x = ListStackResourcesResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[34]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2752,7 +2806,7 @@ func (x *ListStackResourcesResponse) String() string {
 func (*ListStackResourcesResponse) ProtoMessage() {}
 
 func (x *ListStackResourcesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[34]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2765,7 +2819,7 @@ func (x *ListStackResourcesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStackResourcesResponse.ProtoReflect.Descriptor instead.
 func (*ListStackResourcesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{34}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListStackResourcesResponse) GetStackResourceSummaries() []*StackResourceSummary {
@@ -2793,7 +2847,7 @@ type GetTemplateRequest struct {
 
 func (x *GetTemplateRequest) Reset() {
 	*x = GetTemplateRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[35]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2805,7 +2859,7 @@ func (x *GetTemplateRequest) String() string {
 func (*GetTemplateRequest) ProtoMessage() {}
 
 func (x *GetTemplateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[35]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2818,7 +2872,7 @@ func (x *GetTemplateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTemplateRequest.ProtoReflect.Descriptor instead.
 func (*GetTemplateRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{35}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *GetTemplateRequest) GetStackName() string {
@@ -2852,7 +2906,7 @@ type GetTemplateResponse struct {
 
 func (x *GetTemplateResponse) Reset() {
 	*x = GetTemplateResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[36]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2864,7 +2918,7 @@ func (x *GetTemplateResponse) String() string {
 func (*GetTemplateResponse) ProtoMessage() {}
 
 func (x *GetTemplateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[36]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2877,7 +2931,7 @@ func (x *GetTemplateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTemplateResponse.ProtoReflect.Descriptor instead.
 func (*GetTemplateResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{36}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetTemplateResponse) GetTemplateBody() string {
@@ -2903,7 +2957,7 @@ type TemplateSummaryConfig struct {
 
 func (x *TemplateSummaryConfig) Reset() {
 	*x = TemplateSummaryConfig{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[37]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2915,7 +2969,7 @@ func (x *TemplateSummaryConfig) String() string {
 func (*TemplateSummaryConfig) ProtoMessage() {}
 
 func (x *TemplateSummaryConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[37]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2928,7 +2982,7 @@ func (x *TemplateSummaryConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TemplateSummaryConfig.ProtoReflect.Descriptor instead.
 func (*TemplateSummaryConfig) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{37}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TemplateSummaryConfig) GetTreatUnrecognizedResourceTypesAsWarnings() bool {
@@ -2952,7 +3006,7 @@ type GetTemplateSummaryRequest struct {
 
 func (x *GetTemplateSummaryRequest) Reset() {
 	*x = GetTemplateSummaryRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[38]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2964,7 +3018,7 @@ func (x *GetTemplateSummaryRequest) String() string {
 func (*GetTemplateSummaryRequest) ProtoMessage() {}
 
 func (x *GetTemplateSummaryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[38]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2977,7 +3031,7 @@ func (x *GetTemplateSummaryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTemplateSummaryRequest.ProtoReflect.Descriptor instead.
 func (*GetTemplateSummaryRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{38}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *GetTemplateSummaryRequest) GetTemplateBody() string {
@@ -3031,7 +3085,7 @@ type ParameterConstraints struct {
 
 func (x *ParameterConstraints) Reset() {
 	*x = ParameterConstraints{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[39]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3043,7 +3097,7 @@ func (x *ParameterConstraints) String() string {
 func (*ParameterConstraints) ProtoMessage() {}
 
 func (x *ParameterConstraints) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[39]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3056,7 +3110,7 @@ func (x *ParameterConstraints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParameterConstraints.ProtoReflect.Descriptor instead.
 func (*ParameterConstraints) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{39}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ParameterConstraints) GetAllowedValues() []string {
@@ -3080,7 +3134,7 @@ type ParameterDeclaration struct {
 
 func (x *ParameterDeclaration) Reset() {
 	*x = ParameterDeclaration{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[40]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3092,7 +3146,7 @@ func (x *ParameterDeclaration) String() string {
 func (*ParameterDeclaration) ProtoMessage() {}
 
 func (x *ParameterDeclaration) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[40]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3105,7 +3159,7 @@ func (x *ParameterDeclaration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParameterDeclaration.ProtoReflect.Descriptor instead.
 func (*ParameterDeclaration) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{40}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ParameterDeclaration) GetParameterKey() string {
@@ -3161,7 +3215,7 @@ type ResourceIdentifierSummary struct {
 
 func (x *ResourceIdentifierSummary) Reset() {
 	*x = ResourceIdentifierSummary{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[41]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3173,7 +3227,7 @@ func (x *ResourceIdentifierSummary) String() string {
 func (*ResourceIdentifierSummary) ProtoMessage() {}
 
 func (x *ResourceIdentifierSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[41]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3186,7 +3240,7 @@ func (x *ResourceIdentifierSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceIdentifierSummary.ProtoReflect.Descriptor instead.
 func (*ResourceIdentifierSummary) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{41}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ResourceIdentifierSummary) GetResourceType() string {
@@ -3219,7 +3273,7 @@ type Warnings struct {
 
 func (x *Warnings) Reset() {
 	*x = Warnings{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[42]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3231,7 +3285,7 @@ func (x *Warnings) String() string {
 func (*Warnings) ProtoMessage() {}
 
 func (x *Warnings) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[42]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3244,7 +3298,7 @@ func (x *Warnings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Warnings.ProtoReflect.Descriptor instead.
 func (*Warnings) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{42}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Warnings) GetUnrecognizedResourceTypes() []string {
@@ -3272,7 +3326,7 @@ type GetTemplateSummaryResponse struct {
 
 func (x *GetTemplateSummaryResponse) Reset() {
 	*x = GetTemplateSummaryResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[43]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3284,7 +3338,7 @@ func (x *GetTemplateSummaryResponse) String() string {
 func (*GetTemplateSummaryResponse) ProtoMessage() {}
 
 func (x *GetTemplateSummaryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[43]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3297,7 +3351,7 @@ func (x *GetTemplateSummaryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTemplateSummaryResponse.ProtoReflect.Descriptor instead.
 func (*GetTemplateSummaryResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{43}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *GetTemplateSummaryResponse) GetParameters() []*ParameterDeclaration {
@@ -3380,7 +3434,7 @@ type ValidateTemplateRequest struct {
 
 func (x *ValidateTemplateRequest) Reset() {
 	*x = ValidateTemplateRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[44]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3392,7 +3446,7 @@ func (x *ValidateTemplateRequest) String() string {
 func (*ValidateTemplateRequest) ProtoMessage() {}
 
 func (x *ValidateTemplateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[44]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3405,7 +3459,7 @@ func (x *ValidateTemplateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateTemplateRequest.ProtoReflect.Descriptor instead.
 func (*ValidateTemplateRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{44}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ValidateTemplateRequest) GetTemplateBody() string {
@@ -3434,7 +3488,7 @@ type TemplateParameter struct {
 
 func (x *TemplateParameter) Reset() {
 	*x = TemplateParameter{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[45]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3446,7 +3500,7 @@ func (x *TemplateParameter) String() string {
 func (*TemplateParameter) ProtoMessage() {}
 
 func (x *TemplateParameter) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[45]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3459,7 +3513,7 @@ func (x *TemplateParameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TemplateParameter.ProtoReflect.Descriptor instead.
 func (*TemplateParameter) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{45}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TemplateParameter) GetParameterKey() string {
@@ -3503,7 +3557,7 @@ type ValidateTemplateResponse struct {
 
 func (x *ValidateTemplateResponse) Reset() {
 	*x = ValidateTemplateResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[46]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3515,7 +3569,7 @@ func (x *ValidateTemplateResponse) String() string {
 func (*ValidateTemplateResponse) ProtoMessage() {}
 
 func (x *ValidateTemplateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[46]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3528,7 +3582,7 @@ func (x *ValidateTemplateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateTemplateResponse.ProtoReflect.Descriptor instead.
 func (*ValidateTemplateResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{46}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ValidateTemplateResponse) GetParameters() []*TemplateParameter {
@@ -3577,7 +3631,7 @@ type ResourceToImport struct {
 
 func (x *ResourceToImport) Reset() {
 	*x = ResourceToImport{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[47]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3589,7 +3643,7 @@ func (x *ResourceToImport) String() string {
 func (*ResourceToImport) ProtoMessage() {}
 
 func (x *ResourceToImport) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[47]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3602,7 +3656,7 @@ func (x *ResourceToImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceToImport.ProtoReflect.Descriptor instead.
 func (*ResourceToImport) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{47}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ResourceToImport) GetResourceType() string {
@@ -3638,7 +3692,7 @@ type CreateChangeSetRequest struct {
 	RoleArn                 *string                `protobuf:"bytes,8,opt,name=role_arn,json=roleArn,proto3,oneof" json:"role_arn,omitempty"`
 	RollbackConfiguration   *RollbackConfiguration `protobuf:"bytes,9,opt,name=rollback_configuration,json=rollbackConfiguration,proto3" json:"rollback_configuration,omitempty"`
 	NotificationArns        []string               `protobuf:"bytes,10,rep,name=notification_arns,json=notificationArns,proto3" json:"notification_arns,omitempty"`
-	Tags                    []*Tag                 `protobuf:"bytes,11,rep,name=tags,proto3" json:"tags,omitempty"`
+	Tags                    *Tags                  `protobuf:"bytes,11,opt,name=tags,proto3" json:"tags,omitempty"`
 	ChangeSetName           *string                `protobuf:"bytes,12,opt,name=change_set_name,json=changeSetName,proto3,oneof" json:"change_set_name,omitempty"`
 	ClientToken             *string                `protobuf:"bytes,13,opt,name=client_token,json=clientToken,proto3,oneof" json:"client_token,omitempty"`
 	Description             *string                `protobuf:"bytes,14,opt,name=description,proto3,oneof" json:"description,omitempty"`
@@ -3655,7 +3709,7 @@ type CreateChangeSetRequest struct {
 
 func (x *CreateChangeSetRequest) Reset() {
 	*x = CreateChangeSetRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[48]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3667,7 +3721,7 @@ func (x *CreateChangeSetRequest) String() string {
 func (*CreateChangeSetRequest) ProtoMessage() {}
 
 func (x *CreateChangeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[48]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3680,7 +3734,7 @@ func (x *CreateChangeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateChangeSetRequest.ProtoReflect.Descriptor instead.
 func (*CreateChangeSetRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{48}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CreateChangeSetRequest) GetStackName() string {
@@ -3753,7 +3807,7 @@ func (x *CreateChangeSetRequest) GetNotificationArns() []string {
 	return nil
 }
 
-func (x *CreateChangeSetRequest) GetTags() []*Tag {
+func (x *CreateChangeSetRequest) GetTags() *Tags {
 	if x != nil {
 		return x.Tags
 	}
@@ -3840,7 +3894,7 @@ type CreateChangeSetResponse struct {
 
 func (x *CreateChangeSetResponse) Reset() {
 	*x = CreateChangeSetResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[49]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3852,7 +3906,7 @@ func (x *CreateChangeSetResponse) String() string {
 func (*CreateChangeSetResponse) ProtoMessage() {}
 
 func (x *CreateChangeSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[49]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3865,7 +3919,7 @@ func (x *CreateChangeSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateChangeSetResponse.ProtoReflect.Descriptor instead.
 func (*CreateChangeSetResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{49}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CreateChangeSetResponse) GetId() string {
@@ -3894,7 +3948,7 @@ type DescribeChangeSetRequest struct {
 
 func (x *DescribeChangeSetRequest) Reset() {
 	*x = DescribeChangeSetRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[50]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3906,7 +3960,7 @@ func (x *DescribeChangeSetRequest) String() string {
 func (*DescribeChangeSetRequest) ProtoMessage() {}
 
 func (x *DescribeChangeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[50]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3919,7 +3973,7 @@ func (x *DescribeChangeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeChangeSetRequest.ProtoReflect.Descriptor instead.
 func (*DescribeChangeSetRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{50}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DescribeChangeSetRequest) GetChangeSetName() string {
@@ -3960,7 +4014,7 @@ type ResourceDriftIgnoredAttribute struct {
 
 func (x *ResourceDriftIgnoredAttribute) Reset() {
 	*x = ResourceDriftIgnoredAttribute{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[51]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3972,7 +4026,7 @@ func (x *ResourceDriftIgnoredAttribute) String() string {
 func (*ResourceDriftIgnoredAttribute) ProtoMessage() {}
 
 func (x *ResourceDriftIgnoredAttribute) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[51]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3985,7 +4039,7 @@ func (x *ResourceDriftIgnoredAttribute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceDriftIgnoredAttribute.ProtoReflect.Descriptor instead.
 func (*ResourceDriftIgnoredAttribute) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{51}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ResourceDriftIgnoredAttribute) GetPath() string {
@@ -4013,7 +4067,7 @@ type LiveResourceDrift struct {
 
 func (x *LiveResourceDrift) Reset() {
 	*x = LiveResourceDrift{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[52]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4025,7 +4079,7 @@ func (x *LiveResourceDrift) String() string {
 func (*LiveResourceDrift) ProtoMessage() {}
 
 func (x *LiveResourceDrift) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[52]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4038,7 +4092,7 @@ func (x *LiveResourceDrift) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveResourceDrift.ProtoReflect.Descriptor instead.
 func (*LiveResourceDrift) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{52}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *LiveResourceDrift) GetPreviousValue() string {
@@ -4080,7 +4134,7 @@ type ResourceTargetDefinition struct {
 
 func (x *ResourceTargetDefinition) Reset() {
 	*x = ResourceTargetDefinition{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[53]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4092,7 +4146,7 @@ func (x *ResourceTargetDefinition) String() string {
 func (*ResourceTargetDefinition) ProtoMessage() {}
 
 func (x *ResourceTargetDefinition) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[53]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4105,7 +4159,7 @@ func (x *ResourceTargetDefinition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceTargetDefinition.ProtoReflect.Descriptor instead.
 func (*ResourceTargetDefinition) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{53}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ResourceTargetDefinition) GetAttribute() string {
@@ -4190,7 +4244,7 @@ type ResourceChangeDetail struct {
 
 func (x *ResourceChangeDetail) Reset() {
 	*x = ResourceChangeDetail{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[54]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4202,7 +4256,7 @@ func (x *ResourceChangeDetail) String() string {
 func (*ResourceChangeDetail) ProtoMessage() {}
 
 func (x *ResourceChangeDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[54]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4215,7 +4269,7 @@ func (x *ResourceChangeDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceChangeDetail.ProtoReflect.Descriptor instead.
 func (*ResourceChangeDetail) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{54}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ResourceChangeDetail) GetTarget() *ResourceTargetDefinition {
@@ -4269,7 +4323,7 @@ type ResourceChange struct {
 
 func (x *ResourceChange) Reset() {
 	*x = ResourceChange{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[55]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4281,7 +4335,7 @@ func (x *ResourceChange) String() string {
 func (*ResourceChange) ProtoMessage() {}
 
 func (x *ResourceChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[55]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4294,7 +4348,7 @@ func (x *ResourceChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceChange.ProtoReflect.Descriptor instead.
 func (*ResourceChange) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{55}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ResourceChange) GetPolicyAction() string {
@@ -4413,7 +4467,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[56]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4425,7 +4479,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[56]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4438,7 +4492,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{56}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Change) GetType() string {
@@ -4493,7 +4547,7 @@ type DescribeChangeSetResponse struct {
 
 func (x *DescribeChangeSetResponse) Reset() {
 	*x = DescribeChangeSetResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[57]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4505,7 +4559,7 @@ func (x *DescribeChangeSetResponse) String() string {
 func (*DescribeChangeSetResponse) ProtoMessage() {}
 
 func (x *DescribeChangeSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[57]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4518,7 +4572,7 @@ func (x *DescribeChangeSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeChangeSetResponse.ProtoReflect.Descriptor instead.
 func (*DescribeChangeSetResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{57}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *DescribeChangeSetResponse) GetChangeSetName() string {
@@ -4696,7 +4750,7 @@ type ExecuteChangeSetRequest struct {
 
 func (x *ExecuteChangeSetRequest) Reset() {
 	*x = ExecuteChangeSetRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[58]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4708,7 +4762,7 @@ func (x *ExecuteChangeSetRequest) String() string {
 func (*ExecuteChangeSetRequest) ProtoMessage() {}
 
 func (x *ExecuteChangeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[58]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4721,7 +4775,7 @@ func (x *ExecuteChangeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecuteChangeSetRequest.ProtoReflect.Descriptor instead.
 func (*ExecuteChangeSetRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{58}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ExecuteChangeSetRequest) GetChangeSetName() string {
@@ -4776,7 +4830,7 @@ type ExecuteChangeSetResponse struct {
 
 func (x *ExecuteChangeSetResponse) Reset() {
 	*x = ExecuteChangeSetResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[59]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4788,7 +4842,7 @@ func (x *ExecuteChangeSetResponse) String() string {
 func (*ExecuteChangeSetResponse) ProtoMessage() {}
 
 func (x *ExecuteChangeSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[59]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4801,7 +4855,7 @@ func (x *ExecuteChangeSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecuteChangeSetResponse.ProtoReflect.Descriptor instead.
 func (*ExecuteChangeSetResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{59}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ExecuteChangeSetResponse) GetNothing() string {
@@ -4821,7 +4875,7 @@ type DeleteChangeSetRequest struct {
 
 func (x *DeleteChangeSetRequest) Reset() {
 	*x = DeleteChangeSetRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[60]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4833,7 +4887,7 @@ func (x *DeleteChangeSetRequest) String() string {
 func (*DeleteChangeSetRequest) ProtoMessage() {}
 
 func (x *DeleteChangeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[60]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4846,7 +4900,7 @@ func (x *DeleteChangeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteChangeSetRequest.ProtoReflect.Descriptor instead.
 func (*DeleteChangeSetRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{60}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *DeleteChangeSetRequest) GetChangeSetName() string {
@@ -4873,7 +4927,7 @@ type DeleteChangeSetResponse struct {
 
 func (x *DeleteChangeSetResponse) Reset() {
 	*x = DeleteChangeSetResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[61]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4885,7 +4939,7 @@ func (x *DeleteChangeSetResponse) String() string {
 func (*DeleteChangeSetResponse) ProtoMessage() {}
 
 func (x *DeleteChangeSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[61]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4898,7 +4952,7 @@ func (x *DeleteChangeSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteChangeSetResponse.ProtoReflect.Descriptor instead.
 func (*DeleteChangeSetResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{61}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *DeleteChangeSetResponse) GetNothing() string {
@@ -4918,7 +4972,7 @@ type ListChangeSetsRequest struct {
 
 func (x *ListChangeSetsRequest) Reset() {
 	*x = ListChangeSetsRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[62]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4930,7 +4984,7 @@ func (x *ListChangeSetsRequest) String() string {
 func (*ListChangeSetsRequest) ProtoMessage() {}
 
 func (x *ListChangeSetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[62]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4943,7 +4997,7 @@ func (x *ListChangeSetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangeSetsRequest.ProtoReflect.Descriptor instead.
 func (*ListChangeSetsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{62}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ListChangeSetsRequest) GetStackName() string {
@@ -4981,7 +5035,7 @@ type ChangeSetSummary struct {
 
 func (x *ChangeSetSummary) Reset() {
 	*x = ChangeSetSummary{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[63]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4993,7 +5047,7 @@ func (x *ChangeSetSummary) String() string {
 func (*ChangeSetSummary) ProtoMessage() {}
 
 func (x *ChangeSetSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[63]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5006,7 +5060,7 @@ func (x *ChangeSetSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSetSummary.ProtoReflect.Descriptor instead.
 func (*ChangeSetSummary) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{63}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ChangeSetSummary) GetStackId() string {
@@ -5110,7 +5164,7 @@ type ListChangeSetsResponse struct {
 
 func (x *ListChangeSetsResponse) Reset() {
 	*x = ListChangeSetsResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[64]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5122,7 +5176,7 @@ func (x *ListChangeSetsResponse) String() string {
 func (*ListChangeSetsResponse) ProtoMessage() {}
 
 func (x *ListChangeSetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[64]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5135,7 +5189,7 @@ func (x *ListChangeSetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangeSetsResponse.ProtoReflect.Descriptor instead.
 func (*ListChangeSetsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{64}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ListChangeSetsResponse) GetSummaries() []*ChangeSetSummary {
@@ -5161,7 +5215,7 @@ type ListExportsRequest struct {
 
 func (x *ListExportsRequest) Reset() {
 	*x = ListExportsRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[65]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5173,7 +5227,7 @@ func (x *ListExportsRequest) String() string {
 func (*ListExportsRequest) ProtoMessage() {}
 
 func (x *ListExportsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[65]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5186,7 +5240,7 @@ func (x *ListExportsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListExportsRequest.ProtoReflect.Descriptor instead.
 func (*ListExportsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{65}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ListExportsRequest) GetNextToken() string {
@@ -5207,7 +5261,7 @@ type Export struct {
 
 func (x *Export) Reset() {
 	*x = Export{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[66]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5219,7 +5273,7 @@ func (x *Export) String() string {
 func (*Export) ProtoMessage() {}
 
 func (x *Export) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[66]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5232,7 +5286,7 @@ func (x *Export) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Export.ProtoReflect.Descriptor instead.
 func (*Export) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{66}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Export) GetExportingStackId() string {
@@ -5266,7 +5320,7 @@ type ListExportsResponse struct {
 
 func (x *ListExportsResponse) Reset() {
 	*x = ListExportsResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[67]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5278,7 +5332,7 @@ func (x *ListExportsResponse) String() string {
 func (*ListExportsResponse) ProtoMessage() {}
 
 func (x *ListExportsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[67]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5291,7 +5345,7 @@ func (x *ListExportsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListExportsResponse.ProtoReflect.Descriptor instead.
 func (*ListExportsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{67}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ListExportsResponse) GetExports() []*Export {
@@ -5318,7 +5372,7 @@ type ListImportsRequest struct {
 
 func (x *ListImportsRequest) Reset() {
 	*x = ListImportsRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[68]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5330,7 +5384,7 @@ func (x *ListImportsRequest) String() string {
 func (*ListImportsRequest) ProtoMessage() {}
 
 func (x *ListImportsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[68]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5343,7 +5397,7 @@ func (x *ListImportsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListImportsRequest.ProtoReflect.Descriptor instead.
 func (*ListImportsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{68}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ListImportsRequest) GetExportName() string {
@@ -5370,7 +5424,7 @@ type ListImportsResponse struct {
 
 func (x *ListImportsResponse) Reset() {
 	*x = ListImportsResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[69]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5382,7 +5436,7 @@ func (x *ListImportsResponse) String() string {
 func (*ListImportsResponse) ProtoMessage() {}
 
 func (x *ListImportsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[69]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5395,7 +5449,7 @@ func (x *ListImportsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListImportsResponse.ProtoReflect.Descriptor instead.
 func (*ListImportsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{69}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ListImportsResponse) GetImports() []string {
@@ -5422,7 +5476,7 @@ type CancelUpdateStackRequest struct {
 
 func (x *CancelUpdateStackRequest) Reset() {
 	*x = CancelUpdateStackRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[70]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5434,7 +5488,7 @@ func (x *CancelUpdateStackRequest) String() string {
 func (*CancelUpdateStackRequest) ProtoMessage() {}
 
 func (x *CancelUpdateStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[70]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5447,7 +5501,7 @@ func (x *CancelUpdateStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelUpdateStackRequest.ProtoReflect.Descriptor instead.
 func (*CancelUpdateStackRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{70}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *CancelUpdateStackRequest) GetStackName() string {
@@ -5477,7 +5531,7 @@ type ContinueUpdateRollbackRequest struct {
 
 func (x *ContinueUpdateRollbackRequest) Reset() {
 	*x = ContinueUpdateRollbackRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[71]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5489,7 +5543,7 @@ func (x *ContinueUpdateRollbackRequest) String() string {
 func (*ContinueUpdateRollbackRequest) ProtoMessage() {}
 
 func (x *ContinueUpdateRollbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[71]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5502,7 +5556,7 @@ func (x *ContinueUpdateRollbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContinueUpdateRollbackRequest.ProtoReflect.Descriptor instead.
 func (*ContinueUpdateRollbackRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{71}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ContinueUpdateRollbackRequest) GetStackName() string {
@@ -5550,7 +5604,7 @@ type ContinueUpdateRollbackResponse struct {
 
 func (x *ContinueUpdateRollbackResponse) Reset() {
 	*x = ContinueUpdateRollbackResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[72]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5562,7 +5616,7 @@ func (x *ContinueUpdateRollbackResponse) String() string {
 func (*ContinueUpdateRollbackResponse) ProtoMessage() {}
 
 func (x *ContinueUpdateRollbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[72]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5575,7 +5629,7 @@ func (x *ContinueUpdateRollbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContinueUpdateRollbackResponse.ProtoReflect.Descriptor instead.
 func (*ContinueUpdateRollbackResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{72}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ContinueUpdateRollbackResponse) GetNothing() string {
@@ -5598,7 +5652,7 @@ type RollbackStackRequest struct {
 
 func (x *RollbackStackRequest) Reset() {
 	*x = RollbackStackRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[73]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5610,7 +5664,7 @@ func (x *RollbackStackRequest) String() string {
 func (*RollbackStackRequest) ProtoMessage() {}
 
 func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[73]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5623,7 +5677,7 @@ func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackStackRequest.ProtoReflect.Descriptor instead.
 func (*RollbackStackRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{73}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RollbackStackRequest) GetStackName() string {
@@ -5671,7 +5725,7 @@ type RollbackStackResponse struct {
 
 func (x *RollbackStackResponse) Reset() {
 	*x = RollbackStackResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[74]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5683,7 +5737,7 @@ func (x *RollbackStackResponse) String() string {
 func (*RollbackStackResponse) ProtoMessage() {}
 
 func (x *RollbackStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[74]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5696,7 +5750,7 @@ func (x *RollbackStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackStackResponse.ProtoReflect.Descriptor instead.
 func (*RollbackStackResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{74}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RollbackStackResponse) GetStackId() string {
@@ -5723,7 +5777,7 @@ type UpdateTerminationProtectionRequest struct {
 
 func (x *UpdateTerminationProtectionRequest) Reset() {
 	*x = UpdateTerminationProtectionRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[75]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5735,7 +5789,7 @@ func (x *UpdateTerminationProtectionRequest) String() string {
 func (*UpdateTerminationProtectionRequest) ProtoMessage() {}
 
 func (x *UpdateTerminationProtectionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[75]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5748,7 +5802,7 @@ func (x *UpdateTerminationProtectionRequest) ProtoReflect() protoreflect.Message
 
 // Deprecated: Use UpdateTerminationProtectionRequest.ProtoReflect.Descriptor instead.
 func (*UpdateTerminationProtectionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{75}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *UpdateTerminationProtectionRequest) GetEnableTerminationProtection() bool {
@@ -5774,7 +5828,7 @@ type UpdateTerminationProtectionResponse struct {
 
 func (x *UpdateTerminationProtectionResponse) Reset() {
 	*x = UpdateTerminationProtectionResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[76]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5786,7 +5840,7 @@ func (x *UpdateTerminationProtectionResponse) String() string {
 func (*UpdateTerminationProtectionResponse) ProtoMessage() {}
 
 func (x *UpdateTerminationProtectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[76]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5799,7 +5853,7 @@ func (x *UpdateTerminationProtectionResponse) ProtoReflect() protoreflect.Messag
 
 // Deprecated: Use UpdateTerminationProtectionResponse.ProtoReflect.Descriptor instead.
 func (*UpdateTerminationProtectionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{76}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *UpdateTerminationProtectionResponse) GetStackId() string {
@@ -5820,7 +5874,7 @@ type SetStackPolicyRequest struct {
 
 func (x *SetStackPolicyRequest) Reset() {
 	*x = SetStackPolicyRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[77]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5832,7 +5886,7 @@ func (x *SetStackPolicyRequest) String() string {
 func (*SetStackPolicyRequest) ProtoMessage() {}
 
 func (x *SetStackPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[77]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5845,7 +5899,7 @@ func (x *SetStackPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStackPolicyRequest.ProtoReflect.Descriptor instead.
 func (*SetStackPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{77}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *SetStackPolicyRequest) GetStackName() string {
@@ -5878,7 +5932,7 @@ type GetStackPolicyRequest struct {
 
 func (x *GetStackPolicyRequest) Reset() {
 	*x = GetStackPolicyRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[78]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5890,7 +5944,7 @@ func (x *GetStackPolicyRequest) String() string {
 func (*GetStackPolicyRequest) ProtoMessage() {}
 
 func (x *GetStackPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[78]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5903,7 +5957,7 @@ func (x *GetStackPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStackPolicyRequest.ProtoReflect.Descriptor instead.
 func (*GetStackPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{78}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *GetStackPolicyRequest) GetStackName() string {
@@ -5922,7 +5976,7 @@ type GetStackPolicyResponse struct {
 
 func (x *GetStackPolicyResponse) Reset() {
 	*x = GetStackPolicyResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[79]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5934,7 +5988,7 @@ func (x *GetStackPolicyResponse) String() string {
 func (*GetStackPolicyResponse) ProtoMessage() {}
 
 func (x *GetStackPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[79]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5947,7 +6001,7 @@ func (x *GetStackPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStackPolicyResponse.ProtoReflect.Descriptor instead.
 func (*GetStackPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{79}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *GetStackPolicyResponse) GetStackPolicyBody() string {
@@ -5967,7 +6021,7 @@ type DetectStackDriftRequest struct {
 
 func (x *DetectStackDriftRequest) Reset() {
 	*x = DetectStackDriftRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[80]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5979,7 +6033,7 @@ func (x *DetectStackDriftRequest) String() string {
 func (*DetectStackDriftRequest) ProtoMessage() {}
 
 func (x *DetectStackDriftRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[80]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5992,7 +6046,7 @@ func (x *DetectStackDriftRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetectStackDriftRequest.ProtoReflect.Descriptor instead.
 func (*DetectStackDriftRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{80}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *DetectStackDriftRequest) GetStackName() string {
@@ -6018,7 +6072,7 @@ type DetectStackDriftResponse struct {
 
 func (x *DetectStackDriftResponse) Reset() {
 	*x = DetectStackDriftResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[81]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6030,7 +6084,7 @@ func (x *DetectStackDriftResponse) String() string {
 func (*DetectStackDriftResponse) ProtoMessage() {}
 
 func (x *DetectStackDriftResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[81]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6043,7 +6097,7 @@ func (x *DetectStackDriftResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetectStackDriftResponse.ProtoReflect.Descriptor instead.
 func (*DetectStackDriftResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{81}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *DetectStackDriftResponse) GetStackDriftDetectionId() string {
@@ -6063,7 +6117,7 @@ type DetectStackResourceDriftRequest struct {
 
 func (x *DetectStackResourceDriftRequest) Reset() {
 	*x = DetectStackResourceDriftRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[82]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6075,7 +6129,7 @@ func (x *DetectStackResourceDriftRequest) String() string {
 func (*DetectStackResourceDriftRequest) ProtoMessage() {}
 
 func (x *DetectStackResourceDriftRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[82]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6088,7 +6142,7 @@ func (x *DetectStackResourceDriftRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetectStackResourceDriftRequest.ProtoReflect.Descriptor instead.
 func (*DetectStackResourceDriftRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{82}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *DetectStackResourceDriftRequest) GetStackName() string {
@@ -6114,7 +6168,7 @@ type DetectStackResourceDriftResponse struct {
 
 func (x *DetectStackResourceDriftResponse) Reset() {
 	*x = DetectStackResourceDriftResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[83]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6126,7 +6180,7 @@ func (x *DetectStackResourceDriftResponse) String() string {
 func (*DetectStackResourceDriftResponse) ProtoMessage() {}
 
 func (x *DetectStackResourceDriftResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[83]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6139,7 +6193,7 @@ func (x *DetectStackResourceDriftResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetectStackResourceDriftResponse.ProtoReflect.Descriptor instead.
 func (*DetectStackResourceDriftResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{83}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *DetectStackResourceDriftResponse) GetStackResourceDrift() *StackResourceDrift {
@@ -6158,7 +6212,7 @@ type DescribeStackDriftDetectionStatusRequest struct {
 
 func (x *DescribeStackDriftDetectionStatusRequest) Reset() {
 	*x = DescribeStackDriftDetectionStatusRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[84]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6170,7 +6224,7 @@ func (x *DescribeStackDriftDetectionStatusRequest) String() string {
 func (*DescribeStackDriftDetectionStatusRequest) ProtoMessage() {}
 
 func (x *DescribeStackDriftDetectionStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[84]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6183,7 +6237,7 @@ func (x *DescribeStackDriftDetectionStatusRequest) ProtoReflect() protoreflect.M
 
 // Deprecated: Use DescribeStackDriftDetectionStatusRequest.ProtoReflect.Descriptor instead.
 func (*DescribeStackDriftDetectionStatusRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{84}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *DescribeStackDriftDetectionStatusRequest) GetStackDriftDetectionId() string {
@@ -6208,7 +6262,7 @@ type DescribeStackDriftDetectionStatusResponse struct {
 
 func (x *DescribeStackDriftDetectionStatusResponse) Reset() {
 	*x = DescribeStackDriftDetectionStatusResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[85]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6220,7 +6274,7 @@ func (x *DescribeStackDriftDetectionStatusResponse) String() string {
 func (*DescribeStackDriftDetectionStatusResponse) ProtoMessage() {}
 
 func (x *DescribeStackDriftDetectionStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[85]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6233,7 +6287,7 @@ func (x *DescribeStackDriftDetectionStatusResponse) ProtoReflect() protoreflect.
 
 // Deprecated: Use DescribeStackDriftDetectionStatusResponse.ProtoReflect.Descriptor instead.
 func (*DescribeStackDriftDetectionStatusResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{85}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *DescribeStackDriftDetectionStatusResponse) GetStackId() string {
@@ -6297,7 +6351,7 @@ type DescribeStackResourceDriftsRequest struct {
 
 func (x *DescribeStackResourceDriftsRequest) Reset() {
 	*x = DescribeStackResourceDriftsRequest{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[86]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6309,7 +6363,7 @@ func (x *DescribeStackResourceDriftsRequest) String() string {
 func (*DescribeStackResourceDriftsRequest) ProtoMessage() {}
 
 func (x *DescribeStackResourceDriftsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[86]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6322,7 +6376,7 @@ func (x *DescribeStackResourceDriftsRequest) ProtoReflect() protoreflect.Message
 
 // Deprecated: Use DescribeStackResourceDriftsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeStackResourceDriftsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{86}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *DescribeStackResourceDriftsRequest) GetStackName() string {
@@ -6363,7 +6417,7 @@ type PhysicalResourceIdContextKeyValuePair struct {
 
 func (x *PhysicalResourceIdContextKeyValuePair) Reset() {
 	*x = PhysicalResourceIdContextKeyValuePair{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[87]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6375,7 +6429,7 @@ func (x *PhysicalResourceIdContextKeyValuePair) String() string {
 func (*PhysicalResourceIdContextKeyValuePair) ProtoMessage() {}
 
 func (x *PhysicalResourceIdContextKeyValuePair) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[87]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6388,7 +6442,7 @@ func (x *PhysicalResourceIdContextKeyValuePair) ProtoReflect() protoreflect.Mess
 
 // Deprecated: Use PhysicalResourceIdContextKeyValuePair.ProtoReflect.Descriptor instead.
 func (*PhysicalResourceIdContextKeyValuePair) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{87}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *PhysicalResourceIdContextKeyValuePair) GetKey() string {
@@ -6417,7 +6471,7 @@ type PropertyDifference struct {
 
 func (x *PropertyDifference) Reset() {
 	*x = PropertyDifference{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[88]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6429,7 +6483,7 @@ func (x *PropertyDifference) String() string {
 func (*PropertyDifference) ProtoMessage() {}
 
 func (x *PropertyDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[88]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6442,7 +6496,7 @@ func (x *PropertyDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PropertyDifference.ProtoReflect.Descriptor instead.
 func (*PropertyDifference) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{88}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *PropertyDifference) GetPropertyPath() string {
@@ -6493,7 +6547,7 @@ type StackResourceDrift struct {
 
 func (x *StackResourceDrift) Reset() {
 	*x = StackResourceDrift{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[89]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6505,7 +6559,7 @@ func (x *StackResourceDrift) String() string {
 func (*StackResourceDrift) ProtoMessage() {}
 
 func (x *StackResourceDrift) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[89]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6518,7 +6572,7 @@ func (x *StackResourceDrift) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackResourceDrift.ProtoReflect.Descriptor instead.
 func (*StackResourceDrift) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{89}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *StackResourceDrift) GetStackId() string {
@@ -6615,7 +6669,7 @@ type DescribeStackResourceDriftsResponse struct {
 
 func (x *DescribeStackResourceDriftsResponse) Reset() {
 	*x = DescribeStackResourceDriftsResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[90]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6627,7 +6681,7 @@ func (x *DescribeStackResourceDriftsResponse) String() string {
 func (*DescribeStackResourceDriftsResponse) ProtoMessage() {}
 
 func (x *DescribeStackResourceDriftsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[90]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6640,7 +6694,7 @@ func (x *DescribeStackResourceDriftsResponse) ProtoReflect() protoreflect.Messag
 
 // Deprecated: Use DescribeStackResourceDriftsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeStackResourceDriftsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{90}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *DescribeStackResourceDriftsResponse) GetStackResourceDrifts() []*StackResourceDrift {
@@ -6666,7 +6720,7 @@ type EmptyResponse struct {
 
 func (x *EmptyResponse) Reset() {
 	*x = EmptyResponse{}
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[91]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6678,7 +6732,7 @@ func (x *EmptyResponse) String() string {
 func (*EmptyResponse) ProtoMessage() {}
 
 func (x *EmptyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[91]
+	mi := &file_postern_cloudformation_v1_cloudformation_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6691,7 +6745,7 @@ func (x *EmptyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EmptyResponse.ProtoReflect.Descriptor instead.
 func (*EmptyResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{91}
+	return file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP(), []int{92}
 }
 
 var File_postern_cloudformation_v1_cloudformation_proto protoreflect.FileDescriptor
@@ -6726,10 +6780,12 @@ const file_postern_cloudformation_v1_cloudformation_proto_rawDesc = "" +
 	"\x04mode\x18\x01 \x01(\tH\x00R\x04mode\x88\x01\x01\x12.\n" +
 	"\x10disable_rollback\x18\x02 \x01(\bH\x01R\x0fdisableRollback\x88\x01\x01B\a\n" +
 	"\x05_modeB\x13\n" +
-	"\x11_disable_rollback\"\xaa\v\n" +
-	"\x12CreateStackRequest\x12*\n" +
+	"\x11_disable_rollback\"D\n" +
+	"\x04Tags\x124\n" +
+	"\x05items\x18\x01 \x03(\v2\x1e.postern.cloudformation.v1.TagR\x05items:\x06\xb2\xbb\x18\x02\b\x01\"\xfd\v\n" +
+	"\x12CreateStackRequest\x12D\n" +
 	"\n" +
-	"stack_name\x18\x01 \x01(\tB\x06\xaa\xbb\x18\x028\x01H\x00R\tstackName\x88\x01\x01\x124\n" +
+	"stack_name\x18\x01 \x01(\tB \xaa\xbb\x18\x1c2\x15[a-zA-Z][-a-zA-Z0-9]*8\x01`\x80\x01H\x00R\tstackName\x88\x01\x01\x124\n" +
 	"\rtemplate_body\x18\x02 \x01(\tB\n" +
 	"\xaa\xbb\x18\x06X\x01`\x80\x90\x03H\x01R\ftemplateBody\x88\x01\x01\x12>\n" +
 	"\ftemplate_url\x18\x03 \x01(\tB\x16\xaa\xbb\x18\x12\n" +
@@ -6752,13 +6808,14 @@ const file_postern_cloudformation_v1_cloudformation_proto_rawDesc = "" +
 	"\x11stack_policy_body\x18\r \x01(\tB\n" +
 	"\xaa\xbb\x18\x06X\x01`\x80\x80\x01H\aR\x0fstackPolicyBody\x88\x01\x01\x12H\n" +
 	"\x10stack_policy_url\x18\x0e \x01(\tB\x19\xaa\xbb\x18\x15\n" +
-	"\x0eStackPolicyURLX\x01`\x80(H\bR\x0estackPolicyUrl\x88\x01\x01\x122\n" +
-	"\x04tags\x18\x0f \x03(\v2\x1e.postern.cloudformation.v1.TagR\x04tags\x12Z\n" +
+	"\x0eStackPolicyURLX\x01`\x80(H\bR\x0estackPolicyUrl\x88\x01\x01\x123\n" +
+	"\x04tags\x18\x0f \x01(\v2\x1f.postern.cloudformation.v1.TagsR\x04tags\x12Z\n" +
 	"\x14client_request_token\x18\x10 \x01(\tB#\xaa\xbb\x18\x1f2\x18[a-zA-Z0-9][-a-zA-Z0-9]*X\x01`\x80\x01H\tR\x12clientRequestToken\x88\x01\x01\x12G\n" +
 	"\x1denable_termination_protection\x18\x11 \x01(\bH\n" +
 	"R\x1benableTerminationProtection\x88\x01\x01\x12:\n" +
 	"\x17retain_except_on_create\x18\x12 \x01(\bH\vR\x14retainExceptOnCreate\x88\x01\x01\x12X\n" +
-	"\x11deployment_config\x18( \x01(\v2+.postern.cloudformation.v1.DeploymentConfigR\x10deploymentConfigB\r\n" +
+	"\x11deployment_config\x18( \x01(\v2+.postern.cloudformation.v1.DeploymentConfigR\x10deploymentConfig\x12(\n" +
+	"\tparent_id\x18) \x01(\tB\x06\xaa\xbb\x18\x02@\x01H\fR\bparentId\x88\x01\x01B\r\n" +
 	"\v_stack_nameB\x10\n" +
 	"\x0e_template_bodyB\x0f\n" +
 	"\r_template_urlB\x13\n" +
@@ -6770,12 +6827,14 @@ const file_postern_cloudformation_v1_cloudformation_proto_rawDesc = "" +
 	"\x11_stack_policy_urlB\x17\n" +
 	"\x15_client_request_tokenB \n" +
 	"\x1e_enable_termination_protectionB\x1a\n" +
-	"\x18_retain_except_on_create\"{\n" +
+	"\x18_retain_except_on_createB\f\n" +
+	"\n" +
+	"_parent_id\"{\n" +
 	"\x13CreateStackResponse\x12\x1e\n" +
 	"\bstack_id\x18\x01 \x01(\tH\x00R\astackId\x88\x01\x01\x12&\n" +
 	"\foperation_id\x18\x02 \x01(\tH\x01R\voperationId\x88\x01\x01B\v\n" +
 	"\t_stack_idB\x0f\n" +
-	"\r_operation_id\"\x9b\f\n" +
+	"\r_operation_id\"\x9c\f\n" +
 	"\x12UpdateStackRequest\x12*\n" +
 	"\n" +
 	"stack_name\x18\x01 \x01(\tB\x06\xaa\xbb\x18\x028\x01H\x00R\tstackName\x88\x01\x01\x124\n" +
@@ -6802,8 +6861,8 @@ const file_postern_cloudformation_v1_cloudformation_proto_rawDesc = "" +
 	"\x10stack_policy_url\x18\r \x01(\tB\x19\xaa\xbb\x18\x15\n" +
 	"\x0eStackPolicyURLX\x01`\x80(H\bR\x0estackPolicyUrl\x88\x01\x01\x12C\n" +
 	"\x11notification_arns\x18\x0e \x03(\tB\x16\xaa\xbb\x18\x12\n" +
-	"\x10NotificationARNsR\x10notificationArns\x122\n" +
-	"\x04tags\x18\x0f \x03(\v2\x1e.postern.cloudformation.v1.TagR\x04tags\x12.\n" +
+	"\x10NotificationARNsR\x10notificationArns\x123\n" +
+	"\x04tags\x18\x0f \x01(\v2\x1f.postern.cloudformation.v1.TagsR\x04tags\x12.\n" +
 	"\x10disable_rollback\x18\x10 \x01(\bH\tR\x0fdisableRollback\x88\x01\x01\x12Z\n" +
 	"\x14client_request_token\x18\x11 \x01(\tB#\xaa\xbb\x18\x1f2\x18[a-zA-Z0-9][-a-zA-Z0-9]*X\x01`\x80\x01H\n" +
 	"R\x12clientRequestToken\x88\x01\x01\x12:\n" +
@@ -7246,7 +7305,7 @@ const file_postern_cloudformation_v1_cloudformation_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x10\n" +
 	"\x0e_resource_typeB\x16\n" +
-	"\x14_logical_resource_id\"\xde\f\n" +
+	"\x14_logical_resource_id\"\xdf\f\n" +
 	"\x16CreateChangeSetRequest\x12z\n" +
 	"\n" +
 	"stack_name\x18\x01 \x01(\tBV\xaa\xbb\x18R2L([a-zA-Z][-a-zA-Z0-9]*)|(arn:\\b(aws|aws-us-gov|aws-cn)\\b:[-a-zA-Z0-9:/._+]*)8\x01X\x01H\x00R\tstackName\x88\x01\x01\x124\n" +
@@ -7265,8 +7324,8 @@ const file_postern_cloudformation_v1_cloudformation_proto_rawDesc = "" +
 	"\x16rollback_configuration\x18\t \x01(\v20.postern.cloudformation.v1.RollbackConfigurationR\x15rollbackConfiguration\x12C\n" +
 	"\x11notification_arns\x18\n" +
 	" \x03(\tB\x16\xaa\xbb\x18\x12\n" +
-	"\x10NotificationARNsR\x10notificationArns\x122\n" +
-	"\x04tags\x18\v \x03(\v2\x1e.postern.cloudformation.v1.TagR\x04tags\x12O\n" +
+	"\x10NotificationARNsR\x10notificationArns\x123\n" +
+	"\x04tags\x18\v \x01(\v2\x1f.postern.cloudformation.v1.TagsR\x04tags\x12O\n" +
 	"\x0fchange_set_name\x18\f \x01(\tB\"\xaa\xbb\x18\x1e2\x15[a-zA-Z][-a-zA-Z0-9]*8\x01X\x01`\x80\x01H\x05R\rchangeSetName\x88\x01\x01\x121\n" +
 	"\fclient_token\x18\r \x01(\tB\t\xaa\xbb\x18\x05X\x01`\x80\x01H\x06R\vclientToken\x88\x01\x01\x120\n" +
 	"\vdescription\x18\x0e \x01(\tB\t\xaa\xbb\x18\x05X\x01`\x80\bH\aR\vdescription\x88\x01\x01\x12+\n" +
@@ -7734,228 +7793,230 @@ func file_postern_cloudformation_v1_cloudformation_proto_rawDescGZIP() []byte {
 	return file_postern_cloudformation_v1_cloudformation_proto_rawDescData
 }
 
-var file_postern_cloudformation_v1_cloudformation_proto_msgTypes = make([]protoimpl.MessageInfo, 93)
+var file_postern_cloudformation_v1_cloudformation_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
 var file_postern_cloudformation_v1_cloudformation_proto_goTypes = []any{
 	(*Parameter)(nil),                                 // 0: postern.cloudformation.v1.Parameter
 	(*RollbackTrigger)(nil),                           // 1: postern.cloudformation.v1.RollbackTrigger
 	(*RollbackConfiguration)(nil),                     // 2: postern.cloudformation.v1.RollbackConfiguration
 	(*Tag)(nil),                                       // 3: postern.cloudformation.v1.Tag
 	(*DeploymentConfig)(nil),                          // 4: postern.cloudformation.v1.DeploymentConfig
-	(*CreateStackRequest)(nil),                        // 5: postern.cloudformation.v1.CreateStackRequest
-	(*CreateStackResponse)(nil),                       // 6: postern.cloudformation.v1.CreateStackResponse
-	(*UpdateStackRequest)(nil),                        // 7: postern.cloudformation.v1.UpdateStackRequest
-	(*UpdateStackResponse)(nil),                       // 8: postern.cloudformation.v1.UpdateStackResponse
-	(*DeleteStackRequest)(nil),                        // 9: postern.cloudformation.v1.DeleteStackRequest
-	(*DescribeStacksRequest)(nil),                     // 10: postern.cloudformation.v1.DescribeStacksRequest
-	(*Output)(nil),                                    // 11: postern.cloudformation.v1.Output
-	(*StackDriftInformation)(nil),                     // 12: postern.cloudformation.v1.StackDriftInformation
-	(*OperationEntry)(nil),                            // 13: postern.cloudformation.v1.OperationEntry
-	(*Stack)(nil),                                     // 14: postern.cloudformation.v1.Stack
-	(*DescribeStacksResponse)(nil),                    // 15: postern.cloudformation.v1.DescribeStacksResponse
-	(*ListStacksRequest)(nil),                         // 16: postern.cloudformation.v1.ListStacksRequest
-	(*StackDriftInformationSummary)(nil),              // 17: postern.cloudformation.v1.StackDriftInformationSummary
-	(*StackSummary)(nil),                              // 18: postern.cloudformation.v1.StackSummary
-	(*ListStacksResponse)(nil),                        // 19: postern.cloudformation.v1.ListStacksResponse
-	(*DescribeStackEventsRequest)(nil),                // 20: postern.cloudformation.v1.DescribeStackEventsRequest
-	(*StackEvent)(nil),                                // 21: postern.cloudformation.v1.StackEvent
-	(*DescribeStackEventsResponse)(nil),               // 22: postern.cloudformation.v1.DescribeStackEventsResponse
-	(*DescribeStackResourceRequest)(nil),              // 23: postern.cloudformation.v1.DescribeStackResourceRequest
-	(*StackResourceDriftInformation)(nil),             // 24: postern.cloudformation.v1.StackResourceDriftInformation
-	(*ModuleInfo)(nil),                                // 25: postern.cloudformation.v1.ModuleInfo
-	(*StackResourceDetail)(nil),                       // 26: postern.cloudformation.v1.StackResourceDetail
-	(*DescribeStackResourceResponse)(nil),             // 27: postern.cloudformation.v1.DescribeStackResourceResponse
-	(*DescribeStackResourcesRequest)(nil),             // 28: postern.cloudformation.v1.DescribeStackResourcesRequest
-	(*StackResource)(nil),                             // 29: postern.cloudformation.v1.StackResource
-	(*DescribeStackResourcesResponse)(nil),            // 30: postern.cloudformation.v1.DescribeStackResourcesResponse
-	(*ListStackResourcesRequest)(nil),                 // 31: postern.cloudformation.v1.ListStackResourcesRequest
-	(*StackResourceDriftInformationSummary)(nil),      // 32: postern.cloudformation.v1.StackResourceDriftInformationSummary
-	(*StackResourceSummary)(nil),                      // 33: postern.cloudformation.v1.StackResourceSummary
-	(*ListStackResourcesResponse)(nil),                // 34: postern.cloudformation.v1.ListStackResourcesResponse
-	(*GetTemplateRequest)(nil),                        // 35: postern.cloudformation.v1.GetTemplateRequest
-	(*GetTemplateResponse)(nil),                       // 36: postern.cloudformation.v1.GetTemplateResponse
-	(*TemplateSummaryConfig)(nil),                     // 37: postern.cloudformation.v1.TemplateSummaryConfig
-	(*GetTemplateSummaryRequest)(nil),                 // 38: postern.cloudformation.v1.GetTemplateSummaryRequest
-	(*ParameterConstraints)(nil),                      // 39: postern.cloudformation.v1.ParameterConstraints
-	(*ParameterDeclaration)(nil),                      // 40: postern.cloudformation.v1.ParameterDeclaration
-	(*ResourceIdentifierSummary)(nil),                 // 41: postern.cloudformation.v1.ResourceIdentifierSummary
-	(*Warnings)(nil),                                  // 42: postern.cloudformation.v1.Warnings
-	(*GetTemplateSummaryResponse)(nil),                // 43: postern.cloudformation.v1.GetTemplateSummaryResponse
-	(*ValidateTemplateRequest)(nil),                   // 44: postern.cloudformation.v1.ValidateTemplateRequest
-	(*TemplateParameter)(nil),                         // 45: postern.cloudformation.v1.TemplateParameter
-	(*ValidateTemplateResponse)(nil),                  // 46: postern.cloudformation.v1.ValidateTemplateResponse
-	(*ResourceToImport)(nil),                          // 47: postern.cloudformation.v1.ResourceToImport
-	(*CreateChangeSetRequest)(nil),                    // 48: postern.cloudformation.v1.CreateChangeSetRequest
-	(*CreateChangeSetResponse)(nil),                   // 49: postern.cloudformation.v1.CreateChangeSetResponse
-	(*DescribeChangeSetRequest)(nil),                  // 50: postern.cloudformation.v1.DescribeChangeSetRequest
-	(*ResourceDriftIgnoredAttribute)(nil),             // 51: postern.cloudformation.v1.ResourceDriftIgnoredAttribute
-	(*LiveResourceDrift)(nil),                         // 52: postern.cloudformation.v1.LiveResourceDrift
-	(*ResourceTargetDefinition)(nil),                  // 53: postern.cloudformation.v1.ResourceTargetDefinition
-	(*ResourceChangeDetail)(nil),                      // 54: postern.cloudformation.v1.ResourceChangeDetail
-	(*ResourceChange)(nil),                            // 55: postern.cloudformation.v1.ResourceChange
-	(*Change)(nil),                                    // 56: postern.cloudformation.v1.Change
-	(*DescribeChangeSetResponse)(nil),                 // 57: postern.cloudformation.v1.DescribeChangeSetResponse
-	(*ExecuteChangeSetRequest)(nil),                   // 58: postern.cloudformation.v1.ExecuteChangeSetRequest
-	(*ExecuteChangeSetResponse)(nil),                  // 59: postern.cloudformation.v1.ExecuteChangeSetResponse
-	(*DeleteChangeSetRequest)(nil),                    // 60: postern.cloudformation.v1.DeleteChangeSetRequest
-	(*DeleteChangeSetResponse)(nil),                   // 61: postern.cloudformation.v1.DeleteChangeSetResponse
-	(*ListChangeSetsRequest)(nil),                     // 62: postern.cloudformation.v1.ListChangeSetsRequest
-	(*ChangeSetSummary)(nil),                          // 63: postern.cloudformation.v1.ChangeSetSummary
-	(*ListChangeSetsResponse)(nil),                    // 64: postern.cloudformation.v1.ListChangeSetsResponse
-	(*ListExportsRequest)(nil),                        // 65: postern.cloudformation.v1.ListExportsRequest
-	(*Export)(nil),                                    // 66: postern.cloudformation.v1.Export
-	(*ListExportsResponse)(nil),                       // 67: postern.cloudformation.v1.ListExportsResponse
-	(*ListImportsRequest)(nil),                        // 68: postern.cloudformation.v1.ListImportsRequest
-	(*ListImportsResponse)(nil),                       // 69: postern.cloudformation.v1.ListImportsResponse
-	(*CancelUpdateStackRequest)(nil),                  // 70: postern.cloudformation.v1.CancelUpdateStackRequest
-	(*ContinueUpdateRollbackRequest)(nil),             // 71: postern.cloudformation.v1.ContinueUpdateRollbackRequest
-	(*ContinueUpdateRollbackResponse)(nil),            // 72: postern.cloudformation.v1.ContinueUpdateRollbackResponse
-	(*RollbackStackRequest)(nil),                      // 73: postern.cloudformation.v1.RollbackStackRequest
-	(*RollbackStackResponse)(nil),                     // 74: postern.cloudformation.v1.RollbackStackResponse
-	(*UpdateTerminationProtectionRequest)(nil),        // 75: postern.cloudformation.v1.UpdateTerminationProtectionRequest
-	(*UpdateTerminationProtectionResponse)(nil),       // 76: postern.cloudformation.v1.UpdateTerminationProtectionResponse
-	(*SetStackPolicyRequest)(nil),                     // 77: postern.cloudformation.v1.SetStackPolicyRequest
-	(*GetStackPolicyRequest)(nil),                     // 78: postern.cloudformation.v1.GetStackPolicyRequest
-	(*GetStackPolicyResponse)(nil),                    // 79: postern.cloudformation.v1.GetStackPolicyResponse
-	(*DetectStackDriftRequest)(nil),                   // 80: postern.cloudformation.v1.DetectStackDriftRequest
-	(*DetectStackDriftResponse)(nil),                  // 81: postern.cloudformation.v1.DetectStackDriftResponse
-	(*DetectStackResourceDriftRequest)(nil),           // 82: postern.cloudformation.v1.DetectStackResourceDriftRequest
-	(*DetectStackResourceDriftResponse)(nil),          // 83: postern.cloudformation.v1.DetectStackResourceDriftResponse
-	(*DescribeStackDriftDetectionStatusRequest)(nil),  // 84: postern.cloudformation.v1.DescribeStackDriftDetectionStatusRequest
-	(*DescribeStackDriftDetectionStatusResponse)(nil), // 85: postern.cloudformation.v1.DescribeStackDriftDetectionStatusResponse
-	(*DescribeStackResourceDriftsRequest)(nil),        // 86: postern.cloudformation.v1.DescribeStackResourceDriftsRequest
-	(*PhysicalResourceIdContextKeyValuePair)(nil),     // 87: postern.cloudformation.v1.PhysicalResourceIdContextKeyValuePair
-	(*PropertyDifference)(nil),                        // 88: postern.cloudformation.v1.PropertyDifference
-	(*StackResourceDrift)(nil),                        // 89: postern.cloudformation.v1.StackResourceDrift
-	(*DescribeStackResourceDriftsResponse)(nil),       // 90: postern.cloudformation.v1.DescribeStackResourceDriftsResponse
-	(*EmptyResponse)(nil),                             // 91: postern.cloudformation.v1.EmptyResponse
-	nil,                                               // 92: postern.cloudformation.v1.ResourceToImport.ResourceIdentifierEntry
+	(*Tags)(nil),                                      // 5: postern.cloudformation.v1.Tags
+	(*CreateStackRequest)(nil),                        // 6: postern.cloudformation.v1.CreateStackRequest
+	(*CreateStackResponse)(nil),                       // 7: postern.cloudformation.v1.CreateStackResponse
+	(*UpdateStackRequest)(nil),                        // 8: postern.cloudformation.v1.UpdateStackRequest
+	(*UpdateStackResponse)(nil),                       // 9: postern.cloudformation.v1.UpdateStackResponse
+	(*DeleteStackRequest)(nil),                        // 10: postern.cloudformation.v1.DeleteStackRequest
+	(*DescribeStacksRequest)(nil),                     // 11: postern.cloudformation.v1.DescribeStacksRequest
+	(*Output)(nil),                                    // 12: postern.cloudformation.v1.Output
+	(*StackDriftInformation)(nil),                     // 13: postern.cloudformation.v1.StackDriftInformation
+	(*OperationEntry)(nil),                            // 14: postern.cloudformation.v1.OperationEntry
+	(*Stack)(nil),                                     // 15: postern.cloudformation.v1.Stack
+	(*DescribeStacksResponse)(nil),                    // 16: postern.cloudformation.v1.DescribeStacksResponse
+	(*ListStacksRequest)(nil),                         // 17: postern.cloudformation.v1.ListStacksRequest
+	(*StackDriftInformationSummary)(nil),              // 18: postern.cloudformation.v1.StackDriftInformationSummary
+	(*StackSummary)(nil),                              // 19: postern.cloudformation.v1.StackSummary
+	(*ListStacksResponse)(nil),                        // 20: postern.cloudformation.v1.ListStacksResponse
+	(*DescribeStackEventsRequest)(nil),                // 21: postern.cloudformation.v1.DescribeStackEventsRequest
+	(*StackEvent)(nil),                                // 22: postern.cloudformation.v1.StackEvent
+	(*DescribeStackEventsResponse)(nil),               // 23: postern.cloudformation.v1.DescribeStackEventsResponse
+	(*DescribeStackResourceRequest)(nil),              // 24: postern.cloudformation.v1.DescribeStackResourceRequest
+	(*StackResourceDriftInformation)(nil),             // 25: postern.cloudformation.v1.StackResourceDriftInformation
+	(*ModuleInfo)(nil),                                // 26: postern.cloudformation.v1.ModuleInfo
+	(*StackResourceDetail)(nil),                       // 27: postern.cloudformation.v1.StackResourceDetail
+	(*DescribeStackResourceResponse)(nil),             // 28: postern.cloudformation.v1.DescribeStackResourceResponse
+	(*DescribeStackResourcesRequest)(nil),             // 29: postern.cloudformation.v1.DescribeStackResourcesRequest
+	(*StackResource)(nil),                             // 30: postern.cloudformation.v1.StackResource
+	(*DescribeStackResourcesResponse)(nil),            // 31: postern.cloudformation.v1.DescribeStackResourcesResponse
+	(*ListStackResourcesRequest)(nil),                 // 32: postern.cloudformation.v1.ListStackResourcesRequest
+	(*StackResourceDriftInformationSummary)(nil),      // 33: postern.cloudformation.v1.StackResourceDriftInformationSummary
+	(*StackResourceSummary)(nil),                      // 34: postern.cloudformation.v1.StackResourceSummary
+	(*ListStackResourcesResponse)(nil),                // 35: postern.cloudformation.v1.ListStackResourcesResponse
+	(*GetTemplateRequest)(nil),                        // 36: postern.cloudformation.v1.GetTemplateRequest
+	(*GetTemplateResponse)(nil),                       // 37: postern.cloudformation.v1.GetTemplateResponse
+	(*TemplateSummaryConfig)(nil),                     // 38: postern.cloudformation.v1.TemplateSummaryConfig
+	(*GetTemplateSummaryRequest)(nil),                 // 39: postern.cloudformation.v1.GetTemplateSummaryRequest
+	(*ParameterConstraints)(nil),                      // 40: postern.cloudformation.v1.ParameterConstraints
+	(*ParameterDeclaration)(nil),                      // 41: postern.cloudformation.v1.ParameterDeclaration
+	(*ResourceIdentifierSummary)(nil),                 // 42: postern.cloudformation.v1.ResourceIdentifierSummary
+	(*Warnings)(nil),                                  // 43: postern.cloudformation.v1.Warnings
+	(*GetTemplateSummaryResponse)(nil),                // 44: postern.cloudformation.v1.GetTemplateSummaryResponse
+	(*ValidateTemplateRequest)(nil),                   // 45: postern.cloudformation.v1.ValidateTemplateRequest
+	(*TemplateParameter)(nil),                         // 46: postern.cloudformation.v1.TemplateParameter
+	(*ValidateTemplateResponse)(nil),                  // 47: postern.cloudformation.v1.ValidateTemplateResponse
+	(*ResourceToImport)(nil),                          // 48: postern.cloudformation.v1.ResourceToImport
+	(*CreateChangeSetRequest)(nil),                    // 49: postern.cloudformation.v1.CreateChangeSetRequest
+	(*CreateChangeSetResponse)(nil),                   // 50: postern.cloudformation.v1.CreateChangeSetResponse
+	(*DescribeChangeSetRequest)(nil),                  // 51: postern.cloudformation.v1.DescribeChangeSetRequest
+	(*ResourceDriftIgnoredAttribute)(nil),             // 52: postern.cloudformation.v1.ResourceDriftIgnoredAttribute
+	(*LiveResourceDrift)(nil),                         // 53: postern.cloudformation.v1.LiveResourceDrift
+	(*ResourceTargetDefinition)(nil),                  // 54: postern.cloudformation.v1.ResourceTargetDefinition
+	(*ResourceChangeDetail)(nil),                      // 55: postern.cloudformation.v1.ResourceChangeDetail
+	(*ResourceChange)(nil),                            // 56: postern.cloudformation.v1.ResourceChange
+	(*Change)(nil),                                    // 57: postern.cloudformation.v1.Change
+	(*DescribeChangeSetResponse)(nil),                 // 58: postern.cloudformation.v1.DescribeChangeSetResponse
+	(*ExecuteChangeSetRequest)(nil),                   // 59: postern.cloudformation.v1.ExecuteChangeSetRequest
+	(*ExecuteChangeSetResponse)(nil),                  // 60: postern.cloudformation.v1.ExecuteChangeSetResponse
+	(*DeleteChangeSetRequest)(nil),                    // 61: postern.cloudformation.v1.DeleteChangeSetRequest
+	(*DeleteChangeSetResponse)(nil),                   // 62: postern.cloudformation.v1.DeleteChangeSetResponse
+	(*ListChangeSetsRequest)(nil),                     // 63: postern.cloudformation.v1.ListChangeSetsRequest
+	(*ChangeSetSummary)(nil),                          // 64: postern.cloudformation.v1.ChangeSetSummary
+	(*ListChangeSetsResponse)(nil),                    // 65: postern.cloudformation.v1.ListChangeSetsResponse
+	(*ListExportsRequest)(nil),                        // 66: postern.cloudformation.v1.ListExportsRequest
+	(*Export)(nil),                                    // 67: postern.cloudformation.v1.Export
+	(*ListExportsResponse)(nil),                       // 68: postern.cloudformation.v1.ListExportsResponse
+	(*ListImportsRequest)(nil),                        // 69: postern.cloudformation.v1.ListImportsRequest
+	(*ListImportsResponse)(nil),                       // 70: postern.cloudformation.v1.ListImportsResponse
+	(*CancelUpdateStackRequest)(nil),                  // 71: postern.cloudformation.v1.CancelUpdateStackRequest
+	(*ContinueUpdateRollbackRequest)(nil),             // 72: postern.cloudformation.v1.ContinueUpdateRollbackRequest
+	(*ContinueUpdateRollbackResponse)(nil),            // 73: postern.cloudformation.v1.ContinueUpdateRollbackResponse
+	(*RollbackStackRequest)(nil),                      // 74: postern.cloudformation.v1.RollbackStackRequest
+	(*RollbackStackResponse)(nil),                     // 75: postern.cloudformation.v1.RollbackStackResponse
+	(*UpdateTerminationProtectionRequest)(nil),        // 76: postern.cloudformation.v1.UpdateTerminationProtectionRequest
+	(*UpdateTerminationProtectionResponse)(nil),       // 77: postern.cloudformation.v1.UpdateTerminationProtectionResponse
+	(*SetStackPolicyRequest)(nil),                     // 78: postern.cloudformation.v1.SetStackPolicyRequest
+	(*GetStackPolicyRequest)(nil),                     // 79: postern.cloudformation.v1.GetStackPolicyRequest
+	(*GetStackPolicyResponse)(nil),                    // 80: postern.cloudformation.v1.GetStackPolicyResponse
+	(*DetectStackDriftRequest)(nil),                   // 81: postern.cloudformation.v1.DetectStackDriftRequest
+	(*DetectStackDriftResponse)(nil),                  // 82: postern.cloudformation.v1.DetectStackDriftResponse
+	(*DetectStackResourceDriftRequest)(nil),           // 83: postern.cloudformation.v1.DetectStackResourceDriftRequest
+	(*DetectStackResourceDriftResponse)(nil),          // 84: postern.cloudformation.v1.DetectStackResourceDriftResponse
+	(*DescribeStackDriftDetectionStatusRequest)(nil),  // 85: postern.cloudformation.v1.DescribeStackDriftDetectionStatusRequest
+	(*DescribeStackDriftDetectionStatusResponse)(nil), // 86: postern.cloudformation.v1.DescribeStackDriftDetectionStatusResponse
+	(*DescribeStackResourceDriftsRequest)(nil),        // 87: postern.cloudformation.v1.DescribeStackResourceDriftsRequest
+	(*PhysicalResourceIdContextKeyValuePair)(nil),     // 88: postern.cloudformation.v1.PhysicalResourceIdContextKeyValuePair
+	(*PropertyDifference)(nil),                        // 89: postern.cloudformation.v1.PropertyDifference
+	(*StackResourceDrift)(nil),                        // 90: postern.cloudformation.v1.StackResourceDrift
+	(*DescribeStackResourceDriftsResponse)(nil),       // 91: postern.cloudformation.v1.DescribeStackResourceDriftsResponse
+	(*EmptyResponse)(nil),                             // 92: postern.cloudformation.v1.EmptyResponse
+	nil,                                               // 93: postern.cloudformation.v1.ResourceToImport.ResourceIdentifierEntry
 }
 var file_postern_cloudformation_v1_cloudformation_proto_depIdxs = []int32{
 	1,  // 0: postern.cloudformation.v1.RollbackConfiguration.rollback_triggers:type_name -> postern.cloudformation.v1.RollbackTrigger
-	0,  // 1: postern.cloudformation.v1.CreateStackRequest.parameters:type_name -> postern.cloudformation.v1.Parameter
-	2,  // 2: postern.cloudformation.v1.CreateStackRequest.rollback_configuration:type_name -> postern.cloudformation.v1.RollbackConfiguration
-	3,  // 3: postern.cloudformation.v1.CreateStackRequest.tags:type_name -> postern.cloudformation.v1.Tag
-	4,  // 4: postern.cloudformation.v1.CreateStackRequest.deployment_config:type_name -> postern.cloudformation.v1.DeploymentConfig
-	0,  // 5: postern.cloudformation.v1.UpdateStackRequest.parameters:type_name -> postern.cloudformation.v1.Parameter
-	2,  // 6: postern.cloudformation.v1.UpdateStackRequest.rollback_configuration:type_name -> postern.cloudformation.v1.RollbackConfiguration
-	3,  // 7: postern.cloudformation.v1.UpdateStackRequest.tags:type_name -> postern.cloudformation.v1.Tag
-	4,  // 8: postern.cloudformation.v1.UpdateStackRequest.deployment_config:type_name -> postern.cloudformation.v1.DeploymentConfig
-	4,  // 9: postern.cloudformation.v1.DeleteStackRequest.deployment_config:type_name -> postern.cloudformation.v1.DeploymentConfig
-	0,  // 10: postern.cloudformation.v1.Stack.parameters:type_name -> postern.cloudformation.v1.Parameter
-	2,  // 11: postern.cloudformation.v1.Stack.rollback_configuration:type_name -> postern.cloudformation.v1.RollbackConfiguration
-	11, // 12: postern.cloudformation.v1.Stack.outputs:type_name -> postern.cloudformation.v1.Output
-	3,  // 13: postern.cloudformation.v1.Stack.tags:type_name -> postern.cloudformation.v1.Tag
-	12, // 14: postern.cloudformation.v1.Stack.drift_information:type_name -> postern.cloudformation.v1.StackDriftInformation
-	13, // 15: postern.cloudformation.v1.Stack.last_operations:type_name -> postern.cloudformation.v1.OperationEntry
-	14, // 16: postern.cloudformation.v1.DescribeStacksResponse.stacks:type_name -> postern.cloudformation.v1.Stack
-	17, // 17: postern.cloudformation.v1.StackSummary.drift_information:type_name -> postern.cloudformation.v1.StackDriftInformationSummary
-	13, // 18: postern.cloudformation.v1.StackSummary.last_operations:type_name -> postern.cloudformation.v1.OperationEntry
-	18, // 19: postern.cloudformation.v1.ListStacksResponse.stack_summaries:type_name -> postern.cloudformation.v1.StackSummary
-	21, // 20: postern.cloudformation.v1.DescribeStackEventsResponse.stack_events:type_name -> postern.cloudformation.v1.StackEvent
-	24, // 21: postern.cloudformation.v1.StackResourceDetail.drift_information:type_name -> postern.cloudformation.v1.StackResourceDriftInformation
-	25, // 22: postern.cloudformation.v1.StackResourceDetail.module_info:type_name -> postern.cloudformation.v1.ModuleInfo
-	26, // 23: postern.cloudformation.v1.DescribeStackResourceResponse.stack_resource_detail:type_name -> postern.cloudformation.v1.StackResourceDetail
-	24, // 24: postern.cloudformation.v1.StackResource.drift_information:type_name -> postern.cloudformation.v1.StackResourceDriftInformation
-	25, // 25: postern.cloudformation.v1.StackResource.module_info:type_name -> postern.cloudformation.v1.ModuleInfo
-	29, // 26: postern.cloudformation.v1.DescribeStackResourcesResponse.stack_resources:type_name -> postern.cloudformation.v1.StackResource
-	32, // 27: postern.cloudformation.v1.StackResourceSummary.drift_information:type_name -> postern.cloudformation.v1.StackResourceDriftInformationSummary
-	25, // 28: postern.cloudformation.v1.StackResourceSummary.module_info:type_name -> postern.cloudformation.v1.ModuleInfo
-	33, // 29: postern.cloudformation.v1.ListStackResourcesResponse.stack_resource_summaries:type_name -> postern.cloudformation.v1.StackResourceSummary
-	37, // 30: postern.cloudformation.v1.GetTemplateSummaryRequest.template_summary_config:type_name -> postern.cloudformation.v1.TemplateSummaryConfig
-	39, // 31: postern.cloudformation.v1.ParameterDeclaration.parameter_constraints:type_name -> postern.cloudformation.v1.ParameterConstraints
-	40, // 32: postern.cloudformation.v1.GetTemplateSummaryResponse.parameters:type_name -> postern.cloudformation.v1.ParameterDeclaration
-	41, // 33: postern.cloudformation.v1.GetTemplateSummaryResponse.resource_identifier_summaries:type_name -> postern.cloudformation.v1.ResourceIdentifierSummary
-	42, // 34: postern.cloudformation.v1.GetTemplateSummaryResponse.warnings:type_name -> postern.cloudformation.v1.Warnings
-	45, // 35: postern.cloudformation.v1.ValidateTemplateResponse.parameters:type_name -> postern.cloudformation.v1.TemplateParameter
-	92, // 36: postern.cloudformation.v1.ResourceToImport.resource_identifier:type_name -> postern.cloudformation.v1.ResourceToImport.ResourceIdentifierEntry
-	0,  // 37: postern.cloudformation.v1.CreateChangeSetRequest.parameters:type_name -> postern.cloudformation.v1.Parameter
-	2,  // 38: postern.cloudformation.v1.CreateChangeSetRequest.rollback_configuration:type_name -> postern.cloudformation.v1.RollbackConfiguration
-	3,  // 39: postern.cloudformation.v1.CreateChangeSetRequest.tags:type_name -> postern.cloudformation.v1.Tag
-	47, // 40: postern.cloudformation.v1.CreateChangeSetRequest.resources_to_import:type_name -> postern.cloudformation.v1.ResourceToImport
-	4,  // 41: postern.cloudformation.v1.CreateChangeSetRequest.deployment_config:type_name -> postern.cloudformation.v1.DeploymentConfig
-	52, // 42: postern.cloudformation.v1.ResourceTargetDefinition.drift:type_name -> postern.cloudformation.v1.LiveResourceDrift
-	53, // 43: postern.cloudformation.v1.ResourceChangeDetail.target:type_name -> postern.cloudformation.v1.ResourceTargetDefinition
-	51, // 44: postern.cloudformation.v1.ResourceChange.resource_drift_ignored_attributes:type_name -> postern.cloudformation.v1.ResourceDriftIgnoredAttribute
-	54, // 45: postern.cloudformation.v1.ResourceChange.details:type_name -> postern.cloudformation.v1.ResourceChangeDetail
-	25, // 46: postern.cloudformation.v1.ResourceChange.module_info:type_name -> postern.cloudformation.v1.ModuleInfo
-	55, // 47: postern.cloudformation.v1.Change.resource_change:type_name -> postern.cloudformation.v1.ResourceChange
-	0,  // 48: postern.cloudformation.v1.DescribeChangeSetResponse.parameters:type_name -> postern.cloudformation.v1.Parameter
-	2,  // 49: postern.cloudformation.v1.DescribeChangeSetResponse.rollback_configuration:type_name -> postern.cloudformation.v1.RollbackConfiguration
-	3,  // 50: postern.cloudformation.v1.DescribeChangeSetResponse.tags:type_name -> postern.cloudformation.v1.Tag
-	56, // 51: postern.cloudformation.v1.DescribeChangeSetResponse.changes:type_name -> postern.cloudformation.v1.Change
-	4,  // 52: postern.cloudformation.v1.ExecuteChangeSetRequest.deployment_config:type_name -> postern.cloudformation.v1.DeploymentConfig
-	63, // 53: postern.cloudformation.v1.ListChangeSetsResponse.summaries:type_name -> postern.cloudformation.v1.ChangeSetSummary
-	66, // 54: postern.cloudformation.v1.ListExportsResponse.exports:type_name -> postern.cloudformation.v1.Export
-	4,  // 55: postern.cloudformation.v1.ContinueUpdateRollbackRequest.deployment_config:type_name -> postern.cloudformation.v1.DeploymentConfig
-	4,  // 56: postern.cloudformation.v1.RollbackStackRequest.deployment_config:type_name -> postern.cloudformation.v1.DeploymentConfig
-	89, // 57: postern.cloudformation.v1.DetectStackResourceDriftResponse.stack_resource_drift:type_name -> postern.cloudformation.v1.StackResourceDrift
-	87, // 58: postern.cloudformation.v1.StackResourceDrift.physical_resource_id_context:type_name -> postern.cloudformation.v1.PhysicalResourceIdContextKeyValuePair
-	88, // 59: postern.cloudformation.v1.StackResourceDrift.property_differences:type_name -> postern.cloudformation.v1.PropertyDifference
-	25, // 60: postern.cloudformation.v1.StackResourceDrift.module_info:type_name -> postern.cloudformation.v1.ModuleInfo
-	89, // 61: postern.cloudformation.v1.DescribeStackResourceDriftsResponse.stack_resource_drifts:type_name -> postern.cloudformation.v1.StackResourceDrift
-	5,  // 62: postern.cloudformation.v1.CloudFormation.CreateStack:input_type -> postern.cloudformation.v1.CreateStackRequest
-	7,  // 63: postern.cloudformation.v1.CloudFormation.UpdateStack:input_type -> postern.cloudformation.v1.UpdateStackRequest
-	9,  // 64: postern.cloudformation.v1.CloudFormation.DeleteStack:input_type -> postern.cloudformation.v1.DeleteStackRequest
-	10, // 65: postern.cloudformation.v1.CloudFormation.DescribeStacks:input_type -> postern.cloudformation.v1.DescribeStacksRequest
-	16, // 66: postern.cloudformation.v1.CloudFormation.ListStacks:input_type -> postern.cloudformation.v1.ListStacksRequest
-	20, // 67: postern.cloudformation.v1.CloudFormation.DescribeStackEvents:input_type -> postern.cloudformation.v1.DescribeStackEventsRequest
-	23, // 68: postern.cloudformation.v1.CloudFormation.DescribeStackResource:input_type -> postern.cloudformation.v1.DescribeStackResourceRequest
-	28, // 69: postern.cloudformation.v1.CloudFormation.DescribeStackResources:input_type -> postern.cloudformation.v1.DescribeStackResourcesRequest
-	31, // 70: postern.cloudformation.v1.CloudFormation.ListStackResources:input_type -> postern.cloudformation.v1.ListStackResourcesRequest
-	35, // 71: postern.cloudformation.v1.CloudFormation.GetTemplate:input_type -> postern.cloudformation.v1.GetTemplateRequest
-	38, // 72: postern.cloudformation.v1.CloudFormation.GetTemplateSummary:input_type -> postern.cloudformation.v1.GetTemplateSummaryRequest
-	44, // 73: postern.cloudformation.v1.CloudFormation.ValidateTemplate:input_type -> postern.cloudformation.v1.ValidateTemplateRequest
-	48, // 74: postern.cloudformation.v1.CloudFormation.CreateChangeSet:input_type -> postern.cloudformation.v1.CreateChangeSetRequest
-	50, // 75: postern.cloudformation.v1.CloudFormation.DescribeChangeSet:input_type -> postern.cloudformation.v1.DescribeChangeSetRequest
-	58, // 76: postern.cloudformation.v1.CloudFormation.ExecuteChangeSet:input_type -> postern.cloudformation.v1.ExecuteChangeSetRequest
-	60, // 77: postern.cloudformation.v1.CloudFormation.DeleteChangeSet:input_type -> postern.cloudformation.v1.DeleteChangeSetRequest
-	62, // 78: postern.cloudformation.v1.CloudFormation.ListChangeSets:input_type -> postern.cloudformation.v1.ListChangeSetsRequest
-	65, // 79: postern.cloudformation.v1.CloudFormation.ListExports:input_type -> postern.cloudformation.v1.ListExportsRequest
-	68, // 80: postern.cloudformation.v1.CloudFormation.ListImports:input_type -> postern.cloudformation.v1.ListImportsRequest
-	70, // 81: postern.cloudformation.v1.CloudFormation.CancelUpdateStack:input_type -> postern.cloudformation.v1.CancelUpdateStackRequest
-	71, // 82: postern.cloudformation.v1.CloudFormation.ContinueUpdateRollback:input_type -> postern.cloudformation.v1.ContinueUpdateRollbackRequest
-	73, // 83: postern.cloudformation.v1.CloudFormation.RollbackStack:input_type -> postern.cloudformation.v1.RollbackStackRequest
-	75, // 84: postern.cloudformation.v1.CloudFormation.UpdateTerminationProtection:input_type -> postern.cloudformation.v1.UpdateTerminationProtectionRequest
-	77, // 85: postern.cloudformation.v1.CloudFormation.SetStackPolicy:input_type -> postern.cloudformation.v1.SetStackPolicyRequest
-	78, // 86: postern.cloudformation.v1.CloudFormation.GetStackPolicy:input_type -> postern.cloudformation.v1.GetStackPolicyRequest
-	80, // 87: postern.cloudformation.v1.CloudFormation.DetectStackDrift:input_type -> postern.cloudformation.v1.DetectStackDriftRequest
-	82, // 88: postern.cloudformation.v1.CloudFormation.DetectStackResourceDrift:input_type -> postern.cloudformation.v1.DetectStackResourceDriftRequest
-	84, // 89: postern.cloudformation.v1.CloudFormation.DescribeStackDriftDetectionStatus:input_type -> postern.cloudformation.v1.DescribeStackDriftDetectionStatusRequest
-	86, // 90: postern.cloudformation.v1.CloudFormation.DescribeStackResourceDrifts:input_type -> postern.cloudformation.v1.DescribeStackResourceDriftsRequest
-	6,  // 91: postern.cloudformation.v1.CloudFormation.CreateStack:output_type -> postern.cloudformation.v1.CreateStackResponse
-	8,  // 92: postern.cloudformation.v1.CloudFormation.UpdateStack:output_type -> postern.cloudformation.v1.UpdateStackResponse
-	91, // 93: postern.cloudformation.v1.CloudFormation.DeleteStack:output_type -> postern.cloudformation.v1.EmptyResponse
-	15, // 94: postern.cloudformation.v1.CloudFormation.DescribeStacks:output_type -> postern.cloudformation.v1.DescribeStacksResponse
-	19, // 95: postern.cloudformation.v1.CloudFormation.ListStacks:output_type -> postern.cloudformation.v1.ListStacksResponse
-	22, // 96: postern.cloudformation.v1.CloudFormation.DescribeStackEvents:output_type -> postern.cloudformation.v1.DescribeStackEventsResponse
-	27, // 97: postern.cloudformation.v1.CloudFormation.DescribeStackResource:output_type -> postern.cloudformation.v1.DescribeStackResourceResponse
-	30, // 98: postern.cloudformation.v1.CloudFormation.DescribeStackResources:output_type -> postern.cloudformation.v1.DescribeStackResourcesResponse
-	34, // 99: postern.cloudformation.v1.CloudFormation.ListStackResources:output_type -> postern.cloudformation.v1.ListStackResourcesResponse
-	36, // 100: postern.cloudformation.v1.CloudFormation.GetTemplate:output_type -> postern.cloudformation.v1.GetTemplateResponse
-	43, // 101: postern.cloudformation.v1.CloudFormation.GetTemplateSummary:output_type -> postern.cloudformation.v1.GetTemplateSummaryResponse
-	46, // 102: postern.cloudformation.v1.CloudFormation.ValidateTemplate:output_type -> postern.cloudformation.v1.ValidateTemplateResponse
-	49, // 103: postern.cloudformation.v1.CloudFormation.CreateChangeSet:output_type -> postern.cloudformation.v1.CreateChangeSetResponse
-	57, // 104: postern.cloudformation.v1.CloudFormation.DescribeChangeSet:output_type -> postern.cloudformation.v1.DescribeChangeSetResponse
-	59, // 105: postern.cloudformation.v1.CloudFormation.ExecuteChangeSet:output_type -> postern.cloudformation.v1.ExecuteChangeSetResponse
-	61, // 106: postern.cloudformation.v1.CloudFormation.DeleteChangeSet:output_type -> postern.cloudformation.v1.DeleteChangeSetResponse
-	64, // 107: postern.cloudformation.v1.CloudFormation.ListChangeSets:output_type -> postern.cloudformation.v1.ListChangeSetsResponse
-	67, // 108: postern.cloudformation.v1.CloudFormation.ListExports:output_type -> postern.cloudformation.v1.ListExportsResponse
-	69, // 109: postern.cloudformation.v1.CloudFormation.ListImports:output_type -> postern.cloudformation.v1.ListImportsResponse
-	91, // 110: postern.cloudformation.v1.CloudFormation.CancelUpdateStack:output_type -> postern.cloudformation.v1.EmptyResponse
-	72, // 111: postern.cloudformation.v1.CloudFormation.ContinueUpdateRollback:output_type -> postern.cloudformation.v1.ContinueUpdateRollbackResponse
-	74, // 112: postern.cloudformation.v1.CloudFormation.RollbackStack:output_type -> postern.cloudformation.v1.RollbackStackResponse
-	76, // 113: postern.cloudformation.v1.CloudFormation.UpdateTerminationProtection:output_type -> postern.cloudformation.v1.UpdateTerminationProtectionResponse
-	91, // 114: postern.cloudformation.v1.CloudFormation.SetStackPolicy:output_type -> postern.cloudformation.v1.EmptyResponse
-	79, // 115: postern.cloudformation.v1.CloudFormation.GetStackPolicy:output_type -> postern.cloudformation.v1.GetStackPolicyResponse
-	81, // 116: postern.cloudformation.v1.CloudFormation.DetectStackDrift:output_type -> postern.cloudformation.v1.DetectStackDriftResponse
-	83, // 117: postern.cloudformation.v1.CloudFormation.DetectStackResourceDrift:output_type -> postern.cloudformation.v1.DetectStackResourceDriftResponse
-	85, // 118: postern.cloudformation.v1.CloudFormation.DescribeStackDriftDetectionStatus:output_type -> postern.cloudformation.v1.DescribeStackDriftDetectionStatusResponse
-	90, // 119: postern.cloudformation.v1.CloudFormation.DescribeStackResourceDrifts:output_type -> postern.cloudformation.v1.DescribeStackResourceDriftsResponse
-	91, // [91:120] is the sub-list for method output_type
-	62, // [62:91] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	3,  // 1: postern.cloudformation.v1.Tags.items:type_name -> postern.cloudformation.v1.Tag
+	0,  // 2: postern.cloudformation.v1.CreateStackRequest.parameters:type_name -> postern.cloudformation.v1.Parameter
+	2,  // 3: postern.cloudformation.v1.CreateStackRequest.rollback_configuration:type_name -> postern.cloudformation.v1.RollbackConfiguration
+	5,  // 4: postern.cloudformation.v1.CreateStackRequest.tags:type_name -> postern.cloudformation.v1.Tags
+	4,  // 5: postern.cloudformation.v1.CreateStackRequest.deployment_config:type_name -> postern.cloudformation.v1.DeploymentConfig
+	0,  // 6: postern.cloudformation.v1.UpdateStackRequest.parameters:type_name -> postern.cloudformation.v1.Parameter
+	2,  // 7: postern.cloudformation.v1.UpdateStackRequest.rollback_configuration:type_name -> postern.cloudformation.v1.RollbackConfiguration
+	5,  // 8: postern.cloudformation.v1.UpdateStackRequest.tags:type_name -> postern.cloudformation.v1.Tags
+	4,  // 9: postern.cloudformation.v1.UpdateStackRequest.deployment_config:type_name -> postern.cloudformation.v1.DeploymentConfig
+	4,  // 10: postern.cloudformation.v1.DeleteStackRequest.deployment_config:type_name -> postern.cloudformation.v1.DeploymentConfig
+	0,  // 11: postern.cloudformation.v1.Stack.parameters:type_name -> postern.cloudformation.v1.Parameter
+	2,  // 12: postern.cloudformation.v1.Stack.rollback_configuration:type_name -> postern.cloudformation.v1.RollbackConfiguration
+	12, // 13: postern.cloudformation.v1.Stack.outputs:type_name -> postern.cloudformation.v1.Output
+	3,  // 14: postern.cloudformation.v1.Stack.tags:type_name -> postern.cloudformation.v1.Tag
+	13, // 15: postern.cloudformation.v1.Stack.drift_information:type_name -> postern.cloudformation.v1.StackDriftInformation
+	14, // 16: postern.cloudformation.v1.Stack.last_operations:type_name -> postern.cloudformation.v1.OperationEntry
+	15, // 17: postern.cloudformation.v1.DescribeStacksResponse.stacks:type_name -> postern.cloudformation.v1.Stack
+	18, // 18: postern.cloudformation.v1.StackSummary.drift_information:type_name -> postern.cloudformation.v1.StackDriftInformationSummary
+	14, // 19: postern.cloudformation.v1.StackSummary.last_operations:type_name -> postern.cloudformation.v1.OperationEntry
+	19, // 20: postern.cloudformation.v1.ListStacksResponse.stack_summaries:type_name -> postern.cloudformation.v1.StackSummary
+	22, // 21: postern.cloudformation.v1.DescribeStackEventsResponse.stack_events:type_name -> postern.cloudformation.v1.StackEvent
+	25, // 22: postern.cloudformation.v1.StackResourceDetail.drift_information:type_name -> postern.cloudformation.v1.StackResourceDriftInformation
+	26, // 23: postern.cloudformation.v1.StackResourceDetail.module_info:type_name -> postern.cloudformation.v1.ModuleInfo
+	27, // 24: postern.cloudformation.v1.DescribeStackResourceResponse.stack_resource_detail:type_name -> postern.cloudformation.v1.StackResourceDetail
+	25, // 25: postern.cloudformation.v1.StackResource.drift_information:type_name -> postern.cloudformation.v1.StackResourceDriftInformation
+	26, // 26: postern.cloudformation.v1.StackResource.module_info:type_name -> postern.cloudformation.v1.ModuleInfo
+	30, // 27: postern.cloudformation.v1.DescribeStackResourcesResponse.stack_resources:type_name -> postern.cloudformation.v1.StackResource
+	33, // 28: postern.cloudformation.v1.StackResourceSummary.drift_information:type_name -> postern.cloudformation.v1.StackResourceDriftInformationSummary
+	26, // 29: postern.cloudformation.v1.StackResourceSummary.module_info:type_name -> postern.cloudformation.v1.ModuleInfo
+	34, // 30: postern.cloudformation.v1.ListStackResourcesResponse.stack_resource_summaries:type_name -> postern.cloudformation.v1.StackResourceSummary
+	38, // 31: postern.cloudformation.v1.GetTemplateSummaryRequest.template_summary_config:type_name -> postern.cloudformation.v1.TemplateSummaryConfig
+	40, // 32: postern.cloudformation.v1.ParameterDeclaration.parameter_constraints:type_name -> postern.cloudformation.v1.ParameterConstraints
+	41, // 33: postern.cloudformation.v1.GetTemplateSummaryResponse.parameters:type_name -> postern.cloudformation.v1.ParameterDeclaration
+	42, // 34: postern.cloudformation.v1.GetTemplateSummaryResponse.resource_identifier_summaries:type_name -> postern.cloudformation.v1.ResourceIdentifierSummary
+	43, // 35: postern.cloudformation.v1.GetTemplateSummaryResponse.warnings:type_name -> postern.cloudformation.v1.Warnings
+	46, // 36: postern.cloudformation.v1.ValidateTemplateResponse.parameters:type_name -> postern.cloudformation.v1.TemplateParameter
+	93, // 37: postern.cloudformation.v1.ResourceToImport.resource_identifier:type_name -> postern.cloudformation.v1.ResourceToImport.ResourceIdentifierEntry
+	0,  // 38: postern.cloudformation.v1.CreateChangeSetRequest.parameters:type_name -> postern.cloudformation.v1.Parameter
+	2,  // 39: postern.cloudformation.v1.CreateChangeSetRequest.rollback_configuration:type_name -> postern.cloudformation.v1.RollbackConfiguration
+	5,  // 40: postern.cloudformation.v1.CreateChangeSetRequest.tags:type_name -> postern.cloudformation.v1.Tags
+	48, // 41: postern.cloudformation.v1.CreateChangeSetRequest.resources_to_import:type_name -> postern.cloudformation.v1.ResourceToImport
+	4,  // 42: postern.cloudformation.v1.CreateChangeSetRequest.deployment_config:type_name -> postern.cloudformation.v1.DeploymentConfig
+	53, // 43: postern.cloudformation.v1.ResourceTargetDefinition.drift:type_name -> postern.cloudformation.v1.LiveResourceDrift
+	54, // 44: postern.cloudformation.v1.ResourceChangeDetail.target:type_name -> postern.cloudformation.v1.ResourceTargetDefinition
+	52, // 45: postern.cloudformation.v1.ResourceChange.resource_drift_ignored_attributes:type_name -> postern.cloudformation.v1.ResourceDriftIgnoredAttribute
+	55, // 46: postern.cloudformation.v1.ResourceChange.details:type_name -> postern.cloudformation.v1.ResourceChangeDetail
+	26, // 47: postern.cloudformation.v1.ResourceChange.module_info:type_name -> postern.cloudformation.v1.ModuleInfo
+	56, // 48: postern.cloudformation.v1.Change.resource_change:type_name -> postern.cloudformation.v1.ResourceChange
+	0,  // 49: postern.cloudformation.v1.DescribeChangeSetResponse.parameters:type_name -> postern.cloudformation.v1.Parameter
+	2,  // 50: postern.cloudformation.v1.DescribeChangeSetResponse.rollback_configuration:type_name -> postern.cloudformation.v1.RollbackConfiguration
+	3,  // 51: postern.cloudformation.v1.DescribeChangeSetResponse.tags:type_name -> postern.cloudformation.v1.Tag
+	57, // 52: postern.cloudformation.v1.DescribeChangeSetResponse.changes:type_name -> postern.cloudformation.v1.Change
+	4,  // 53: postern.cloudformation.v1.ExecuteChangeSetRequest.deployment_config:type_name -> postern.cloudformation.v1.DeploymentConfig
+	64, // 54: postern.cloudformation.v1.ListChangeSetsResponse.summaries:type_name -> postern.cloudformation.v1.ChangeSetSummary
+	67, // 55: postern.cloudformation.v1.ListExportsResponse.exports:type_name -> postern.cloudformation.v1.Export
+	4,  // 56: postern.cloudformation.v1.ContinueUpdateRollbackRequest.deployment_config:type_name -> postern.cloudformation.v1.DeploymentConfig
+	4,  // 57: postern.cloudformation.v1.RollbackStackRequest.deployment_config:type_name -> postern.cloudformation.v1.DeploymentConfig
+	90, // 58: postern.cloudformation.v1.DetectStackResourceDriftResponse.stack_resource_drift:type_name -> postern.cloudformation.v1.StackResourceDrift
+	88, // 59: postern.cloudformation.v1.StackResourceDrift.physical_resource_id_context:type_name -> postern.cloudformation.v1.PhysicalResourceIdContextKeyValuePair
+	89, // 60: postern.cloudformation.v1.StackResourceDrift.property_differences:type_name -> postern.cloudformation.v1.PropertyDifference
+	26, // 61: postern.cloudformation.v1.StackResourceDrift.module_info:type_name -> postern.cloudformation.v1.ModuleInfo
+	90, // 62: postern.cloudformation.v1.DescribeStackResourceDriftsResponse.stack_resource_drifts:type_name -> postern.cloudformation.v1.StackResourceDrift
+	6,  // 63: postern.cloudformation.v1.CloudFormation.CreateStack:input_type -> postern.cloudformation.v1.CreateStackRequest
+	8,  // 64: postern.cloudformation.v1.CloudFormation.UpdateStack:input_type -> postern.cloudformation.v1.UpdateStackRequest
+	10, // 65: postern.cloudformation.v1.CloudFormation.DeleteStack:input_type -> postern.cloudformation.v1.DeleteStackRequest
+	11, // 66: postern.cloudformation.v1.CloudFormation.DescribeStacks:input_type -> postern.cloudformation.v1.DescribeStacksRequest
+	17, // 67: postern.cloudformation.v1.CloudFormation.ListStacks:input_type -> postern.cloudformation.v1.ListStacksRequest
+	21, // 68: postern.cloudformation.v1.CloudFormation.DescribeStackEvents:input_type -> postern.cloudformation.v1.DescribeStackEventsRequest
+	24, // 69: postern.cloudformation.v1.CloudFormation.DescribeStackResource:input_type -> postern.cloudformation.v1.DescribeStackResourceRequest
+	29, // 70: postern.cloudformation.v1.CloudFormation.DescribeStackResources:input_type -> postern.cloudformation.v1.DescribeStackResourcesRequest
+	32, // 71: postern.cloudformation.v1.CloudFormation.ListStackResources:input_type -> postern.cloudformation.v1.ListStackResourcesRequest
+	36, // 72: postern.cloudformation.v1.CloudFormation.GetTemplate:input_type -> postern.cloudformation.v1.GetTemplateRequest
+	39, // 73: postern.cloudformation.v1.CloudFormation.GetTemplateSummary:input_type -> postern.cloudformation.v1.GetTemplateSummaryRequest
+	45, // 74: postern.cloudformation.v1.CloudFormation.ValidateTemplate:input_type -> postern.cloudformation.v1.ValidateTemplateRequest
+	49, // 75: postern.cloudformation.v1.CloudFormation.CreateChangeSet:input_type -> postern.cloudformation.v1.CreateChangeSetRequest
+	51, // 76: postern.cloudformation.v1.CloudFormation.DescribeChangeSet:input_type -> postern.cloudformation.v1.DescribeChangeSetRequest
+	59, // 77: postern.cloudformation.v1.CloudFormation.ExecuteChangeSet:input_type -> postern.cloudformation.v1.ExecuteChangeSetRequest
+	61, // 78: postern.cloudformation.v1.CloudFormation.DeleteChangeSet:input_type -> postern.cloudformation.v1.DeleteChangeSetRequest
+	63, // 79: postern.cloudformation.v1.CloudFormation.ListChangeSets:input_type -> postern.cloudformation.v1.ListChangeSetsRequest
+	66, // 80: postern.cloudformation.v1.CloudFormation.ListExports:input_type -> postern.cloudformation.v1.ListExportsRequest
+	69, // 81: postern.cloudformation.v1.CloudFormation.ListImports:input_type -> postern.cloudformation.v1.ListImportsRequest
+	71, // 82: postern.cloudformation.v1.CloudFormation.CancelUpdateStack:input_type -> postern.cloudformation.v1.CancelUpdateStackRequest
+	72, // 83: postern.cloudformation.v1.CloudFormation.ContinueUpdateRollback:input_type -> postern.cloudformation.v1.ContinueUpdateRollbackRequest
+	74, // 84: postern.cloudformation.v1.CloudFormation.RollbackStack:input_type -> postern.cloudformation.v1.RollbackStackRequest
+	76, // 85: postern.cloudformation.v1.CloudFormation.UpdateTerminationProtection:input_type -> postern.cloudformation.v1.UpdateTerminationProtectionRequest
+	78, // 86: postern.cloudformation.v1.CloudFormation.SetStackPolicy:input_type -> postern.cloudformation.v1.SetStackPolicyRequest
+	79, // 87: postern.cloudformation.v1.CloudFormation.GetStackPolicy:input_type -> postern.cloudformation.v1.GetStackPolicyRequest
+	81, // 88: postern.cloudformation.v1.CloudFormation.DetectStackDrift:input_type -> postern.cloudformation.v1.DetectStackDriftRequest
+	83, // 89: postern.cloudformation.v1.CloudFormation.DetectStackResourceDrift:input_type -> postern.cloudformation.v1.DetectStackResourceDriftRequest
+	85, // 90: postern.cloudformation.v1.CloudFormation.DescribeStackDriftDetectionStatus:input_type -> postern.cloudformation.v1.DescribeStackDriftDetectionStatusRequest
+	87, // 91: postern.cloudformation.v1.CloudFormation.DescribeStackResourceDrifts:input_type -> postern.cloudformation.v1.DescribeStackResourceDriftsRequest
+	7,  // 92: postern.cloudformation.v1.CloudFormation.CreateStack:output_type -> postern.cloudformation.v1.CreateStackResponse
+	9,  // 93: postern.cloudformation.v1.CloudFormation.UpdateStack:output_type -> postern.cloudformation.v1.UpdateStackResponse
+	92, // 94: postern.cloudformation.v1.CloudFormation.DeleteStack:output_type -> postern.cloudformation.v1.EmptyResponse
+	16, // 95: postern.cloudformation.v1.CloudFormation.DescribeStacks:output_type -> postern.cloudformation.v1.DescribeStacksResponse
+	20, // 96: postern.cloudformation.v1.CloudFormation.ListStacks:output_type -> postern.cloudformation.v1.ListStacksResponse
+	23, // 97: postern.cloudformation.v1.CloudFormation.DescribeStackEvents:output_type -> postern.cloudformation.v1.DescribeStackEventsResponse
+	28, // 98: postern.cloudformation.v1.CloudFormation.DescribeStackResource:output_type -> postern.cloudformation.v1.DescribeStackResourceResponse
+	31, // 99: postern.cloudformation.v1.CloudFormation.DescribeStackResources:output_type -> postern.cloudformation.v1.DescribeStackResourcesResponse
+	35, // 100: postern.cloudformation.v1.CloudFormation.ListStackResources:output_type -> postern.cloudformation.v1.ListStackResourcesResponse
+	37, // 101: postern.cloudformation.v1.CloudFormation.GetTemplate:output_type -> postern.cloudformation.v1.GetTemplateResponse
+	44, // 102: postern.cloudformation.v1.CloudFormation.GetTemplateSummary:output_type -> postern.cloudformation.v1.GetTemplateSummaryResponse
+	47, // 103: postern.cloudformation.v1.CloudFormation.ValidateTemplate:output_type -> postern.cloudformation.v1.ValidateTemplateResponse
+	50, // 104: postern.cloudformation.v1.CloudFormation.CreateChangeSet:output_type -> postern.cloudformation.v1.CreateChangeSetResponse
+	58, // 105: postern.cloudformation.v1.CloudFormation.DescribeChangeSet:output_type -> postern.cloudformation.v1.DescribeChangeSetResponse
+	60, // 106: postern.cloudformation.v1.CloudFormation.ExecuteChangeSet:output_type -> postern.cloudformation.v1.ExecuteChangeSetResponse
+	62, // 107: postern.cloudformation.v1.CloudFormation.DeleteChangeSet:output_type -> postern.cloudformation.v1.DeleteChangeSetResponse
+	65, // 108: postern.cloudformation.v1.CloudFormation.ListChangeSets:output_type -> postern.cloudformation.v1.ListChangeSetsResponse
+	68, // 109: postern.cloudformation.v1.CloudFormation.ListExports:output_type -> postern.cloudformation.v1.ListExportsResponse
+	70, // 110: postern.cloudformation.v1.CloudFormation.ListImports:output_type -> postern.cloudformation.v1.ListImportsResponse
+	92, // 111: postern.cloudformation.v1.CloudFormation.CancelUpdateStack:output_type -> postern.cloudformation.v1.EmptyResponse
+	73, // 112: postern.cloudformation.v1.CloudFormation.ContinueUpdateRollback:output_type -> postern.cloudformation.v1.ContinueUpdateRollbackResponse
+	75, // 113: postern.cloudformation.v1.CloudFormation.RollbackStack:output_type -> postern.cloudformation.v1.RollbackStackResponse
+	77, // 114: postern.cloudformation.v1.CloudFormation.UpdateTerminationProtection:output_type -> postern.cloudformation.v1.UpdateTerminationProtectionResponse
+	92, // 115: postern.cloudformation.v1.CloudFormation.SetStackPolicy:output_type -> postern.cloudformation.v1.EmptyResponse
+	80, // 116: postern.cloudformation.v1.CloudFormation.GetStackPolicy:output_type -> postern.cloudformation.v1.GetStackPolicyResponse
+	82, // 117: postern.cloudformation.v1.CloudFormation.DetectStackDrift:output_type -> postern.cloudformation.v1.DetectStackDriftResponse
+	84, // 118: postern.cloudformation.v1.CloudFormation.DetectStackResourceDrift:output_type -> postern.cloudformation.v1.DetectStackResourceDriftResponse
+	86, // 119: postern.cloudformation.v1.CloudFormation.DescribeStackDriftDetectionStatus:output_type -> postern.cloudformation.v1.DescribeStackDriftDetectionStatusResponse
+	91, // 120: postern.cloudformation.v1.CloudFormation.DescribeStackResourceDrifts:output_type -> postern.cloudformation.v1.DescribeStackResourceDriftsResponse
+	92, // [92:121] is the sub-list for method output_type
+	63, // [63:92] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_postern_cloudformation_v1_cloudformation_proto_init() }
@@ -7968,7 +8029,6 @@ func file_postern_cloudformation_v1_cloudformation_proto_init() {
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[2].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[3].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[4].OneofWrappers = []any{}
-	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[5].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[6].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[7].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[8].OneofWrappers = []any{}
@@ -7990,9 +8050,9 @@ func file_postern_cloudformation_v1_cloudformation_proto_init() {
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[24].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[25].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[26].OneofWrappers = []any{}
-	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[28].OneofWrappers = []any{}
+	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[27].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[29].OneofWrappers = []any{}
-	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[31].OneofWrappers = []any{}
+	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[30].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[32].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[33].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[34].OneofWrappers = []any{}
@@ -8000,9 +8060,9 @@ func file_postern_cloudformation_v1_cloudformation_proto_init() {
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[36].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[37].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[38].OneofWrappers = []any{}
-	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[40].OneofWrappers = []any{}
+	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[39].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[41].OneofWrappers = []any{}
-	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[43].OneofWrappers = []any{}
+	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[42].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[44].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[45].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[46].OneofWrappers = []any{}
@@ -8042,20 +8102,21 @@ func file_postern_cloudformation_v1_cloudformation_proto_init() {
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[80].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[81].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[82].OneofWrappers = []any{}
-	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[84].OneofWrappers = []any{}
+	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[83].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[85].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[86].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[87].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[88].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[89].OneofWrappers = []any{}
 	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[90].OneofWrappers = []any{}
+	file_postern_cloudformation_v1_cloudformation_proto_msgTypes[91].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_cloudformation_v1_cloudformation_proto_rawDesc), len(file_postern_cloudformation_v1_cloudformation_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   93,
+			NumMessages:   94,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

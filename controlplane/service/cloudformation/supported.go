@@ -1,0 +1,87 @@
+package cloudformation
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/service"
+	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
+)
+
+// skipUnknown is the tag of a stack that does without the resources and properties that Postern lacks.
+const skipUnknown = "postern:skip-unknown"
+
+// maxNested is the number of resources in a stack and all those inside it.
+const maxNested = 2500
+
+// survey collects what a stack, and the stacks inside it, can't have.
+type survey struct {
+	server            *Server
+	ctx               context.Context
+	count             int
+	kinds             values
+	resources, others []string // logical ids with their types, and paths of properties
+}
+
+// supported names all that a stack can't have, before anything is made.
+func (s *Server) supported(ctx context.Context, scope *scope, tags []*cfnv1.Tag) error {
+	found := &survey{server: s, ctx: ctx, kinds: values{}}
+	if found.add(scope, ""); found.count > maxNested {
+		return invalid("The stack and those inside it have more than %d resources: does one include itself?", maxNested)
+	}
+	var mistakes []string
+	if found.resources != nil {
+		mistakes = append(mistakes, fmt.Sprintf("Template format error: Unrecognized resource types: [%s]. Postern lacks those of %s.",
+			strings.Join(keysOf(found.kinds), ", "), strings.Join(found.resources, ", ")))
+	}
+	if found.others != nil {
+		mistakes = append(mistakes, fmt.Sprintf("Property validation failure: [Encountered unsupported properties: [%s]].", strings.Join(found.others, ", ")))
+	}
+	if mistakes == nil || s.cfg.Cluster.StaleView().Settings().GetSkipUnknown() ||
+		slices.ContainsFunc(tags, func(t *cfnv1.Tag) bool { return t.GetKey() == skipUnknown && t.GetValue() == "true" }) {
+		return nil
+	}
+	return invalid("%s Nothing was made. With the tag %s=true, or with --skip-unknown when Postern starts, the stack does without them", strings.Join(mistakes, " "), skipUnknown)
+}
+
+// add looks at the resources of a template. Its other mistakes are left to the deployment.
+func (x *survey) add(scope *scope, prefix string) {
+	for _, id := range slices.Sorted(maps.Keys(scope.t.resources)) {
+		d := scope.t.resources[id]
+		if x.count++; x.count > maxNested {
+			return
+		}
+		if _, known := rows[d.kind]; !known && !isCustom(d.kind) {
+			x.kinds[d.kind], x.resources = true, append(x.resources, prefix+id+" ("+d.kind+")")
+		}
+		evaluated, _ := scope.evaluate(d.properties)
+		properties, strange, _ := schemaOf(d.kind).typed(mapOf(evaluated))
+		for _, path := range strange {
+			x.others = append(x.others, prefix+id+"."+path)
+		}
+		if address, known := properties["TemplateURL"].(string); known && d.kind == nestedStack {
+			x.addNested(scope, address, mapOf(properties["Parameters"]), prefix+id+".")
+		}
+	}
+}
+
+func (x *survey) addNested(outer *scope, address string, given values, prefix string) {
+	body, _ := x.server.templateText(x.ctx, "", address) // without which there is nothing to parse
+	t, err := parse(body)
+	if err != nil {
+		return
+	}
+	scope := x.server.scopeOf(service.CallerOf(x.ctx), &cfnv1.Stack{StackName: new(asText(outer.values["AWS::StackName"]))}, t, nil)
+	for name, declared := range t.parameters {
+		scope.values[name] = unknown{}
+		if value, known := text(or(given[name], declared["Default"])); known {
+			scope.values[name] = t.parameterValue(name, value)
+		}
+	}
+	if _, err := x.server.transform(x.ctx, scope); err == nil && scope.applyConditions() == nil {
+		x.add(scope, prefix)
+	}
+}

@@ -1,0 +1,113 @@
+package controlplane
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	cloudformationv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
+	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
+)
+
+// What a stack inside another one replaces stays until the outer one has succeeded.
+func TestNestedStacks(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	const inner = `
+Parameters: {Block: {Type: String}}
+Resources:
+  Vpc: {Type: AWS::EC2::VPC, Properties: {CidrBlock: !Ref Block}}
+Outputs: {Vpc: {Value: !Ref Vpc}}`
+	const middle = `
+Parameters: {Block: {Type: String}}
+Resources:
+  Inner: {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: "https://s3.amazonaws.com/templates/inner", Parameters: {Block: !Ref Block}}}
+Outputs: {Vpc: {Value: !GetAtt Inner.Outputs.Vpc}}`
+	const outer = `
+Parameters: {Block: {Type: String}}
+Outputs: {Vpc: {Value: !GetAtt Middle.Outputs.Vpc}}
+Resources:
+  Middle: {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: "https://s3.amazonaws.com/templates/middle", Parameters: {Block: !Ref Block}}}
+  It: {Type: AWS::EC2::RouteTable, Properties: {VpcId: !GetAtt Middle.Outputs.Vpc}}`
+	for _, put := range [][2]string{{"", ""}, {"/inner", inner}, {"/middle", middle}} {
+		s.put("/templates"+put[0], put[1])
+	}
+	s.deploy("first", "Resources:"+aVPC, "CREATE_COMPLETE")
+	s.delete("first", "DELETE_COMPLETE")
+	nothing := s.made()
+	s.deploy("outer", outer, "CREATE_COMPLETE", "Block", "10.1.0.0/16")
+	before, vpc := s.made(), s.describe("outer").GetOutputs()[0].GetOutputValue()
+	s.deploy("outer", outer+fails, "UPDATE_ROLLBACK_COMPLETE", "Block", "10.2.0.0/16")
+	if s.has("rolled back", before); s.describe("outer").GetOutputs()[0].GetOutputValue() != vpc {
+		t.Errorf("the outputs are %v instead of %s", s.describe("outer").GetOutputs(), vpc)
+	}
+	s.deploy("outer", outer, "UPDATE_ROLLBACK_COMPLETE", "Block", "nonsense")
+	if s.has("refused inside", before); !strings.Contains(s.reasons("outer"), "was not successfully updated: The following resource(s) failed to update: [Inner]") {
+		t.Error(s.reasons("outer"))
+	}
+	s.deploy("outer", outer, "UPDATE_COMPLETE", "Block", "10.2.0.0/16")
+	all, err := s.DescribeStacks(t.Context(), &cloudformationv1.DescribeStacksRequest{})
+	if err != nil || len(all.GetStacks()) != 3 || slices.ContainsFunc(all.GetStacks(), func(one *cloudformationv1.Stack) bool {
+		return one.GetStackStatus() != "UPDATE_COMPLETE" || one.GetStackStatusReason() != ""
+	}) {
+		t.Errorf("%v, %v", all, err)
+	}
+	before = s.made()
+	s.put("/templates/inner", strings.Replace(inner, "!Ref Block", "!Ref Block, EnableDnsHostnames: true", 1))
+	if s.deploy("outer", outer, "UPDATE_COMPLETE", "Block", "10.2.0.0/16"); slices.Equal(s.made(), before) {
+		t.Error("another template under the same URL has changed nothing")
+	}
+	s.put("/templates/inner", inner)
+	s.delete("outer", "DELETE_COMPLETE")
+	s.has("deleted", nothing)
+}
+
+// A stack inside another one names that, tags its resources as its own, and may do what that may.
+func TestNestedStackKnowsItsParent(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	id := strings.Repeat("Long", 20)
+	around := func(key string) string {
+		return "Resources: {" + id + ": {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: 'https://templates.s3.amazonaws.com/" + key + "'}}}"
+	}
+	for _, put := range [][2]string{{"", ""}, {"/inner", "Resources:" + aRole}, {"/middle", around("inner")}} {
+		s.put("/templates"+put[0], put[1])
+	}
+	if err := s.create("unasked", around("inner")); err != nil {
+		t.Fatal(err)
+	}
+	if s.ends("unasked", "ROLLBACK_COMPLETE"); !strings.Contains(s.reasons("unasked"), "Requires capabilities : [CAPABILITY_NAMED_IAM]") {
+		t.Error(s.reasons("unasked"))
+	}
+	s.deploy("outer", around("middle"), "CREATE_COMPLETE")
+	middle := s.physical("outer", id)
+	inner := s.describe(s.physical(middle, id))
+	if inner.GetParentId() != middle || inner.GetRootId() != s.describe("outer").GetStackId() || len(inner.GetStackName()) > 128 || len(inner.GetTags()) > 0 {
+		t.Error(inner)
+	}
+	if made := s.made(); !slices.ContainsFunc(made, func(line string) bool { return strings.HasSuffix(line, ".value = Role") }) {
+		t.Errorf("no tag has the logical id of the role: %v", made)
+	}
+}
+
+// A rollback that fails inside a nested stack goes on without the resource that it is told to skip.
+func TestNestedRollbackContinues(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s.put("/templates", "")
+	s.put("/templates/inner", "Parameters: {Policy: {Type: String}}\nResources:\n  Role: {Type: AWS::IAM::Role, Properties: {"+trust+", ManagedPolicyArns: [!Ref Policy]}}")
+	const outer = `
+Parameters: {Policy: {Type: String}}
+Resources:
+  It: {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: "https://templates.s3.amazonaws.com/inner", Parameters: {Policy: !Ref Policy}}}`
+	iam := iamv1.NewIAMClient(s.node.Conn())
+	own, err := iam.CreatePolicy(t.Context(), &iamv1.CreatePolicyRequest{PolicyName: new("own"), PolicyDocument: new(`{"Statement": {"Effect": "Allow", "Action": "*", "Resource": "*"}}`)})
+	s.must(nil, err)
+	s.deploy("outer", outer, "CREATE_COMPLETE", "Policy", own.GetPolicy().GetArn())
+	inner := s.physical("outer", "It")
+	s.must(iam.DetachRolePolicy(t.Context(), &iamv1.DetachRolePolicyRequest{RoleName: new(s.physical(inner, "Role")), PolicyArn: own.GetPolicy().Arn}))
+	s.must(iam.DeletePolicy(t.Context(), &iamv1.DeletePolicyRequest{PolicyArn: own.GetPolicy().Arn}))
+	s.deploy("outer", outer+fails, "UPDATE_ROLLBACK_FAILED", "Policy", managed+"ReadOnlyAccess")
+	s.must(s.ContinueUpdateRollback(t.Context(), &cloudformationv1.ContinueUpdateRollbackRequest{StackName: new("outer")}))
+	s.ends("outer", "UPDATE_ROLLBACK_FAILED")
+	s.must(s.ContinueUpdateRollback(t.Context(), &cloudformationv1.ContinueUpdateRollbackRequest{StackName: new("outer"), ResourcesToSkip: []string{s.describe(inner).GetStackName() + ".Role"}}))
+	s.ends("outer", "UPDATE_ROLLBACK_COMPLETE")
+	s.ends(inner, "UPDATE_ROLLBACK_COMPLETE")
+}

@@ -1,0 +1,138 @@
+package controlplane
+
+import (
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	cloudformationv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
+	ssmv1 "github.com/posternhq/postern/proto/postern/ssm/v1"
+)
+
+const aParameter = "\n  It: {Type: AWS::SSM::Parameter, Properties: {Name: it, Type: String, Value: x}}\n"
+
+// What AWS refuses before it makes anything is refused at once.
+func TestStackIsRefused(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	if _, err := ssmv1.NewSSMClient(s.node.Conn()).PutParameter(t.Context(), &ssmv1.PutParameterRequest{Name: new("secret"), Type: new("SecureString"), Value: new("sesame")}); err != nil {
+		t.Fatal(err)
+	}
+	s.put("/templates", "")
+	const itself = "Resources: {Again: {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: 'https://templates.s3.amazonaws.com/itself'}}}"
+	s.put("/templates/itself", itself)
+	loop := "{}"
+	for range 5 {
+		loop = "{'Fn::ForEach::L': [I, [a, b, c, d, e, f, g, h, i, j], " + loop + "]}"
+	}
+	const one = "\nResources:" + aParameter
+	for template, want := range map[string]string{
+		"Transform: AWS::LanguageExtensions" + one:                                                                                        "Requires capabilities : [CAPABILITY_AUTO_EXPAND]",
+		"Transform: AWS::LanguageExtensions\nOutputs: " + loop + one:                                                                      "Fn::ForEach repeats more than",
+		"Outputs: {O: {Value: !Length [a]}}" + one:                                                                                        "unsupported function: Fn::Length",
+		"Parameters: {P: {Type: List<Number>, Default: '1,a'}}" + one:                                                                     "Parameter 'P' must be a number.",
+		"Parameters: {P: {Type: AWS::SSM::Parameter::Name, Default: none}}" + one:                                                         "Unable to fetch parameters [none]",
+		"Parameters: {P: {Type: AWS::SSM::Parameter::Value<String>, Default: secret}}" + one:                                              "have types not supported",
+		"Conditions: {Never: !Equals [a, b]}\nOutputs: {O: {Value: !Ref Gone}}" + one + "  Gone: {Type: AWS::EC2::VPC, Condition: Never}": "Unresolved resource dependencies [Gone] in the Outputs block",
+		itself: "does one include itself?",
+	} {
+		s.refuses(s.create("shop", template), want)
+	}
+	s.refuses(s.create("a/b", one), "at 'stackName' failed to satisfy constraint")
+	if all, err := s.ListStacks(t.Context(), &cloudformationv1.ListStacksRequest{}); err != nil || len(all.GetStackSummaries()) > 0 {
+		t.Errorf("%v, %v", all, err)
+	}
+	s.deploy("shop", "Outputs: {O: {Value: '{{resolve:ssm-secure:secret}}'}}"+one, "CREATE_COMPLETE")
+	if shown := s.describe("shop").String(); strings.Contains(shown, "sesame") {
+		t.Error(shown)
+	}
+}
+
+// One list has all that Postern lacks, also in nested stacks. A tag makes the stack do without.
+func TestStackWithWhatPosternLacks(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s.put("/templates", "")
+	s.put("/templates/inner", `
+Parameters: {Kind: {Type: String}}
+Conditions: {Other: !Equals [!Ref Kind, other]}
+Resources: {Topic: {Type: AWS::SNS::Topic}, Unused: {Type: AWS::SNS::Topic, Condition: Other}}`)
+	const template = `
+Resources:
+  Queue: {Type: AWS::SQS::Queue}
+  Cluster: {Type: MongoDB::Atlas::Cluster}
+  Inner: {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: "https://templates.s3.amazonaws.com/inner", Parameters: {Kind: usual}}}
+  Api: {Type: AWS::ApiGateway::RestApi, Properties: {Name: shop, Description: !GetAtt Queue.Arn, Colour: red, EndpointConfiguration: {Types: [REGIONAL], Speed: high}}}`
+	s.refuses(s.create("shop", template), "Unrecognized resource types: [AWS::SNS::Topic, AWS::SQS::Queue, MongoDB::Atlas::Cluster]",
+		"Cluster (MongoDB::Atlas::Cluster), Inner.Topic (AWS::SNS::Topic), Queue (AWS::SQS::Queue).", "[Api.Colour, Api.EndpointConfiguration.Speed]")
+	tags := &cloudformationv1.Tags{Items: []*cloudformationv1.Tag{{Key: new("postern:skip-unknown"), Value: new("true")}}}
+	if _, err := s.CreateStack(t.Context(), &cloudformationv1.CreateStackRequest{StackName: new("shop"), TemplateBody: new(template), Tags: tags}); err != nil {
+		t.Fatal(err)
+	}
+	s.ends("shop", "CREATE_COMPLETE")
+	events, err := s.DescribeStackEvents(t.Context(), &cloudformationv1.DescribeStackEventsRequest{StackName: new("shop")})
+	for _, want := range []string{"Left out: Postern has no AWS::SQS::Queue.", "Without effect in Postern: Colour, EndpointConfiguration.Speed."} {
+		if !strings.Contains(events.String(), want) {
+			t.Errorf("the events lack %q: %v, %v", want, events, err)
+		}
+	}
+	s.deploy("shop", template+aParameter, "UPDATE_COMPLETE") // which names no tags, and so keeps them
+	status, body := s.send(http.MethodPost, "/", "cloudformation", "Action=UpdateStack&Version=2010-05-15&StackName=shop&Tags=&TemplateBody="+url.QueryEscape(template))
+	if status != http.StatusBadRequest || !strings.Contains(body, "Unrecognized resource types") {
+		t.Errorf("an empty list of tags has not removed them: %d %s", status, body)
+	}
+}
+
+// Rules may ask what the account has, and imports must exist.
+func TestStackPrerequisites(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s.deploy("net", `
+Outputs: {A: {Value: !Ref Vpc, Export: {Name: vpc}}, B: {Value: !Ref Other}, C: {Value: !Ref Subnet}}
+Resources:`+aVPC+`
+  Other: {Type: AWS::EC2::VPC, Properties: {CidrBlock: 10.8.0.0/16}}
+  Subnet: {Type: AWS::EC2::Subnet, Properties: {VpcId: !Ref Vpc, CidrBlock: 10.9.0.0/24, Tags: [{Key: tier, Value: inner}]}}`, "CREATE_COMPLETE")
+	ids := s.describe("net").GetOutputs()
+	vpc, other, subnet := ids[0].GetOutputValue(), ids[1].GetOutputValue(), ids[2].GetOutputValue()
+	const ruled = `
+Parameters: {Vpc: {Type: AWS::EC2::VPC::Id}, Subnets: {Type: List<AWS::EC2::Subnet::Id>}}
+Rules:
+  Network:
+    Assertions:
+      - {Assert: {Fn::Contains: [{Fn::RefAll: AWS::EC2::VPC::Id}, !Ref Vpc]}, AssertDescription: no such VPC}
+      - {Assert: {Fn::EachMemberEquals: [{Fn::ValueOf: [Subnets, VpcId]}, !Ref Vpc]}, AssertDescription: elsewhere}
+      - {Assert: {Fn::Contains: [{Fn::ValueOfAll: [AWS::EC2::Subnet::Id, Tags.tier]}, inner]}, AssertDescription: no tier}
+Outputs: {Zone: {Value: !Select [0, !GetAZs eu-west-1]}, Of: {Value: {Fn::GetStackOutput: {StackName: net, OutputName: B}}}}
+Resources:` + aParameter
+	s.refuses(s.create("ruled", ruled, "Vpc", "vpc-0123", "Subnets", subnet), "no such VPC")
+	s.refuses(s.create("ruled", ruled, "Vpc", other, "Subnets", subnet), "elsewhere")
+	s.deploy("ruled", ruled, "CREATE_COMPLETE", "Vpc", vpc, "Subnets", subnet)
+	if all := s.describe("ruled").GetOutputs(); all[0].GetOutputValue() != other || all[1].GetOutputValue() != "eu-west-1a" {
+		t.Error(all)
+	}
+
+	s.delete("net", "DELETE_COMPLETE")
+	if all, err := s.ListExports(t.Context(), &cloudformationv1.ListExportsRequest{}); err != nil || len(all.GetExports()) > 0 {
+		t.Errorf("a deleted stack exports %v, %v", all, err)
+	}
+	const user, want = "Outputs: {O: {Value: !ImportValue vpc}}\nResources:" + anAPI, "No export named vpc found"
+	made, err := s.CreateChangeSet(t.Context(), &cloudformationv1.CreateChangeSetRequest{StackName: new("user"), ChangeSetName: new("first"), ChangeSetType: new("CREATE"), TemplateBody: new(user)})
+	s.must(nil, err)
+	if set, err := s.DescribeChangeSet(t.Context(), &cloudformationv1.DescribeChangeSetRequest{ChangeSetName: made.Id}); set.GetStatus() != "FAILED" || set.GetStatusReason() != want {
+		t.Errorf("%v, %v, want %s", set, err, want)
+	}
+	if s.deploy("user", user, "ROLLBACK_COMPLETE"); s.reasons("user") != "\nuser ROLLBACK_IN_PROGRESS "+want+". Rollback requested by user." {
+		t.Error(s.reasons("user"))
+	}
+}
+
+// References may be to what a transform makes.
+func TestTemplateWithTransformIsValid(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	const template = "Outputs: {Api: {Value: !Ref ServerlessRestApi}}\nResources:" + aRole
+	_, err := s.ValidateTemplate(t.Context(), &cloudformationv1.ValidateTemplateRequest{TemplateBody: new(template)})
+	s.refuses(err, "Unresolved resource dependencies [ServerlessRestApi]")
+	valid, err := s.ValidateTemplate(t.Context(), &cloudformationv1.ValidateTemplateRequest{TemplateBody: new("Transform: AWS::Serverless-2016-10-31\n" + template)})
+	if err != nil || !slices.Equal(valid.GetCapabilities(), []string{"CAPABILITY_NAMED_IAM"}) {
+		t.Errorf("%v, %v", valid, err)
+	}
+}
