@@ -24,6 +24,8 @@ type Config struct {
 	Version string
 	// Env has variables beside those that each process gets, as KEY=VALUE. They win.
 	Env []string
+	// MemorySize is that in reports, in MB; 0 means 128. Nothing limits the memory.
+	MemorySize int32
 	// Timeout of one event; 0 means DefaultTimeout.
 	Timeout time.Duration
 	// Concurrency limits the processes, and so the events at the same time; 0 means
@@ -49,16 +51,6 @@ const (
 	idleTime = time.Minute
 )
 
-// Report says how an event ended.
-type Report struct {
-	RequestID string
-	Duration  time.Duration
-	// Memory is what the process uses, in bytes, 0 if nobody knows.
-	Memory int64
-	// Failure is the error object of a failed event, nil if the function answered.
-	Failure []byte
-}
-
 // Call is an event for the function.
 type Call struct {
 	Payload []byte
@@ -66,6 +58,8 @@ type Call struct {
 	ARN           string
 	TraceID       string
 	ClientContext string // base64
+	// Tail asks for the end of what the function prints meanwhile.
+	Tail bool
 }
 
 // Result is the function's answer.
@@ -73,6 +67,8 @@ type Result struct {
 	Payload []byte
 	// Failed means that Payload describes an error.
 	Failed bool
+	// Log is the end of what the function has printed, with its report, if the call asks for it.
+	Log []byte
 }
 
 // ErrClosed is returned for events after Close.
@@ -93,6 +89,7 @@ type Host struct {
 // New returns a Host without processes.
 func New(cfg Config) *Host {
 	cfg.Version = cmp.Or(cfg.Version, "$LATEST")
+	cfg.MemorySize = cmp.Or(cfg.MemorySize, 128)
 	cfg.Timeout = cmp.Or(cfg.Timeout, DefaultTimeout)
 	cfg.Concurrency = cmp.Or(cfg.Concurrency, DefaultConcurrency)
 	if cfg.Output == nil {

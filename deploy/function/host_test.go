@@ -33,6 +33,7 @@ type order struct {
 	Exit   int             // end the process with this status
 	Hang   bool            // never answer
 	Size   int             // answer with so many bytes
+	Print  string          // without a line end
 	Until  string          // answer when this file exists
 }
 
@@ -50,6 +51,7 @@ func handle() {
 		var o order
 		_ = json.NewDecoder(next.Body).Decode(&o)
 		id := next.Header.Get("Lambda-Runtime-Aws-Request-Id")
+		fmt.Print(o.Print)
 		answer, where := string(o.Answer), "/response"
 		switch {
 		case o.Exit != 0:
@@ -331,7 +333,10 @@ func TestTypeScript(t *testing.T) {
 
 func TestLines(t *testing.T) {
 	var out bytes.Buffer
-	l := lines{to: &out}
+	l, closeLines, err := newLines(&out)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, part := range []string{"a", "b\nc", "\n", "d"} {
 		if _, err := l.Write([]byte(part)); err != nil {
 			t.Fatal(err)
@@ -340,8 +345,20 @@ func TestLines(t *testing.T) {
 	if out.String() != "ab\nc\n" {
 		t.Errorf("whole lines: got %q", out.String())
 	}
-	l.flush()
-	if out.String() != "ab\nc\nd\n" {
+	if closeLines(); out.String() != "ab\nc\nd\n" {
 		t.Errorf("at the end: got %q", out.String())
+	}
+}
+
+// A call gets the end of what its own event has printed, all of it.
+func TestTail(t *testing.T) {
+	_, h := serve(t, func(c *Config) { c.Output = io.Discard })
+	for i := range 100 {
+		text := strings.Repeat("x", i*100) + fmt.Sprint("call ", i)
+		r, err := h.Invoke(t.Context(), Call{Payload: fmt.Appendf(nil, `{"print":%q}`, text), Tail: true})
+		printed, report, _ := strings.Cut(string(r.Log), "\n")
+		if err != nil || len(r.Log) > longestTail || printed != text[max(0, len(text)+1+len(report)-longestTail):] || !strings.HasPrefix(report, "REPORT RequestId: ") {
+			t.Fatalf("call %d: %q, %v", i, r.Log, err)
+		}
 	}
 }

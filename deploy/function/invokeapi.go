@@ -2,6 +2,7 @@ package function
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -38,6 +39,7 @@ func (h *Host) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	call := Call{Payload: payload, ARN: arn(name), TraceID: r.Header.Get("X-Amzn-Trace-Id"), ClientContext: r.Header.Get("X-Amz-Client-Context")}
+	call.Tail = r.Header.Get("X-Amz-Log-Type") == "Tail"
 	switch r.Header.Get("X-Amz-Invocation-Type") {
 	case "DryRun":
 		w.WriteHeader(http.StatusNoContent)
@@ -61,6 +63,9 @@ func (h *Host) invoke(w http.ResponseWriter, r *http.Request, call Call) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("X-Amz-Executed-Version", h.cfg.Version)
+	if result.Log != nil {
+		w.Header().Set("X-Amz-Log-Result", base64.StdEncoding.EncodeToString(result.Log))
+	}
 	if result.Failed {
 		w.Header().Set("X-Amz-Function-Error", "Unhandled")
 	}

@@ -18,7 +18,7 @@ import (
 // process can't be told apart otherwise.
 type process struct {
 	h     *Host
-	out   lines
+	out   *lines
 	given chan *event // an event for this process while it is idle; nil: it should end
 
 	// Guarded by h.mu.
@@ -44,9 +44,15 @@ func (p *process) run() (failure []byte) {
 	}
 	server := &http.Server{Handler: p.runtimeAPI(), ReadHeaderTimeout: 10 * time.Second}
 	defer server.Close()
-	go func() { _ = server.Serve(l) }()
-	err = p.start(l.Addr().String())
+	defer l.Close()
+	out, closeOut, err := newLines(p.h.cfg.Output)
 	if err != nil {
+		return failed("Runtime.Unknown", err.Error())
+	}
+	p.out = out
+	defer closeOut()
+	go func() { _ = server.Serve(l) }()
+	if err := p.start(l.Addr().String()); err != nil {
 		return failed("Runtime.InvalidEntrypoint", "Error: "+err.Error())
 	}
 	late := time.AfterFunc(startTime, func() {
@@ -90,10 +96,8 @@ func (p *process) start(address string) error {
 	cmd := exec.CommandContext(context.Background(), cfg.Command[0], cfg.Command[1:]...)
 	cmd.Dir = cfg.Dir
 	cmd.Env = slices.Concat(os.Environ(), p.h.environment(address), cfg.Env)
-	cmd.WaitDelay = time.Second // a process that it left behind may hold the output
 	alone(cmd)
-	p.out.to = cfg.Output
-	cmd.Stdout, cmd.Stderr = &p.out, &p.out
+	cmd.Stdout, cmd.Stderr = p.out.pipe, p.out.pipe
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.killed {
@@ -113,7 +117,7 @@ func (h *Host) environment(address string) []string {
 		"AWS_LAMBDA_RUNTIME_API=" + address,
 		"AWS_LAMBDA_FUNCTION_NAME=" + h.cfg.Name,
 		"AWS_LAMBDA_FUNCTION_VERSION=" + h.cfg.Version,
-		"AWS_LAMBDA_FUNCTION_MEMORY_SIZE=128",
+		fmt.Sprint("AWS_LAMBDA_FUNCTION_MEMORY_SIZE=", h.cfg.MemorySize),
 		"AWS_LAMBDA_INITIALIZATION_TYPE=on-demand",
 		"AWS_LAMBDA_LOG_GROUP_NAME=/aws/lambda/" + h.cfg.Name,
 		"AWS_LAMBDA_LOG_STREAM_NAME=local",
@@ -181,9 +185,13 @@ func (p *process) complete(id string) *event {
 
 func (p *process) finish(e *event, r Result) {
 	e.timer.Stop()
-	report := Report{RequestID: e.id, Duration: time.Since(e.began), Memory: memory(p.cmd.Process.Pid)}
+	report := Report{RequestID: e.id, Duration: time.Since(e.began), Memory: memory(p.cmd.Process.Pid), MemorySize: p.h.cfg.MemorySize}
 	if r.Failed {
 		report.Failure = r.Payload
+	}
+	p.out.flush() // so that the report follows what the event has printed
+	if printed := p.out.take(); e.Tail {
+		r.Log = last(append(printed, report.String()...))
 	}
 	p.h.cfg.Done(report)
 	e.end(r)

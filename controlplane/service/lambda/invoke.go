@@ -32,7 +32,7 @@ func (s *server) Invoke(ctx context.Context, req *lambdav1.InvokeRequest) (*lamb
 	if len(call.Payload) == 0 {
 		call.Payload = []byte("{}")
 	}
-	for header, value := range map[string]*string{"X-Amz-Invocation-Type": req.InvocationType, "X-Amz-Client-Context": req.ClientContext} {
+	for header, value := range map[string]*string{"X-Amz-Invocation-Type": req.InvocationType, "X-Amz-Client-Context": req.ClientContext, "X-Amz-Log-Type": req.LogType} {
 		if value != nil {
 			call.Header[header] = []string{*value}
 		}
@@ -58,6 +58,9 @@ func (s *server) Invoke(ctx context.Context, req *lambdav1.InvokeRequest) (*lamb
 	}
 	if version := answer.Header.Get("X-Amz-Executed-Version"); version != "" {
 		out.ExecutedVersion = &version
+	}
+	if log := answer.Header.Get("X-Amz-Log-Result"); log != "" {
+		out.LogResult = &log
 	}
 	if answer.Failed {
 		out.FunctionError = new("Unhandled")

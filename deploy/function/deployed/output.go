@@ -3,9 +3,7 @@ package deployed
 import (
 	"bytes"
 	"context"
-	"encoding/json"
-	"fmt"
-	"math"
+	"io"
 	"strings"
 	"sync"
 	"time"
@@ -23,7 +21,6 @@ type stream struct {
 	runner      *Runner
 	arn         string // of the function
 	group, name string
-	memory      int32 // in MB, as it is deployed
 
 	mu      sync.Mutex
 	waiting []*logsv1.InputLogEvent
@@ -98,17 +95,5 @@ func (s *stream) put(events []*logsv1.InputLogEvent) error {
 	return err
 }
 
-// done writes how an event ended, in the form that tools take apart.
-func (s *stream) done(r function.Report) {
-	if r.Failure != nil {
-		var failure struct{ ErrorType, ErrorMessage string }
-		_ = json.Unmarshal(r.Failure, &failure) // anything may be said of a failure
-		_, _ = fmt.Fprintf(s, "[ERROR] %s: %s\n", failure.ErrorType, failure.ErrorMessage)
-	}
-	if r.RequestID != "" {
-		ms := float64(r.Duration) / float64(time.Millisecond)
-		const mb = 1 << 20
-		_, _ = fmt.Fprintf(s, "REPORT RequestId: %s\tDuration: %.2f ms\tBilled Duration: %.0f ms\tMemory Size: %d MB\tMax Memory Used: %d MB\t\n",
-			r.RequestID, ms, math.Ceil(ms), s.memory, (r.Memory+mb-1)/mb)
-	}
-}
+// done writes how an event ended.
+func (s *stream) done(r function.Report) { _, _ = io.WriteString(s, r.String()) }

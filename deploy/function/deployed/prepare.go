@@ -49,10 +49,10 @@ func (r *Runner) prepare(f *lambdav1.GetFunctionResponse) (function.Config, erro
 		_ = os.RemoveAll(dir) // what stays is in a temporary folder
 		return function.Config{}, err
 	}
-	out := &stream{runner: r, arn: cfg.GetFunctionArn(), group: cfg.GetLoggingConfig().GetLogGroup(), memory: cfg.GetMemorySize()}
+	out := &stream{runner: r, arn: cfg.GetFunctionArn(), group: cfg.GetLoggingConfig().GetLogGroup()}
 	out.name = time.Now().UTC().Format("2006/01/02/") + "[" + cfg.GetVersion() + "]" + strings.ReplaceAll(uuid.NewString(), "-", "")
 	return function.Config{
-		Name: name, Version: cfg.GetVersion(), Command: command, Dir: task, Handler: cfg.GetHandler(), Env: r.environment(cfg, layers, out),
+		Name: name, Version: cfg.GetVersion(), MemorySize: cfg.GetMemorySize(), Command: command, Dir: task, Handler: cfg.GetHandler(), Env: r.environment(cfg, layers, out),
 		Timeout: time.Duration(cfg.GetTimeout()) * time.Second, Concurrency: int(f.GetConcurrency().GetReservedConcurrentExecutions()),
 		Output: out, Done: out.done,
 	}, nil
@@ -138,7 +138,6 @@ func (r *Runner) environment(cfg *lambdav1.FunctionConfiguration, layers string,
 	region, account := arn[3], arn[4]
 	env := []string{
 		"AWS_REGION=" + region, "AWS_DEFAULT_REGION=" + region, "AWS_ENDPOINT_URL=" + r.cfg.Endpoint,
-		fmt.Sprintf("AWS_LAMBDA_FUNCTION_MEMORY_SIZE=%d", cfg.GetMemorySize()),
 		"AWS_LAMBDA_LOG_GROUP_NAME=" + out.group, "AWS_LAMBDA_LOG_STREAM_NAME=" + out.name,
 	}
 	if os.Getenv("AWS_ACCESS_KEY_ID") == "" {
