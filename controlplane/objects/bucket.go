@@ -160,7 +160,7 @@ func (c *call) listObjects() error {
 			StorageClass: "STANDARD",
 		}
 		if versions {
-			one.VersionID, one.IsLatest = "null", true
+			one.VersionID, one.IsLatest = versionOf(e.GetObject()), true
 			result.Version = append(result.Version, one)
 		} else {
 			result.Contents = append(result.Contents, one)

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"encoding/hex"
 	"encoding/xml"
 	"io"
@@ -11,11 +12,12 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/service"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
 
-// kept are the headers that the readers of an object get as its writer sent them, beside X-Amz-Meta-....
-var kept = []string{"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language", "Content-Type", "Expires"}
+// kept are the headers that an object keeps as its writer sent them, beside X-Amz-Meta-....
+var kept = []string{"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language", "Content-Type", "Expires", service.TagsHeader}
 
 func headersOf(r *http.Request) map[string]string {
 	headers := map[string]string{"Content-Type": "binary/octet-stream"}
@@ -63,11 +65,35 @@ func (c *call) putObject() error {
 	if err != nil {
 		return err
 	}
-	if _, err := c.s3.PutObject(c.ctx, &s3v1.PutObjectRequest{Bucket: c.bucket, Key: c.key, Object: object}); err != nil {
-		return err
+	if object, err = c.put(object); err == nil {
+		c.confirm(object)
 	}
-	c.confirm(object)
-	return nil
+	return err
+}
+
+// put gives the key of the request an object.
+func (c *call) put(object *s3v1.Object) (*s3v1.Object, error) {
+	answer, err := c.s3.PutObject(c.ctx, &s3v1.PutObjectRequest{Bucket: c.bucket, Key: c.key, Object: object})
+	c.tellVersion(answer.GetObject())
+	return answer.GetObject(), err
+}
+
+// get returns the object of the request, if it is the version that that names.
+func (c *call) get() (*s3v1.Object, error) {
+	answer, err := c.s3.GetObject(c.ctx, &s3v1.GetObjectRequest{Bucket: c.bucket, Key: c.key})
+	if v := c.query.Get("versionId"); err == nil && v != "" && v != versionOf(answer.GetObject()) {
+		return nil, apierr.New(apierr.KindNotFound, "NoSuchVersion", "The specified version does not exist: Postern keeps only the newest one.")
+	}
+	c.tellVersion(answer.GetObject())
+	return answer.GetObject(), err
+}
+
+func versionOf(o *s3v1.Object) string { return cmp.Or(o.GetVersionId(), "null") }
+
+func (c *call) tellVersion(o *s3v1.Object) {
+	if id := o.GetVersionId(); id != "" {
+		c.w.Header().Set("X-Amz-Version-Id", id)
+	}
 }
 
 // confirm answers that content was stored.
@@ -96,26 +122,22 @@ func (c *call) copyObject() error {
 	if c.r.Header.Get("X-Amz-Metadata-Directive") == "REPLACE" {
 		object.Headers = headersOf(c.r)
 	}
-	put, err := c.s3.PutObject(c.ctx, &s3v1.PutObjectRequest{Bucket: c.bucket, Key: c.key, Object: object})
-	if err != nil {
+	if object, err = c.put(object); err != nil {
 		return err
 	}
 	return c.answer(struct {
 		XMLName            xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ CopyObjectResult"`
 		LastModified, ETag string
-	}{LastModified: timestamp(put.GetObject().GetModifiedMs()), ETag: quoted(object)})
+	}{LastModified: timestamp(object.GetModifiedMs()), ETag: quoted(object)})
 }
 
 // getObject answers HEAD, too. Ranges and conditions are net/http's business.
 func (c *call) getObject() error {
-	if v := c.query.Get("versionId"); v != "" && v != "null" {
-		return apierr.New(apierr.KindNotFound, "NoSuchVersion", "The specified version does not exist.")
-	}
-	answer, err := c.s3.GetObject(c.ctx, &s3v1.GetObjectRequest{Bucket: c.bucket, Key: c.key})
+	object, err := c.get()
 	if err != nil {
 		return err
 	}
-	object, header := answer.GetObject(), c.w.Header()
+	header := c.w.Header()
 	var content pieces
 	if c.r.Method != http.MethodHead {
 		if content, err = c.open(c.ctx, object); err != nil {
@@ -133,6 +155,7 @@ func (c *call) getObject() error {
 		}
 		header[name] = []string{value}
 	}
+	header.Del(service.TagsHeader)
 	for name := range c.query {
 		if as, found := strings.CutPrefix(name, "response-"); found {
 			header.Set(as, c.query.Get(name)) // as the one who presigned the URL wants it
@@ -159,7 +182,7 @@ func (c *call) getCode() error {
 }
 
 func (c *call) deleteObject() error {
-	if _, err := c.s3.DeleteObjects(c.ctx, &s3v1.DeleteObjectsRequest{Bucket: c.bucket, Keys: []string{c.key}}); err != nil {
+	if _, err := c.s3.DeleteObjects(c.ctx, &s3v1.DeleteObjectsRequest{Bucket: c.bucket, Keys: []string{c.key}, VersionIds: []string{c.query.Get("versionId")}}); err != nil {
 		return err
 	}
 	c.write(http.StatusNoContent, nil)
@@ -167,7 +190,10 @@ func (c *call) deleteObject() error {
 }
 
 func (c *call) deleteObjects() error {
-	type deletedKey struct{ Key string }
+	type deletedKey struct {
+		Key       string
+		VersionID string `xml:"VersionId,omitempty"`
+	}
 	var req struct {
 		Quiet  bool
 		Object []deletedKey
@@ -179,11 +205,11 @@ func (c *call) deleteObjects() error {
 	if err := xml.Unmarshal(text, &req); err != nil || len(req.Object) > maxKeys {
 		return malformed(err)
 	}
-	var keys []string
+	all := &s3v1.DeleteObjectsRequest{Bucket: c.bucket}
 	for _, o := range req.Object {
-		keys = append(keys, o.Key)
+		all.Keys, all.VersionIds = append(all.Keys, o.Key), append(all.VersionIds, o.VersionID)
 	}
-	if _, err := c.s3.DeleteObjects(c.ctx, &s3v1.DeleteObjectsRequest{Bucket: c.bucket, Keys: keys}); err != nil {
+	if _, err := c.s3.DeleteObjects(c.ctx, all); err != nil {
 		return err
 	}
 	if req.Quiet {

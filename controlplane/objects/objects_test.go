@@ -106,7 +106,7 @@ func TestKeysAndHosts(t *testing.T) {
 	l.do("PUT", "http://localhost/One", "", "InvalidBucketName")
 	l.do("PUT", "http://localhost/one", "", "BucketAlreadyOwnedByYou")
 	l.do("DELETE", "http://localhost/one", "", "BucketNotEmpty")
-	l.do("PUT", "http://localhost/one/a?tagging", "x", "unsupported")
+	l.do("PUT", "http://localhost/one/a?acl", "x", "unsupported")
 	if l.files() != 2 {
 		t.Errorf("%d files, want those of 2 objects", l.files())
 	}
@@ -177,6 +177,30 @@ func TestSettings(t *testing.T) {
 	l.do("PUT", "http://localhost/one?versioning", "<VersioningConfiguration><Status>", "MalformedXML")
 	l.do("PUT", "http://localhost/one?website", "<WebsiteConfiguration/>", "unsupported")
 	l.do("GET", "http://localhost/one?website", "", "NoSuchWebsiteConfiguration")
+}
+
+// With versioning, other content has another version, and only the newest one is there. Tags change nothing else.
+func TestVersionsAndTags(t *testing.T) {
+	l := newLab(t)
+	const file = "http://localhost/one/file"
+	l.do("PUT", "http://localhost/one", "", "OK")
+	put := func(content string) string { return l.do("PUT", file, content, "OK").Header().Get("X-Amz-Version-Id") }
+	if id := put("plain"); id != "" {
+		t.Errorf("without versioning, there is the version %s", id)
+	}
+	l.do("PUT", "http://localhost/one?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>", "OK")
+	old, newest := put("old"), put("new")
+	l.do("GET", file+"?versionId="+old, "", "NoSuchVersion")
+	l.do("DELETE", file+"?versionId="+old, "", "No Content")
+	const tags = "<Tagging><TagSet><Tag><Key>a b</Key><Value>c&amp;d</Value></Tag></TagSet></Tagging>"
+	l.do("PUT", file+"?tagging", tags, "OK")
+	for target, want := range map[string]string{file + "?tagging": tags, file + "?versionId=" + newest: "new", "http://localhost/one?versions": "<VersionId>" + newest} {
+		if got := l.do("GET", target, "", "OK").Body.String(); !strings.Contains(got, want) {
+			t.Errorf("%s is %s, want %s", target, got, want)
+		}
+	}
+	l.do("DELETE", file+"?versionId="+newest, "", "No Content")
+	l.do("GET", file+"?tagging", "", "NoSuchKey")
 }
 
 // What can't be stored as a whole leaves nothing, and what no record names is deleted in time.

@@ -88,6 +88,7 @@ func (c *call) completeUpload() error {
 	if err != nil {
 		return err
 	}
+	c.tellVersion(answer.GetObject())
 	return c.answer(struct {
 		XMLName                     xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ CompleteMultipartUploadResult"`
 		Location, Bucket, Key, ETag string

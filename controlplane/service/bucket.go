@@ -30,3 +30,6 @@ func SignedURL(node string, c Caller, bucket, key string, now time.Time) string 
 	}
 	return node + "/" + bucket + "/" + url.PathEscape(key) + "?" + query.Encode()
 }
+
+// TagsHeader is that of an object's headers which has its tags, as the query of a URL.
+const TagsHeader = "X-Amz-Tagging"

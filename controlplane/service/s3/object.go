@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -29,29 +30,41 @@ func (s *server) GetObject(ctx context.Context, req *s3v1.GetObjectRequest) (*s3
 }
 
 func (s *server) PutObject(ctx context.Context, req *s3v1.PutObjectRequest) (*s3v1.PutObjectResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(find, req.GetBucket(), func(_ *state.View, _ service.Caller, bucket *statev1.Record) (*service.Decision[*s3v1.PutObjectResponse], error) {
+	return service.Change(ctx, s.cfg, req, service.On(find, req.GetBucket(), func(v *state.View, _ service.Caller, bucket *statev1.Record) (*service.Decision[*s3v1.PutObjectResponse], error) {
+		if r := v.Get(objectKey(req.GetBucket(), req.GetKey())); r != nil && req.Tags != nil {
+			object := proto.CloneOf(r.GetObject())
+			proto.Merge(object, &s3v1.Object{Headers: map[string]string{service.TagsHeader: req.GetTags()}})
+			return service.Decided(service.Replaced(r, object), &s3v1.PutObjectResponse{Object: object}), nil
+		}
 		if req.GetObject() == nil {
 			return service.Decided(nil, &s3v1.PutObjectResponse{}), nil
 		}
 		txn := within(bucket)
-		object := s.put(txn, req.GetBucket(), req.GetKey(), req.GetObject())
+		object := s.put(txn, bucket.GetBucket(), req.GetKey(), req.GetObject())
 		return service.Decided(txn, &s3v1.PutObjectResponse{Object: object}), nil
 	}))
 }
 
 // put adds an object, as of now, to a transaction.
-func (s *server) put(txn *statev1.Txn, bucket, key string, object *s3v1.Object) *s3v1.Object {
+func (s *server) put(txn *statev1.Txn, bucket *s3v1.Bucket, key string, object *s3v1.Object) *s3v1.Object {
 	object = proto.CloneOf(object)
-	object.ModifiedMs = s.cfg.Now().UnixMilli()
-	txn.Puts = append(txn.Puts, state.NewRecord(objectKey(bucket, key), object))
+	object.ModifiedMs, object.VersionId = s.cfg.Now().UnixMilli(), ""
+	if strings.Contains(bucket.GetSettings()["BucketVersioning"], ">Enabled<") {
+		object.VersionId = object.GetEtag() // by which Terraform sees that the code of a function has changed
+	}
+	txn.Puts = append(txn.Puts, state.NewRecord(objectKey(bucket.GetName(), key), object))
 	return object
 }
 
 func (s *server) DeleteObjects(ctx context.Context, req *s3v1.DeleteObjectsRequest) (*s3v1.DeleteObjectsResponse, error) {
 	return service.Change(ctx, s.cfg, req, service.On(find, req.GetBucket(), func(v *state.View, _ service.Caller, bucket *statev1.Record) (*service.Decision[*s3v1.DeleteObjectsResponse], error) {
 		txn := within(bucket)
-		for _, key := range req.GetKeys() {
-			if r := v.Get(objectKey(req.GetBucket(), key)); r != nil {
+		for i, key := range req.GetKeys() {
+			r, version := v.Get(objectKey(req.GetBucket(), key)), ""
+			if i < len(req.GetVersionIds()) {
+				version = req.GetVersionIds()[i]
+			}
+			if r != nil && (version == "" || version == cmp.Or(r.GetObject().GetVersionId(), "null")) { // an older one is gone already
 				txn.Deletes = append(txn.Deletes, r.GetKey())
 			}
 		}

@@ -99,7 +99,7 @@ func (s *server) CompleteMultipartUpload(ctx context.Context, req *s3v1.Complete
 		txn := within(bucket)
 		txn.Guards = append(txn.Guards, service.Guard(r))
 		txn.Deletes = []*statev1.Key{r.GetKey()}
-		whole = s.put(txn, req.GetBucket(), req.GetKey(), whole)
+		whole = s.put(txn, bucket.GetBucket(), req.GetKey(), whole)
 		return service.Decided(txn, &s3v1.CompleteMultipartUploadResponse{Object: whole}), nil
 	})
 }

@@ -163,7 +163,8 @@ type Object struct {
 	Size          int64                  `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
 	Etag          string                 `protobuf:"bytes,3,opt,name=etag,proto3" json:"etag,omitempty"`                                                                                 // without quotation marks
 	ModifiedMs    int64                  `protobuf:"varint,4,opt,name=modified_ms,json=modifiedMs,proto3" json:"modified_ms,omitempty"`                                                  // Unix time
-	Headers       map[string]string      `protobuf:"bytes,5,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // that its readers get, such as Content-Type
+	Headers       map[string]string      `protobuf:"bytes,5,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // that its readers get, such as Content-Type, and X-Amz-Tagging
+	VersionId     string                 `protobuf:"bytes,6,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`                                                      // in a bucket with versioning, which keeps no older ones
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -231,6 +232,13 @@ func (x *Object) GetHeaders() map[string]string {
 		return x.Headers
 	}
 	return nil
+}
+
+func (x *Object) GetVersionId() string {
+	if x != nil {
+		return x.VersionId
+	}
+	return ""
 }
 
 type Part struct {
@@ -1156,7 +1164,8 @@ type PutObjectRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	Object        *Object                `protobuf:"bytes,3,opt,name=object,proto3" json:"object,omitempty"` // not set: only ask whether it could be written
+	Object        *Object                `protobuf:"bytes,3,opt,name=object,proto3" json:"object,omitempty"`   // not set: only ask whether it could be written
+	Tags          *string                `protobuf:"bytes,4,opt,name=tags,proto3,oneof" json:"tags,omitempty"` // instead of an object: X-Amz-Tagging of the one that is there
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1212,6 +1221,13 @@ func (x *PutObjectRequest) GetObject() *Object {
 	return nil
 }
 
+func (x *PutObjectRequest) GetTags() string {
+	if x != nil && x.Tags != nil {
+		return *x.Tags
+	}
+	return ""
+}
+
 type PutObjectResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Object        *Object                `protobuf:"bytes,1,opt,name=object,proto3" json:"object,omitempty"`
@@ -1260,6 +1276,7 @@ type DeleteObjectsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Keys          []string               `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	VersionIds    []string               `protobuf:"bytes,3,rep,name=version_ids,json=versionIds,proto3" json:"version_ids,omitempty"` // for each key; "" is any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1304,6 +1321,13 @@ func (x *DeleteObjectsRequest) GetBucket() string {
 func (x *DeleteObjectsRequest) GetKeys() []string {
 	if x != nil {
 		return x.Keys
+	}
+	return nil
+}
+
+func (x *DeleteObjectsRequest) GetVersionIds() []string {
+	if x != nil {
+		return x.VersionIds
 	}
 	return nil
 }
@@ -1933,14 +1957,16 @@ const file_postern_s3_v1_s3_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"5\n" +
 	"\aContent\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x03R\x04size\"\xff\x01\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\"\x9e\x02\n" +
 	"\x06Object\x122\n" +
 	"\bcontents\x18\x01 \x03(\v2\x16.postern.s3.v1.ContentR\bcontents\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x12\n" +
 	"\x04etag\x18\x03 \x01(\tR\x04etag\x12\x1f\n" +
 	"\vmodified_ms\x18\x04 \x01(\x03R\n" +
 	"modifiedMs\x12<\n" +
-	"\aheaders\x18\x05 \x03(\v2\".postern.s3.v1.Object.HeadersEntryR\aheaders\x1a:\n" +
+	"\aheaders\x18\x05 \x03(\v2\".postern.s3.v1.Object.HeadersEntryR\aheaders\x12\x1d\n" +
+	"\n" +
+	"version_id\x18\x06 \x01(\tR\tversionId\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"M\n" +
@@ -1995,16 +2021,20 @@ const file_postern_s3_v1_s3_proto_rawDesc = "" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\"B\n" +
 	"\x11GetObjectResponse\x12-\n" +
-	"\x06object\x18\x01 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\"k\n" +
+	"\x06object\x18\x01 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\"\x8d\x01\n" +
 	"\x10PutObjectRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12-\n" +
-	"\x06object\x18\x03 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\"B\n" +
+	"\x06object\x18\x03 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\x12\x17\n" +
+	"\x04tags\x18\x04 \x01(\tH\x00R\x04tags\x88\x01\x01B\a\n" +
+	"\x05_tags\"B\n" +
 	"\x11PutObjectResponse\x12-\n" +
-	"\x06object\x18\x01 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\"B\n" +
+	"\x06object\x18\x01 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\"c\n" +
 	"\x14DeleteObjectsRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
-	"\x04keys\x18\x02 \x03(\tR\x04keys\"\x17\n" +
+	"\x04keys\x18\x02 \x03(\tR\x04keys\x12\x1f\n" +
+	"\vversion_ids\x18\x03 \x03(\tR\n" +
+	"versionIds\"\x17\n" +
 	"\x15DeleteObjectsResponse\"\xd8\x01\n" +
 	"\x1cCreateMultipartUploadRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x10\n" +
@@ -2180,6 +2210,7 @@ func file_postern_s3_v1_s3_proto_init() {
 		return
 	}
 	file_postern_s3_v1_s3_proto_msgTypes[14].OneofWrappers = []any{}
+	file_postern_s3_v1_s3_proto_msgTypes[22].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -1,0 +1,60 @@
+package objects
+
+import (
+	"encoding/xml"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/posternhq/postern/controlplane/service"
+	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
+)
+
+type tag struct{ Key, Value string }
+
+// tagging has the tags of an object, which Terraform gives to all with its default_tags.
+type tagging struct {
+	XMLName xml.Name `xml:"Tagging"`
+	TagSet  struct{ Tag []tag }
+}
+
+func (c *call) getTags() error {
+	object, err := c.get()
+	if err != nil {
+		return err
+	}
+	tags, _ := url.ParseQuery(object.GetHeaders()[service.TagsHeader]) // what can't be read is no tag
+	var all tagging
+	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		all.TagSet.Tag = append(all.TagSet.Tag, tag{key, tags.Get(key)})
+	}
+	return c.answer(all)
+}
+
+// putTags replaces the tags, or deletes them.
+func (c *call) putTags() error {
+	tags, status := url.Values{}, http.StatusNoContent
+	if c.r.Method == http.MethodPut {
+		text, err := readDocument(c.r)
+		if err != nil {
+			return err
+		}
+		var all tagging
+		if err := xml.Unmarshal(text, &all); err != nil {
+			return malformed(err)
+		}
+		for _, one := range all.TagSet.Tag {
+			tags.Set(one.Key, one.Value)
+		}
+		status = http.StatusOK
+	}
+	_, err := c.get()
+	if err == nil {
+		_, err = c.s3.PutObject(c.ctx, &s3v1.PutObjectRequest{Bucket: c.bucket, Key: c.key, Tags: new(tags.Encode())})
+	}
+	if err == nil {
+		c.write(status, nil)
+	}
+	return err
+}
