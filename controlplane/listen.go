@@ -39,10 +39,11 @@ const (
 	// handshakeTimeout bounds a TLS handshake on the node's listener.
 	handshakeTimeout = 5 * time.Second
 	// maxRequest and maxCalls limit incoming calls, which are read before
-	// interceptors authenticate the caller. The largest request is an import that
-	// another node forwards.
+	// interceptors authenticate the caller. The largest request is an import.
 	maxRequest = 8 << 20
-	maxCalls   = 1024 // in flight on one connection
+	// maxForwardedRequest is the same between nodes, where it is the code of a function.
+	maxForwardedRequest = 64 << 20
+	maxCalls            = 1024 // in flight on one connection
 	// maxForwarded is the same between nodes, which have proved who they are: more than the writes
 	// that a node has at a time. The reads beside them would have to wait.
 	maxForwarded = 64 << 10
@@ -72,7 +73,7 @@ func (s *Server) listen() error {
 	)
 	s.grpc = grpc.NewServer(append(slices.Clip(connected),
 		grpc.Creds(rpc.Secured()),
-		grpc.MaxConcurrentStreams(maxForwarded),
+		grpc.MaxConcurrentStreams(maxForwarded), grpc.MaxRecvMsgSize(maxForwardedRequest),
 		// A node has thousands of streams: gRPC's default of 32 KB per connection
 		// would take most of its memory. Buffers for writing are shared.
 		grpc.ReadBufferSize(8<<10),

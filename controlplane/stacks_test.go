@@ -1,7 +1,12 @@
 package controlplane
 
 import (
+	"archive/zip"
+	"bytes"
+	"encoding/base64"
 	"fmt"
+	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -153,5 +158,23 @@ Resources:
 	remove()
 	if n := apisOf(t, node.Conn()); n != 0 || value("/one") != "ParameterNotFound" || value("/kept") != "here" {
 		t.Errorf("%d APIs, %q and %q are left", n, value("/one"), value("/kept"))
+	}
+}
+
+// The AWS CLI and sam sync send archives of up to 50 MB in the request, to whichever node.
+func TestLargeCodeInARequest(t *testing.T) {
+	c := startTrio(t, nil)
+	leader := c.leader(t, c.nodes...)
+	s := stacksOn(t, c.nodes[slices.IndexFunc(c.nodes, func(node *Server) bool { return node != leader })])
+	s.deploy("shop", "Resources:"+aFunction, "CREATE_COMPLETE")
+	var archive bytes.Buffer
+	w := zip.NewWriter(&archive)
+	f, err := w.CreateHeader(&zip.FileHeader{Name: "index.js"}) // which is not compressed
+	s.must(nil, err)
+	s.must(f.Write(make([]byte, 12<<20)))
+	s.must(nil, w.Close())
+	status, body := s.send(http.MethodPut, "/2015-03-31/functions/orders/code", "lambda", `{"ZipFile":"`+base64.StdEncoding.EncodeToString(archive.Bytes())+`"}`)
+	if status != http.StatusOK || !strings.Contains(body, fmt.Sprint(archive.Len())) {
+		t.Errorf("%d %s", status, body)
 	}
 }

@@ -48,7 +48,9 @@ import (
 // Limits on a request. AWS accepts imports of 6 MB; the rest is room for what JSON
 // adds to them.
 const (
-	maxBody   = 7 << 20
+	maxBody = 7 << 20
+	// maxCode is AWS's limit for Lambda: an archive of 50 MB in base64.
+	maxCode   = 70_167_211
 	maxForm   = 1 << 20
 	maxTarget = 8192
 	maxHeader = 32 << 10
@@ -141,7 +143,7 @@ func New(cfg Config) (*Gateway, error) {
 		return nil, errors.New("gateway: no connection to the services")
 	}
 	g := &Gateway{conn: cfg.Conn, auth: cfg.Auth, logger: cfg.Logger, grpc: cfg.GRPC, ca: cfg.CA, tunnel: cfg.Connect, console: cfg.Console, s3: cfg.S3, urls: cfg.Functions, forward: cfg.Forward, origin: http.NewCrossOriginProtection()}
-	g.bodies.Limit, g.bodies.Largest = maxBodies, maxBody
+	g.bodies.Limit, g.bodies.Largest = maxBodies, maxCode
 	if g.logger == nil {
 		g.logger = slog.New(slog.DiscardHandler)
 	}
@@ -440,6 +442,8 @@ func readBody(w http.ResponseWriter, r *http.Request, protocol *awsv1.Protocol) 
 	limit := int64(maxBody)
 	if isQuery(protocol) {
 		limit = maxForm
+	} else if protocol.GetSigningName() == "lambda" {
+		limit = maxCode
 	}
 	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {

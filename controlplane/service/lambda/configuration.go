@@ -103,6 +103,11 @@ func (s *server) configure(v *state.View, c service.Caller, f *statev1.Function,
 		warnings = append(warnings, "FileSystemConfigs are recorded, but nothing is mounted")
 	}
 	for _, arn := range layers {
+		if isForeign(c, arn) {
+			to.Layers = append(to.Layers, &lambdav1.Layer{Arn: &arn})
+			warnings = append(warnings, "The layer "+arn+" of another account is recorded, but the function runs without it: publish its content as a layer here if the function needs it")
+			continue
+		}
 		layer, err := findLayer(v, c, arn)
 		if err != nil {
 			return nil, invalid("Layer version %s does not exist.", arn)

@@ -154,6 +154,9 @@ func (s *server) GetFunction(ctx context.Context, req *lambdav1.GetFunctionReque
 		return nil, err
 	}
 	for _, l := range f.GetConfiguration().GetLayers() {
+		if isForeign(c, l.GetArn()) {
+			continue
+		}
 		layer, err := findLayer(v, c, l.GetArn())
 		if err != nil {
 			return nil, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
+	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 	"github.com/posternhq/postern/test/servicetest"
@@ -213,4 +214,27 @@ func TestSettings(t *testing.T) {
 	}
 	_, err = l.PutProvisionedConcurrencyConfig(t.Context(), &lambdav1.PutProvisionedConcurrencyConfigRequest{FunctionName: new("hello"), Qualifier: new(latest), ProvisionedConcurrentExecutions: new(int32(1))})
 	servicetest.WantCode(t, err, "InvalidParameterValueException")
+}
+
+// A function runs without the layers that AWS publishes, and the list of layers has the newest version of each.
+func TestLayers(t *testing.T) {
+	l := newLab(t)
+	var own string
+	for _, name := range []string{"tools", "fonts", "tools"} {
+		made, err := l.PublishLayerVersion(t.Context(), &lambdav1.PublishLayerVersionRequest{LayerName: &name, Content: &lambdav1.LayerVersionContentInput{ZipFile: zipped(name)}})
+		own = servicetest.Must(t, made, err).GetLayerVersionArn()
+	}
+	all, err := l.ListLayers(t.Context(), &lambdav1.ListLayersRequest{})
+	if listed := all.GetLayers(); err != nil || len(listed) != 2 || listed[0].GetLayerName() != "fonts" || listed[1].GetLatestMatchingVersion().GetLayerVersionArn() != own {
+		t.Errorf("%v, %v", all, err)
+	}
+	l.create("orders", "one")
+	layers := &awsv1.StringList{Values: []string{"arn:aws:lambda:us-west-2:580247275435:layer:LambdaInsightsExtension:53", own}}
+	if _, err := l.UpdateFunctionConfiguration(t.Context(), &lambdav1.UpdateFunctionConfigurationRequest{FunctionName: new("orders"), Layers: layers}); err != nil {
+		t.Fatal(err)
+	}
+	f, err := l.GetFunction(t.Context(), &lambdav1.GetFunctionRequest{FunctionName: new("orders"), WithCode: true})
+	if err != nil || len(f.GetConfiguration().GetLayers()) != 2 || len(f.GetCode().GetLayers()) != 1 {
+		t.Errorf("%v, %v", f, err)
+	}
 }

@@ -2,6 +2,7 @@ package lambda
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,6 +23,12 @@ func layerName(c service.Caller, text string) string {
 	return strings.TrimPrefix(text, layerARN(c, ""))
 }
 
+// isForeign reports whether a layer is another account's, as those that AWS publishes are.
+func isForeign(c service.Caller, arn string) bool {
+	parts := strings.Split(arn, ":")
+	return len(parts) == 8 && parts[5] == "layer" && parts[4] != c.Account
+}
+
 // findLayer returns the version of a layer with an ARN.
 func findLayer(v *state.View, c service.Caller, arn string) (*lambdav1.LayerVersion, error) {
 	name, version, _ := strings.Cut(layerName(c, arn), ":")
@@ -33,9 +40,10 @@ func findLayer(v *state.View, c service.Caller, arn string) (*lambdav1.LayerVers
 	return r.GetLayerVersion(), nil
 }
 
-func layers(v *state.View, c service.Caller, name string) []*lambdav1.LayerVersion {
+// layers returns the versions of the layers whose ids begin with a prefix, the oldest of each first.
+func layers(v *state.View, c service.Caller, prefix string) []*lambdav1.LayerVersion {
 	var all []*lambdav1.LayerVersion
-	for r := range v.List(statev1.Type_TYPE_LAYER_VERSION, c.Account, c.Region, name+":") {
+	for r := range v.List(statev1.Type_TYPE_LAYER_VERSION, c.Account, c.Region, prefix) {
 		all = append(all, r.GetLayerVersion())
 	}
 	return all
@@ -51,7 +59,7 @@ func (s *server) PublishLayerVersion(ctx context.Context, req *lambdav1.PublishL
 		if !nameOf().MatchString(name) {
 			return nil, invalid("The name of a layer has up to 64 letters, digits, hyphens and underscores: %q", name)
 		}
-		if all := layers(v, c, name); len(all) > 0 {
+		if all := layers(v, c, name+":"); len(all) > 0 {
 			version += all[len(all)-1].GetVersion()
 		}
 		l := &lambdav1.LayerVersion{
@@ -73,16 +81,33 @@ func (s *server) GetLayerVersion(ctx context.Context, req *lambdav1.GetLayerVers
 	return findLayer(v, service.CallerOf(ctx), req.GetLayerName()+":"+req.GetVersionNumber())
 }
 
+// compatible returns the versions for a runtime and an architecture; "" is any.
+func compatible(all []*lambdav1.LayerVersion, runtime, architecture string) []*lambdav1.LayerVersion {
+	return slices.DeleteFunc(all, func(l *lambdav1.LayerVersion) bool {
+		return runtime != "" && !slices.Contains(l.GetCompatibleRuntimes(), runtime) || architecture != "" && !slices.Contains(l.GetCompatibleArchitectures(), architecture)
+	})
+}
+
+func (s *server) ListLayers(ctx context.Context, req *lambdav1.ListLayersRequest) (*lambdav1.ListLayersResponse, error) {
+	v, err := service.View(ctx, s.cfg.Config)
+	if err != nil {
+		return nil, err
+	}
+	c, newest := service.CallerOf(ctx), map[string]*lambdav1.LayersListItem{}
+	for _, l := range compatible(layers(v, c, ""), req.GetCompatibleRuntime(), req.GetCompatibleArchitecture()) {
+		newest[l.GetLayerArn()] = &lambdav1.LayersListItem{LayerName: new(layerName(c, l.GetLayerArn())), LayerArn: l.LayerArn, LatestMatchingVersion: l}
+	}
+	some, next := page(slices.Collect(maps.Values(newest)), (*lambdav1.LayersListItem).GetLayerName, req.GetMarker(), req.MaxItems)
+	return &lambdav1.ListLayersResponse{Layers: some, NextMarker: next}, nil
+}
+
 func (s *server) ListLayerVersions(ctx context.Context, req *lambdav1.ListLayerVersionsRequest) (*lambdav1.ListLayerVersionsResponse, error) {
 	v, err := service.View(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
 	}
 	c := service.CallerOf(ctx)
-	all := slices.DeleteFunc(layers(v, c, layerName(c, req.GetLayerName())), func(l *lambdav1.LayerVersion) bool {
-		return req.CompatibleRuntime != nil && !slices.Contains(l.GetCompatibleRuntimes(), req.GetCompatibleRuntime()) ||
-			req.CompatibleArchitecture != nil && !slices.Contains(l.GetCompatibleArchitectures(), req.GetCompatibleArchitecture())
-	})
+	all := compatible(layers(v, c, layerName(c, req.GetLayerName())+":"), req.GetCompatibleRuntime(), req.GetCompatibleArchitecture())
 	some, next := page(all, func(l *lambdav1.LayerVersion) string {
 		return versionID("", 1<<32-l.GetVersion()) // the newest comes first
 	}, req.GetMarker(), req.MaxItems)

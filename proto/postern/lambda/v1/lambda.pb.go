@@ -5483,6 +5483,186 @@ func (x *DeleteLayerVersionRequest) GetVersionNumber() string {
 	return ""
 }
 
+type ListLayersRequest struct {
+	state                  protoimpl.MessageState `protogen:"open.v1"`
+	CompatibleRuntime      *string                `protobuf:"bytes,1,opt,name=compatible_runtime,json=compatibleRuntime,proto3,oneof" json:"compatible_runtime,omitempty"`
+	Marker                 *string                `protobuf:"bytes,2,opt,name=marker,proto3,oneof" json:"marker,omitempty"`
+	MaxItems               *int32                 `protobuf:"varint,3,opt,name=max_items,json=maxItems,proto3,oneof" json:"max_items,omitempty"`
+	CompatibleArchitecture *string                `protobuf:"bytes,4,opt,name=compatible_architecture,json=compatibleArchitecture,proto3,oneof" json:"compatible_architecture,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
+}
+
+func (x *ListLayersRequest) Reset() {
+	*x = ListLayersRequest{}
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[80]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListLayersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListLayersRequest) ProtoMessage() {}
+
+func (x *ListLayersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[80]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListLayersRequest.ProtoReflect.Descriptor instead.
+func (*ListLayersRequest) Descriptor() ([]byte, []int) {
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{80}
+}
+
+func (x *ListLayersRequest) GetCompatibleRuntime() string {
+	if x != nil && x.CompatibleRuntime != nil {
+		return *x.CompatibleRuntime
+	}
+	return ""
+}
+
+func (x *ListLayersRequest) GetMarker() string {
+	if x != nil && x.Marker != nil {
+		return *x.Marker
+	}
+	return ""
+}
+
+func (x *ListLayersRequest) GetMaxItems() int32 {
+	if x != nil && x.MaxItems != nil {
+		return *x.MaxItems
+	}
+	return 0
+}
+
+func (x *ListLayersRequest) GetCompatibleArchitecture() string {
+	if x != nil && x.CompatibleArchitecture != nil {
+		return *x.CompatibleArchitecture
+	}
+	return ""
+}
+
+type LayersListItem struct {
+	state                 protoimpl.MessageState `protogen:"open.v1"`
+	LayerName             *string                `protobuf:"bytes,1,opt,name=layer_name,json=layerName,proto3,oneof" json:"layer_name,omitempty"`
+	LayerArn              *string                `protobuf:"bytes,2,opt,name=layer_arn,json=layerArn,proto3,oneof" json:"layer_arn,omitempty"`
+	LatestMatchingVersion *LayerVersion          `protobuf:"bytes,3,opt,name=latest_matching_version,json=latestMatchingVersion,proto3" json:"latest_matching_version,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
+}
+
+func (x *LayersListItem) Reset() {
+	*x = LayersListItem{}
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[81]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LayersListItem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LayersListItem) ProtoMessage() {}
+
+func (x *LayersListItem) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[81]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LayersListItem.ProtoReflect.Descriptor instead.
+func (*LayersListItem) Descriptor() ([]byte, []int) {
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{81}
+}
+
+func (x *LayersListItem) GetLayerName() string {
+	if x != nil && x.LayerName != nil {
+		return *x.LayerName
+	}
+	return ""
+}
+
+func (x *LayersListItem) GetLayerArn() string {
+	if x != nil && x.LayerArn != nil {
+		return *x.LayerArn
+	}
+	return ""
+}
+
+func (x *LayersListItem) GetLatestMatchingVersion() *LayerVersion {
+	if x != nil {
+		return x.LatestMatchingVersion
+	}
+	return nil
+}
+
+type ListLayersResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	NextMarker    *string                `protobuf:"bytes,1,opt,name=next_marker,json=nextMarker,proto3,oneof" json:"next_marker,omitempty"`
+	Layers        []*LayersListItem      `protobuf:"bytes,2,rep,name=layers,proto3" json:"layers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListLayersResponse) Reset() {
+	*x = ListLayersResponse{}
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[82]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListLayersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListLayersResponse) ProtoMessage() {}
+
+func (x *ListLayersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[82]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListLayersResponse.ProtoReflect.Descriptor instead.
+func (*ListLayersResponse) Descriptor() ([]byte, []int) {
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{82}
+}
+
+func (x *ListLayersResponse) GetNextMarker() string {
+	if x != nil && x.NextMarker != nil {
+		return *x.NextMarker
+	}
+	return ""
+}
+
+func (x *ListLayersResponse) GetLayers() []*LayersListItem {
+	if x != nil {
+		return x.Layers
+	}
+	return nil
+}
+
 type ListLayerVersionsRequest struct {
 	state                  protoimpl.MessageState `protogen:"open.v1"`
 	CompatibleRuntime      *string                `protobuf:"bytes,1,opt,name=compatible_runtime,json=compatibleRuntime,proto3,oneof" json:"compatible_runtime,omitempty"`
@@ -5496,7 +5676,7 @@ type ListLayerVersionsRequest struct {
 
 func (x *ListLayerVersionsRequest) Reset() {
 	*x = ListLayerVersionsRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[80]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5508,7 +5688,7 @@ func (x *ListLayerVersionsRequest) String() string {
 func (*ListLayerVersionsRequest) ProtoMessage() {}
 
 func (x *ListLayerVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[80]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5521,7 +5701,7 @@ func (x *ListLayerVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLayerVersionsRequest.ProtoReflect.Descriptor instead.
 func (*ListLayerVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{80}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ListLayerVersionsRequest) GetCompatibleRuntime() string {
@@ -5569,7 +5749,7 @@ type ListLayerVersionsResponse struct {
 
 func (x *ListLayerVersionsResponse) Reset() {
 	*x = ListLayerVersionsResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[81]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5581,7 +5761,7 @@ func (x *ListLayerVersionsResponse) String() string {
 func (*ListLayerVersionsResponse) ProtoMessage() {}
 
 func (x *ListLayerVersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[81]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5594,7 +5774,7 @@ func (x *ListLayerVersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLayerVersionsResponse.ProtoReflect.Descriptor instead.
 func (*ListLayerVersionsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{81}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ListLayerVersionsResponse) GetNextMarker() string {
@@ -6389,7 +6569,30 @@ const file_postern_lambda_v1_lambda_proto_rawDesc = "" +
 	"layer_name\x18\x01 \x01(\tH\x00R\tlayerName\x88\x01\x01\x12*\n" +
 	"\x0eversion_number\x18\x02 \x01(\tH\x01R\rversionNumber\x88\x01\x01B\r\n" +
 	"\v_layer_nameB\x11\n" +
-	"\x0f_version_number\"\xca\x02\n" +
+	"\x0f_version_number\"\x90\x02\n" +
+	"\x11ListLayersRequest\x122\n" +
+	"\x12compatible_runtime\x18\x01 \x01(\tH\x00R\x11compatibleRuntime\x88\x01\x01\x12\x1b\n" +
+	"\x06marker\x18\x02 \x01(\tH\x01R\x06marker\x88\x01\x01\x12 \n" +
+	"\tmax_items\x18\x03 \x01(\x05H\x02R\bmaxItems\x88\x01\x01\x12<\n" +
+	"\x17compatible_architecture\x18\x04 \x01(\tH\x03R\x16compatibleArchitecture\x88\x01\x01B\x15\n" +
+	"\x13_compatible_runtimeB\t\n" +
+	"\a_markerB\f\n" +
+	"\n" +
+	"_max_itemsB\x1a\n" +
+	"\x18_compatible_architecture\"\xcc\x01\n" +
+	"\x0eLayersListItem\x12\"\n" +
+	"\n" +
+	"layer_name\x18\x01 \x01(\tH\x00R\tlayerName\x88\x01\x01\x12 \n" +
+	"\tlayer_arn\x18\x02 \x01(\tH\x01R\blayerArn\x88\x01\x01\x12W\n" +
+	"\x17latest_matching_version\x18\x03 \x01(\v2\x1f.postern.lambda.v1.LayerVersionR\x15latestMatchingVersionB\r\n" +
+	"\v_layer_nameB\f\n" +
+	"\n" +
+	"_layer_arn\"\x8d\x01\n" +
+	"\x12ListLayersResponse\x12$\n" +
+	"\vnext_marker\x18\x01 \x01(\tH\x00R\n" +
+	"nextMarker\x88\x01\x01\x12A\n" +
+	"\x06layers\x18\x02 \x03(\v2!.postern.lambda.v1.LayersListItemB\x06\xaa\xbb\x18\x02H\x01R\x06layersB\x0e\n" +
+	"\f_next_marker\"\xca\x02\n" +
 	"\x18ListLayerVersionsRequest\x122\n" +
 	"\x12compatible_runtime\x18\x01 \x01(\tH\x00R\x11compatibleRuntime\x88\x01\x01\x12\"\n" +
 	"\n" +
@@ -6407,7 +6610,7 @@ const file_postern_lambda_v1_lambda_proto_rawDesc = "" +
 	"\vnext_marker\x18\x01 \x01(\tH\x00R\n" +
 	"nextMarker\x88\x01\x01\x12N\n" +
 	"\x0elayer_versions\x18\x02 \x03(\v2\x1f.postern.lambda.v1.LayerVersionB\x06\xaa\xbb\x18\x02H\x01R\rlayerVersionsB\x0e\n" +
-	"\f_next_marker2\xf18\n" +
+	"\f_next_marker2\xe89\n" +
 	"\x06Lambda\x12\x8f\x01\n" +
 	"\x0eCreateFunction\x12(.postern.lambda.v1.CreateFunctionRequest\x1a(.postern.lambda.v1.FunctionConfiguration\")\xa2\xbb\x18\x05\b\xc9\x01\x10\x01\x82\xd3\xe4\x93\x02\x1a:\x01*\"\x15/2015-03-31/functions\x12\x8b\x01\n" +
 	"\vGetFunction\x12%.postern.lambda.v1.GetFunctionRequest\x1a&.postern.lambda.v1.GetFunctionResponse\"-\x82\xd3\xe4\x93\x02'\x12%/2015-03-31/functions/{function_name}\x12\xb5\x01\n" +
@@ -6449,7 +6652,9 @@ const file_postern_lambda_v1_lambda_proto_rawDesc = "" +
 	"\"DeleteProvisionedConcurrencyConfig\x12<.postern.lambda.v1.DeleteProvisionedConcurrencyConfigRequest\x1a\x18.postern.lambda.v1.Empty\"P\xa2\xbb\x18\a\b\xcc\x01\x10\x01\x18\x01\x82\xd3\xe4\x93\x02?*=/2019-09-30/functions/{function_name}/provisioned-concurrency\x12\xa3\x01\n" +
 	"\x13PublishLayerVersion\x12-.postern.lambda.v1.PublishLayerVersionRequest\x1a\x1f.postern.lambda.v1.LayerVersion\"<\xa2\xbb\x18\x05\b\xc9\x01\x10\x01\x82\xd3\xe4\x93\x02-:\x01*\"(/2018-10-31/layers/{layer_name}/versions\x12\xa0\x01\n" +
 	"\x0fGetLayerVersion\x12).postern.lambda.v1.GetLayerVersionRequest\x1a\x1f.postern.lambda.v1.LayerVersion\"A\x82\xd3\xe4\x93\x02;\x129/2018-10-31/layers/{layer_name}/versions/{version_number}\x12\xaa\x01\n" +
-	"\x12DeleteLayerVersion\x12,.postern.lambda.v1.DeleteLayerVersionRequest\x1a\x18.postern.lambda.v1.Empty\"L\xa2\xbb\x18\a\b\xcc\x01\x10\x01\x18\x01\x82\xd3\xe4\x93\x02;*9/2018-10-31/layers/{layer_name}/versions/{version_number}\x12\xa0\x01\n" +
+	"\x12DeleteLayerVersion\x12,.postern.lambda.v1.DeleteLayerVersionRequest\x1a\x18.postern.lambda.v1.Empty\"L\xa2\xbb\x18\a\b\xcc\x01\x10\x01\x18\x01\x82\xd3\xe4\x93\x02;*9/2018-10-31/layers/{layer_name}/versions/{version_number}\x12u\n" +
+	"\n" +
+	"ListLayers\x12$.postern.lambda.v1.ListLayersRequest\x1a%.postern.lambda.v1.ListLayersResponse\"\x1a\x82\xd3\xe4\x93\x02\x14\x12\x12/2018-10-31/layers\x12\xa0\x01\n" +
 	"\x11ListLayerVersions\x12+.postern.lambda.v1.ListLayerVersionsRequest\x1a,.postern.lambda.v1.ListLayerVersionsResponse\"0\x82\xd3\xe4\x93\x02*\x12(/2018-10-31/layers/{layer_name}/versions\x1a\x1c\xba\xbb\x18\x18\b\x01\x12\x06lambda\x1a\n" +
 	"2015-03-318\x01B?Z=github.com/posternhq/postern/proto/postern/lambda/v1;lambdav1b\x06proto3"
 
@@ -6465,7 +6670,7 @@ func file_postern_lambda_v1_lambda_proto_rawDescGZIP() []byte {
 	return file_postern_lambda_v1_lambda_proto_rawDescData
 }
 
-var file_postern_lambda_v1_lambda_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
+var file_postern_lambda_v1_lambda_proto_msgTypes = make([]protoimpl.MessageInfo, 89)
 var file_postern_lambda_v1_lambda_proto_goTypes = []any{
 	(*Empty)(nil),                                     // 0: postern.lambda.v1.Empty
 	(*CreateFunctionRequest)(nil),                     // 1: postern.lambda.v1.CreateFunctionRequest
@@ -6547,14 +6752,17 @@ var file_postern_lambda_v1_lambda_proto_goTypes = []any{
 	(*LayerVersionContentOutput)(nil),                 // 77: postern.lambda.v1.LayerVersionContentOutput
 	(*GetLayerVersionRequest)(nil),                    // 78: postern.lambda.v1.GetLayerVersionRequest
 	(*DeleteLayerVersionRequest)(nil),                 // 79: postern.lambda.v1.DeleteLayerVersionRequest
-	(*ListLayerVersionsRequest)(nil),                  // 80: postern.lambda.v1.ListLayerVersionsRequest
-	(*ListLayerVersionsResponse)(nil),                 // 81: postern.lambda.v1.ListLayerVersionsResponse
-	nil,                                               // 82: postern.lambda.v1.Environment.VariablesEntry
-	nil,                                               // 83: postern.lambda.v1.GetFunctionResponse.TagsEntry
-	nil,                                               // 84: postern.lambda.v1.AliasRoutingConfiguration.AdditionalVersionWeightsEntry
-	nil,                                               // 85: postern.lambda.v1.ListTagsResponse.TagsEntry
-	(*v1.StringMap)(nil),                              // 86: postern.aws.v1.StringMap
-	(*v1.StringList)(nil),                             // 87: postern.aws.v1.StringList
+	(*ListLayersRequest)(nil),                         // 80: postern.lambda.v1.ListLayersRequest
+	(*LayersListItem)(nil),                            // 81: postern.lambda.v1.LayersListItem
+	(*ListLayersResponse)(nil),                        // 82: postern.lambda.v1.ListLayersResponse
+	(*ListLayerVersionsRequest)(nil),                  // 83: postern.lambda.v1.ListLayerVersionsRequest
+	(*ListLayerVersionsResponse)(nil),                 // 84: postern.lambda.v1.ListLayerVersionsResponse
+	nil,                                               // 85: postern.lambda.v1.Environment.VariablesEntry
+	nil,                                               // 86: postern.lambda.v1.GetFunctionResponse.TagsEntry
+	nil,                                               // 87: postern.lambda.v1.AliasRoutingConfiguration.AdditionalVersionWeightsEntry
+	nil,                                               // 88: postern.lambda.v1.ListTagsResponse.TagsEntry
+	(*v1.StringMap)(nil),                              // 89: postern.aws.v1.StringMap
+	(*v1.StringList)(nil),                             // 90: postern.aws.v1.StringList
 }
 var file_postern_lambda_v1_lambda_proto_depIdxs = []int32{
 	2,   // 0: postern.lambda.v1.CreateFunctionRequest.code:type_name -> postern.lambda.v1.FunctionCode
@@ -6562,13 +6770,13 @@ var file_postern_lambda_v1_lambda_proto_depIdxs = []int32{
 	4,   // 2: postern.lambda.v1.CreateFunctionRequest.dead_letter_config:type_name -> postern.lambda.v1.DeadLetterConfig
 	5,   // 3: postern.lambda.v1.CreateFunctionRequest.environment:type_name -> postern.lambda.v1.Environment
 	6,   // 4: postern.lambda.v1.CreateFunctionRequest.tracing_config:type_name -> postern.lambda.v1.TracingConfig
-	86,  // 5: postern.lambda.v1.CreateFunctionRequest.tags:type_name -> postern.aws.v1.StringMap
+	89,  // 5: postern.lambda.v1.CreateFunctionRequest.tags:type_name -> postern.aws.v1.StringMap
 	7,   // 6: postern.lambda.v1.CreateFunctionRequest.file_system_configs:type_name -> postern.lambda.v1.FileSystemConfig
 	8,   // 7: postern.lambda.v1.CreateFunctionRequest.image_config:type_name -> postern.lambda.v1.ImageConfig
 	9,   // 8: postern.lambda.v1.CreateFunctionRequest.ephemeral_storage:type_name -> postern.lambda.v1.EphemeralStorage
 	10,  // 9: postern.lambda.v1.CreateFunctionRequest.snap_start:type_name -> postern.lambda.v1.SnapStart
 	11,  // 10: postern.lambda.v1.CreateFunctionRequest.logging_config:type_name -> postern.lambda.v1.LoggingConfig
-	82,  // 11: postern.lambda.v1.Environment.variables:type_name -> postern.lambda.v1.Environment.VariablesEntry
+	85,  // 11: postern.lambda.v1.Environment.variables:type_name -> postern.lambda.v1.Environment.VariablesEntry
 	3,   // 12: postern.lambda.v1.FunctionConfiguration.vpc_config:type_name -> postern.lambda.v1.VpcConfig
 	4,   // 13: postern.lambda.v1.FunctionConfiguration.dead_letter_config:type_name -> postern.lambda.v1.DeadLetterConfig
 	5,   // 14: postern.lambda.v1.FunctionConfiguration.environment:type_name -> postern.lambda.v1.Environment
@@ -6583,14 +6791,14 @@ var file_postern_lambda_v1_lambda_proto_depIdxs = []int32{
 	8,   // 23: postern.lambda.v1.ImageConfigResponse.image_config:type_name -> postern.lambda.v1.ImageConfig
 	12,  // 24: postern.lambda.v1.GetFunctionResponse.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
 	18,  // 25: postern.lambda.v1.GetFunctionResponse.code:type_name -> postern.lambda.v1.FunctionCodeLocation
-	83,  // 26: postern.lambda.v1.GetFunctionResponse.tags:type_name -> postern.lambda.v1.GetFunctionResponse.TagsEntry
+	86,  // 26: postern.lambda.v1.GetFunctionResponse.tags:type_name -> postern.lambda.v1.GetFunctionResponse.TagsEntry
 	19,  // 27: postern.lambda.v1.GetFunctionResponse.concurrency:type_name -> postern.lambda.v1.Concurrency
 	12,  // 28: postern.lambda.v1.ListFunctionsResponse.functions:type_name -> postern.lambda.v1.FunctionConfiguration
 	3,   // 29: postern.lambda.v1.UpdateFunctionConfigurationRequest.vpc_config:type_name -> postern.lambda.v1.VpcConfig
 	5,   // 30: postern.lambda.v1.UpdateFunctionConfigurationRequest.environment:type_name -> postern.lambda.v1.Environment
 	4,   // 31: postern.lambda.v1.UpdateFunctionConfigurationRequest.dead_letter_config:type_name -> postern.lambda.v1.DeadLetterConfig
 	6,   // 32: postern.lambda.v1.UpdateFunctionConfigurationRequest.tracing_config:type_name -> postern.lambda.v1.TracingConfig
-	87,  // 33: postern.lambda.v1.UpdateFunctionConfigurationRequest.layers:type_name -> postern.aws.v1.StringList
+	90,  // 33: postern.lambda.v1.UpdateFunctionConfigurationRequest.layers:type_name -> postern.aws.v1.StringList
 	7,   // 34: postern.lambda.v1.UpdateFunctionConfigurationRequest.file_system_configs:type_name -> postern.lambda.v1.FileSystemConfig
 	8,   // 35: postern.lambda.v1.UpdateFunctionConfigurationRequest.image_config:type_name -> postern.lambda.v1.ImageConfig
 	9,   // 36: postern.lambda.v1.UpdateFunctionConfigurationRequest.ephemeral_storage:type_name -> postern.lambda.v1.EphemeralStorage
@@ -6598,12 +6806,12 @@ var file_postern_lambda_v1_lambda_proto_depIdxs = []int32{
 	11,  // 38: postern.lambda.v1.UpdateFunctionConfigurationRequest.logging_config:type_name -> postern.lambda.v1.LoggingConfig
 	12,  // 39: postern.lambda.v1.ListVersionsByFunctionResponse.versions:type_name -> postern.lambda.v1.FunctionConfiguration
 	32,  // 40: postern.lambda.v1.CreateAliasRequest.routing_config:type_name -> postern.lambda.v1.AliasRoutingConfiguration
-	84,  // 41: postern.lambda.v1.AliasRoutingConfiguration.additional_version_weights:type_name -> postern.lambda.v1.AliasRoutingConfiguration.AdditionalVersionWeightsEntry
+	87,  // 41: postern.lambda.v1.AliasRoutingConfiguration.additional_version_weights:type_name -> postern.lambda.v1.AliasRoutingConfiguration.AdditionalVersionWeightsEntry
 	32,  // 42: postern.lambda.v1.AliasConfiguration.routing_config:type_name -> postern.lambda.v1.AliasRoutingConfiguration
 	32,  // 43: postern.lambda.v1.UpdateAliasRequest.routing_config:type_name -> postern.lambda.v1.AliasRoutingConfiguration
 	33,  // 44: postern.lambda.v1.ListAliasesResponse.aliases:type_name -> postern.lambda.v1.AliasConfiguration
-	86,  // 45: postern.lambda.v1.TagResourceRequest.tags:type_name -> postern.aws.v1.StringMap
-	85,  // 46: postern.lambda.v1.ListTagsResponse.tags:type_name -> postern.lambda.v1.ListTagsResponse.TagsEntry
+	89,  // 45: postern.lambda.v1.TagResourceRequest.tags:type_name -> postern.aws.v1.StringMap
+	88,  // 46: postern.lambda.v1.ListTagsResponse.tags:type_name -> postern.lambda.v1.ListTagsResponse.TagsEntry
 	53,  // 47: postern.lambda.v1.CreateFunctionUrlConfigRequest.cors:type_name -> postern.lambda.v1.Cors
 	53,  // 48: postern.lambda.v1.FunctionUrlConfig.cors:type_name -> postern.lambda.v1.Cors
 	53,  // 49: postern.lambda.v1.UpdateFunctionUrlConfigRequest.cors:type_name -> postern.lambda.v1.Cors
@@ -6616,96 +6824,100 @@ var file_postern_lambda_v1_lambda_proto_depIdxs = []int32{
 	65,  // 56: postern.lambda.v1.ListFunctionEventInvokeConfigsResponse.function_event_invoke_configs:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
 	75,  // 57: postern.lambda.v1.PublishLayerVersionRequest.content:type_name -> postern.lambda.v1.LayerVersionContentInput
 	77,  // 58: postern.lambda.v1.LayerVersion.content:type_name -> postern.lambda.v1.LayerVersionContentOutput
-	76,  // 59: postern.lambda.v1.ListLayerVersionsResponse.layer_versions:type_name -> postern.lambda.v1.LayerVersion
-	1,   // 60: postern.lambda.v1.Lambda.CreateFunction:input_type -> postern.lambda.v1.CreateFunctionRequest
-	16,  // 61: postern.lambda.v1.Lambda.GetFunction:input_type -> postern.lambda.v1.GetFunctionRequest
-	20,  // 62: postern.lambda.v1.Lambda.GetFunctionConfiguration:input_type -> postern.lambda.v1.GetFunctionConfigurationRequest
-	21,  // 63: postern.lambda.v1.Lambda.ListFunctions:input_type -> postern.lambda.v1.ListFunctionsRequest
-	23,  // 64: postern.lambda.v1.Lambda.UpdateFunctionCode:input_type -> postern.lambda.v1.UpdateFunctionCodeRequest
-	24,  // 65: postern.lambda.v1.Lambda.UpdateFunctionConfiguration:input_type -> postern.lambda.v1.UpdateFunctionConfigurationRequest
-	25,  // 66: postern.lambda.v1.Lambda.DeleteFunction:input_type -> postern.lambda.v1.DeleteFunctionRequest
-	26,  // 67: postern.lambda.v1.Lambda.Invoke:input_type -> postern.lambda.v1.InvokeRequest
-	28,  // 68: postern.lambda.v1.Lambda.PublishVersion:input_type -> postern.lambda.v1.PublishVersionRequest
-	29,  // 69: postern.lambda.v1.Lambda.ListVersionsByFunction:input_type -> postern.lambda.v1.ListVersionsByFunctionRequest
-	31,  // 70: postern.lambda.v1.Lambda.CreateAlias:input_type -> postern.lambda.v1.CreateAliasRequest
-	34,  // 71: postern.lambda.v1.Lambda.GetAlias:input_type -> postern.lambda.v1.GetAliasRequest
-	35,  // 72: postern.lambda.v1.Lambda.UpdateAlias:input_type -> postern.lambda.v1.UpdateAliasRequest
-	36,  // 73: postern.lambda.v1.Lambda.DeleteAlias:input_type -> postern.lambda.v1.DeleteAliasRequest
-	37,  // 74: postern.lambda.v1.Lambda.ListAliases:input_type -> postern.lambda.v1.ListAliasesRequest
-	39,  // 75: postern.lambda.v1.Lambda.AddPermission:input_type -> postern.lambda.v1.AddPermissionRequest
-	41,  // 76: postern.lambda.v1.Lambda.GetPolicy:input_type -> postern.lambda.v1.GetPolicyRequest
-	43,  // 77: postern.lambda.v1.Lambda.RemovePermission:input_type -> postern.lambda.v1.RemovePermissionRequest
-	44,  // 78: postern.lambda.v1.Lambda.TagResource:input_type -> postern.lambda.v1.TagResourceRequest
-	45,  // 79: postern.lambda.v1.Lambda.UntagResource:input_type -> postern.lambda.v1.UntagResourceRequest
-	46,  // 80: postern.lambda.v1.Lambda.ListTags:input_type -> postern.lambda.v1.ListTagsRequest
-	48,  // 81: postern.lambda.v1.Lambda.GetFunctionCodeSigningConfig:input_type -> postern.lambda.v1.GetFunctionCodeSigningConfigRequest
-	50,  // 82: postern.lambda.v1.Lambda.PutFunctionConcurrency:input_type -> postern.lambda.v1.PutFunctionConcurrencyRequest
-	51,  // 83: postern.lambda.v1.Lambda.GetFunctionConcurrency:input_type -> postern.lambda.v1.GetFunctionConcurrencyRequest
-	52,  // 84: postern.lambda.v1.Lambda.DeleteFunctionConcurrency:input_type -> postern.lambda.v1.DeleteFunctionConcurrencyRequest
-	54,  // 85: postern.lambda.v1.Lambda.CreateFunctionUrlConfig:input_type -> postern.lambda.v1.CreateFunctionUrlConfigRequest
-	56,  // 86: postern.lambda.v1.Lambda.GetFunctionUrlConfig:input_type -> postern.lambda.v1.GetFunctionUrlConfigRequest
-	57,  // 87: postern.lambda.v1.Lambda.UpdateFunctionUrlConfig:input_type -> postern.lambda.v1.UpdateFunctionUrlConfigRequest
-	58,  // 88: postern.lambda.v1.Lambda.DeleteFunctionUrlConfig:input_type -> postern.lambda.v1.DeleteFunctionUrlConfigRequest
-	59,  // 89: postern.lambda.v1.Lambda.ListFunctionUrlConfigs:input_type -> postern.lambda.v1.ListFunctionUrlConfigsRequest
-	63,  // 90: postern.lambda.v1.Lambda.PutFunctionEventInvokeConfig:input_type -> postern.lambda.v1.PutFunctionEventInvokeConfigRequest
-	64,  // 91: postern.lambda.v1.Lambda.UpdateFunctionEventInvokeConfig:input_type -> postern.lambda.v1.UpdateFunctionEventInvokeConfigRequest
-	66,  // 92: postern.lambda.v1.Lambda.GetFunctionEventInvokeConfig:input_type -> postern.lambda.v1.GetFunctionEventInvokeConfigRequest
-	67,  // 93: postern.lambda.v1.Lambda.DeleteFunctionEventInvokeConfig:input_type -> postern.lambda.v1.DeleteFunctionEventInvokeConfigRequest
-	68,  // 94: postern.lambda.v1.Lambda.ListFunctionEventInvokeConfigs:input_type -> postern.lambda.v1.ListFunctionEventInvokeConfigsRequest
-	70,  // 95: postern.lambda.v1.Lambda.PutProvisionedConcurrencyConfig:input_type -> postern.lambda.v1.PutProvisionedConcurrencyConfigRequest
-	72,  // 96: postern.lambda.v1.Lambda.GetProvisionedConcurrencyConfig:input_type -> postern.lambda.v1.GetProvisionedConcurrencyConfigRequest
-	73,  // 97: postern.lambda.v1.Lambda.DeleteProvisionedConcurrencyConfig:input_type -> postern.lambda.v1.DeleteProvisionedConcurrencyConfigRequest
-	74,  // 98: postern.lambda.v1.Lambda.PublishLayerVersion:input_type -> postern.lambda.v1.PublishLayerVersionRequest
-	78,  // 99: postern.lambda.v1.Lambda.GetLayerVersion:input_type -> postern.lambda.v1.GetLayerVersionRequest
-	79,  // 100: postern.lambda.v1.Lambda.DeleteLayerVersion:input_type -> postern.lambda.v1.DeleteLayerVersionRequest
-	80,  // 101: postern.lambda.v1.Lambda.ListLayerVersions:input_type -> postern.lambda.v1.ListLayerVersionsRequest
-	12,  // 102: postern.lambda.v1.Lambda.CreateFunction:output_type -> postern.lambda.v1.FunctionConfiguration
-	17,  // 103: postern.lambda.v1.Lambda.GetFunction:output_type -> postern.lambda.v1.GetFunctionResponse
-	12,  // 104: postern.lambda.v1.Lambda.GetFunctionConfiguration:output_type -> postern.lambda.v1.FunctionConfiguration
-	22,  // 105: postern.lambda.v1.Lambda.ListFunctions:output_type -> postern.lambda.v1.ListFunctionsResponse
-	12,  // 106: postern.lambda.v1.Lambda.UpdateFunctionCode:output_type -> postern.lambda.v1.FunctionConfiguration
-	12,  // 107: postern.lambda.v1.Lambda.UpdateFunctionConfiguration:output_type -> postern.lambda.v1.FunctionConfiguration
-	0,   // 108: postern.lambda.v1.Lambda.DeleteFunction:output_type -> postern.lambda.v1.Empty
-	27,  // 109: postern.lambda.v1.Lambda.Invoke:output_type -> postern.lambda.v1.InvokeResponse
-	12,  // 110: postern.lambda.v1.Lambda.PublishVersion:output_type -> postern.lambda.v1.FunctionConfiguration
-	30,  // 111: postern.lambda.v1.Lambda.ListVersionsByFunction:output_type -> postern.lambda.v1.ListVersionsByFunctionResponse
-	33,  // 112: postern.lambda.v1.Lambda.CreateAlias:output_type -> postern.lambda.v1.AliasConfiguration
-	33,  // 113: postern.lambda.v1.Lambda.GetAlias:output_type -> postern.lambda.v1.AliasConfiguration
-	33,  // 114: postern.lambda.v1.Lambda.UpdateAlias:output_type -> postern.lambda.v1.AliasConfiguration
-	0,   // 115: postern.lambda.v1.Lambda.DeleteAlias:output_type -> postern.lambda.v1.Empty
-	38,  // 116: postern.lambda.v1.Lambda.ListAliases:output_type -> postern.lambda.v1.ListAliasesResponse
-	40,  // 117: postern.lambda.v1.Lambda.AddPermission:output_type -> postern.lambda.v1.AddPermissionResponse
-	42,  // 118: postern.lambda.v1.Lambda.GetPolicy:output_type -> postern.lambda.v1.GetPolicyResponse
-	0,   // 119: postern.lambda.v1.Lambda.RemovePermission:output_type -> postern.lambda.v1.Empty
-	0,   // 120: postern.lambda.v1.Lambda.TagResource:output_type -> postern.lambda.v1.Empty
-	0,   // 121: postern.lambda.v1.Lambda.UntagResource:output_type -> postern.lambda.v1.Empty
-	47,  // 122: postern.lambda.v1.Lambda.ListTags:output_type -> postern.lambda.v1.ListTagsResponse
-	49,  // 123: postern.lambda.v1.Lambda.GetFunctionCodeSigningConfig:output_type -> postern.lambda.v1.GetFunctionCodeSigningConfigResponse
-	19,  // 124: postern.lambda.v1.Lambda.PutFunctionConcurrency:output_type -> postern.lambda.v1.Concurrency
-	19,  // 125: postern.lambda.v1.Lambda.GetFunctionConcurrency:output_type -> postern.lambda.v1.Concurrency
-	0,   // 126: postern.lambda.v1.Lambda.DeleteFunctionConcurrency:output_type -> postern.lambda.v1.Empty
-	55,  // 127: postern.lambda.v1.Lambda.CreateFunctionUrlConfig:output_type -> postern.lambda.v1.FunctionUrlConfig
-	55,  // 128: postern.lambda.v1.Lambda.GetFunctionUrlConfig:output_type -> postern.lambda.v1.FunctionUrlConfig
-	55,  // 129: postern.lambda.v1.Lambda.UpdateFunctionUrlConfig:output_type -> postern.lambda.v1.FunctionUrlConfig
-	0,   // 130: postern.lambda.v1.Lambda.DeleteFunctionUrlConfig:output_type -> postern.lambda.v1.Empty
-	60,  // 131: postern.lambda.v1.Lambda.ListFunctionUrlConfigs:output_type -> postern.lambda.v1.ListFunctionUrlConfigsResponse
-	65,  // 132: postern.lambda.v1.Lambda.PutFunctionEventInvokeConfig:output_type -> postern.lambda.v1.FunctionEventInvokeConfig
-	65,  // 133: postern.lambda.v1.Lambda.UpdateFunctionEventInvokeConfig:output_type -> postern.lambda.v1.FunctionEventInvokeConfig
-	65,  // 134: postern.lambda.v1.Lambda.GetFunctionEventInvokeConfig:output_type -> postern.lambda.v1.FunctionEventInvokeConfig
-	0,   // 135: postern.lambda.v1.Lambda.DeleteFunctionEventInvokeConfig:output_type -> postern.lambda.v1.Empty
-	69,  // 136: postern.lambda.v1.Lambda.ListFunctionEventInvokeConfigs:output_type -> postern.lambda.v1.ListFunctionEventInvokeConfigsResponse
-	71,  // 137: postern.lambda.v1.Lambda.PutProvisionedConcurrencyConfig:output_type -> postern.lambda.v1.ProvisionedConcurrencyConfig
-	71,  // 138: postern.lambda.v1.Lambda.GetProvisionedConcurrencyConfig:output_type -> postern.lambda.v1.ProvisionedConcurrencyConfig
-	0,   // 139: postern.lambda.v1.Lambda.DeleteProvisionedConcurrencyConfig:output_type -> postern.lambda.v1.Empty
-	76,  // 140: postern.lambda.v1.Lambda.PublishLayerVersion:output_type -> postern.lambda.v1.LayerVersion
-	76,  // 141: postern.lambda.v1.Lambda.GetLayerVersion:output_type -> postern.lambda.v1.LayerVersion
-	0,   // 142: postern.lambda.v1.Lambda.DeleteLayerVersion:output_type -> postern.lambda.v1.Empty
-	81,  // 143: postern.lambda.v1.Lambda.ListLayerVersions:output_type -> postern.lambda.v1.ListLayerVersionsResponse
-	102, // [102:144] is the sub-list for method output_type
-	60,  // [60:102] is the sub-list for method input_type
-	60,  // [60:60] is the sub-list for extension type_name
-	60,  // [60:60] is the sub-list for extension extendee
-	0,   // [0:60] is the sub-list for field type_name
+	76,  // 59: postern.lambda.v1.LayersListItem.latest_matching_version:type_name -> postern.lambda.v1.LayerVersion
+	81,  // 60: postern.lambda.v1.ListLayersResponse.layers:type_name -> postern.lambda.v1.LayersListItem
+	76,  // 61: postern.lambda.v1.ListLayerVersionsResponse.layer_versions:type_name -> postern.lambda.v1.LayerVersion
+	1,   // 62: postern.lambda.v1.Lambda.CreateFunction:input_type -> postern.lambda.v1.CreateFunctionRequest
+	16,  // 63: postern.lambda.v1.Lambda.GetFunction:input_type -> postern.lambda.v1.GetFunctionRequest
+	20,  // 64: postern.lambda.v1.Lambda.GetFunctionConfiguration:input_type -> postern.lambda.v1.GetFunctionConfigurationRequest
+	21,  // 65: postern.lambda.v1.Lambda.ListFunctions:input_type -> postern.lambda.v1.ListFunctionsRequest
+	23,  // 66: postern.lambda.v1.Lambda.UpdateFunctionCode:input_type -> postern.lambda.v1.UpdateFunctionCodeRequest
+	24,  // 67: postern.lambda.v1.Lambda.UpdateFunctionConfiguration:input_type -> postern.lambda.v1.UpdateFunctionConfigurationRequest
+	25,  // 68: postern.lambda.v1.Lambda.DeleteFunction:input_type -> postern.lambda.v1.DeleteFunctionRequest
+	26,  // 69: postern.lambda.v1.Lambda.Invoke:input_type -> postern.lambda.v1.InvokeRequest
+	28,  // 70: postern.lambda.v1.Lambda.PublishVersion:input_type -> postern.lambda.v1.PublishVersionRequest
+	29,  // 71: postern.lambda.v1.Lambda.ListVersionsByFunction:input_type -> postern.lambda.v1.ListVersionsByFunctionRequest
+	31,  // 72: postern.lambda.v1.Lambda.CreateAlias:input_type -> postern.lambda.v1.CreateAliasRequest
+	34,  // 73: postern.lambda.v1.Lambda.GetAlias:input_type -> postern.lambda.v1.GetAliasRequest
+	35,  // 74: postern.lambda.v1.Lambda.UpdateAlias:input_type -> postern.lambda.v1.UpdateAliasRequest
+	36,  // 75: postern.lambda.v1.Lambda.DeleteAlias:input_type -> postern.lambda.v1.DeleteAliasRequest
+	37,  // 76: postern.lambda.v1.Lambda.ListAliases:input_type -> postern.lambda.v1.ListAliasesRequest
+	39,  // 77: postern.lambda.v1.Lambda.AddPermission:input_type -> postern.lambda.v1.AddPermissionRequest
+	41,  // 78: postern.lambda.v1.Lambda.GetPolicy:input_type -> postern.lambda.v1.GetPolicyRequest
+	43,  // 79: postern.lambda.v1.Lambda.RemovePermission:input_type -> postern.lambda.v1.RemovePermissionRequest
+	44,  // 80: postern.lambda.v1.Lambda.TagResource:input_type -> postern.lambda.v1.TagResourceRequest
+	45,  // 81: postern.lambda.v1.Lambda.UntagResource:input_type -> postern.lambda.v1.UntagResourceRequest
+	46,  // 82: postern.lambda.v1.Lambda.ListTags:input_type -> postern.lambda.v1.ListTagsRequest
+	48,  // 83: postern.lambda.v1.Lambda.GetFunctionCodeSigningConfig:input_type -> postern.lambda.v1.GetFunctionCodeSigningConfigRequest
+	50,  // 84: postern.lambda.v1.Lambda.PutFunctionConcurrency:input_type -> postern.lambda.v1.PutFunctionConcurrencyRequest
+	51,  // 85: postern.lambda.v1.Lambda.GetFunctionConcurrency:input_type -> postern.lambda.v1.GetFunctionConcurrencyRequest
+	52,  // 86: postern.lambda.v1.Lambda.DeleteFunctionConcurrency:input_type -> postern.lambda.v1.DeleteFunctionConcurrencyRequest
+	54,  // 87: postern.lambda.v1.Lambda.CreateFunctionUrlConfig:input_type -> postern.lambda.v1.CreateFunctionUrlConfigRequest
+	56,  // 88: postern.lambda.v1.Lambda.GetFunctionUrlConfig:input_type -> postern.lambda.v1.GetFunctionUrlConfigRequest
+	57,  // 89: postern.lambda.v1.Lambda.UpdateFunctionUrlConfig:input_type -> postern.lambda.v1.UpdateFunctionUrlConfigRequest
+	58,  // 90: postern.lambda.v1.Lambda.DeleteFunctionUrlConfig:input_type -> postern.lambda.v1.DeleteFunctionUrlConfigRequest
+	59,  // 91: postern.lambda.v1.Lambda.ListFunctionUrlConfigs:input_type -> postern.lambda.v1.ListFunctionUrlConfigsRequest
+	63,  // 92: postern.lambda.v1.Lambda.PutFunctionEventInvokeConfig:input_type -> postern.lambda.v1.PutFunctionEventInvokeConfigRequest
+	64,  // 93: postern.lambda.v1.Lambda.UpdateFunctionEventInvokeConfig:input_type -> postern.lambda.v1.UpdateFunctionEventInvokeConfigRequest
+	66,  // 94: postern.lambda.v1.Lambda.GetFunctionEventInvokeConfig:input_type -> postern.lambda.v1.GetFunctionEventInvokeConfigRequest
+	67,  // 95: postern.lambda.v1.Lambda.DeleteFunctionEventInvokeConfig:input_type -> postern.lambda.v1.DeleteFunctionEventInvokeConfigRequest
+	68,  // 96: postern.lambda.v1.Lambda.ListFunctionEventInvokeConfigs:input_type -> postern.lambda.v1.ListFunctionEventInvokeConfigsRequest
+	70,  // 97: postern.lambda.v1.Lambda.PutProvisionedConcurrencyConfig:input_type -> postern.lambda.v1.PutProvisionedConcurrencyConfigRequest
+	72,  // 98: postern.lambda.v1.Lambda.GetProvisionedConcurrencyConfig:input_type -> postern.lambda.v1.GetProvisionedConcurrencyConfigRequest
+	73,  // 99: postern.lambda.v1.Lambda.DeleteProvisionedConcurrencyConfig:input_type -> postern.lambda.v1.DeleteProvisionedConcurrencyConfigRequest
+	74,  // 100: postern.lambda.v1.Lambda.PublishLayerVersion:input_type -> postern.lambda.v1.PublishLayerVersionRequest
+	78,  // 101: postern.lambda.v1.Lambda.GetLayerVersion:input_type -> postern.lambda.v1.GetLayerVersionRequest
+	79,  // 102: postern.lambda.v1.Lambda.DeleteLayerVersion:input_type -> postern.lambda.v1.DeleteLayerVersionRequest
+	80,  // 103: postern.lambda.v1.Lambda.ListLayers:input_type -> postern.lambda.v1.ListLayersRequest
+	83,  // 104: postern.lambda.v1.Lambda.ListLayerVersions:input_type -> postern.lambda.v1.ListLayerVersionsRequest
+	12,  // 105: postern.lambda.v1.Lambda.CreateFunction:output_type -> postern.lambda.v1.FunctionConfiguration
+	17,  // 106: postern.lambda.v1.Lambda.GetFunction:output_type -> postern.lambda.v1.GetFunctionResponse
+	12,  // 107: postern.lambda.v1.Lambda.GetFunctionConfiguration:output_type -> postern.lambda.v1.FunctionConfiguration
+	22,  // 108: postern.lambda.v1.Lambda.ListFunctions:output_type -> postern.lambda.v1.ListFunctionsResponse
+	12,  // 109: postern.lambda.v1.Lambda.UpdateFunctionCode:output_type -> postern.lambda.v1.FunctionConfiguration
+	12,  // 110: postern.lambda.v1.Lambda.UpdateFunctionConfiguration:output_type -> postern.lambda.v1.FunctionConfiguration
+	0,   // 111: postern.lambda.v1.Lambda.DeleteFunction:output_type -> postern.lambda.v1.Empty
+	27,  // 112: postern.lambda.v1.Lambda.Invoke:output_type -> postern.lambda.v1.InvokeResponse
+	12,  // 113: postern.lambda.v1.Lambda.PublishVersion:output_type -> postern.lambda.v1.FunctionConfiguration
+	30,  // 114: postern.lambda.v1.Lambda.ListVersionsByFunction:output_type -> postern.lambda.v1.ListVersionsByFunctionResponse
+	33,  // 115: postern.lambda.v1.Lambda.CreateAlias:output_type -> postern.lambda.v1.AliasConfiguration
+	33,  // 116: postern.lambda.v1.Lambda.GetAlias:output_type -> postern.lambda.v1.AliasConfiguration
+	33,  // 117: postern.lambda.v1.Lambda.UpdateAlias:output_type -> postern.lambda.v1.AliasConfiguration
+	0,   // 118: postern.lambda.v1.Lambda.DeleteAlias:output_type -> postern.lambda.v1.Empty
+	38,  // 119: postern.lambda.v1.Lambda.ListAliases:output_type -> postern.lambda.v1.ListAliasesResponse
+	40,  // 120: postern.lambda.v1.Lambda.AddPermission:output_type -> postern.lambda.v1.AddPermissionResponse
+	42,  // 121: postern.lambda.v1.Lambda.GetPolicy:output_type -> postern.lambda.v1.GetPolicyResponse
+	0,   // 122: postern.lambda.v1.Lambda.RemovePermission:output_type -> postern.lambda.v1.Empty
+	0,   // 123: postern.lambda.v1.Lambda.TagResource:output_type -> postern.lambda.v1.Empty
+	0,   // 124: postern.lambda.v1.Lambda.UntagResource:output_type -> postern.lambda.v1.Empty
+	47,  // 125: postern.lambda.v1.Lambda.ListTags:output_type -> postern.lambda.v1.ListTagsResponse
+	49,  // 126: postern.lambda.v1.Lambda.GetFunctionCodeSigningConfig:output_type -> postern.lambda.v1.GetFunctionCodeSigningConfigResponse
+	19,  // 127: postern.lambda.v1.Lambda.PutFunctionConcurrency:output_type -> postern.lambda.v1.Concurrency
+	19,  // 128: postern.lambda.v1.Lambda.GetFunctionConcurrency:output_type -> postern.lambda.v1.Concurrency
+	0,   // 129: postern.lambda.v1.Lambda.DeleteFunctionConcurrency:output_type -> postern.lambda.v1.Empty
+	55,  // 130: postern.lambda.v1.Lambda.CreateFunctionUrlConfig:output_type -> postern.lambda.v1.FunctionUrlConfig
+	55,  // 131: postern.lambda.v1.Lambda.GetFunctionUrlConfig:output_type -> postern.lambda.v1.FunctionUrlConfig
+	55,  // 132: postern.lambda.v1.Lambda.UpdateFunctionUrlConfig:output_type -> postern.lambda.v1.FunctionUrlConfig
+	0,   // 133: postern.lambda.v1.Lambda.DeleteFunctionUrlConfig:output_type -> postern.lambda.v1.Empty
+	60,  // 134: postern.lambda.v1.Lambda.ListFunctionUrlConfigs:output_type -> postern.lambda.v1.ListFunctionUrlConfigsResponse
+	65,  // 135: postern.lambda.v1.Lambda.PutFunctionEventInvokeConfig:output_type -> postern.lambda.v1.FunctionEventInvokeConfig
+	65,  // 136: postern.lambda.v1.Lambda.UpdateFunctionEventInvokeConfig:output_type -> postern.lambda.v1.FunctionEventInvokeConfig
+	65,  // 137: postern.lambda.v1.Lambda.GetFunctionEventInvokeConfig:output_type -> postern.lambda.v1.FunctionEventInvokeConfig
+	0,   // 138: postern.lambda.v1.Lambda.DeleteFunctionEventInvokeConfig:output_type -> postern.lambda.v1.Empty
+	69,  // 139: postern.lambda.v1.Lambda.ListFunctionEventInvokeConfigs:output_type -> postern.lambda.v1.ListFunctionEventInvokeConfigsResponse
+	71,  // 140: postern.lambda.v1.Lambda.PutProvisionedConcurrencyConfig:output_type -> postern.lambda.v1.ProvisionedConcurrencyConfig
+	71,  // 141: postern.lambda.v1.Lambda.GetProvisionedConcurrencyConfig:output_type -> postern.lambda.v1.ProvisionedConcurrencyConfig
+	0,   // 142: postern.lambda.v1.Lambda.DeleteProvisionedConcurrencyConfig:output_type -> postern.lambda.v1.Empty
+	76,  // 143: postern.lambda.v1.Lambda.PublishLayerVersion:output_type -> postern.lambda.v1.LayerVersion
+	76,  // 144: postern.lambda.v1.Lambda.GetLayerVersion:output_type -> postern.lambda.v1.LayerVersion
+	0,   // 145: postern.lambda.v1.Lambda.DeleteLayerVersion:output_type -> postern.lambda.v1.Empty
+	82,  // 146: postern.lambda.v1.Lambda.ListLayers:output_type -> postern.lambda.v1.ListLayersResponse
+	84,  // 147: postern.lambda.v1.Lambda.ListLayerVersions:output_type -> postern.lambda.v1.ListLayerVersionsResponse
+	105, // [105:148] is the sub-list for method output_type
+	62,  // [62:105] is the sub-list for method input_type
+	62,  // [62:62] is the sub-list for extension type_name
+	62,  // [62:62] is the sub-list for extension extendee
+	0,   // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_postern_lambda_v1_lambda_proto_init() }
@@ -6788,13 +7000,16 @@ func file_postern_lambda_v1_lambda_proto_init() {
 	file_postern_lambda_v1_lambda_proto_msgTypes[79].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[80].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[81].OneofWrappers = []any{}
+	file_postern_lambda_v1_lambda_proto_msgTypes[82].OneofWrappers = []any{}
+	file_postern_lambda_v1_lambda_proto_msgTypes[83].OneofWrappers = []any{}
+	file_postern_lambda_v1_lambda_proto_msgTypes[84].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_lambda_v1_lambda_proto_rawDesc), len(file_postern_lambda_v1_lambda_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   86,
+			NumMessages:   89,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

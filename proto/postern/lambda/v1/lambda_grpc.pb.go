@@ -63,6 +63,7 @@ const (
 	Lambda_PublishLayerVersion_FullMethodName                = "/postern.lambda.v1.Lambda/PublishLayerVersion"
 	Lambda_GetLayerVersion_FullMethodName                    = "/postern.lambda.v1.Lambda/GetLayerVersion"
 	Lambda_DeleteLayerVersion_FullMethodName                 = "/postern.lambda.v1.Lambda/DeleteLayerVersion"
+	Lambda_ListLayers_FullMethodName                         = "/postern.lambda.v1.Lambda/ListLayers"
 	Lambda_ListLayerVersions_FullMethodName                  = "/postern.lambda.v1.Lambda/ListLayerVersions"
 )
 
@@ -111,6 +112,7 @@ type LambdaClient interface {
 	PublishLayerVersion(ctx context.Context, in *PublishLayerVersionRequest, opts ...grpc.CallOption) (*LayerVersion, error)
 	GetLayerVersion(ctx context.Context, in *GetLayerVersionRequest, opts ...grpc.CallOption) (*LayerVersion, error)
 	DeleteLayerVersion(ctx context.Context, in *DeleteLayerVersionRequest, opts ...grpc.CallOption) (*Empty, error)
+	ListLayers(ctx context.Context, in *ListLayersRequest, opts ...grpc.CallOption) (*ListLayersResponse, error)
 	ListLayerVersions(ctx context.Context, in *ListLayerVersionsRequest, opts ...grpc.CallOption) (*ListLayerVersionsResponse, error)
 }
 
@@ -532,6 +534,16 @@ func (c *lambdaClient) DeleteLayerVersion(ctx context.Context, in *DeleteLayerVe
 	return out, nil
 }
 
+func (c *lambdaClient) ListLayers(ctx context.Context, in *ListLayersRequest, opts ...grpc.CallOption) (*ListLayersResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListLayersResponse)
+	err := c.cc.Invoke(ctx, Lambda_ListLayers_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *lambdaClient) ListLayerVersions(ctx context.Context, in *ListLayerVersionsRequest, opts ...grpc.CallOption) (*ListLayerVersionsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListLayerVersionsResponse)
@@ -587,6 +599,7 @@ type LambdaServer interface {
 	PublishLayerVersion(context.Context, *PublishLayerVersionRequest) (*LayerVersion, error)
 	GetLayerVersion(context.Context, *GetLayerVersionRequest) (*LayerVersion, error)
 	DeleteLayerVersion(context.Context, *DeleteLayerVersionRequest) (*Empty, error)
+	ListLayers(context.Context, *ListLayersRequest) (*ListLayersResponse, error)
 	ListLayerVersions(context.Context, *ListLayerVersionsRequest) (*ListLayerVersionsResponse, error)
 	mustEmbedUnimplementedLambdaServer()
 }
@@ -720,6 +733,9 @@ func (UnimplementedLambdaServer) GetLayerVersion(context.Context, *GetLayerVersi
 }
 func (UnimplementedLambdaServer) DeleteLayerVersion(context.Context, *DeleteLayerVersionRequest) (*Empty, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteLayerVersion not implemented")
+}
+func (UnimplementedLambdaServer) ListLayers(context.Context, *ListLayersRequest) (*ListLayersResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListLayers not implemented")
 }
 func (UnimplementedLambdaServer) ListLayerVersions(context.Context, *ListLayerVersionsRequest) (*ListLayerVersionsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListLayerVersions not implemented")
@@ -1483,6 +1499,24 @@ func _Lambda_DeleteLayerVersion_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Lambda_ListLayers_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListLayersRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LambdaServer).ListLayers(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Lambda_ListLayers_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LambdaServer).ListLayers(ctx, req.(*ListLayersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Lambda_ListLayerVersions_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListLayerVersionsRequest)
 	if err := dec(in); err != nil {
@@ -1671,6 +1705,10 @@ var Lambda_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DeleteLayerVersion",
 			Handler:    _Lambda_DeleteLayerVersion_Handler,
+		},
+		{
+			MethodName: "ListLayers",
+			Handler:    _Lambda_ListLayers_Handler,
 		},
 		{
 			MethodName: "ListLayerVersions",
