@@ -2,7 +2,6 @@ package stack
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,8 +11,8 @@ import (
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/policy/diff"
+	"github.com/posternhq/postern/internal/document"
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 )
 
@@ -51,6 +50,8 @@ type change struct {
 	Properties []property `json:"properties,omitempty"`
 	// Access says what a changed policy newly allows and denies.
 	Access *diff.Result `json:"access,omitempty"`
+	// Note says what was not compared.
+	Note string `json:"note,omitempty"`
 }
 
 type property struct {
@@ -61,11 +62,7 @@ type property struct {
 
 func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	all, err := c.compare(ctx)
-	if err != nil {
-		g.Complain(err)
-		return cli.ExitUsage // as diff has it
-	}
-	if g.Output == "json" {
+	if g.Output == "json" && all != nil {
 		cli.JSON(g.Stdout, all)
 	}
 	changed := false
@@ -75,12 +72,17 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 			d.write(g.Stdout)
 		}
 	}
+	if err != nil {
+		g.Complain(err)
+		return cli.ExitUsage // as diff has it
+	}
 	if changed {
 		return cli.ExitCouldNot
 	}
 	return nil
 }
 
+// compare goes on with the other stacks after one that it can't compare.
 func (c *diffCmd) compare(ctx context.Context) ([]difference, error) {
 	wanted, err := deployments(c.Path, c.Stack)
 	if err != nil {
@@ -93,19 +95,19 @@ func (c *diffCmd) compare(ctx context.Context) ([]difference, error) {
 	defer closeConn()
 	var all []difference
 	for _, d := range wanted {
-		changes, err := c.changes(ctx, cfnv1.NewCloudFormationClient(conn), d)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", d.stack, err)
+		if changes, failure := c.changes(ctx, cfnv1.NewCloudFormationClient(conn), d); failure != nil {
+			err = errors.Join(err, fmt.Errorf("%s: %s", d.stack, apierr.FromGRPC(failure).Message))
+		} else {
+			all = append(all, difference{d.stack, changes})
 		}
-		all = append(all, difference{d.stack, changes})
 	}
-	return all, nil
+	return all, err
 }
 
 // changes asks the cluster by a change set, which it deletes again.
 func (c *diffCmd) changes(ctx context.Context, client cfnv1.CloudFormationClient, d deployment) (_ []change, err error) {
 	req := &cfnv1.CreateChangeSetRequest{
-		StackName: &d.stack, ChangeSetName: new("postern-stack-diff"), TemplateBody: &d.template, ChangeSetType: new("CREATE"),
+		StackName: &d.stack, ChangeSetName: new("postern-stack-diff"), Template: &d.template, ChangeSetType: new("CREATE"),
 		Capabilities: []string{"CAPABILITY_IAM", "CAPABILITY_NAMED_IAM", "CAPABILITY_AUTO_EXPAND"},
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Parameter)) {
@@ -119,14 +121,10 @@ func (c *diffCmd) changes(ctx context.Context, client cfnv1.CloudFormationClient
 		}
 	} else if stack := described.GetStacks()[0]; stack.GetStackStatus() != "REVIEW_IN_PROGRESS" {
 		req.ChangeSetType = new("UPDATE")
-		summary, err := client.GetTemplateSummary(ctx, &cfnv1.GetTemplateSummaryRequest{TemplateBody: &d.template})
-		if err != nil {
-			return nil, err
-		}
+		root, _ := document.ParseLax([]byte(d.template), len(d.template)) // the cluster tells of mistakes
 		for _, p := range stack.GetParameters() {
 			name := p.GetParameterKey()
-			declared := slices.ContainsFunc(summary.GetParameters(), func(p *cfnv1.ParameterDeclaration) bool { return p.GetParameterKey() == name })
-			if _, given := c.Parameter[name]; declared && !given {
+			if _, given := c.Parameter[name]; !given && root.Get("Parameters").Get(name) != nil {
 				req.Parameters = append(req.Parameters, &cfnv1.Parameter{ParameterKey: &name, UsePreviousValue: new(true)})
 			}
 		}
@@ -154,12 +152,12 @@ func (c *diffCmd) changes(ctx context.Context, client cfnv1.CloudFormationClient
 	}
 	changes := []change{}
 	for _, one := range set.GetChanges() {
-		changes = append(changes, changeOf(one.GetResourceChange()))
+		changes = append(changes, changeOf(one.GetResourceChange(), set.GetStackId()))
 	}
 	return changes, nil
 }
 
-func changeOf(r *cfnv1.ResourceChange) change {
+func changeOf(r *cfnv1.ResourceChange, stack string) change {
 	c := change{ID: r.GetLogicalResourceId(), Type: r.GetResourceType()}
 	switch {
 	case r.GetAction() == "Add":
@@ -179,42 +177,11 @@ func changeOf(r *cfnv1.ResourceChange) change {
 			continue
 		}
 		c.Properties = append(c.Properties, p)
-		if p.Name == "Policy" || p.Name == "PolicyDocument" {
-			c.Access = access(p.Name, r)
-		}
+	}
+	if r.GetAction() == "Modify" {
+		c.Access, c.Note = access(r, stack)
 	}
 	return c
-}
-
-// access compares the policies of a resource. It returns nil for a policy that is no valid one: its
-// service says so when it is deployed.
-func access(name string, r *cfnv1.ResourceChange) *diff.Result {
-	before, err := policyIn(r.GetBeforeContext(), name)
-	if err != nil {
-		return nil
-	}
-	after, err := policyIn(r.GetAfterContext(), name)
-	if err != nil {
-		return nil
-	}
-	result, err := diff.Compare(before, after, diff.Options{})
-	if err != nil {
-		return nil
-	}
-	return &result
-}
-
-func policyIn(properties, name string) (*policy.Document, error) {
-	var in struct{ Properties map[string]json.RawMessage }
-	if err := json.Unmarshal([]byte(properties), &in); err != nil || in.Properties[name] == nil {
-		return nil, err
-	}
-	text := []byte(in.Properties[name])
-	var quoted string
-	if json.Unmarshal(text, &quoted) == nil {
-		text = []byte(quoted)
-	}
-	return policy.Parse(text)
 }
 
 var verbs = map[string]string{"add": "is new", "change": "changes", "replace": "is replaced by a new one", "delete": "is deleted", "leave": "leaves the stack, but stays"}
@@ -230,6 +197,9 @@ func (d difference) write(w io.Writer) {
 		cli.Fprintf(w, "  %s (%s) %s\n", c.ID, c.Type, verbs[c.Action])
 		for _, p := range c.Properties {
 			cli.Fprintf(w, "    %s%s\n", p.Name, p.values())
+		}
+		if c.Note != "" {
+			cli.Fprintf(w, "    %s\n", c.Note)
 		}
 		if c.Access != nil {
 			for line := range strings.Lines(c.Access.String()) {

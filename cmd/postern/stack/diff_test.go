@@ -87,7 +87,10 @@ func TestDiff(t *testing.T) {
 	if said := diff(1, file, "--parameter", "Stage=dev", "-o", "json"); !strings.Contains(said, `"properties":[{"name":"Value","before":"prod","after":"dev"}]`) {
 		t.Errorf("another value of a parameter: %s", said)
 	}
-	if said := diff(2, write("queue.yaml", "Resources: {Queue: {Type: AWS::SQS::Queue}}")); !strings.Contains(said, "Queue (AWS::SQS::Queue)") {
-		t.Errorf("a type that lacks: %s", said)
+	write("queue.yaml", "Resources: {Queue: {Type: AWS::SQS::Queue}}")
+	write("long.yaml", "Outputs: {O: {Value: !ImportValue later}}\n"+shop+"#"+strings.Repeat("x", 60_000))
+	write("manifest.json", `{"artifacts": {"A": {"type": "aws:cloudformation:stack", "properties": {"templateFile": "queue.yaml"}}, "B": {"type": "aws:cloudformation:stack", "properties": {"templateFile": "long.yaml"}}}}`)
+	if said := diff(2, folder); !strings.Contains(said, "Queue (AWS::SQS::Queue)") || !strings.Contains(said, "B:\n  Api (AWS::ApiGateway::RestApi) is new") {
+		t.Errorf("a type that lacks, and a long template: %s", said)
 	}
 }

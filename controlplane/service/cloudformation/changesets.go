@@ -74,6 +74,7 @@ func (s *Server) changes(ctx context.Context, v *state.View, key state.Key, stac
 			}
 			return unknown{}, nil // the deployment tells why
 		})
+		before.outside = scope.outside
 	}
 	for _, r := range existing { // whose template may have changed under its URL
 		none = none && r.GetType() != nestedStack

@@ -30,7 +30,11 @@ func (s *Server) templateOfRequest(ctx context.Context, in asked, previous *stat
 	if again, ok := in.(interface{ GetUsePreviousTemplate() bool }); ok && again.GetUsePreviousTemplate() {
 		return previous.GetTemplate(), nil
 	}
-	return s.templateText(ctx, in.GetTemplateBody(), in.GetTemplateUrl())
+	body := in.GetTemplateBody()
+	if set, ok := in.(*cfnv1.CreateChangeSetRequest); ok {
+		body = cmp.Or(body, set.GetTemplate())
+	}
+	return s.templateText(ctx, body, in.GetTemplateUrl())
 }
 
 // templateText returns the text of a template that a request passes or names.
@@ -39,7 +43,7 @@ func (s *Server) templateText(ctx context.Context, body, address string) (string
 		return "", invalid("Either Template URL or Template Body must be specified.")
 	}
 	text, err := s.sent(ctx, body, address, "TemplateURL must be a supported URL.")
-	if err != nil && apierr.FromGRPC(err).Kind == apierr.KindTooLarge {
+	if len(text) > maxTemplate || err != nil && apierr.FromGRPC(err).Kind == apierr.KindTooLarge {
 		err = invalid("Template may not exceed 1000000 bytes in size.")
 	} else if gone(err) {
 		err = invalid("S3 error: %s", apierr.FromGRPC(err).Message)

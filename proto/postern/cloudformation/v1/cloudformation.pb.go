@@ -3703,8 +3703,10 @@ type CreateChangeSetRequest struct {
 	ImportExistingResources *bool                  `protobuf:"varint,19,opt,name=import_existing_resources,json=importExistingResources,proto3,oneof" json:"import_existing_resources,omitempty"`
 	DeploymentMode          *string                `protobuf:"bytes,20,opt,name=deployment_mode,json=deploymentMode,proto3,oneof" json:"deployment_mode,omitempty"`
 	DeploymentConfig        *DeploymentConfig      `protobuf:"bytes,40,opt,name=deployment_config,json=deploymentConfig,proto3" json:"deployment_config,omitempty"`
-	unknownFields           protoimpl.UnknownFields
-	sizeCache               protoimpl.SizeCache
+	// For Postern's own clients, a template that may be as long as one in a bucket.
+	Template      *string `protobuf:"bytes,41,opt,name=template,proto3,oneof" json:"template,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateChangeSetRequest) Reset() {
@@ -3882,6 +3884,13 @@ func (x *CreateChangeSetRequest) GetDeploymentConfig() *DeploymentConfig {
 		return x.DeploymentConfig
 	}
 	return nil
+}
+
+func (x *CreateChangeSetRequest) GetTemplate() string {
+	if x != nil && x.Template != nil {
+		return *x.Template
+	}
+	return ""
 }
 
 type CreateChangeSetResponse struct {
@@ -7305,7 +7314,7 @@ const file_postern_cloudformation_v1_cloudformation_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x10\n" +
 	"\x0e_resource_typeB\x16\n" +
-	"\x14_logical_resource_id\"\xdf\f\n" +
+	"\x14_logical_resource_id\"\x95\r\n" +
 	"\x16CreateChangeSetRequest\x12z\n" +
 	"\n" +
 	"stack_name\x18\x01 \x01(\tBV\xaa\xbb\x18R2L([a-zA-Z][-a-zA-Z0-9]*)|(arn:\\b(aws|aws-us-gov|aws-cn)\\b:[-a-zA-Z0-9:/._+]*)8\x01X\x01H\x00R\tstackName\x88\x01\x01\x124\n" +
@@ -7336,7 +7345,8 @@ const file_postern_cloudformation_v1_cloudformation_proto_rawDesc = "" +
 	"R\x0eonStackFailure\x88\x01\x01\x12?\n" +
 	"\x19import_existing_resources\x18\x13 \x01(\bH\vR\x17importExistingResources\x88\x01\x01\x12,\n" +
 	"\x0fdeployment_mode\x18\x14 \x01(\tH\fR\x0edeploymentMode\x88\x01\x01\x12X\n" +
-	"\x11deployment_config\x18( \x01(\v2+.postern.cloudformation.v1.DeploymentConfigR\x10deploymentConfigB\r\n" +
+	"\x11deployment_config\x18( \x01(\v2+.postern.cloudformation.v1.DeploymentConfigR\x10deploymentConfig\x12'\n" +
+	"\btemplate\x18) \x01(\tB\x06\xaa\xbb\x18\x02@\x01H\rR\btemplate\x88\x01\x01B\r\n" +
 	"\v_stack_nameB\x10\n" +
 	"\x0e_template_bodyB\x0f\n" +
 	"\r_template_urlB\x18\n" +
@@ -7349,7 +7359,8 @@ const file_postern_cloudformation_v1_cloudformation_proto_rawDesc = "" +
 	"\x16_include_nested_stacksB\x13\n" +
 	"\x11_on_stack_failureB\x1c\n" +
 	"\x1a_import_existing_resourcesB\x12\n" +
-	"\x10_deployment_mode\"b\n" +
+	"\x10_deployment_modeB\v\n" +
+	"\t_template\"b\n" +
 	"\x17CreateChangeSetResponse\x12\x13\n" +
 	"\x02id\x18\x01 \x01(\tH\x00R\x02id\x88\x01\x01\x12\x1e\n" +
 	"\bstack_id\x18\x02 \x01(\tH\x01R\astackId\x88\x01\x01B\x05\n" +
