@@ -215,16 +215,8 @@ func TestStackDrift(t *testing.T) {
 	must := s.must
 	drifted := func(want string) {
 		t.Helper()
-		must(s.DetectStackDrift(t.Context(), &cloudformationv1.DetectStackDriftRequest{StackName: new("shop")}))
-		all, err := s.DescribeStackResourceDrifts(t.Context(), &cloudformationv1.DescribeStackResourceDriftsRequest{StackName: new("shop"), StackResourceDriftStatusFilters: []string{"MODIFIED"}})
-		var got []string
-		for _, r := range all.GetStackResourceDrifts() {
-			for _, d := range r.GetPropertyDifferences() {
-				got = append(got, r.GetLogicalResourceId()+d.GetPropertyPath())
-			}
-		}
-		if err != nil || strings.Join(got, " ") != want {
-			t.Errorf("%v, %v, want %s", all, err, want)
+		if got := s.drifted("shop"); got != want {
+			t.Errorf("%q have drifted, want %q", got, want)
 		}
 	}
 	drifted("")

@@ -136,3 +136,13 @@ func TestTemplateWithTransformIsValid(t *testing.T) {
 		t.Errorf("%v, %v", valid, err)
 	}
 }
+
+func TestStackEventsHaveTheWarningsOfServices(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	const layer = "arn:aws:lambda:us-west-2:580247275435:layer:LambdaInsightsExtension:53"
+	s.deploy("shop", "Resources:"+aRole+"\n  It: {Type: AWS::Lambda::Function, Properties: {Layers: ['"+layer+"'], "+code+"}}", "CREATE_COMPLETE")
+	events, err := s.DescribeStackEvents(t.Context(), &cloudformationv1.DescribeStackEventsRequest{StackName: new("shop")})
+	if !strings.Contains(events.String(), layer+" of another account is recorded, but the function runs without it") {
+		t.Errorf("%v, %v", events, err)
+	}
+}

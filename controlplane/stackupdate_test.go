@@ -49,12 +49,12 @@ var updates = []struct {
 	{"ApiGateway::RestApi", "", "Name: it", []string{"",
 		`Description: one, ApiKeySourceType: AUTHORIZER, BinaryMediaTypes: [image/png], MinimumCompressionSize: 5, DisableExecuteApiEndpoint: true, Tags: [{Key: a, Value: b}],
 		 EndpointConfiguration: {Types: [REGIONAL]}, Policy: {Statement: {Effect: Allow, Principal: "*", Action: "execute-api:Invoke", Resource: "*"}}`,
-		`Description: two, BinaryMediaTypes: [image/gif, "*/*"], MinimumCompressionSize: 0, EndpointConfiguration: {Types: [REGIONAL], IpAddressType: dualstack}, Tags: [{Key: c, Value: d}]`,
+		`Description: two, BinaryMediaTypes: [image~1gif, "*/*"], MinimumCompressionSize: 0, EndpointConfiguration: {Types: [REGIONAL], IpAddressType: dualstack}, Tags: [{Key: c, Value: d}]`,
 	}, ""},
 	{"ApiGateway::Method", anAPI, "RestApiId: !Ref Api, ResourceId: !GetAtt Api.RootResourceId, HttpMethod: GET", []string{"",
 		`ApiKeyRequired: true, OperationName: list, Integration: {Type: MOCK, IntegrationResponses: [{StatusCode: "200"}]}, MethodResponses: [{StatusCode: "200"}]`,
 	}, `OperationName: lost, Integration: {Type: AWS_PROXY, IntegrationHttpMethod: POST, Uri: nonsense}`},
-	{"ApiGateway::Model", anAPI, "RestApiId: !Ref Api, Name: Order, ContentType: application/json", []string{"", `Description: one, Schema: {type: object}`}, ""},
+	{"ApiGateway::Model", anAPI, "RestApiId: !Ref Api, Name: Order, ContentType: application/json", []string{"", `Description: one, Schema: {type: object, minProperties: 2}`}, ""},
 	{"ApiGateway::RequestValidator", anAPI, "RestApiId: !Ref Api, Name: strict", []string{"", `ValidateRequestBody: true, ValidateRequestParameters: true`}, ""},
 	{"ApiGateway::GatewayResponse", anAPI, "RestApiId: !Ref Api, ResponseType: DEFAULT_4XX", []string{"",
 		`StatusCode: "418", ResponseParameters: {gatewayresponse.header.X: "'a'"}, ResponseTemplates: {application/json: "{}"}`,
@@ -80,11 +80,12 @@ var updates = []struct {
   Two: {Type: AWS::EC2::RouteTable, Properties: {VpcId: !Ref Vpc}}`, "SubnetId: !Ref Subnet", []string{`RouteTableId: !Ref One`, `RouteTableId: !Ref Two`}, `RouteTableId: rtb-0123456789abcdef0`},
 	{"Logs::LogGroup", "", "RetentionInDays: 7", []string{"", "LogGroupName: own"}, ""},
 	{"ApiGateway::ApiKey", "", "Name: it, Value: abcdefghijklmnopqrstuvwxyz", []string{"", `Description: one, Enabled: true, CustomerId: seven, Tags: [{Key: a, Value: b}]`}, ""},
+	{"ApiGateway::ApiKey", twoStages, "Name: it, Value: abcdefghijklmnopqrstuvwxyz, StageKeys: [{RestApiId: !Ref Api, StageName: !Ref Test}]", []string{"", "Enabled: true"}, ""},
 	{"ApiGateway::UsagePlan", twoStages, "UsagePlanName: it", []string{"",
 		`Description: one, Quota: {Limit: 5, Period: DAY}, Throttle: {BurstLimit: 2, RateLimit: 1}, ApiStages: [{ApiId: !Ref Api, Stage: !Ref Test, Throttle: {//PUT: {BurstLimit: 1, RateLimit: 1}}}]`,
 		`Quota: {Limit: 6, Period: WEEK, Offset: 1}, Throttle: {BurstLimit: 4, RateLimit: 4}, ApiStages: [{ApiId: !Ref Api, Stage: !Ref Test, Throttle: {//PUT: {BurstLimit: 3, RateLimit: 2}}}, {ApiId: !Ref Api, Stage: !Ref Live}]`,
 	}, ""},
-	{"IAM::Role", "", "RoleName: it, " + trust, []string{"",
+	{"IAM::Role", "", "RoleName: it, Path: /our/, " + trust, []string{"",
 		`Description: one, MaxSessionDuration: 7200, ManagedPolicyArns: [` + managed + `ReadOnlyAccess], Policies: [{PolicyName: a, PolicyDocument: ` + reading + `}], Tags: [{Key: a, Value: b}]`,
 		`PermissionsBoundary: ` + managed + `ReadOnlyAccess, Policies: [{PolicyName: a, PolicyDocument: ` + writing + `}, {PolicyName: b, PolicyDocument: ` + reading + `}]`,
 	}, `Description: lost, ManagedPolicyArns: [` + managed + `AdministratorAccess, ` + managed + `NoSuchPolicy]`},
@@ -120,6 +121,15 @@ var updates = []struct {
 			`PolicyDocument: {Statement: {Effect: Allow, Principal: "*", Action: "execute-api:Invoke", Resource: "*"}}, Tags: [{Key: a, Value: b}]`,
 		}, ""},
 	{"EC2::Subnet", aVPC, "VpcId: !Ref Vpc, AvailabilityZone: us-west-2a", []string{`CidrBlock: 10.9.1.0/24`, `CidrBlock: 10.9.2.0/24`}, ""},
+	{"EC2::Subnet", aVPC + `
+  Block: {Type: AWS::EC2::VPCCidrBlock, Properties: {VpcId: !Ref Vpc, AmazonProvidedIpv6CidrBlock: true}}
+  Out: {Type: AWS::EC2::EgressOnlyInternetGateway, DependsOn: Block, Properties: {VpcId: !Ref Vpc}}`,
+		"VpcId: !Select [0, [!Ref Vpc, !Ref Out]], AvailabilityZone: us-west-2a, CidrBlock: 10.9.1.0/24", []string{"",
+			`Ipv6CidrBlock: !Select [0, !Cidr [!Select [0, !GetAtt Vpc.Ipv6CidrBlocks], 2, 64]]`, `Ipv6CidrBlock: !Select [1, !Cidr [!Select [0, !GetAtt Vpc.Ipv6CidrBlocks], 2, 64]]`,
+		}, `Ipv6CidrBlock: "2001:db8::/64"`},
+	{"EC2::VPCGatewayAttachment", aVPC + `
+  Other: {Type: AWS::EC2::VPC, Properties: {CidrBlock: 10.8.0.0/16}}
+  Gateway: {Type: AWS::EC2::InternetGateway}`, "InternetGatewayId: !Ref Gateway", []string{`VpcId: !Ref Vpc`, `VpcId: !Ref Other`}, `VpcId: vpc-0123456789abcdef0`},
 	{"Route53::HostedZone", "", "Name: example.com", []string{"", `HostedZoneConfig: {Comment: one}, HostedZoneTags: [{Key: a, Value: b}]`}, ""},
 	{"Route53::RecordSet", `
   Zone: {Type: AWS::Route53::HostedZone, Properties: {Name: example.com}}`, "HostedZoneId: !Ref Zone, Name: www.example.com", []string{
@@ -159,6 +169,9 @@ func TestStackUpdates(t *testing.T) {
 				}
 				s.deploy(name, template(set), "CREATE_COMPLETE")
 				created[set] = s.made()
+				if drifted := s.drifted(name); drifted != "" {
+					t.Errorf("with {%s}, these have drifted at once: %s", set, drifted)
+				}
 			}
 			was := sets[len(sets)-1]
 			back := slices.Clone(sets[:len(sets)-1])

@@ -90,7 +90,8 @@ func (o *operationRun) make(id string) (ok bool) {
 		return o.fail(r, id, err)
 	}
 	step := o.step(made.GetType(), id, o.scope.tagged(made.GetType(), id, now, o.stack.GetNext().GetTags()))
-	step.declared, step.strange, step.ended = o.scope.public(id, now), strange, func() bool { return o.unwanted() || o.overdue() }
+	step.declared, step.ended = o.scope.public(id, now), func() bool { return o.unwanted() || o.overdue() }
+	step.without(strange)
 	made.State = &statev1.StackResourceState{Declared: step.declared}
 	if r.GetState().GetPhysicalId() != "" {
 		return o.change(made, r, step)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
@@ -32,9 +33,11 @@ func (s *step) call(operation string, in values) (answer, error) {
 	md, _ := metadata.FromOutgoingContext(s.ctx)
 	md.Set(envelope.Invocation, fmt.Sprintf("%s/%s/%d", s.operation, s.id, s.calls))
 	ctx := metadata.NewOutgoingContext(s.ctx, md)
-	if err := s.server.cfg.Conn.Invoke(ctx, fmt.Sprintf("/%s/%s", method.Parent().FullName(), method.Name()), request, response); err != nil {
+	var said metadata.MD
+	if err := s.server.cfg.Conn.Invoke(ctx, fmt.Sprintf("/%s/%s", method.Parent().FullName(), method.Name()), request, response, grpc.Header(&said)); err != nil {
 		return nil, apierr.FromGRPC(err)
 	}
+	s.tell(said[envelope.Warning]...)
 	s.wrote = s.wrote || !reads().MatchString(string(method.Name()))
 	return answerOf(response), nil
 }

@@ -19,11 +19,11 @@ type Control struct {
 	*Server
 }
 
-// resourceOf returns a Finder of resources of a type by their physical ids.
+// resourceOf returns a Finder of resources of a type by their physical ids, or the names at the ends of ARNs.
 func resourceOf(kind string) service.Finder {
 	return func(v *state.View, c service.Caller, id string) (*statev1.Record, error) {
 		for r := range v.List(statev1.Type_TYPE_STACK_RESOURCE, c.Account, c.Region, "") {
-			if found := r.GetStackResource(); found.GetType() == kind && found.GetState().GetPhysicalId() == id {
+			if found := r.GetStackResource(); found.GetType() == kind && strings.HasSuffix(":"+found.GetState().GetPhysicalId(), ":"+id) {
 				return r, nil
 			}
 		}
@@ -37,7 +37,9 @@ func (c Control) GetResource(ctx context.Context, req *ccv1.GetResourceRequest) 
 	if err != nil {
 		return nil, err
 	}
-	return &ccv1.GetResourceResponse{TypeName: req.TypeName, ResourceDescription: &ccv1.ResourceDescription{Identifier: req.Identifier, Properties: new(found.GetStackResource().GetState().GetProperties())}}, nil
+	state := found.GetStackResource().GetState()
+	all := asText(merged(decoded(state.GetAttributes()), decoded(state.GetProperties())))
+	return &ccv1.GetResourceResponse{TypeName: req.TypeName, ResourceDescription: &ccv1.ResourceDescription{Identifier: req.Identifier, Properties: &all}}, nil
 }
 
 // UpdateResource implements the service.

@@ -80,7 +80,11 @@ func (s *step) readRest(is answer) {
 	case "Stage":
 		var all aligned
 		for _, setting := range listOf(s.values["MethodSettings"]) {
-			all = append(all, mapOf(is["methodsettings"])[methodPath(setting)[1:]])
+			found := mapOf(is["methodsettings"])[methodPath(setting)[1:]]
+			if len(settingPatches(nil, []any{setting})) == 0 { // it names a method, and sets nothing
+				found = answer{}
+			}
+			all = append(all, found)
 		}
 		is["methodsettings"] = all
 	case "VPC":
@@ -89,7 +93,7 @@ func (s *step) readRest(is answer) {
 		}
 	case "Role": // to which other resources may add policies
 		attached, inline := []any{}, aligned{}
-		for _, one := range s.do("ListAttachedRolePolicies", nil).list("attached_policies") {
+		for _, one := range s.run("iam.ListAttachedRolePolicies", values{"RoleName": s.physical}).list("attached_policies") {
 			if arn := one.get("policy_arn"); slices.Contains(listOf(s.values["ManagedPolicyArns"]), any(arn)) {
 				attached = append(attached, arn)
 			}
@@ -146,7 +150,7 @@ func (c comparison) shownLike(is answer, name string, want any) (got any, compar
 		if len(lacking(got, list))+len(lacking(list, got)) == 0 { // services order lists as they like
 			return want, isList
 		}
-		return got, isList && !hasStructures(got)
+		return got, isList && !hasStructures(got) && !slices.ContainsFunc(list, func(v any) bool { _, ok := v.(values); return ok })
 	}
 	return nil, known && word != "" && word != "false" && word != "0"
 }
@@ -165,7 +169,7 @@ func (c comparison) document(stored string, want any) (got any, comparable bool)
 			return want, true
 		}
 	}
-	return got, json.Unmarshal([]byte(stored), &got) == nil
+	return decoded(stored), json.Valid([]byte(stored))
 }
 
 // differences returns those between two values at a path.

@@ -33,11 +33,13 @@ func plan(s, before *scope, existing map[string]*statev1.StackResource, tags []*
 	changes := map[string]*cfnv1.ResourceChange{}
 	s.resource = func(id, attribute string) (any, error) {
 		r, c := existing[id], changes[id]
-		changed := slices.ContainsFunc(c.GetDetails(), func(d *cfnv1.ResourceChangeDetail) bool { return d.GetTarget().GetName() == attribute })
-		if r == nil || c.GetReplacement() == "True" || changed {
+		changed := slices.ContainsFunc(c.GetDetails(), func(d *cfnv1.ResourceChangeDetail) bool {
+			return attribute != "" && d.GetTarget().GetName() == attribute
+		})
+		if r == nil || c.GetReplacement() == "True" || changed || attribute == "Ipv6CidrBlocks" && len(ipv6Blocks(existing, r.GetState().GetPhysicalId())) == 0 {
 			return unknown{}, nil
 		}
-		return valueOfResource(r, t.resources[id], attribute)
+		return t.valueOf(existing, id, attribute)
 	}
 	for _, id := range order {
 		d := t.resources[id]
@@ -71,7 +73,7 @@ func plan(s, before *scope, existing map[string]*statev1.StackResource, tags []*
 			if c := changes[id]; going || existing[id] == nil || c.GetAction() == "Remove" || c.GetReplacement() == "True" {
 				return unknown{}, nil
 			}
-			return valueOfResource(existing[id], before.t.resources[id], attribute)
+			return before.t.valueOf(existing, id, attribute)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(changes)) {
@@ -131,9 +133,13 @@ func decoded(stored string) values {
 	return out
 }
 
-// valueOfResource returns what Ref and Fn::GetAtt give for a resource that exists.
-func valueOfResource(r *statev1.StackResource, d *declaration, attribute string) (any, error) {
+// valueOf returns what Ref and Fn::GetAtt give for a resource that exists.
+func (t *template) valueOf(all map[string]*statev1.StackResource, id, attribute string) (any, error) {
+	r, d := all[id], t.resources[id]
 	state := r.GetState()
+	if d.kind == "AWS::EC2::VPC" && attribute == "Ipv6CidrBlocks" {
+		return ipv6Blocks(all, state.GetPhysicalId()), nil
+	}
 	if attribute == "" {
 		if d.kind == "AWS::EC2::SecurityGroup" && d.properties["VpcId"] == nil {
 			return decoded(state.GetProperties())["GroupName"], nil

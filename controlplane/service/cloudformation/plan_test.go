@@ -50,5 +50,9 @@ Resources:
 		if !slices.Equal(got, want) {
 			t.Errorf("with %s, %v change, want %v", text, got, want)
 		}
+		changes, _ = plan(scope, nil, existing, []*cfnv1.Tag{{Key: new("team"), Value: new("shop")}})
+		if byName := changes[1].GetResourceChange(); !slices.Equal(byName.GetScope(), []string{"Tags"}) {
+			t.Errorf("another tag of the stack changes more than tags: %v", byName)
+		}
 	}
 }

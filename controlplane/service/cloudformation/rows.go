@@ -46,7 +46,7 @@ type row struct {
 // rows has all types that a stack can have.
 var rows = map[string]row{
 	"AWS::ApiGateway::Account":                     {create: nameOnly, remove: nothing},
-	"AWS::ApiGateway::ApiKey":                      {id: "ApiKey", name: "Name", longest: 1024, read: "GetApiKey", apart: "StageKeys"},
+	"AWS::ApiGateway::ApiKey":                      {id: "ApiKey", name: "Name", longest: 1024, read: "GetApiKey", apart: "StageKeys", usual: values{"IncludeValue": true}},
 	"AWS::ApiGateway::Authorizer":                  {id: "AuthorizerId", read: "GetAuthorizer"},
 	"AWS::ApiGateway::BasePathMapping":             {ref: "{DomainName}|{BasePath}"},
 	"AWS::ApiGateway::BasePathMappingV2":           {ref: "{DomainNameArn}/basepathmappings/{base_path}", noun: "BasePathMapping", apart: "DomainNameArn"},
@@ -75,6 +75,7 @@ var rows = map[string]row{
 	"AWS::CloudFormation::WaitConditionHandle": {create: createHandle, remove: nothing},
 
 	"AWS::EC2::EIP":                         {id: "AllocationId", ref: "{public_ip}", tag: "elastic-ip", idle: "InstanceId IpamPoolId PublicIpv4Pool TransferAddress", create: making("AllocateAddress"), remove: releaseAddress},
+	"AWS::EC2::EgressOnlyInternetGateway":   {id: "EgressOnlyInternetGatewayId", tag: "egress-only-internet-gateway"},
 	"AWS::EC2::InternetGateway":             {id: "InternetGatewayId", tag: "internet-gateway"},
 	"AWS::EC2::NatGateway":                  {id: "NatGatewayId", tag: "natgateway", read: "DescribeNatGateways nat_gateways", wait: true, idle: "MaxDrainDurationSeconds"},
 	"AWS::EC2::Route":                       {ref: "{RouteTableId}|{DestinationCidrBlock}{DestinationIpv6CidrBlock}{DestinationPrefixListId}", finish: routeAttributes, update: again},
@@ -82,11 +83,12 @@ var rows = map[string]row{
 	"AWS::EC2::SecurityGroup":               {id: "GroupId", name: "GroupName", longest: 255, tag: "security-group", create: createGroup, apart: rulesOfGroups},
 	"AWS::EC2::SecurityGroupEgress":         {create: createRule, update: describeRule, remove: removeRule},
 	"AWS::EC2::SecurityGroupIngress":        {create: createRule, update: describeRule, remove: removeRule},
-	"AWS::EC2::Subnet":                      {id: "SubnetId", tag: "subnet", read: "DescribeSubnets subnets", finish: subnetAttributes, apart: "MapPublicIpOnLaunch:ModifySubnetAttribute", idle: idleOfSubnets},
+	"AWS::EC2::Subnet":                      {id: "SubnetId", tag: "subnet", read: "DescribeSubnets subnets", finish: subnetBlock, apart: "MapPublicIpOnLaunch:ModifySubnetAttribute Ipv6CidrBlock", idle: idleOfSubnets},
 	"AWS::EC2::SubnetRouteTableAssociation": {id: "AssociationId", sole: true, create: making("AssociateRouteTable"), update: again, remove: calling("DisassociateRouteTable")},
 	"AWS::EC2::VPC":                         {id: "VpcId", tag: "vpc", read: "DescribeVpcs vpcs", finish: vpcAttributes, apart: "EnableDnsSupport:ModifyVpcAttribute EnableDnsHostnames:ModifyVpcAttribute", idle: "Ipv4IpamPoolId VpcEncryptionControl"},
+	"AWS::EC2::VPCCidrBlock":                {id: "AssociationId", create: createBlock, remove: calling("DisassociateVpcCidrBlock")},
 	"AWS::EC2::VPCEndpoint":                 {id: "VpcEndpointId", tag: "vpc-endpoint", read: "DescribeVpcEndpoints vpc_endpoints", wait: true, update: updateEndpoint, finish: endpointAttributes, remove: calling("DeleteVpcEndpoints"), usual: values{"PrivateDnsEnabled": false}},
-	"AWS::EC2::VPCGatewayAttachment":        {create: attach, update: again, remove: detach},
+	"AWS::EC2::VPCGatewayAttachment":        {sole: true, create: attach, update: again, remove: detach},
 	"AWS::EC2::VPNGateway":                  {id: "VpnGatewayId", tag: "vpn-gateway"},
 
 	"AWS::ECR::Repository": {name: "RepositoryName", longest: 256, lower: true, idle: "*"},
@@ -139,7 +141,7 @@ const (
 		ManagedPolicyArns:AttachUserPolicy/DetachUserPolicy:PolicyArn Policies:PutUserPolicy/DeleteUserPolicy`
 	provisioned = "ProvisionedConcurrencyConfig:PutProvisionedConcurrencyConfig/DeleteProvisionedConcurrencyConfig"
 
-	idleOfSubnets = `AssignIpv6AddressOnCreation EnableDns64 EnableLniAtDeviceIndex Ipv4IpamPoolId Ipv6CidrBlock Ipv6IpamPoolId Ipv6Native
+	idleOfSubnets = `AssignIpv6AddressOnCreation EnableDns64 EnableLniAtDeviceIndex Ipv4IpamPoolId Ipv6IpamPoolId Ipv6Native
 		Ipv6NetmaskLength OutpostArn PrivateDnsNameOptionsOnLaunch`
 	idleOfLogGroups = `BearerTokenAuthenticationEnabled DataProtectionPolicy DeletionProtectionEnabled FieldIndexPolicies KmsKeyId LogGroupClass
 		ResourcePolicyDocument`

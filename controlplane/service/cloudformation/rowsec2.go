@@ -1,7 +1,11 @@
 package cloudformation
 
 import (
+	"maps"
+	"slices"
 	"strings"
+
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 func vpcAttributes(s *step) {
@@ -9,7 +13,7 @@ func vpcAttributes(s *step) {
 		return
 	}
 	s.attributes = merged(s.attributes, s.defaultsOf(s.physical))
-	s.attributes["CidrBlockAssociations"], s.attributes["Ipv6CidrBlocks"] = []any{s.read().get("cidr_block_associations.0.association_id")}, []any{}
+	s.attributes["CidrBlockAssociations"] = []any{s.read().get("cidr_block_associations.0.association_id")}
 }
 
 // defaultsOf returns what a VPC has from its beginning.
@@ -20,8 +24,37 @@ func (s *step) defaultsOf(vpc string) values {
 	return values{"DefaultSecurityGroup": groups.get("security_groups.0.group_id"), "DefaultNetworkAcl": acls.get("network_acls.0.network_acl_id")}
 }
 
-func subnetAttributes(s *step) {
-	s.attributes["Ipv6CidrBlocks"], s.attributes["NetworkAclAssociationId"] = []any{}, ""
+func createBlock(s *step) {
+	made := s.do("AssociateVpcCidrBlock", nil)
+	s.physical = made.get("ipv6_cidr_block_association.association_id") + made.get("cidr_block_association.association_id")
+	s.attributes = values{"Id": s.physical, "Ipv6CidrBlock": made.get("ipv6_cidr_block_association.ipv6_cidr_block")}
+}
+
+// ipv6Blocks returns those that other resources have given to a VPC.
+func ipv6Blocks(all map[string]*statev1.StackResource, vpc string) []any {
+	blocks := []any{}
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		if r := all[id]; r.GetType() == "AWS::EC2::VPCCidrBlock" && decoded(r.GetState().GetProperties())["VpcId"] == vpc {
+			if block, _ := text(decoded(r.GetState().GetAttributes())["Ipv6CidrBlock"]); block != "" {
+				blocks = append(blocks, block)
+			}
+		}
+	}
+	return blocks
+}
+
+// subnetBlock gives a subnet the IPv6 block of its template, in the place of the one that it has.
+func subnetBlock(s *step) {
+	block := s.values["Ipv6CidrBlock"]
+	if !same(s.old["Ipv6CidrBlock"], block) {
+		for _, was := range s.read().list("ipv6_cidr_block_associations") {
+			s.drop("ec2.DisassociateSubnetCidrBlock", values{"AssociationId": was.get("association_id")})
+		}
+		if block != nil {
+			s.do("AssociateSubnetCidrBlock", nil)
+		}
+	}
+	s.attributes["Ipv6CidrBlocks"], s.attributes["NetworkAclAssociationId"] = append([]any{}, listOf(block)...), ""
 }
 
 func routeAttributes(s *step) {

@@ -277,7 +277,7 @@ func (s *scope) among(resources map[string]*statev1.StackResource) {
 		if resources[id] == nil {
 			return nil, invalid("The resource %s does not exist", id)
 		}
-		return valueOfResource(resources[id], s.t.resources[id], attribute)
+		return s.t.valueOf(resources, id, attribute)
 	}
 }
 

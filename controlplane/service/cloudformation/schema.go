@@ -107,6 +107,8 @@ func (t *typing) value(k kind, v any, path string) any {
 	switch {
 	case v == unknown{} || !has("string date-time boolean integer number array ref map", k.Name):
 		return v
+	case strings.HasPrefix(path, "/BinaryMediaTypes/") && scalar: // templates may escape their slashes
+		return strings.ReplaceAll(word, "~1", "/")
 	case has("string date-time", k.Name) && scalar:
 		return word
 	case k.Name == "boolean" && notBool == nil:

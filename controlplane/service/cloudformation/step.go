@@ -32,13 +32,12 @@ type step struct {
 	physical    string
 	attributes  values
 	calls       int
-	wrote       bool     // a call has changed something
-	note        string   // for the event: what the resource lacks
-	strange     []string // properties that the type doesn't have, in a stack that does without them
-	err         error    // of the first call that has failed
-	undoing     bool     // what it takes back may not have been done
-	restoring   bool     // it is a part of a rollback
-	undoable    bool     // its operation may be rolled back
+	wrote       bool   // a call has changed something
+	note        string // for the event: what the resource lacks
+	err         error  // of the first call that has failed
+	undoing     bool   // what it takes back may not have been done
+	restoring   bool   // it is a part of a rollback
+	undoable    bool   // its operation may be rolled back
 	// capabilities are those that the caller has acknowledged, which hold for stacks inside this one.
 	capabilities []string
 	skipped      []string // by the rollback, as STACK.ID if they are those of a stack inside this one
@@ -104,7 +103,6 @@ func (s *step) ownName() string {
 // create makes the resource. What the creation can't set, an update does.
 func (s *step) create() error {
 	s.old = nil
-	s.without(nil)
 	if s.row.create != nil {
 		s.row.create(s)
 	} else {
@@ -171,10 +169,19 @@ func (s *step) remove() error {
 	return s.err
 }
 
+// tell adds sentences to the event, each once.
+func (s *step) tell(sentences ...string) {
+	for _, one := range sentences {
+		if !strings.Contains(s.note, one) {
+			s.note = strings.TrimSpace(s.note + " " + strings.TrimSuffix(one, ".") + ".")
+		}
+	}
+}
+
 // without says in the event which properties have no effect.
 func (s *step) without(idle []string) {
-	if idle = append(idle, s.strange...); len(idle) > 0 {
-		s.note = "Without effect in Postern: " + strings.Join(idle, ", ") + "."
+	if len(idle) > 0 {
+		s.tell("Without effect in Postern: " + strings.Join(idle, ", "))
 	}
 }
 
@@ -503,5 +510,5 @@ func nameOnly(s *step) {
 
 func leftOut(s *step) {
 	s.learn(nil)
-	s.note = "Left out: Postern has no " + s.kind + "."
+	s.tell("Left out: Postern has no " + s.kind)
 }

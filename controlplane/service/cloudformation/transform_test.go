@@ -86,14 +86,14 @@ Resources:
   Api: {Type: AWS::Serverless::Api, Properties: {StageName: !If [Live, prod, test], Domain: {DomainName: !If [Live, a.example, b.example], CertificateArn: c}}}
   Rows: {Type: AWS::Serverless::SimpleTable}
   Slow: {Type: AWS::Serverless::Function, Connectors: {Reads: {}}, Properties: {Handler: a, Runtime: b, InlineCode: c, AutoPublishAlias: live, DeploymentPreference: {Type: AllAtOnce}}}
-  Pets: {Type: AWS::Serverless::Function, Properties: {Handler: a, Runtime: b, InlineCode: c, Events: {Nightly: {Type: Schedule, Properties: {Schedule: rate(1 day)}}}}}
+  Pets: {Type: AWS::Serverless::Function, Properties: {Handler: a, Runtime: b, InlineCode: c, Events: {Web: {Type: HttpApi}, Nightly: {Type: Schedule, Properties: {Schedule: rate(1 day)}}}}}
 `)
 	if _, err := (&Server{}).transform(t.Context(), s); err != nil {
 		t.Fatal(err)
 	}
 	for id, kind := range map[string]string{
 		"ApiStage": "AWS::ApiGateway::Stage", "ApiGatewayDomainName773e994d55": "AWS::ApiGateway::DomainName", "Rows": "AWS::DynamoDB::Table", "PetsNightly": "AWS::Events::Rule",
-		"SlowDeploymentGroup": "AWS::CodeDeploy::DeploymentGroup", "SlowReads": "AWS::Serverless::Connector",
+		"SlowDeploymentGroup": "AWS::CodeDeploy::DeploymentGroup", "ServerlessHttpApi": "AWS::Serverless::HttpApi", "SlowReads": "AWS::Serverless::Connector",
 	} {
 		if d := s.t.resources[id]; d == nil || d.kind != kind {
 			t.Errorf("%s is %v, want %s, among %v", id, d, kind, slices.Sorted(maps.Keys(s.t.resources)))

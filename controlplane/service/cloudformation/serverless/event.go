@@ -41,6 +41,9 @@ func (r *resource) addEvents(to callee) {
 		case "S3":
 			v.notify()
 		default:
+			if kind == "HttpApi" && properties["ApiId"] == nil { // which outputs may name
+				r.made["ServerlessHttpApi"] = object{"Type": foreignType(kind)}
+			}
 			r.add(v.id, foreignType(kind), r.inherited(), properties)
 		}
 	}
