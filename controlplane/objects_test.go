@@ -137,7 +137,7 @@ func TestObjects(t *testing.T) {
 	}
 	for id, wanted := range map[string]bool{key.AccessKeyID: true, guest.GetAccessKey().GetAccessKeyId(): false, "AKIAIOSFODNN7EXAMPLE": false} {
 		ctx := envelope.With(t.Context(), metadata.Pairs(envelope.AccessKey, id, envelope.Account, envelope.DefaultAccount, envelope.Forwarded, "1"))
-		if text, err := second.objects.Read(ctx, "code", "stream", 100); (err == nil) != wanted || wanted && string(text) != "hello world" {
+		if text, err := second.objects.Read(ctx, "code", "stream", "", 100); (err == nil) != wanted || wanted && string(text) != "hello world" {
 			t.Errorf("%s reads %q, %v", id, text, err)
 		}
 	}

@@ -160,7 +160,7 @@ func (c *call) listObjects() error {
 			StorageClass: "STANDARD",
 		}
 		if versions {
-			one.VersionID, one.IsLatest = versionOf(e.GetObject()), true
+			one.VersionID, one.IsLatest = cmp.Or(e.GetObject().GetVersionId(), "null"), true
 			result.Version = append(result.Version, one)
 		} else {
 			result.Contents = append(result.Contents, one)

@@ -1,7 +1,6 @@
 package objects
 
 import (
-	"cmp"
 	"encoding/hex"
 	"encoding/xml"
 	"io"
@@ -80,15 +79,10 @@ func (c *call) put(object *s3v1.Object) (*s3v1.Object, error) {
 
 // get returns the object of the request, if it is the version that that names.
 func (c *call) get() (*s3v1.Object, error) {
-	answer, err := c.s3.GetObject(c.ctx, &s3v1.GetObjectRequest{Bucket: c.bucket, Key: c.key})
-	if v := c.query.Get("versionId"); err == nil && v != "" && v != versionOf(answer.GetObject()) {
-		return nil, apierr.New(apierr.KindNotFound, "NoSuchVersion", "The specified version does not exist: Postern keeps only the newest one.")
-	}
+	answer, err := c.s3.GetObject(c.ctx, &s3v1.GetObjectRequest{Bucket: c.bucket, Key: c.key, VersionId: c.query.Get("versionId")})
 	c.tellVersion(answer.GetObject())
 	return answer.GetObject(), err
 }
-
-func versionOf(o *s3v1.Object) string { return cmp.Or(o.GetVersionId(), "null") }
 
 func (c *call) tellVersion(o *s3v1.Object) {
 	if id := o.GetVersionId(); id != "" {
@@ -113,8 +107,8 @@ func (c *call) copyObject() error {
 	if err != nil || !found {
 		return apierr.New(apierr.KindInvalid, "InvalidArgument", "Copy Source must mention the source bucket and key: sourcebucket/sourcekey")
 	}
-	key, _, _ = strings.Cut(key, "?versionId=")
-	source, err := c.s3.GetObject(c.ctx, &s3v1.GetObjectRequest{Bucket: bucket, Key: key})
+	key, version, _ := strings.Cut(key, "?versionId=")
+	source, err := c.s3.GetObject(c.ctx, &s3v1.GetObjectRequest{Bucket: bucket, Key: key, VersionId: version})
 	if err != nil {
 		return err
 	}

@@ -104,9 +104,9 @@ func (o *Objects) sweep(ctx context.Context, now time.Time) error {
 
 // Read returns the content of an object of up to limit bytes, for the caller of a service: the
 // context is that of the incoming call, and the guard decides whether its caller may.
-func (o *Objects) Read(ctx context.Context, bucket, key string, limit int64) ([]byte, error) {
+func (o *Objects) Read(ctx context.Context, bucket, key, version string, limit int64) ([]byte, error) {
 	ctx = envelope.ForCaller(ctx)
-	answer, err := o.s3.GetObject(ctx, &s3v1.GetObjectRequest{Bucket: bucket, Key: key})
+	answer, err := o.s3.GetObject(ctx, &s3v1.GetObjectRequest{Bucket: bucket, Key: key, VersionId: version})
 	if err != nil {
 		return nil, err
 	}

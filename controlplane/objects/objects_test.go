@@ -227,10 +227,10 @@ func TestNothingIsLeft(t *testing.T) {
 	if err := l.sweep(t.Context(), time.Now().Add(2*grace)); err != nil || l.files() != 1 {
 		t.Errorf("in the end: %v, %d files, want 1", err, l.files())
 	}
-	if got, err := l.Read(t.Context(), "one", "k", 4); err != nil || !bytes.Equal(got, []byte("kept")) {
+	if got, err := l.Read(t.Context(), "one", "k", "", 4); err != nil || !bytes.Equal(got, []byte("kept")) {
 		t.Errorf("%q, %v", got, err)
 	}
-	if _, err := l.Read(t.Context(), "one", "k", 3); err == nil {
+	if _, err := l.Read(t.Context(), "one", "k", "", 3); err == nil {
 		t.Error("more was read than allowed")
 	}
 }

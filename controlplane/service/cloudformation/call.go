@@ -18,6 +18,9 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
+// warning begins what a service says besides its answer. Events have it, the descriptions of resources don't.
+const warning = "Warning: "
+
 // call calls an operation of a service, such as ec2.CreateVpc, as the one who began the
 // operation of the stack would. A repeated step gets the answer of the first one.
 func (s *step) call(operation string, in values) (answer, error) {
@@ -37,7 +40,9 @@ func (s *step) call(operation string, in values) (answer, error) {
 	if err := s.server.cfg.Conn.Invoke(ctx, fmt.Sprintf("/%s/%s", method.Parent().FullName(), method.Name()), request, response, grpc.Header(&said)); err != nil {
 		return nil, apierr.FromGRPC(err)
 	}
-	s.tell(said[envelope.Warning]...)
+	for _, text := range said[envelope.Warning] {
+		s.tell(warning + text)
+	}
 	s.wrote = s.wrote || !reads().MatchString(string(method.Name()))
 	return answerOf(response), nil
 }

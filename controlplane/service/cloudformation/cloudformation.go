@@ -40,7 +40,7 @@ type Config struct {
 	// URL returns the address of this node's API, which functions reach.
 	URL func() string
 	// Object returns the content of an object in a bucket, for templates and definitions.
-	Object func(ctx context.Context, bucket, key string, limit int64) ([]byte, error)
+	Object func(ctx context.Context, bucket, key, version string, limit int64) ([]byte, error)
 }
 
 // Server is the service. Run carries out what its operations begin.
@@ -67,8 +67,8 @@ func (s *step) arn(of, rest string) string {
 }
 
 // object returns a text that is kept in a bucket.
-func (s *Server) object(ctx context.Context, bucket, key string) (string, error) {
-	content, err := s.cfg.Object(ctx, bucket, key, maxTemplate)
+func (s *Server) object(ctx context.Context, bucket, key, version string) (string, error) {
+	content, err := s.cfg.Object(ctx, bucket, key, version, maxTemplate)
 	return string(content), err
 }
 

@@ -117,7 +117,7 @@ func createAPI(s *step) {
 // definition returns the OpenAPI document of an API, "" if it has none.
 func (s *step) definition() (text string) {
 	if at, ok := s.values["BodyS3Location"].(map[string]any); ok {
-		text, s.err = s.server.object(s.ctx, asText(at["Bucket"]), asText(at["Key"]))
+		text, s.err = s.server.object(s.ctx, asText(at["Bucket"]), asText(at["Key"]), asText(or(at["Version"], "")))
 	} else if s.values["Body"] != nil {
 		text = asText(s.values["Body"])
 	}

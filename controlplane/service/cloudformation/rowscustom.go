@@ -61,7 +61,7 @@ func (s *step) letterbox(name string) (key, address string) {
 
 // letter reads an answer, if there is one.
 func (s *step) letter(key string, into any) bool {
-	content, err := s.server.cfg.Object(ownContext(s.ctx), service.Letterboxes, key, 1<<20)
+	content, err := s.server.cfg.Object(ownContext(s.ctx), service.Letterboxes, key, "", 1<<20)
 	if err == nil && len(content) > 0 {
 		err = json.Unmarshal(content, into)
 	}

@@ -239,7 +239,8 @@ func (o *operationRun) keep(r *statev1.StackResource, physical string, statuses 
 			e.ResourceStatusReason = new(reason)
 		}
 		events = append(events, e)
-		r.Status, r.Reason = status, reason
+		reason, _, _ = strings.Cut(reason, warning)
+		r.Status, r.Reason = status, strings.TrimSpace(reason)
 	}
 	r.Timestamp, r.Operation = o.server.now(), o.stack.GetOperation().GetId()
 	o.resources[r.GetLogicalId()] = r

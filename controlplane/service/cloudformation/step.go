@@ -169,12 +169,10 @@ func (s *step) remove() error {
 	return s.err
 }
 
-// tell adds sentences to the event, each once.
-func (s *step) tell(sentences ...string) {
-	for _, one := range sentences {
-		if !strings.Contains(s.note, one) {
-			s.note = strings.TrimSpace(s.note + " " + strings.TrimSuffix(one, ".") + ".")
-		}
+// tell adds a sentence to the event, once.
+func (s *step) tell(sentence string) {
+	if !strings.Contains(s.note, sentence) {
+		s.note = strings.TrimSpace(s.note + " " + strings.TrimSuffix(sentence, ".") + ".")
 	}
 }
 

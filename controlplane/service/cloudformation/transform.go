@@ -223,7 +223,7 @@ func (x *expansion) include(argument any, into map[string]any) error {
 	if !ok {
 		return failed("The location parameter is not a valid S3 uri.")
 	}
-	content, err := x.server.object(x.ctx, bucket, key)
+	content, err := x.server.object(x.ctx, bucket, key, "")
 	if gone(err) {
 		return failed("S3 bucket [%s] does not exist.", bucket)
 	}

@@ -60,7 +60,8 @@ func (s *Server) sent(ctx context.Context, body, address, mistake string) (strin
 	if !ok || body != "" {
 		return "", invalid("%s", mistake)
 	}
-	return s.object(envelope.ForCaller(ctx), bucket, key)
+	_, version, _ := strings.Cut(address, "?versionId=")
+	return s.object(envelope.ForCaller(ctx), bucket, key, version)
 }
 
 // objectOf returns the bucket and the key that a URL of S3 names: in its path or, but for the
@@ -89,6 +90,9 @@ func (s *Server) version(ctx context.Context, stack *statev1.Stack, in asked) (*
 		return nil, nil, err
 	}
 	t, err := parse(text)
+	if err == nil && t.isFinal() { // so that a mistake in a parameter's declaration is not taken for one in its value
+		err = t.checkDeclarations()
+	}
 	if err != nil {
 		return nil, nil, err
 	}

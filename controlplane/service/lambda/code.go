@@ -17,6 +17,7 @@ type source interface {
 	GetZipFile() []byte
 	GetS3Bucket() string
 	GetS3Key() string
+	GetS3ObjectVersion() string
 }
 
 // archive is a kept one.
@@ -33,7 +34,7 @@ func (s *server) keep(ctx context.Context, from source) (*archive, error) {
 	switch {
 	case from.GetS3Bucket() != "" && from.GetS3Key() != "" && content == nil:
 		var err error
-		if content, err = s.cfg.Code.Read(ctx, from.GetS3Bucket(), from.GetS3Key(), maxUnzipped); err != nil {
+		if content, err = s.cfg.Code.Read(ctx, from.GetS3Bucket(), from.GetS3Key(), from.GetS3ObjectVersion(), maxUnzipped); err != nil {
 			e := apierr.FromGRPC(err)
 			if e.Kind != apierr.KindNotFound && e.Kind != apierr.KindAccessDenied {
 				return nil, err

@@ -40,7 +40,7 @@ type Code interface {
 	Keep(ctx context.Context, archive []byte) (sha256 []byte, err error)
 	Kept(ctx context.Context, sha256 []byte) ([]byte, error)
 	// Read returns an object of S3 with up to limit bytes, if the caller may read it.
-	Read(ctx context.Context, bucket, key string, limit int64) ([]byte, error)
+	Read(ctx context.Context, bucket, key, version string, limit int64) ([]byte, error)
 }
 
 type server struct {

@@ -28,7 +28,7 @@ func (k kept) Keep(_ context.Context, archive []byte) ([]byte, error) {
 
 func (k kept) Kept(_ context.Context, sum []byte) ([]byte, error) { return k[string(sum)], nil }
 
-func (k kept) Read(_ context.Context, bucket, key string, _ int64) ([]byte, error) {
+func (k kept) Read(_ context.Context, bucket, key, _ string, _ int64) ([]byte, error) {
 	if object, ok := k[bucket+"/"+key]; ok {
 		return object, nil
 	}

@@ -26,7 +26,15 @@ func (s *server) GetObject(ctx context.Context, req *s3v1.GetObjectRequest) (*s3
 	if r == nil {
 		return nil, notFound("NoSuchKey", "The specified key does not exist.")
 	}
+	if !isVersion(r, req.GetVersionId()) {
+		return nil, notFound("NoSuchVersion", "The specified version does not exist: Postern keeps only the newest one.")
+	}
 	return &s3v1.GetObjectResponse{Object: r.GetObject()}, nil
+}
+
+// isVersion reports whether an object is the version that a request names, if it names one.
+func isVersion(r *statev1.Record, id string) bool {
+	return id == "" || id == cmp.Or(r.GetObject().GetVersionId(), "null")
 }
 
 func (s *server) PutObject(ctx context.Context, req *s3v1.PutObjectRequest) (*s3v1.PutObjectResponse, error) {
@@ -64,7 +72,7 @@ func (s *server) DeleteObjects(ctx context.Context, req *s3v1.DeleteObjectsReque
 			if i < len(req.GetVersionIds()) {
 				version = req.GetVersionIds()[i]
 			}
-			if r != nil && (version == "" || version == cmp.Or(r.GetObject().GetVersionId(), "null")) { // an older one is gone already
+			if r != nil && isVersion(r, version) { // an older one is gone already
 				txn.Deletes = append(txn.Deletes, r.GetKey())
 			}
 		}

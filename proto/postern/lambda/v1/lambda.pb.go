@@ -5850,12 +5850,12 @@ const file_postern_lambda_v1_lambda_proto_rawDesc = "" +
 	"\x19_capacity_provider_configB\r\n" +
 	"\v_publish_toB\x11\n" +
 	"\x0f_durable_configB\x11\n" +
-	"\x0f_tenancy_config\"\xe2\x02\n" +
+	"\x0f_tenancy_config\"\xda\x02\n" +
 	"\fFunctionCode\x12\x1e\n" +
 	"\bzip_file\x18\x01 \x01(\fH\x00R\azipFile\x88\x01\x01\x12 \n" +
 	"\ts3_bucket\x18\x02 \x01(\tH\x01R\bs3Bucket\x88\x01\x01\x12\x1a\n" +
-	"\x06s3_key\x18\x03 \x01(\tH\x02R\x05s3Key\x88\x01\x01\x127\n" +
-	"\x11s3_object_version\x18\x04 \x01(\tB\x06\xaa\xbb\x18\x02x\x01H\x03R\x0fs3ObjectVersion\x88\x01\x01\x12 \n" +
+	"\x06s3_key\x18\x03 \x01(\tH\x02R\x05s3Key\x88\x01\x01\x12/\n" +
+	"\x11s3_object_version\x18\x04 \x01(\tH\x03R\x0fs3ObjectVersion\x88\x01\x01\x12 \n" +
 	"\timage_uri\x18\x05 \x01(\tH\x04R\bimageUri\x88\x01\x01\x128\n" +
 	"\x12source_kms_key_arn\x18\x06 \x01(\tB\x06\xaa\xbb\x18\x02x\x01H\x05R\x0fsourceKMSKeyArn\x88\x01\x01B\v\n" +
 	"\t_zip_fileB\f\n" +
@@ -6035,13 +6035,13 @@ const file_postern_lambda_v1_lambda_proto_rawDesc = "" +
 	"\vnext_marker\x18\x01 \x01(\tH\x00R\n" +
 	"nextMarker\x88\x01\x01\x12N\n" +
 	"\tfunctions\x18\x02 \x03(\v2(.postern.lambda.v1.FunctionConfigurationB\x06\xaa\xbb\x18\x02H\x01R\tfunctionsB\x0e\n" +
-	"\f_next_marker\"\x97\x05\n" +
+	"\f_next_marker\"\x8f\x05\n" +
 	"\x19UpdateFunctionCodeRequest\x12(\n" +
 	"\rfunction_name\x18\x01 \x01(\tH\x00R\ffunctionName\x88\x01\x01\x12\x1e\n" +
 	"\bzip_file\x18\x02 \x01(\fH\x01R\azipFile\x88\x01\x01\x12 \n" +
 	"\ts3_bucket\x18\x03 \x01(\tH\x02R\bs3Bucket\x88\x01\x01\x12\x1a\n" +
-	"\x06s3_key\x18\x04 \x01(\tH\x03R\x05s3Key\x88\x01\x01\x127\n" +
-	"\x11s3_object_version\x18\x05 \x01(\tB\x06\xaa\xbb\x18\x02x\x01H\x04R\x0fs3ObjectVersion\x88\x01\x01\x12 \n" +
+	"\x06s3_key\x18\x04 \x01(\tH\x03R\x05s3Key\x88\x01\x01\x12/\n" +
+	"\x11s3_object_version\x18\x05 \x01(\tH\x04R\x0fs3ObjectVersion\x88\x01\x01\x12 \n" +
 	"\timage_uri\x18\x06 \x01(\tH\x05R\bimageUri\x88\x01\x01\x12\x1d\n" +
 	"\apublish\x18\a \x01(\bH\x06R\apublish\x88\x01\x01\x12\x1c\n" +
 	"\adry_run\x18\b \x01(\bH\aR\x06dryRun\x88\x01\x01\x12$\n" +
@@ -6522,11 +6522,11 @@ const file_postern_lambda_v1_lambda_proto_rawDesc = "" +
 	"\x18compatible_architectures\x18\x06 \x03(\tR\x17compatibleArchitecturesB\r\n" +
 	"\v_layer_nameB\x0e\n" +
 	"\f_descriptionB\x0f\n" +
-	"\r_license_info\"\xed\x01\n" +
+	"\r_license_info\"\xe5\x01\n" +
 	"\x18LayerVersionContentInput\x12 \n" +
 	"\ts3_bucket\x18\x01 \x01(\tH\x00R\bs3Bucket\x88\x01\x01\x12\x1a\n" +
-	"\x06s3_key\x18\x02 \x01(\tH\x01R\x05s3Key\x88\x01\x01\x127\n" +
-	"\x11s3_object_version\x18\x03 \x01(\tB\x06\xaa\xbb\x18\x02x\x01H\x02R\x0fs3ObjectVersion\x88\x01\x01\x12\x1e\n" +
+	"\x06s3_key\x18\x02 \x01(\tH\x01R\x05s3Key\x88\x01\x01\x12/\n" +
+	"\x11s3_object_version\x18\x03 \x01(\tH\x02R\x0fs3ObjectVersion\x88\x01\x01\x12\x1e\n" +
 	"\bzip_file\x18\x04 \x01(\fH\x03R\azipFile\x88\x01\x01B\f\n" +
 	"\n" +
 	"_s3_bucketB\t\n" +

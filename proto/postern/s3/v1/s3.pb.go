@@ -1068,6 +1068,7 @@ type GetObjectRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	VersionId     string                 `protobuf:"bytes,3,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"` // "" is any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1112,6 +1113,13 @@ func (x *GetObjectRequest) GetBucket() string {
 func (x *GetObjectRequest) GetKey() string {
 	if x != nil {
 		return x.Key
+	}
+	return ""
+}
+
+func (x *GetObjectRequest) GetVersionId() string {
+	if x != nil {
+		return x.VersionId
 	}
 	return ""
 }
@@ -2016,10 +2024,12 @@ const file_postern_s3_v1_s3_proto_rawDesc = "" +
 	"\x04more\x18\x02 \x01(\bR\x04more\"J\n" +
 	"\x05Entry\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12-\n" +
-	"\x06object\x18\x02 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\"<\n" +
+	"\x06object\x18\x02 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\"[\n" +
 	"\x10GetObjectRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x10\n" +
-	"\x03key\x18\x02 \x01(\tR\x03key\"B\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1d\n" +
+	"\n" +
+	"version_id\x18\x03 \x01(\tR\tversionId\"B\n" +
 	"\x11GetObjectResponse\x12-\n" +
 	"\x06object\x18\x01 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\"\x8d\x01\n" +
 	"\x10PutObjectRequest\x12\x16\n" +
