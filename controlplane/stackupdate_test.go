@@ -125,8 +125,17 @@ var updates = []struct {
   Block: {Type: AWS::EC2::VPCCidrBlock, Properties: {VpcId: !Ref Vpc, AmazonProvidedIpv6CidrBlock: true}}
   Out: {Type: AWS::EC2::EgressOnlyInternetGateway, DependsOn: Block, Properties: {VpcId: !Ref Vpc}}`,
 		"VpcId: !Select [0, [!Ref Vpc, !Ref Out]], AvailabilityZone: us-west-2a, CidrBlock: 10.9.1.0/24", []string{"",
-			`Ipv6CidrBlock: !Select [0, !Cidr [!Select [0, !GetAtt Vpc.Ipv6CidrBlocks], 2, 64]]`, `Ipv6CidrBlock: !Select [1, !Cidr [!Select [0, !GetAtt Vpc.Ipv6CidrBlocks], 2, 64]]`,
+			`AssignIpv6AddressOnCreation: true, Ipv6CidrBlock: !Select [0, !Cidr [!Select [0, !GetAtt Vpc.Ipv6CidrBlocks], 2, 64]]`, `Ipv6CidrBlock: !Select [1, !Cidr [!Select [0, !GetAtt Vpc.Ipv6CidrBlocks], 2, 68]]`,
 		}, `Ipv6CidrBlock: "2001:db8::/64"`},
+	{"EC2::NetworkAclEntry", aVPC + `
+  Acl: {Type: AWS::EC2::NetworkAcl, Properties: {VpcId: !Ref Vpc, Tags: [{Key: a, Value: b}]}}`, "NetworkAclId: !Ref Acl, RuleNumber: 100, CidrBlock: 10.0.0.0/8", []string{
+		`RuleAction: allow, Protocol: 6, PortRange: {From: 443, To: 443}`, `RuleAction: deny, Protocol: 1, Icmp: {Type: 8, Code: 0}`, `RuleAction: deny, Protocol: -1, Egress: true`,
+	}, `RuleAction: maybe, Protocol: -1`},
+	{"EC2::SubnetNetworkAclAssociation", aVPC + `
+  Subnet: {Type: AWS::EC2::Subnet, Properties: {VpcId: !Ref Vpc, CidrBlock: 10.9.0.0/24, AvailabilityZone: us-west-2a}}
+  One: {Type: AWS::EC2::NetworkAcl, Properties: {VpcId: !Ref Vpc}}
+  Usual: {Type: AWS::EC2::NetworkAclEntry, Properties: {NetworkAclId: !GetAtt Vpc.DefaultNetworkAcl, RuleNumber: 5, CidrBlock: 10.0.0.0/8, RuleAction: deny, Protocol: -1}}
+  Two: {Type: AWS::EC2::NetworkAcl, Properties: {VpcId: !Ref Vpc}}`, "SubnetId: !Ref Subnet", []string{`NetworkAclId: !Ref One`, `NetworkAclId: !Ref Two`}, `NetworkAclId: acl-0123456789abcdef0`},
 	{"EC2::VPCGatewayAttachment", aVPC + `
   Other: {Type: AWS::EC2::VPC, Properties: {CidrBlock: 10.8.0.0/16}}
   Gateway: {Type: AWS::EC2::InternetGateway}`, "InternetGatewayId: !Ref Gateway", []string{`VpcId: !Ref Vpc`, `VpcId: !Ref Other`}, `VpcId: vpc-0123456789abcdef0`},

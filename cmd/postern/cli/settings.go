@@ -25,7 +25,7 @@ type Settings struct {
 	AccountLimit      *string  `name:"account-limit" help:"How many calls the APIs of an account may get in a region, each second and at once: 10000:5000 is AWS's. Default none." placeholder:"RATE:BURST|none"`
 	PrivateDomains    *string  `name:"private-domain-names" help:"Whether private APIs can have custom domain names: on (default), or off as on AWS before November 2024." placeholder:"on|off"`
 	ResourcesPerAPI   *uint32  `name:"resources-per-api" help:"How many resources an API can have, up to 3000. Default 300, as on AWS, which raises it on request." placeholder:"N"`
-	SkipUnknown       *bool    `name:"skip-unknown" negatable:"" help:"Let stacks of CloudFormation do without the resources that Postern lacks, instead of refusing them."`
+	SkipUnknown       *bool    `name:"skip-unknown" negatable:"" help:"Let stacks of CloudFormation do without the resources and properties that Postern lacks, instead of refusing them."`
 	Function          []string `sep:"none" help:"Where functions are invoked: the function's name, ARN or a pattern with * and ?, and the base URL of a server with Lambda's Invoke API. Repeatable. See also postern function." placeholder:"FUNCTION=URL"`
 	LoadBalancer      []string `sep:"none" help:"Where the network load balancers of VPC links are: the balancer's name, ARN or a pattern with * and ?, and addresses HOST:PORT with commas between them. Repeatable. See also postern api balancer." placeholder:"BALANCER=ADDRESS"`
 	Issuer            []string `sep:"none" help:"Who issues the tokens of user pools: the pool's id, ARN or a pattern with * and ?, and the URL of an OpenID Connect issuer, maybe followed by a space and the URL of its keys. Repeatable. See also postern issuer." placeholder:"POOL=URL"`

@@ -27,7 +27,7 @@ type diffCmd struct {
 func (diffCmd) Help() string {
 	return `Says which resources would be made, changed, replaced and deleted if the template were deployed, and which requests the changed
 policies of APIs and endpoints would newly allow and deny. No resource is changed: the command makes a change set, and deletes it.
-Local files that a template of SAM names must have been uploaded by aws cloudformation package.
+Nested stacks are not looked into. Local files that a template of SAM names must have been uploaded by aws cloudformation package.
 
 The exit code is 0 if nothing would change, 1 if something would, and 2 if the command can't tell.
 

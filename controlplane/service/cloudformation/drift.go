@@ -53,7 +53,7 @@ func (s *Server) detect(ctx context.Context, stack string, r *statev1.StackResou
 	expected, actual := map[string]any{}, map[string]any{}
 	for _, name := range keysOf(step.values) {
 		want := step.values[name]
-		if name == "Tags" || declared[name] == nil {
+		if name == "Tags" || declared[name] == nil || step.isIdle(name) {
 			continue
 		}
 		if got, comparable := c.shownLike(is, cmp.Or(otherNames[name], name), want); comparable {
@@ -205,10 +205,10 @@ func (s *Server) check(ctx context.Context, name string, ids []string) (id strin
 	if stack.GetStackStatus() == deleteComplete {
 		return "", nil, invalid("Stack with id %s does not exist", name)
 	}
-	if inProgress(stack.GetStackStatus()) {
+	if strings.HasSuffix(stack.GetStackStatus(), "_IN_PROGRESS") {
 		return "", nil, invalid("Stack [%s] is in %s state; its drift can be detected when that has ended", stack.GetStackName(), stack.GetStackStatus())
 	}
-	t, err := templateOf(r.GetStack().GetCurrent())
+	t, err := templateOf(cmp.Or(r.GetStack().GetCurrent(), r.GetStack().GetNext()))
 	if err != nil {
 		return "", nil, err
 	}

@@ -78,12 +78,15 @@ var rows = map[string]row{
 	"AWS::EC2::EgressOnlyInternetGateway":   {id: "EgressOnlyInternetGatewayId", tag: "egress-only-internet-gateway"},
 	"AWS::EC2::InternetGateway":             {id: "InternetGatewayId", tag: "internet-gateway"},
 	"AWS::EC2::NatGateway":                  {id: "NatGatewayId", tag: "natgateway", read: "DescribeNatGateways nat_gateways", wait: true, idle: "MaxDrainDurationSeconds"},
+	"AWS::EC2::NetworkAcl":                  {id: "NetworkAclId", tag: "network-acl"},
+	"AWS::EC2::NetworkAclEntry":             {ref: "{NetworkAclId}|{RuleNumber}|{Egress}", update: calling("ReplaceNetworkAclEntry"), usual: values{"Egress": false}},
 	"AWS::EC2::Route":                       {ref: "{RouteTableId}|{DestinationCidrBlock}{DestinationIpv6CidrBlock}{DestinationPrefixListId}", finish: routeAttributes, update: again},
 	"AWS::EC2::RouteTable":                  {id: "RouteTableId", tag: "route-table"},
 	"AWS::EC2::SecurityGroup":               {id: "GroupId", name: "GroupName", longest: 255, tag: "security-group", create: createGroup, apart: rulesOfGroups},
 	"AWS::EC2::SecurityGroupEgress":         {create: createRule, update: describeRule, remove: removeRule},
 	"AWS::EC2::SecurityGroupIngress":        {create: createRule, update: describeRule, remove: removeRule},
 	"AWS::EC2::Subnet":                      {id: "SubnetId", tag: "subnet", read: "DescribeSubnets subnets", finish: subnetBlock, apart: "MapPublicIpOnLaunch:ModifySubnetAttribute Ipv6CidrBlock", idle: idleOfSubnets},
+	"AWS::EC2::SubnetNetworkAclAssociation": {id: "AssociationId", sole: true, create: associateACL, update: again, remove: dissociateACL},
 	"AWS::EC2::SubnetRouteTableAssociation": {id: "AssociationId", sole: true, create: making("AssociateRouteTable"), update: again, remove: calling("DisassociateRouteTable")},
 	"AWS::EC2::VPC":                         {id: "VpcId", tag: "vpc", read: "DescribeVpcs vpcs", finish: vpcAttributes, apart: "EnableDnsSupport:ModifyVpcAttribute EnableDnsHostnames:ModifyVpcAttribute", idle: "Ipv4IpamPoolId VpcEncryptionControl"},
 	"AWS::EC2::VPCCidrBlock":                {id: "AssociationId", create: createBlock, remove: calling("DisassociateVpcCidrBlock")},
@@ -150,7 +153,7 @@ const (
 // otherNames are the properties that operations call otherwise.
 var otherNames = map[string]string{
 	"AccessLogSetting": "AccessLogSettings", "ApiKeySourceType": "ApiKeySource", "BucketName": "Bucket", "CanarySetting": "CanarySettings",
-	"CloudWatchRoleArn": "CloudwatchRoleArn", "Id": "DomainNameId", "ManagedPolicyName": "PolicyName", "RestApiId": "RestapiId",
+	"CloudWatchRoleArn": "CloudwatchRoleArn", "Icmp": "IcmpTypeCode", "Id": "DomainNameId", "ManagedPolicyName": "PolicyName", "RestApiId": "RestapiId",
 	"TargetFunctionArn": "FunctionName", "UsagePlanName": "Name",
 }
 

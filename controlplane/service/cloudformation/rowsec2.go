@@ -57,6 +57,32 @@ func subnetBlock(s *step) {
 	s.attributes["Ipv6CidrBlocks"], s.attributes["NetworkAclAssociationId"] = append([]any{}, listOf(block)...), ""
 }
 
+// currentACL returns the association of a subnet with a network ACL, of which it always has one, and its VPC.
+func (s *step) currentACL() (association, vpc string) {
+	filter := values{"Name": "association.subnet-id", "Values": []any{s.values["SubnetId"]}}
+	for _, acl := range s.run("ec2.DescribeNetworkAcls", values{"Filters": []any{filter}}).list("network_acls") {
+		for _, one := range acl.list("associations") {
+			if one.get("subnet_id") == s.text("SubnetId") {
+				return one.get("network_acl_association_id"), acl.get("vpc_id")
+			}
+		}
+	}
+	s.run("ec2.DescribeSubnets", only(s.values, "SubnetId=SubnetIds")) // which says that there is no such subnet
+	return "", ""
+}
+
+func associateACL(s *step) {
+	association, _ := s.currentACL()
+	s.physical = s.do("ReplaceNetworkAclAssociation", values{"AssociationId": association}).get("new_association_id")
+	s.learn(nil)
+}
+
+func dissociateACL(s *step) {
+	if association, vpc := s.currentACL(); association == s.physical {
+		s.do("ReplaceNetworkAclAssociation", values{"NetworkAclId": s.defaultsOf(vpc)["DefaultNetworkAcl"]})
+	}
+}
+
 func routeAttributes(s *step) {
 	_, s.attributes["CidrBlock"], _ = strings.Cut(s.physical, "|")
 }
