@@ -14,6 +14,7 @@ import (
 
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
+	cloudcontrolv1 "github.com/posternhq/postern/proto/postern/cloudcontrol/v1"
 	cloudformationv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -310,5 +311,50 @@ func TestStackHistoryIsBounded(t *testing.T) {
 		if n := count(statev1.Type_TYPE_STACK, statev1.Type_TYPE_STACK_EVENT, statev1.Type_TYPE_CHANGE_SET); (n == 0) != (days > 90) {
 			t.Errorf("%d records after %d days", n, days)
 		}
+	}
+}
+
+// The first page has all events of an operation, and the pages have each one once.
+func TestPagesOfStackEvents(t *testing.T) {
+	if testing.Short() {
+		t.Skip("thousands of events are not for -short")
+	}
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	template := "Parameters: {P: {Type: String}}\nResources:"
+	for i := range 500 {
+		template += fmt.Sprintf("\n  A%d: {Type: AWS::CDK::Metadata, Properties: {Analytics: !Ref P}}", i)
+	}
+	for i, want := range []string{"CREATE_COMPLETE", "UPDATE_COMPLETE", "UPDATE_COMPLETE"} {
+		s.deploy("large", template, want, "P", fmt.Sprint(i))
+	}
+	req := &cloudformationv1.DescribeStackEventsRequest{StackName: new("large")}
+	first, err := s.DescribeStackEvents(t.Context(), req)
+	s.must(nil, err)
+	req.NextToken = first.NextToken
+	second, err := s.DescribeStackEvents(t.Context(), req)
+	if n, want := len(first.GetStackEvents())+len(second.GetStackEvents()), 500*3+2+2*(500*2+3); err != nil || second.NextToken != nil || n != want {
+		t.Errorf("%d events, want %d: %v", n, want, err)
+	}
+}
+
+// Cloud Control API finds what the tools ask for, and replaces nothing behind the back of a stack.
+func TestCloudControl(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s.deploy("shop", "Resources:"+anAPI+aFunction+"\n  Url: {Type: AWS::Lambda::Url, Properties: {TargetFunctionArn: !GetAtt Function.Arn, AuthType: NONE}}", "CREATE_COMPLETE")
+	control := cloudcontrolv1.NewCloudControlClient(s.node.Conn())
+	url, err := control.GetResource(t.Context(), &cloudcontrolv1.GetResourceRequest{TypeName: new("AWS::Lambda::Url"), Identifier: new("orders")})
+	if !strings.Contains(url.GetResourceDescription().GetProperties(), `"FunctionUrl":"http`) {
+		t.Errorf("%v, %v", url, err)
+	}
+	patch := func(path, value string) error {
+		_, err := control.UpdateResource(t.Context(), &cloudcontrolv1.UpdateResourceRequest{
+			TypeName: new("AWS::ApiGateway::Method"), Identifier: new(s.physical("shop", "Root")), PatchDocument: new(`[{"op": "replace", "path": "/` + path + `", "value": "` + value + `"}]`),
+		})
+		return err
+	}
+	s.refuses(patch("HttpMethod", "GET"), "replaces the resource")
+	s.must(nil, patch("OperationName", "order"))
+	if !slices.ContainsFunc(s.made(), func(line string) bool { return strings.HasSuffix(line, "operationName = order") }) {
+		t.Error(s.made())
 	}
 }

@@ -26,12 +26,17 @@ new cdk.CfnOutput(shop, 'VpcId', {value: vpc.vpcId});
 const admin = new cdk.Stack(app, 'Admin', {env});
 const authorizer = new api.TokenAuthorizer(admin, 'Authorizer', {handler: handler(admin, 'Doorman', `exports.handler = async event => ({principalId: 'me', policyDocument: {Version: '2012-10-17',
   Statement: [{Effect: event.authorizationToken === 'open' ? 'Allow' : 'Deny', Action: 'execute-api:Invoke', Resource: event.methodArn}]}})`)});
-new api.LambdaRestApi(admin, 'Api', {handler: handler(admin, 'All', 'exports.handler = async event => ({statusCode: 200, body: event.httpMethod})'), defaultMethodOptions: {authorizer}});
+const all = new api.LambdaRestApi(admin, 'Api', {handler: handler(admin, 'All', 'exports.handler = async event => ({statusCode: 200, body: event.httpMethod})'), defaultMethodOptions: {authorizer}});
+new cdk.CfnOutput(admin, 'Url', {value: all.url});
 
 // Two stacks, of which one uses the endpoint of the other.
-const platform = new cdk.Stack(app, 'Platform', {env}), shared = network(platform).addInterfaceEndpoint('Endpoint', {service: ec2.InterfaceVpcEndpointAwsService.APIGATEWAY});
+const platform = new cdk.Stack(app, 'Platform', {env}), theirs = network(platform), shared = theirs.addInterfaceEndpoint('Endpoint', {service: ec2.InterfaceVpcEndpointAwsService.APIGATEWAY});
 const orders = new api.RestApi(new cdk.Stack(app, 'Orders', {env}), 'Api', {endpointConfiguration: {types: [api.EndpointType.PRIVATE], vpcEndpoints: [shared]}, policy: only(shared)});
-orders.root.addMethod('GET');
+orders.root.addMethod('GET', new api.MockIntegration({
+  requestTemplates: {'application/json': '{"statusCode": 200}'}, integrationResponses: [{statusCode: '200', responseTemplates: {'application/json': says}}],
+}), {methodResponses: [{statusCode: '200'}]});
+new cdk.CfnOutput(platform, 'VpcId', {value: theirs.vpcId});
+new cdk.CfnOutput(orders.stack, 'Url', {value: orders.url});
 
 // A bucket that a function empties before it is deleted, and a record.
 const things = new cdk.Stack(app, 'Things', {env});

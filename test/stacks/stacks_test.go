@@ -118,6 +118,15 @@ func TestCDK(t *testing.T) {
 	if got := l.call(vpc, url); got != "hello from /pets" {
 		t.Errorf("%s answers %q", url, got)
 	}
+	for token, want := range map[string]string{"open": "GET", "shut": "not authorized"} {
+		if got := l.call("internet", "-H", "Authorization: "+token, l.output(said, "Admin.Url")); !strings.Contains(got, want) {
+			t.Errorf("with the token %s, Admin answers %q", token, got)
+		}
+	}
+	orders, platform := l.output(said, "Orders.Url"), l.output(said, "Platform.VpcId")
+	if got, other := l.call(platform, orders), l.call(vpc, orders); got != "hello" || !strings.Contains(other, "not authorized") {
+		t.Errorf("Orders answers %q, and in another VPC %q", got, other)
+	}
 	if said := cdk("deploy", "Shop", "--require-approval", "never"); !strings.Contains(said, "no changes") {
 		t.Errorf("the same again:\n%s", said)
 	}
@@ -126,9 +135,9 @@ func TestCDK(t *testing.T) {
 	if said := cdk("diff", "Shop"); !strings.Contains(said, "[~] AWS::Lambda::Function") || strings.Contains(said, "[-]  ") {
 		t.Errorf("diff:\n%s", said)
 	}
-	cdk("deploy", "Shop", "--require-approval", "never")
-	if got := l.call(vpc, url); got != "moin from /pets" {
-		t.Errorf("after a change, %s answers %q", url, got)
+	cdk("deploy", "Shop", "Orders", "--require-approval", "never")
+	if got, mock := l.call(vpc, url), l.call(platform, orders); got != "moin from /pets" || mock != "moin" {
+		t.Errorf("after a change, Shop answers %q and Orders %q", got, mock)
 	}
 	synth("swapped")
 	cdk("deploy", "Shop", "--hotswap", "--require-approval", "never")

@@ -3,9 +3,12 @@ package cloudformation
 import (
 	"strings"
 	"testing"
+	"time"
 
 	// The operations of the rows are found among the registered services.
+	"github.com/posternhq/postern/controlplane/service"
 	_ "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 	_ "github.com/posternhq/postern/proto/postern/ec2/v1"
 	_ "github.com/posternhq/postern/proto/postern/iam/v1"
 	_ "github.com/posternhq/postern/proto/postern/lambda/v1"
@@ -13,6 +16,7 @@ import (
 	_ "github.com/posternhq/postern/proto/postern/route53/v1"
 	_ "github.com/posternhq/postern/proto/postern/s3/v1"
 	_ "github.com/posternhq/postern/proto/postern/ssm/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // The operations that follow from the name of a type exist, and the names in its row do, too.
@@ -69,6 +73,17 @@ func TestNestedParametersHaveAnOrder(t *testing.T) {
 		}
 		if names != "ABCDE" {
 			t.Fatal(names)
+		}
+	}
+}
+
+func TestCreationIsOverdue(t *testing.T) {
+	began := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	stack := &cfnv1.Stack{StackStatus: new(createInProgress), CreationTime: new(service.Timestamp(began)), TimeoutInMinutes: new(int32(5))}
+	for after, want := range map[time.Duration]bool{4 * time.Minute: false, 6 * time.Minute: true} {
+		o := &operationRun{server: New(Config{Config: service.Config{Now: func() time.Time { return began.Add(after) }}}), stack: &statev1.Stack{Stack: stack}}
+		if o.overdue() != want {
+			t.Errorf("after %v: %v", after, !want)
 		}
 	}
 }

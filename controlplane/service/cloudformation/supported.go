@@ -77,7 +77,7 @@ func (x *survey) addNested(outer *scope, address string, given values, prefix st
 	scope := x.server.scopeOf(service.CallerOf(x.ctx), &cfnv1.Stack{StackName: new(asText(outer.values["AWS::StackName"]))}, t, nil)
 	for name, declared := range t.parameters {
 		scope.values[name] = unknown{}
-		if value, known := text(or(given[name], declared["Default"])); known {
+		if value, known := text(or(given[name], declared["Default"])); known && !strings.HasPrefix(t.parameterType(name), "AWS::SSM::") {
 			scope.values[name] = t.parameterValue(name, value)
 		}
 	}

@@ -53,7 +53,7 @@ func TestMistakes(t *testing.T) {
 		one + "Parameters: {A: {Type: String}}":                                     "Template error: all resources and parameters must have unique names. Common name(s):[A]",
 		one + "Parameters: {P: {Default: a}}":                                       "Template format error: Every Parameters object must contain a Type member.",
 		one + "Parameters: {P: {Type: Strng}}":                                      "Template format error: Unrecognized parameter type: Strng",
-		one + "Parameters: {P: {Type: String, Defualt: a}}":                         "Invalid template parameter property 'Defualt'",
+		one + "Parameters: {P: {Type: String, Initial: a}}":                         "Invalid template parameter property 'Initial'",
 		one + "Parameters: {P: {Type: String, Default: [a]}}":                       "Template format error: Every Default member must be a string.",
 		one + "Outputs: {O: {Description: a}}":                                      "Template format error: Every Outputs member must contain a Value object",
 	} {
