@@ -362,3 +362,23 @@ func TestTail(t *testing.T) {
 		}
 	}
 }
+
+// Node.js doesn't wait for a full pipe by itself.
+func TestTailOfNode(t *testing.T) {
+	optional.Tool(t, "node")
+	dir := t.TempDir()
+	text := `exports.handler = async n => { for (let i = 0; i < 3000; i++) console.log("x".repeat(100)); console.log("end", n) }`
+	if err := os.WriteFile(filepath.Join(dir, "index.js"), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	command, err := Command(dir, "index.handler")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, h := serve(t, func(c *Config) { c.Command, c.Dir, c.Handler, c.Output = command, dir, "index.handler", io.Discard })
+	for i := range 10 {
+		if r, err := h.Invoke(t.Context(), Call{Payload: fmt.Append(nil, i), Tail: true}); err != nil || !strings.Contains(string(r.Log), fmt.Sprintf("end %d\nREPORT", i)) {
+			t.Fatalf("call %d: %q, %v", i, r.Log, err)
+		}
+	}
+}

@@ -7,6 +7,9 @@ const { syncBuiltinESMExports } = require('node:module');
 const path = require('node:path');
 const { pathToFileURL } = require('node:url');
 
+// What is printed into a full pipe would come out later, among the lines of the next event.
+for (const stream of [process.stdout, process.stderr]) stream._handle?.setBlocking?.(true);
+
 // Handlers of custom resources answer CloudFormation with TLS at port 443, whatever its URL says.
 if (process.env.AWS_ENDPOINT_URL) {
   const cluster = new URL(process.env.AWS_ENDPOINT_URL);
