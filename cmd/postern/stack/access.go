@@ -1,8 +1,11 @@
 package stack
 
 import (
+	"cmp"
 	"encoding/json"
-	"slices"
+	"fmt"
+	"maps"
+	"reflect"
 	"strings"
 
 	"github.com/posternhq/postern/dataplane/policy"
@@ -20,21 +23,29 @@ const (
 
 // access compares the policies of a resource that changes, or says what it can't compare.
 func access(r *cfnv1.ResourceChange, stack string) (result *diff.Result, note string) {
-	changes := func(name string) bool {
-		return slices.ContainsFunc(r.GetDetails(), func(d *cfnv1.ResourceChangeDetail) bool { return d.GetTarget().GetName() == name })
-	}
-	switch {
-	case r.GetResourceType() == "AWS::CloudFormation::Stack":
+	kind := r.GetResourceType()
+	if kind == "AWS::CloudFormation::Stack" {
 		return nil, "What changes inside the nested stack is not compared: name its template, and its name with --stack."
-	case changes("BodyS3Location"):
+	}
+	before, after := propertiesOf(r)
+	old, next := before.policy(kind), after.policy(kind)
+	switch {
+	case kind != api:
+	case before.isPrivate() && !after.isPrivate():
+		note = "The API becomes public: whoever its policy allows can call it from the internet."
+	case !before.isPrivate() && after.isPrivate():
+		note = "The API becomes private: only callers at endpoints reach it."
+	case !reflect.DeepEqual(before["BodyS3Location"], after["BodyS3Location"]):
 		note = "The definition in the bucket is not compared, nor a policy in it."
 	}
-	old, next := policyOf(r.GetResourceType(), r.GetBeforeContext()), policyOf(r.GetResourceType(), r.GetAfterContext())
+	if after["Mode"] == "merge" && before["Policy"] == nil && after.written() == "" { // a definition that is merged takes nothing away
+		next = cmp.Or(before.written(), next)
+	}
 	if old == next {
 		return nil, note
 	}
 	var options diff.Options
-	if arn := strings.Split(stack, ":"); r.GetResourceType() == api && len(arn) == 6 {
+	if arn := strings.Split(stack, ":"); kind == api && len(arn) == 6 {
 		options.Under = "arn:" + arn[1] + ":execute-api:" + arn[3] + ":" + arn[4] + ":" + r.GetPhysicalResourceId() + "/"
 	}
 	var documents [2]*policy.Document
@@ -51,8 +62,8 @@ func access(r *cfnv1.ResourceChange, stack string) (result *diff.Result, note st
 	if err != nil {
 		return nil, "The policies can't be compared: " + err.Error()
 	}
-	if strings.Contains(old+next, laterKnown) {
-		note = laterKnown + " stands for an id that comes or goes with the deployment, such as that of an endpoint."
+	if strings.Contains(next, laterKnown) {
+		note = strings.TrimSpace(note + " " + laterKnown + " stands for what only the deployment will know, such as the id of a new endpoint.")
 		for _, w := range []*diff.Witness{compared.NewlyAllowed, compared.NewlyDenied, compared.NewlyExplicit, compared.NewlySilent} {
 			if w != nil {
 				w.Hypothetical = false // no id looks like that
@@ -62,18 +73,37 @@ func access(r *cfnv1.ResourceChange, stack string) (result *diff.Result, note st
 	return &compared, note
 }
 
-// policyOf returns the policy that holds for a resource with some properties, "" if that allows nothing.
-func policyOf(kind, context string) string {
-	var in struct {
-		Properties struct {
-			Policy, PolicyDocument, Body any
-			EndpointConfiguration        struct{ Types []string }
+// properties are those of a resource.
+type properties map[string]any
+
+// propertiesOf returns those before and after a change. The former come from its details, which have the
+// values of the deployed resource: its BeforeContext hides the ids of resources that go.
+func propertiesOf(r *cfnv1.ResourceChange) (before, after properties) {
+	context := struct{ Properties properties }{properties{}}
+	_ = json.Unmarshal([]byte(r.GetAfterContext()), &context) // which the cluster has written
+	before = maps.Clone(context.Properties)
+	for _, d := range r.GetDetails() {
+		var was any
+		if text := d.GetTarget().BeforeValue; text != nil && json.Unmarshal([]byte(*text), &was) != nil {
+			was = *text
 		}
+		before[d.GetTarget().GetName()] = was
 	}
-	_ = json.Unmarshal([]byte(context), &in) // members that aren't known yet have other types
-	p := in.Properties
-	definition, _ := p.Body.(map[string]any)
-	for _, v := range []any{p.Policy, p.PolicyDocument, definition["x-amazon-apigateway-policy"]} {
+	return before, context.Properties
+}
+
+func (p properties) in(name, member string) any {
+	inner, _ := p[name].(map[string]any)
+	return inner[member]
+}
+
+func (p properties) isPrivate() bool {
+	return strings.Contains(fmt.Sprint(p.in("EndpointConfiguration", "Types"), p.in("Parameters", "endpointConfigurationTypes")), "PRIVATE")
+}
+
+// written returns the policy among the properties, "" if there is none.
+func (p properties) written() string {
+	for _, v := range []any{p["Policy"], p["PolicyDocument"], p.in("Body", "x-amazon-apigateway-policy")} {
 		if text, _ := v.(string); text != "" {
 			return text
 		} else if document, ok := v.(map[string]any); ok {
@@ -81,8 +111,13 @@ func policyOf(kind, context string) string {
 			return string(text)
 		}
 	}
-	if kind == "AWS::EC2::VPCEndpoint" || kind == api && !slices.Contains(p.EndpointConfiguration.Types, "PRIVATE") {
-		return open
-	}
 	return ""
+}
+
+// policy returns the policy that holds for a resource, "" if that allows nothing.
+func (p properties) policy(kind string) string {
+	if kind == "AWS::EC2::VPCEndpoint" || kind == api && !p.isPrivate() {
+		return cmp.Or(p.written(), open)
+	}
+	return p.written()
 }

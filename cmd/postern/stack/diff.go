@@ -40,6 +40,8 @@ Examples:
 type difference struct {
 	Stack   string   `json:"stack"`
 	Changes []change `json:"changes"`
+	// Other means that no resource changes, but the deployment would do something all the same.
+	Other bool `json:"other,omitempty"`
 }
 
 type change struct {
@@ -67,7 +69,7 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	changed := false
 	for _, d := range all {
-		changed = changed || len(d.Changes) > 0
+		changed = changed || len(d.Changes) > 0 || d.Other
 		if g.Output != "json" {
 			d.write(g.Stdout)
 		}
@@ -95,17 +97,17 @@ func (c *diffCmd) compare(ctx context.Context) ([]difference, error) {
 	defer closeConn()
 	var all []difference
 	for _, d := range wanted {
-		if changes, failure := c.changes(ctx, cfnv1.NewCloudFormationClient(conn), d); failure != nil {
+		if found, failure := c.changes(ctx, cfnv1.NewCloudFormationClient(conn), d); failure != nil {
 			err = errors.Join(err, fmt.Errorf("%s: %s", d.stack, apierr.FromGRPC(failure).Message))
 		} else {
-			all = append(all, difference{d.stack, changes})
+			all = append(all, *found)
 		}
 	}
 	return all, err
 }
 
 // changes asks the cluster by a change set, which it deletes again.
-func (c *diffCmd) changes(ctx context.Context, client cfnv1.CloudFormationClient, d deployment) (_ []change, err error) {
+func (c *diffCmd) changes(ctx context.Context, client cfnv1.CloudFormationClient, d deployment) (_ *difference, err error) {
 	req := &cfnv1.CreateChangeSetRequest{
 		StackName: &d.stack, ChangeSetName: new("postern-stack-diff"), Template: &d.template, ChangeSetType: new("CREATE"),
 		Capabilities: []string{"CAPABILITY_IAM", "CAPABILITY_NAMED_IAM", "CAPABILITY_AUTO_EXPAND"},
@@ -154,7 +156,7 @@ func (c *diffCmd) changes(ctx context.Context, client cfnv1.CloudFormationClient
 	for _, one := range set.GetChanges() {
 		changes = append(changes, changeOf(one.GetResourceChange(), set.GetStackId()))
 	}
-	return changes, nil
+	return &difference{d.stack, changes, len(changes) == 0 && set.GetStatus() != "FAILED"}, nil
 }
 
 func changeOf(r *cfnv1.ResourceChange, stack string) change {
@@ -188,6 +190,10 @@ var verbs = map[string]string{"add": "is new", "change": "changes", "replace": "
 
 // write prints the difference in words.
 func (d difference) write(w io.Writer) {
+	if d.Other {
+		cli.Fprintf(w, "No resource of the stack %s would change, but its outputs, metadata or deletion policies would, or nested stacks may.\n", d.Stack)
+		return
+	}
 	if len(d.Changes) == 0 {
 		cli.Fprintf(w, "Nothing would change in the stack %s.\n", d.Stack)
 		return

@@ -73,6 +73,10 @@ func TestDiff(t *testing.T) {
 		t.Errorf("the same template:\n%s", said)
 	}
 
+	if said := diff(1, write("more.yaml", "Outputs: {O: {Value: a}}\n"+shop), "--stack", "shop"); !strings.Contains(said, "but its outputs") {
+		t.Errorf("with an output:\n%s", said)
+	}
+
 	write("Shop.template.json", strings.NewReplacer(`Resource: "*"`, `Resource: "*", Condition: {StringEquals: {"aws:SourceVpce": vpce-1}}`, "/size", "/sizes", "  Kept:", "  Other:", "/kept", "/other").Replace(shop))
 	write("manifest.json", `{"artifacts": {"Shop": {"type": "aws:cloudformation:stack", "properties": {"templateFile": "Shop.template.json", "stackName": "shop"}}, "Tree": {"type": "cdk:tree"}}}`)
 	said := diff(1, folder)
