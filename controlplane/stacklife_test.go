@@ -358,3 +358,18 @@ func TestCloudControl(t *testing.T) {
 		t.Error(s.made())
 	}
 }
+
+// An inclusion may be a list, and may stand among other transforms.
+func TestStackIncludes(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	for _, put := range [][2]string{{"", ""}, {"/list", "[a, b]"}, {"/top", "Mappings: {M: {k: {v: c}}}"}} {
+		s.put("/parts"+put[0], put[1])
+	}
+	s.deploy("shop", `
+Transform: [AWS::LanguageExtensions, {Name: AWS::Include, Parameters: {Location: "s3://parts/top"}}]
+Outputs: {O: {Value: !Join [!FindInMap [M, k, v], {Fn::Transform: {Name: AWS::Include, Parameters: {Location: "s3://parts/list"}}}]}}
+Resources:`+aParameter, "CREATE_COMPLETE")
+	if all := s.describe("shop").GetOutputs(); all[0].GetOutputValue() != "acb" {
+		t.Error(all)
+	}
+}

@@ -57,6 +57,8 @@ func TestStackWithWhatPosternLacks(t *testing.T) {
 Parameters: {Kind: {Type: String}}
 Conditions: {Other: !Equals [!Ref Kind, other]}
 Resources: {Topic: {Type: AWS::SNS::Topic}, Unused: {Type: AWS::SNS::Topic, Condition: Other}}`)
+	s.refuses(s.create("shop", "Resources:"+aParameter+"  Inner: {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: 'https://templates.s3.amazonaws.com/inner', Parameters: {Kind: !Ref It}}}"),
+		"those of Inner.Topic (AWS::SNS::Topic).")
 	const template = `
 Resources:
   Queue: {Type: AWS::SQS::Queue}

@@ -199,7 +199,7 @@ func (s *scope) declared(id string) (made *statev1.StackResource, properties val
 
 // public returns the properties of a resource as events show them: without secrets.
 func (s *scope) public(id string, properties values) string {
-	masked, secrets := *s, strings.Contains(asText(s.t.resources[id].properties), "{{resolve:")
+	masked, secrets := *s, strings.Contains(asText([]any{s.t.resources[id].properties, s.values}), "{{resolve:")
 	masked.values, masked.outside = maps.Clone(s.values), discreet(s.outside)
 	for name := range s.t.parameters {
 		if s.t.secret(name) {

@@ -32,7 +32,6 @@ type scope struct {
 	visit func(reference)
 
 	conditions map[string]string // "true" or "false"
-	onlyIf     bool              // only Fn::If is evaluated, by conditions that are known
 	err        error             // the first mistake of what is being evaluated
 }
 
@@ -89,9 +88,13 @@ func function(v any) (name string, argument any) {
 var dynamic = pattern.Lazy(`\{\{resolve:(ssm|ssm-secure|secretsmanager):([^}]+)\}\}`)
 
 func (s *scope) value(v any) any {
-	if name, argument := function(v); name != "" && (!s.onlyIf || name == "Fn::If" || argument == "AWS::NoValue") {
+	if name, argument := function(v); name != "" {
 		if _, ok := argument.(string); ok || name != "Condition" {
-			return s.call(name, argument)
+			result := s.call(name, argument)
+			if word, ok := result.(string); ok {
+				return s.dynamic(word)
+			}
+			return result
 		}
 	}
 	switch v := v.(type) {
@@ -108,9 +111,7 @@ func (s *scope) value(v any) any {
 	case map[string]any:
 		m := make(map[string]any, len(v))
 		for _, key := range slices.Sorted(maps.Keys(v)) {
-			if s.onlyIf && (key == "StageName" || key == "Domain") { // SAM names resources after what is written there
-				m[key] = v[key]
-			} else if value := s.value(v[key]); value != (noValue{}) {
+			if value := s.value(v[key]); value != (noValue{}) {
 				m[key] = value
 			}
 		}
@@ -157,19 +158,16 @@ func (s *scope) call(name string, argument any) any {
 		word, _ := text(s.value(attribute))
 		return s.of(id, word)
 	case "Fn::If":
-		list := arguments(argument, 3)
-		if list[0] == nil {
-			return s.fail(templateError("Fn::If requires a list argument with three elements"))
-		}
-		branch := list[2]
-		if s.holds(fmt.Sprint(list[0])) {
-			branch = list[1]
-		}
+		branch := s.branch(argument)
 		if s.visit != nil {
-			s.value(list)
+			s.value(argument)
 			return unknown{}
 		}
 		return s.value(branch)
+	case "Fn::Equals": // in which no value is the empty text
+		if list := arguments(argument, 2); list[0] != nil {
+			argument = []any{orEmpty(s.value(list[0])), orEmpty(s.value(list[1]))}
+		}
 	case "Fn::Sub":
 		return s.substitute(argument)
 	}
@@ -190,6 +188,25 @@ func (s *scope) call(name string, argument any) any {
 		s.fail(templateError("%s", f.usage))
 	}
 	return value
+}
+
+// branch returns the one that an Fn::If chooses.
+func (s *scope) branch(argument any) any {
+	list := arguments(argument, 3)
+	if list[0] == nil {
+		return s.fail(templateError("Fn::If requires a list argument with three elements"))
+	}
+	if s.holds(fmt.Sprint(list[0])) {
+		return list[1]
+	}
+	return list[2]
+}
+
+func orEmpty(v any) any {
+	if v == (noValue{}) {
+		return ""
+	}
+	return v
 }
 
 func unsupportedFunction(name string) error {
@@ -261,7 +278,7 @@ func (s *scope) substitute(argument any) any {
 		} else {
 			v = s.call("Ref", name)
 		}
-		word, ok := text(v)
+		word, ok := text(orEmpty(v))
 		if anyUnknown(v) {
 			open = true
 		} else if !ok {
@@ -275,5 +292,5 @@ func (s *scope) substitute(argument any) any {
 	if open {
 		return unknown{}
 	}
-	return s.dynamic(out)
+	return out
 }

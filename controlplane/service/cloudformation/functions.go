@@ -50,10 +50,12 @@ var functions = map[string]struct {
 		return nil
 	}},
 	"Fn::ToJsonString": {"", func(s *scope, v any) any {
-		out, err := json.Marshal(v)
-		s.fail(err)
-		s.tooLong(len(out))
-		return string(out)
+		var out strings.Builder
+		encoder := json.NewEncoder(&out)
+		encoder.SetEscapeHTML(false)
+		s.fail(encoder.Encode(v))
+		s.tooLong(out.Len())
+		return strings.TrimSuffix(out.String(), "\n")
 	}},
 	"Fn::Join": {"every Fn::Join object requires two parameters, (1) a string delimiter and (2) a list of strings to be joined or a function that returns a list of strings (such as Fn::GetAZs) to be joined.",
 		func(s *scope, v any) any {
@@ -123,7 +125,7 @@ func findInMap(s *scope, v any) any {
 		found = within[word]
 	}
 	if found == nil && len(list) > 3 {
-		found = mapOf(list[3])["DefaultValue"]
+		found = or(mapOf(list[3])["DefaultValue"], noValue{})
 	}
 	if found == nil {
 		return s.fail(templateError("Unable to get mapping for %v::%v::%v", list[0], list[1], list[2]))

@@ -256,7 +256,7 @@ func (o *operationRun) forget(r *statev1.StackResource, status string) {
 // templateOf returns the template of a version, after its transforms.
 func templateOf(version *statev1.StackVersion) (*template, error) {
 	if text := version.GetProcessed(); text != "" {
-		return parse(text)
+		return read(decoded(text)) // whose conditions may have left no resources
 	}
 	return parse(version.GetTemplate())
 }

@@ -81,7 +81,11 @@ func (x *survey) addNested(outer *scope, address string, given values, prefix st
 			scope.values[name] = t.parameterValue(name, value)
 		}
 	}
-	if _, err := x.server.transform(x.ctx, scope); err == nil && scope.applyConditions() == nil {
-		x.add(scope, prefix)
+	if _, err := x.server.transform(x.ctx, scope); err != nil {
+		return
 	}
+	if scope.applyConditions() != nil { // which may depend on what isn't made yet
+		maps.DeleteFunc(scope.t.resources, func(_ string, d *declaration) bool { return d.condition != "" })
+	}
+	x.add(scope, prefix)
 }

@@ -90,7 +90,11 @@ func plain(v *document.Value) any {
 	case document.Map:
 		m := make(map[string]any, len(v.Fields))
 		for _, f := range v.Fields {
-			m[f.Key] = plain(f.Value)
+			key := f.Key
+			if f.At.Kind == document.Bool { // so that the value no finds the key no in a mapping
+				key = fmt.Sprint(f.At.Any())
+			}
+			m[key] = plain(f.Value)
 		}
 		out = m
 	default:
@@ -215,6 +219,12 @@ func (t *template) isFinal() bool {
 // secret reports whether nobody may see the value of a parameter.
 func (t *template) secret(parameter string) bool {
 	return strings.EqualFold(fmt.Sprint(t.parameters[parameter]["NoEcho"]), "true")
+}
+
+// tellsSecret reports whether a value refers to such a parameter.
+func (t *template) tellsSecret(v any) (tells bool) {
+	_ = t.mentions(v, func(r reference) { tells = tells || t.secret(r.id) }) // check tells of mistakes
+	return tells
 }
 
 // reference is a mention of a parameter, a resource or an attribute.

@@ -75,29 +75,36 @@ var functionValues = map[string]string{
 	"!Ref Api":                           `"api1"`,
 	"!GetAtt Api.RootResourceId":         `"root1"`,
 	"!Sub '${Stage}-${Api}-${!Literal}'": `"prod-api1-${Literal}"`,
-	"!Sub ['${X}/${Api.RootResourceId}', {X: !Ref Stage}]": `"prod/root1"`,
-	"!Join ['-', [a, !Ref AWS::NoValue, !Ref Stage]]":      `"a-prod"`,
-	"!Select [1, !Ref Zones]":                              `"b"`,
-	"!Select [2, !Ref Zones]":                              "Template error: Fn::Select cannot select nonexistent value at index 2",
-	"!Split [',', 'a,,b']":                                 `["a","","b"]`,
-	"!Base64 hello":                                        `"aGVsbG8="`,
-	"!Cidr [10.0.0.0/16, 2, 8]":                            `["10.0.0.0/24","10.0.1.0/24"]`,
-	"!Cidr ['2001:db8::/56', 2, 64]":                       `["2001:db8::/64","2001:db8:0:1::/64"]`,
-	"!Cidr [10.0.0.0/24, 3, 7]":                            "Template error: Fn::Cidr can't take 3 blocks with 7 host bits from 10.0.0.0/24",
-	"{a: 1, a: 2}":                                         `{"a":2}`,
-	"[yes, Off, 'no', n]":                                  `[true,false,"no","n"]`,
-	"!FindInMap [Sizes, !Ref Stage, Memory]":               `512`,
-	"!FindInMap [Sizes, !Ref Stage, Disk]":                 "Template error: Unable to get mapping for Sizes::prod::Disk",
-	"!If [IsProd, 1, 2]":                                   `1`,
-	"{a: !If [IsProd, !Ref AWS::NoValue, 2], b: 1}":        `{"b":1}`,
-	"!If [Round, 1, 2]":                                    "Template error: Found circular condition dependency of Round",
-	"!GetAtt Gone.Id":                                      "Template format error: Unresolved resource dependencies [Gone] in the Resources block of the template",
+	"!Sub ['${X}/${Api.RootResourceId}', {X: !Ref Stage}]":                        `"prod/root1"`,
+	"!Join ['-', [a, !Ref AWS::NoValue, !Ref Stage]]":                             `"a-prod"`,
+	"!Select [1, !Ref Zones]":                                                     `"b"`,
+	"!Select [2, !Ref Zones]":                                                     "Template error: Fn::Select cannot select nonexistent value at index 2",
+	"!Split [',', 'a,,b']":                                                        `["a","","b"]`,
+	"!Base64 hello":                                                               `"aGVsbG8="`,
+	"!Cidr [10.0.0.0/16, 2, 8]":                                                   `["10.0.0.0/24","10.0.1.0/24"]`,
+	"!Cidr ['2001:db8::/56', 2, 64]":                                              `["2001:db8::/64","2001:db8:0:1::/64"]`,
+	"!Cidr [10.0.0.0/24, 3, 7]":                                                   "Template error: Fn::Cidr can't take 3 blocks with 7 host bits from 10.0.0.0/24",
+	"!FindInMap [Sizes, no, Memory]":                                              `1`,
+	"{a: !FindInMap [Sizes, prod, Disk, {DefaultValue: !Ref AWS::NoValue}]}":      `{}`,
+	"{Domain: !If [IsTest, !Ref Gone, x], StageName: !If [IsProd, y, !Ref Gone]}": `{"Domain":"x","StageName":"y"}`,
+	"!Equals ['', !Ref AWS::NoValue]":                                             `true`,
+	"!Sub ['a${B}', {B: !If [IsProd, !Ref AWS::NoValue, b]}]":                     `"a"`,
+	"!Join ['', ['{{resolve:ssm:/', !Ref Stage, '}}']]":                           `"ssm /prod"`,
+	"!ToJsonString {a: b&c}":                                                      `"{\"a\":\"b\u0026c\"}"`,
+	"{a: 1, a: 2}":                                                                `{"a":2}`,
+	"[yes, Off, 'no', n]":                                                         `[true,false,"no","n"]`,
+	"!FindInMap [Sizes, !Ref Stage, Memory]":                                      `512`,
+	"!FindInMap [Sizes, !Ref Stage, Disk]":                                        "Template error: Unable to get mapping for Sizes::prod::Disk",
+	"!If [IsProd, 1, 2]":                                                          `1`,
+	"{a: !If [IsProd, !Ref AWS::NoValue, 2], b: 1}":                               `{"b":1}`,
+	"!If [Round, 1, 2]":                                                           "Template error: Found circular condition dependency of Round",
+	"!GetAtt Gone.Id":                                                             "Template format error: Unresolved resource dependencies [Gone] in the Resources block of the template",
 }
 
 func TestFunctions(t *testing.T) {
 	const template = `
 Parameters: {Stage: {Type: String}, Zones: {Type: CommaDelimitedList}}
-Mappings: {Sizes: {prod: {Memory: 512}}}
+Mappings: {Sizes: {prod: {Memory: 512}, no: {Memory: 1}}}
 Conditions: {IsProd: !Equals [!Ref Stage, prod], IsTest: !Not [!Condition IsProd]ROUND}
 Resources:
   Api: {Type: AWS::ApiGateway::RestApi, Properties: {Name: x}}
@@ -116,8 +123,12 @@ Resources:
 		s.resource = func(id, attribute string) (any, error) {
 			return map[string]any{"": "api1", "RootResourceId": "root1"}[attribute], nil
 		}
+		s.outside = func(function string, argument any) (any, error) { return function + " " + asText(argument), nil }
 		var v any
-		if err = s.applyConditions(); err == nil {
+		if err = s.applyConditions(); err == nil && !strings.Contains(text, "Gone.Id") {
+			err = s.t.checkReferences()
+		}
+		if err == nil {
 			v, err = s.evaluate(s.t.resources["Value"].properties["V"])
 		}
 		got, _ := json.Marshal(v)

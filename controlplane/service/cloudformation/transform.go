@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/envelope"
-	"github.com/posternhq/postern/controlplane/service/cloudformation/serverless"
 	"github.com/posternhq/postern/internal/document"
 	"github.com/posternhq/postern/internal/pattern"
 )
@@ -18,25 +18,16 @@ import (
 // there are none.
 func (s *Server) transform(ctx context.Context, scope *scope) (processed string, err error) {
 	x, t := expansion{server: s, ctx: envelope.ForCaller(ctx), scope: scope}, scope.t
-	sam := false
-	for _, name := range t.transforms {
-		switch name {
-		case "AWS::LanguageExtensions":
-			x.extended = true
-		case "AWS::Include":
-		case "AWS::Serverless-2016-10-31":
-			sam = true
-		default:
+	x.extended, x.sam = slices.Contains(t.transforms, "AWS::LanguageExtensions"), slices.Contains(t.transforms, "AWS::Serverless-2016-10-31")
+	body := maps.Clone(t.body)
+	for i, name := range t.transforms {
+		if name == "AWS::Include" {
+			body["Fn::Transform"] = append(listOf(body["Fn::Transform"]), listOf(t.body["Transform"])[i])
+		} else if !has("AWS::LanguageExtensions AWS::Serverless-2016-10-31", name) {
 			return "", invalid("No transform named %s found.", name)
 		}
 	}
-	body := t.body
-	if list, ok := body["Transform"].(map[string]any); ok && list["Name"] == "AWS::Include" {
-		body = maps.Clone(body)
-		delete(body, "Transform")
-		body["Fn::Transform"] = list
-	}
-	expanded := x.expand(body, nil).(map[string]any)
+	expanded := mapOf(x.expand(body, nil))
 	if x.err != nil {
 		return "", x.err
 	}
@@ -47,51 +38,14 @@ func (s *Server) transform(ctx context.Context, scope *scope) (processed string,
 		return "", err
 	}
 	scope.t = t
-	if sam {
-		if err := scope.applyConditions(); err != nil {
+	if x.sam {
+		if expanded, err = scope.expandSAM(); err != nil {
 			return "", err
-		}
-		if expanded, err = serverless.Expand(scope.t.body, scope.values); err != nil {
-			return "", invalid("Transform AWS::Serverless-2016-10-31 failed with: %v", err)
 		}
 	}
 	delete(expanded, "Transform")
 	scope.t, err = read(expanded)
 	return asText(expanded), err
-}
-
-// applyConditions makes the template what its conditions make it: whatever follows needn't know them.
-func (s *scope) applyConditions() (err error) {
-	s.err = nil
-	for name := range s.t.conditions {
-		if s.holds(name); s.err != nil {
-			return s.err
-		}
-	}
-	pruned := *s
-	pruned.onlyIf = true
-	out := pruned.value(s.t.body).(map[string]any)
-	resources := mapOf(out["Resources"])
-	for _, all := range []map[string]any{resources, mapOf(out["Outputs"])} {
-		maps.DeleteFunc(all, func(_ string, v any) bool {
-			one, _ := v.(map[string]any)
-			condition, ok := one["Condition"].(string)
-			delete(one, "Condition")
-			return ok && !pruned.holds(condition)
-		})
-	}
-	for id := range resources { // to depend on one that isn't there means nothing
-		if one := mapOf(resources[id]); one["DependsOn"] != nil {
-			one["DependsOn"] = slices.DeleteFunc(listOf(one["DependsOn"]), func(on any) bool {
-				word, _ := on.(string)
-				return s.t.resources[word] != nil && resources[word] == nil
-			})
-		}
-	}
-	if pruned.err == nil {
-		s.t, pruned.err = read(out)
-	}
-	return pruned.err
 }
 
 // expansion resolves what only exists before a template is processed: loops and inclusions.
@@ -101,6 +55,7 @@ type expansion struct {
 	scope  *scope
 
 	extended bool // by the transform AWS::LanguageExtensions
+	sam      bool // whose transform follows
 	changed  bool
 	includes int
 	turns    int // of all loops
@@ -123,17 +78,17 @@ func (x *expansion) expand(v any, loop map[string]string) any {
 		switch value, inLoop := loop[word]; {
 		case name == "Ref" && inLoop:
 			return value
-		case name == "Fn::Sub" && loop != nil && word != "":
-			if word = named(word, loop); !strings.Contains(word, "${") {
-				return word
-			}
+		case name == "Fn::Sub" && loop != nil && word != "" && !strings.Contains(named(word, loop), "${"):
+			return named(word, loop)
 		case name == "Fn::Length" || name == "Fn::ToJsonString":
 			if !x.extended {
 				x.err = cmp.Or(x.err, unsupportedFunction(name))
 			}
 			return x.resolved(values{name: x.expand(argument, loop)})
-		case x.extended && (name == "Ref" || name == "Fn::GetAtt"): // whose names may be computed
-			return values{name: x.resolved(x.expand(argument, loop))}
+		case x.extended && x.sam && has("Ref Fn::Sub Fn::Join Fn::Select Fn::FindInMap", name) && !x.scope.t.tellsSecret(v): // of which SAM knows few
+			return x.resolved(values{name: x.names(name, argument, loop)})
+		case x.extended && (name == "Ref" || name == "Fn::GetAtt"):
+			return values{name: x.names(name, argument, loop)}
 		}
 		out := make(map[string]any, len(v))
 		for _, key := range slices.Sorted(maps.Keys(v)) {
@@ -145,17 +100,29 @@ func (x *expansion) expand(v any, loop map[string]string) any {
 				out[named(key, loop)] = x.expand(v[key], loop)
 			}
 		}
-		if argument := v["Fn::Transform"]; argument != nil && x.err == nil { // what is included wins
-			x.err = x.include(argument, out)
+		for _, argument := range listOf(v["Fn::Transform"]) { // what is included wins
+			included := x.include(argument)
+			if _, isMap := included.(map[string]any); !isMap && len(out) == 0 {
+				return included
+			}
+			maps.Copy(out, mapOf(included))
 		}
 		return out
 	}
 	return v
 }
 
+// names returns the argument of a function. The names in that of Ref and Fn::GetAtt may be computed.
+func (x *expansion) names(function string, argument any, loop map[string]string) any {
+	if argument = x.expand(argument, loop); function == "Ref" || function == "Fn::GetAtt" {
+		return x.resolved(argument)
+	}
+	return argument
+}
+
 // resolved returns a value without functions, or as it is if they need resources.
 func (x *expansion) resolved(v any) any {
-	if value, err := x.scope.evaluate(v); err == nil && !anyUnknown(value) {
+	if value, err := x.scope.evaluate(v); err == nil && !anyUnknown(value) && value != (noValue{}) {
 		return value
 	}
 	return v
@@ -201,19 +168,30 @@ const (
 	maxTurns    = 10_000
 )
 
-// include puts the content of an object beside the keys of the map that names it.
-func (x *expansion) include(argument any, into map[string]any) error {
+// include returns the content of an object.
+func (x *expansion) include(argument any) any {
 	x.changed = true
+	var root *document.Value
+	if x.err == nil {
+		root, x.err = x.read(argument)
+	}
+	if x.err != nil {
+		return values{}
+	}
+	return x.expand(plain(root), nil)
+}
+
+func (x *expansion) read(argument any) (*document.Value, error) {
 	m, _ := argument.(map[string]any)
 	if m["Name"] != "AWS::Include" {
-		return invalid("No transform named %v found.", m["Name"])
+		return nil, invalid("No transform named %v found.", m["Name"])
 	}
 	parameters, err := x.scope.evaluate(m["Parameters"])
 	if err != nil {
-		return err
+		return nil, err
 	}
-	failed := func(format string, args ...any) error {
-		return invalid("Transform AWS::Include failed with: "+format, args...)
+	failed := func(format string, args ...any) (*document.Value, error) {
+		return nil, invalid("Transform AWS::Include failed with: "+format, args...)
 	}
 	if x.includes++; x.includes > maxIncludes {
 		return failed("there are more than %d inclusions: does one include itself?", maxIncludes)
@@ -224,17 +202,17 @@ func (x *expansion) include(argument any, into map[string]any) error {
 		return failed("The location parameter is not a valid S3 uri.")
 	}
 	content, err := x.server.object(x.ctx, bucket, key, "")
-	if gone(err) {
+	if gone(err) && apierr.FromGRPC(err).Code == "NoSuchBucket" {
 		return failed("S3 bucket [%s] does not exist.", bucket)
+	} else if gone(err) {
+		return failed("S3 object [%s] does not exist.", location)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	root, err := document.ParseLax([]byte(content), maxTemplate)
 	if err != nil {
 		return failed("%v", err)
 	}
-	included, _ := x.expand(plain(root), nil).(map[string]any)
-	maps.Copy(into, included)
-	return x.err
+	return root, nil
 }

@@ -101,6 +101,35 @@ Resources:
 	}
 }
 
+// What AWS does before and after its translator: language extensions, conditions, and values that are none.
+func TestServerlessWithFunctions(t *testing.T) {
+	const function = "Type: AWS::Serverless::Function, Properties: {Handler: a, Runtime: b, InlineCode: c"
+	s := scopeOfText(t, `
+Transform: [AWS::LanguageExtensions, AWS::Serverless-2016-10-31]
+Parameters: {Env: {Type: String, Default: dev}, Key: {Type: String, NoEcho: true, Default: sesame}}
+Conditions: {Live: !Equals [!Ref Env, prod]}
+Globals: {Function: {Timeout: 20, MemorySize: 256}}
+Resources:
+  Gone: {Condition: Live, `+function+`}}
+  Fn::ForEach::All: [Name, [Pets], {"${Name}": {DependsOn: GoneRole, `+function+`, Description: !Sub "open ${Key}", Timeout: !Ref AWS::NoValue, AutoPublishAlias: !Sub "on-${Env}", Events: {All: {Type: Api, Properties: {Path: !Sub "/${Env}", Method: get}}}}}}]
+`)
+	if _, err := (&Server{}).transform(t.Context(), s); err != nil {
+		t.Fatal(err)
+	}
+	pets := s.t.resources["Pets"].properties
+	if err := s.t.check(); err != nil || strings.Contains(asText(pets), "sesame") || pets["Timeout"] != nil || !same(pets["MemorySize"], "256") || s.t.resources["PetsAliasonDdev"] == nil || !strings.Contains(asText(s.t.body), `"/dev":`) {
+		t.Errorf("%v: %s", err, asText(s.t.body))
+	}
+	s = scopeOfText(t, "Transform: AWS::Serverless-2016-10-31\nConditions: {Live: !Equals [a, b]}\nGlobals: {}\nResources: {Gone: {Condition: Live, "+function+"}}}")
+	processed, err := (&Server{}).transform(t.Context(), s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if stored, err := templateOf(&statev1.StackVersion{Processed: processed}); err != nil || len(stored.resources) > 0 {
+		t.Errorf("without resources: %s, %v", processed, err)
+	}
+}
+
 // TestServerless compares with what AWS's translator made of each template (serverless/testdata/translate.py),
 // as its conditions make it: first as they are, then with those that compare a with a being false.
 func TestServerless(t *testing.T) {

@@ -1,6 +1,7 @@
 package serverless
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -10,6 +11,25 @@ import (
 var notGlobal = map[string]string{
 	"Function": "Role Policies FunctionName Events InlineCode ImageUri PackageType ImageConfig VersionDescription AutoPublishCodeSha256",
 	"Api":      "DefinitionBody StageName Tags Models Description FailOnWarnings Mode DisableExecuteApiEndpoint ApiKeySourceType Policy",
+}
+
+// OverrideGlobals merges the globals into those properties that have AWS::NoValue somewhere, while they still
+// have it: it overrides a global, but leaves no trace when conditions are applied.
+func OverrideGlobals(template map[string]any) {
+	sections, _ := template["Globals"].(object)
+	resources, _ := template["Resources"].(object)
+	for _, v := range resources {
+		r, _ := v.(object)
+		own, _ := r["Properties"].(object)
+		globals, _ := sections[strings.TrimPrefix(fmt.Sprint(r["Type"]), typePrefix)].(object)
+		for name, global := range globals {
+			ignored := asList(r["IgnoreGlobals"])
+			if strings.Contains(fmt.Sprint(own[name]), "AWS::NoValue") && !contains(ignored, "*") && !contains(ignored, name) {
+				own[name] = merge(clone(global), own[name])
+				appendTo(r, "IgnoreGlobals", name)
+			}
+		}
+	}
 }
 
 // applyGlobals gives each resource of SAM the properties that the section Globals has for its type.
