@@ -111,3 +111,16 @@ Resources:
 	s.ends("outer", "UPDATE_ROLLBACK_COMPLETE")
 	s.ends(inner, "UPDATE_ROLLBACK_COMPLETE")
 }
+
+func TestNestingEnds(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	const template = `
+Resources:
+  Where: {Type: AWS::SSM::Parameter, Properties: {Type: String, Value: "https://templates.s3.amazonaws.com/itself"}}
+  Again: {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: !GetAtt Where.Value}}`
+	s.put("/templates", "")
+	s.put("/templates/itself", template)
+	nothing := s.made()
+	s.deploy("outer", template, "ROLLBACK_COMPLETE")
+	s.has("rolled back", nothing)
+}

@@ -52,7 +52,7 @@ type change struct {
 	Properties []property `json:"properties,omitempty"`
 	// Access says what a changed policy newly allows and denies.
 	Access *diff.Result `json:"access,omitempty"`
-	// Note says what was not compared.
+	// Note says what else there is to know of access, or what was not compared.
 	Note string `json:"note,omitempty"`
 }
 

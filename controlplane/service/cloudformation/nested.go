@@ -9,6 +9,7 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
+	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -20,6 +21,26 @@ const (
 	// pausing is the client token of an operation that pauses.
 	pausing = "nested-stack"
 )
+
+// maxDepth ends a template that includes itself by a URL which only its deployment knows.
+const maxDepth = 20
+
+// nest makes a new stack one inside another, if it has a parent.
+func nest(v *state.View, c service.Caller, stack *cfnv1.Stack, parent *string) error {
+	stack.ParentId = parent
+	for depth := 0; parent != nil; depth++ {
+		if depth == maxDepth {
+			return invalid("Stacks are nested more than %d deep: does one include itself?", maxDepth)
+		}
+		stack.RootId = parent
+		if outer := shownStack(find(v, c, *parent)); outer != nil {
+			parent = outer.ParentId
+		} else {
+			parent = nil
+		}
+	}
+	return nil
+}
 
 func createNested(s *step) {
 	in := merged(s.nested(), values{"StackName": s.ownName(), "ParentId": s.stackID, "TimeoutInMinutes": s.values["TimeoutInMinutes"]})

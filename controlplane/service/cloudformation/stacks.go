@@ -1,7 +1,6 @@
 package cloudformation
 
 import (
-	"cmp"
 	"context"
 	"strings"
 
@@ -130,8 +129,8 @@ func (s *Server) CreateStack(ctx context.Context, req *cfnv1.CreateStackRequest)
 		}
 		stack.Stack.DisableRollback, stack.Stack.EnableTerminationProtection = new(operation.DisableRollback), new(req.GetEnableTerminationProtection())
 		stack.Policy, stack.Stack.TimeoutInMinutes = policy, req.TimeoutInMinutes
-		if parent := shownStack(find(v, c, req.GetParentId())); parent != nil {
-			stack.Stack.ParentId, stack.Stack.RootId = parent.StackId, cmp.Or(parent.RootId, parent.StackId)
+		if err := nest(v, c, stack.Stack, req.ParentId); err != nil {
+			return nil, err
 		}
 		txn, err := s.deploy(v, key, stack, version, operation, createInProgress)
 		return service.Decided(txn, &cfnv1.CreateStackResponse{StackId: stack.Stack.StackId}), err
