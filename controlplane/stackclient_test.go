@@ -151,7 +151,7 @@ var (
 	// bookkeeping are the records that tell what has happened, and not what there is.
 	bookkeeping = regexp.MustCompile(`^TYPE_(STACK.*|CHANGE_SET|TOKEN|AUDIT_EVENT|DNS_CHANGE|PARAMETER_VERSION|SIGNING_DAY|SETTINGS|IAM_ACCOUNT|ACCOUNT|API_KEY_VALUE|DEPLOYMENT)$`)
 	// incidental are the fields that tell when something was made, how often it has changed, or what was drawn for it.
-	incidental = regexp.MustCompile(`(?i)\.(\w*(index|date|time|timestamp|modified|modifiedMs|revisionId|versionId)|\w*[a-z](?-i:At)|serial|version|sealed\w*|nameServers|delegationSet|callerReference|roleId|macAddress|defaultVersion|box|functionUrl|dnsSuffix|lastVersion|versions\.number|privateIpAddress\w*|privateDnsName|dnsEntr\w+|model\.id|regionalDomainName|list\.state)\b`)
+	incidental = regexp.MustCompile(`(?i)\.(\w*(index|date|time|timestamp|modified|modifiedMs|revisionId|versionId)|\w*[a-z](?-i:At)|serial|version|sealed\w*|nameServers|delegationSet|callerReference|roleId|macAddress|defaultVersion|box|functionUrl|dnsSuffix|lastVersion|versions\.number|privateIpAddress\w*|privateDnsName|dnsEntr\w+|model\.id|cacheNamespace|list\.state)\b`)
 	drawn      = regexp.MustCompile(`\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|-[0-9a-f]{17}\b|\b2001:db8:[0-9a-f:]+|\b(AROA|ANPA|AIPA|AIDA|AGPA)\w+`)
 )
 
@@ -164,12 +164,16 @@ func (s stacks) made() (lines []string) {
 	}
 	var names [][2]string
 	for r := range v.All(statev1.Type_TYPE_STACK_RESOURCE) {
-		var attributes struct{ RootResourceID string }
+		var attributes struct{ RootResourceID, RegionalDomainName, DistributionDomainName string }
 		one := r.GetStackResource()
 		_ = json.Unmarshal([]byte(one.GetState().GetAttributes()), &attributes)
-		names = append(names, [2]string{one.GetState().GetPhysicalId(), "<" + one.GetLogicalId() + ">"}, [2]string{attributes.RootResourceID, "<Root>"})
+		names = append(names, [2]string{one.GetState().GetPhysicalId(), "<" + one.GetLogicalId() + ">"}, [2]string{attributes.RootResourceID, "<Root>"},
+			[2]string{attributes.RegionalDomainName, "<Regional>"}, [2]string{attributes.DistributionDomainName, "<Distribution>"})
 	}
-	slices.SortFunc(names, func(a, b [2]string) int { return cmp.Compare(len(b[0]), len(a[0])) })
+	for r := range v.All(statev1.Type_TYPE_RESOURCE) { // those of a definition are no resources of a stack
+		names = append(names, [2]string{r.GetResource().GetId(), "<" + r.GetResource().GetPath() + ">"})
+	}
+	slices.SortStableFunc(names, func(a, b [2]string) int { return cmp.Compare(len(b[0]), len(a[0])) })
 	var flatten func(path string, v any)
 	flatten = func(path string, v any) {
 		switch v := v.(type) {

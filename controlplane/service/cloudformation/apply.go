@@ -2,7 +2,6 @@ package cloudformation
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -69,8 +68,7 @@ func (o *operationRun) makeAll(status string) (why string) {
 			return cancelled
 		}
 		if !o.make(id) {
-			verb := strings.ToLower(strings.TrimSuffix(status, "_IN_PROGRESS"))
-			return fmt.Sprintf("The following resource(s) failed to %s: [%s]. ", verb, id)
+			return failedTo(strings.ToLower(strings.TrimSuffix(status, "_IN_PROGRESS")), id)
 		}
 	}
 	if o.unwanted() {
@@ -85,7 +83,7 @@ func (o *operationRun) makeAll(status string) (why string) {
 // make makes, changes or replaces a resource, if that is needed. ok means that it is as it should be.
 func (o *operationRun) make(id string) (ok bool) {
 	r := o.resources[id]
-	if r != nil && r.GetOperation() == o.stack.GetOperation().GetId() && strings.HasSuffix(r.GetStatus(), "_COMPLETE") {
+	if o.touched(id) && strings.HasSuffix(r.GetStatus(), "_COMPLETE") {
 		return true // before another node led
 	}
 	made, now, strange, err := evaluated(o.scope, id)
@@ -221,8 +219,12 @@ func withTags(s *template.Scope, id string, properties values, tags []*cfnv1.Tag
 // step prepares the calls that a resource needs. unwanted is nil for those that go on whatever the caller does.
 func (o *operationRun) step(r *statev1.StackResource, unwanted func() bool) *resource.Step {
 	stack, operation := o.stack.GetStack(), o.stack.GetOperation()
+	id := operation.GetId()
+	if stack.GetStackStatus() == rollbackCleanup {
+		id += "/cleanup" // its calls must not get the answers of the update's
+	}
 	return o.server.resources.Step(o.ctx, resource.Operation{
-		ID: operation.GetId(), StackName: stack.GetStackName(), StackID: stack.GetStackId(), Capabilities: cmp.Or(o.stack.GetNext(), o.stack.GetCurrent()).GetCapabilities(),
+		ID: id, StackName: stack.GetStackName(), StackID: stack.GetStackId(), Capabilities: cmp.Or(o.stack.GetNext(), o.stack.GetCurrent()).GetCapabilities(),
 		Undoable: o.stack.GetCurrent() != nil && !operation.GetDisableRollback(), RollsBack: strings.Contains(stack.GetStackStatus(), "ROLLBACK"),
 		Skipped: operation.GetRetained(), Unwanted: unwanted, Err: o.err,
 	}, r.GetType(), r.GetLogicalId())

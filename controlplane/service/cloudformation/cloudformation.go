@@ -6,7 +6,8 @@
 //   - version.go: a template with its parameters, ready to be deployed
 //   - plan.go: what a deployment would change
 //   - run.go: operations. They run on the leader, write down each step, and go on where they were
-//     if another node leads. apply.go has the way forward, undo.go rollbacks and deletions.
+//     if another node leads. apply.go has the way forward, rollback.go the way back, and delete.go
+//     deletions and cleanups.
 package cloudformation
 
 import (
@@ -123,15 +124,16 @@ func noResource(id, stack string) error {
 
 // The statuses that decide what may follow.
 const (
-	reviewInProgress = "REVIEW_IN_PROGRESS"
-	createInProgress = "CREATE_IN_PROGRESS"
-	updateInProgress = "UPDATE_IN_PROGRESS"
-	importInProgress = "IMPORT_IN_PROGRESS"
-	deleteInProgress = "DELETE_IN_PROGRESS"
-	deleteComplete   = "DELETE_COMPLETE"
-	rollbackComplete = "ROLLBACK_COMPLETE"
-	updateCleanup    = "UPDATE_COMPLETE_CLEANUP_IN_PROGRESS"
-	rollbackCleanup  = "UPDATE_ROLLBACK_COMPLETE_CLEANUP_IN_PROGRESS"
+	reviewInProgress     = "REVIEW_IN_PROGRESS"
+	createInProgress     = "CREATE_IN_PROGRESS"
+	updateInProgress     = "UPDATE_IN_PROGRESS"
+	importInProgress     = "IMPORT_IN_PROGRESS"
+	deleteInProgress     = "DELETE_IN_PROGRESS"
+	deleteComplete       = "DELETE_COMPLETE"
+	rollbackComplete     = "ROLLBACK_COMPLETE"
+	updateCleanup        = "UPDATE_COMPLETE_CLEANUP_IN_PROGRESS"
+	updateRollbackFailed = "UPDATE_ROLLBACK_FAILED"
+	rollbackCleanup      = "UPDATE_ROLLBACK_COMPLETE_CLEANUP_IN_PROGRESS"
 )
 
 func inProgress(status string) bool {

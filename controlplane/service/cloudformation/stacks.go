@@ -148,7 +148,7 @@ func updatable(v *state.View, c service.Caller, name string) (*statev1.Record, e
 	}
 	stack := r.GetStack().GetStack()
 	switch status := stack.GetStackStatus(); {
-	case r.GetStack().GetOperation() != nil, status == reviewInProgress, status == deleteComplete, status == rollbackComplete, status == "ROLLBACK_FAILED", status == "UPDATE_ROLLBACK_FAILED", status == "DELETE_FAILED":
+	case r.GetStack().GetOperation() != nil, status == reviewInProgress, status == deleteComplete, status == rollbackComplete, status == "ROLLBACK_FAILED", status == updateRollbackFailed, status == "DELETE_FAILED":
 		return nil, invalid("Stack:%s is in %s state and can not be updated.", stack.GetStackId(), status)
 	}
 	return r, nil
@@ -273,7 +273,7 @@ func (s *Server) CancelUpdateStack(ctx context.Context, req *cfnv1.CancelUpdateS
 func (s *Server) ContinueUpdateRollback(ctx context.Context, req *cfnv1.ContinueUpdateRollbackRequest) (*cfnv1.ContinueUpdateRollbackResponse, error) {
 	operation := s.operation(ctx, req.GetClientRequestToken())
 	operation.Retained = req.GetResourcesToSkip()
-	_, err := s.rollBack(ctx, req, req.GetStackName(), operation, "UPDATE_ROLLBACK_FAILED")
+	_, err := s.rollBack(ctx, req, req.GetStackName(), operation, updateRollbackFailed)
 	return &cfnv1.ContinueUpdateRollbackResponse{}, err
 }
 

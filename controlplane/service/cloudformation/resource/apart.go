@@ -25,10 +25,10 @@ func (s *Step) setApart() {
 		}
 		calls := func(operation string, of values) []any { return s.requests(operation, words[0], words[2], of) }
 		for _, in := range tree.Lacking(calls(unset, s.values), calls(unset, s.old)) {
-			s.runBut(s.service()+"."+unset, in.(values), func(err error) bool { return IsNotFound(err) || s.undoing && !IsUnavailable(err) })
+			s.runBut(s.service()+"."+unset, in.(values), s.isUndone)
 		}
 		for _, in := range tree.Lacking(calls(set, s.old), calls(set, now)) {
-			s.runBut(s.service()+"."+set, in.(values), func(err error) bool { return s.undoing && strings.HasSuffix(apierr.FromGRPC(err).Code, "Duplicate") })
+			s.runBut(s.service()+"."+set, in.(values), func(err error) bool { return s.undoing && isDuplicate(err) })
 		}
 	}
 }
@@ -73,3 +73,5 @@ func release(s *Step) {
 	unset(s)
 	s.do("Delete"+s.noun(), nil)
 }
+
+func isDuplicate(err error) bool { return strings.HasSuffix(apierr.FromGRPC(err).Code, "Duplicate") }

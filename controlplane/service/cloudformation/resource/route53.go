@@ -34,21 +34,23 @@ func (s *Step) recordSets(of values) []any {
 
 func createRecords(s *Step) {
 	s.learn(nil)
-	s.records(nil, "CREATE", s.recordSets(s.values))
+	s.records(nil, s.recordSets(s.values))
 }
 
-func updateRecords(s *Step) {
+func updateRecords(s *Step) { s.records(s.recordSets(s.old), s.recordSets(s.values)) }
+
+func removeRecords(s *Step) { s.records(s.recordSets(s.values), nil) }
+
+// records replaces some record sets by others, all at once, in the zone that a resource names. It overwrites none but those.
+func (s *Step) records(before, now []any) {
 	identity := func(v any) values { return tree.Only(tree.Map(v), "Name", "Type", "SetIdentifier") }
-	s.records(slices.DeleteFunc(slices.Clone(s.recordSets(s.old)), func(v any) bool {
-		return slices.ContainsFunc(s.recordSets(s.values), func(o any) bool { return tree.Same(identity(v), identity(o)) })
-	}), "UPSERT", s.recordSets(s.values))
-}
-
-func removeRecords(s *Step) { s.records(s.recordSets(s.values), "", nil) }
-
-// records deletes some record sets and makes others, all at once, in the zone that a resource names.
-func (s *Step) records(deleted []any, action string, made []any) {
-	changes := slices.Concat(recordChanges("DELETE", deleted), recordChanges(action, made))
+	lacking := func(list, from []any) []any {
+		return slices.DeleteFunc(slices.Clone(from), func(v any) bool {
+			return slices.ContainsFunc(list, func(other any) bool { return tree.Same(identity(v), identity(other)) })
+		})
+	}
+	added := lacking(before, now)
+	changes := slices.Concat(recordChanges("DELETE", lacking(now, before)), recordChanges("CREATE", added), recordChanges("UPSERT", lacking(added, now)))
 	if len(changes) == 0 {
 		return
 	}

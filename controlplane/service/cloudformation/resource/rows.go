@@ -34,8 +34,8 @@ type row struct {
 
 	// These replace the usual operations.
 	create, update, remove func(*Step)
-	// finish does what else there is to do after create and update.
-	finish func(*Step)
+	// begin and finish do what else there is to do before and after an update, also the one that follows create.
+	begin, finish func(*Step)
 	// apart are the properties that these operations don't set. PROPERTY:SET/UNSET:MEMBER has operations
 	// of its own, for each value of a list: it is that member, the one with the name of the property, or
 	// has members itself.
@@ -83,7 +83,7 @@ var rows = map[string]row{
 	"AWS::EC2::PrefixList":                  {id: "PrefixListId", noun: "ManagedPrefixList", tag: "prefix-list", create: createPrefixList, update: updatePrefixList},
 	"AWS::EC2::Route":                       {ref: "{RouteTableId}|{DestinationCidrBlock}{DestinationIpv6CidrBlock}{DestinationPrefixListId}", finish: routeAttributes, update: again},
 	"AWS::EC2::RouteTable":                  {id: "RouteTableId", tag: "route-table"},
-	"AWS::EC2::SecurityGroup":               {id: "GroupId", name: "GroupName", longest: 255, tag: "security-group", create: createGroup, apart: rulesOfGroups},
+	"AWS::EC2::SecurityGroup":               {id: "GroupId", name: "GroupName", longest: 255, tag: "security-group", create: createGroup, begin: beginGroup, finish: finishGroup, apart: rulesOfGroups},
 	"AWS::EC2::SecurityGroupEgress":         {create: createEgress, update: describeRule, remove: removeEgress},
 	"AWS::EC2::SecurityGroupIngress":        {create: createRule, update: describeRule, remove: removeRule},
 	"AWS::EC2::Subnet":                      {id: "SubnetId", tag: "subnet", read: "DescribeSubnets subnets", finish: subnetBlock, apart: "MapPublicIpOnLaunch:ModifySubnetAttribute Ipv6CidrBlock", idle: idleOfSubnets},

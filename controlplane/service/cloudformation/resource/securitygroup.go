@@ -1,7 +1,6 @@
 package resource
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/service/cloudformation/tree"
@@ -32,9 +31,6 @@ func createGroup(s *Step) {
 	if s.text("VpcId") == "" {
 		s.attributes["VpcId"] = s.run("ec2.DescribeSecurityGroups", values{"GroupIds": s.physical}).Get("security_groups.0.vpc_id")
 	}
-	if s.values["SecurityGroupEgress"] != nil {
-		s.old["SecurityGroupEgress"] = []any{allEgress}
-	}
 }
 
 func createRule(s *Step) {
@@ -48,32 +44,6 @@ func createRule(s *Step) {
 // allEgress is the rule that each group begins with. Whatever rule a template gives the group takes its place.
 var allEgress = values{"IpProtocol": "-1", "CidrIp": "0.0.0.0/0"}
 
-// egressRules returns those of the group of a rule. ok means that it is a stack's, and has none among its properties.
-func (s *Step) egressRules() (rules []Answer, ok bool) {
-	group := s.client.Properties(s.ctx, "AWS::EC2::SecurityGroup", s.text("GroupId"))
-	filter := values{"Name": "group-id", "Values": []any{s.values["GroupId"]}}
-	rules = s.run("ec2.DescribeSecurityGroupRules", values{"Filters": []any{filter}}).List("security_group_rules")
-	return slices.DeleteFunc(rules, func(rule Answer) bool { return rule.Get("is_egress") != "true" }), len(group) > 0 && group["SecurityGroupEgress"] == nil
-}
-
-func createEgress(s *Step) {
-	rules, ok := s.egressRules()
-	if ok && !slices.ContainsFunc(rules, func(rule Answer) bool {
-		return len(s.client.Properties(s.ctx, s.kind, rule.Get("security_group_rule_id"))) > 0
-	}) {
-		s.drop("ec2.RevokeSecurityGroupEgress", values{"GroupId": s.values["GroupId"], "IpPermissions": permission(allEgress)})
-	}
-	createRule(s)
-}
-
-// removeEgress gives the group its first rule again in a rollback. Otherwise it must not open the group.
-func removeEgress(s *Step) {
-	removeRule(s)
-	if rules, ok := s.egressRules(); ok && len(rules) == 0 && s.operation.RollsBack {
-		s.run("ec2.AuthorizeSecurityGroupEgress", values{"GroupId": s.values["GroupId"], "IpPermissions": permission(allEgress)})
-	}
-}
-
 func describeRule(s *Step) {
 	in := tree.Only(s.values, "GroupId", "GroupName")
 	in["IpPermissions"] = permission(s.values)
@@ -85,4 +55,61 @@ func removeRule(s *Step) {
 	in := tree.Only(s.values, "GroupId", "GroupName")
 	in["SecurityGroupRuleIds"] = s.physical
 	s.run("ec2.Revoke"+noun, in)
+}
+
+// tookAllEgress is the attribute of a group or a rule that says whether it has revoked allEgress.
+const tookAllEgress = "TookAllEgress"
+
+// takeAllEgress revokes the first rule of a group, unless it is one that a template gives it.
+func (s *Step) takeAllEgress(group string) (took bool) {
+	filter := values{"Name": "group-id", "Values": []any{group}}
+	found, _ := s.call("ec2.DescribeSecurityGroupRules", values{"Filters": []any{filter}}) // which AWS doesn't need the right for
+	for _, rule := range found.List("security_group_rules") {
+		if len(s.client.Properties(s.ctx, "AWS::EC2::SecurityGroupEgress", rule.Get("security_group_rule_id"))) > 0 {
+			return false
+		}
+	}
+	took = true
+	s.runBut("ec2.RevokeSecurityGroupEgress", values{"GroupId": group, "IpPermissions": permission(allEgress)}, func(err error) bool {
+		took = false
+		return IsNotFound(err)
+	})
+	return took
+}
+
+// giveAllEgress takes that back. Only a rollback may: otherwise the end of a rule would open its group.
+func (s *Step) giveAllEgress(group string) {
+	if s.attributes[tookAllEgress] == true {
+		s.runBut("ec2.AuthorizeSecurityGroupEgress", values{"GroupId": group, "IpPermissions": permission(allEgress)}, isDuplicate)
+	}
+}
+
+func beginGroup(s *Step) {
+	if s.old["SecurityGroupEgress"] == nil && s.values["SecurityGroupEgress"] != nil && !s.restoring && !s.undoing {
+		s.attributes[tookAllEgress] = s.takeAllEgress(s.physical)
+	}
+}
+
+func finishGroup(s *Step) {
+	if s.old["SecurityGroupEgress"] != nil && s.values["SecurityGroupEgress"] == nil && (s.restoring || s.undoing) {
+		s.giveAllEgress(s.physical)
+	}
+}
+
+func createEgress(s *Step) {
+	group := s.client.Properties(s.ctx, "AWS::EC2::SecurityGroup", s.text("GroupId"))
+	took := len(group) > 0 && group["SecurityGroupEgress"] == nil && s.takeAllEgress(s.text("GroupId"))
+	createRule(s)
+	s.attributes[tookAllEgress] = took
+	if err := s.err; err != nil { // without an id, nobody removes it
+		s.err = nil
+		s.giveAllEgress(s.text("GroupId"))
+		s.err = err
+	}
+}
+
+func removeEgress(s *Step) {
+	if removeRule(s); s.operation.RollsBack {
+		s.giveAllEgress(s.text("GroupId"))
+	}
 }

@@ -70,7 +70,9 @@ func (s *Step) service() string {
 }
 
 // noun returns what operations call a type.
-func (s *Step) noun() string { return cmp.Or(s.row.noun, s.kind[strings.LastIndex(s.kind, ":")+1:]) }
+func (s *Step) noun() string { return cmp.Or(s.row.noun, nounOf(s.kind)) }
+
+func nounOf(kind string) string { return kind[strings.LastIndex(kind, ":")+1:] }
 
 // random returns 12 characters for a name of the resource's own. They are the same if another node
 // repeats the step, so that it repeats the same calls.
@@ -119,6 +121,9 @@ func (s *Step) create() error {
 
 // update sets what differs between the properties before and after.
 func (s *Step) update() error {
+	if s.row.begin != nil {
+		s.row.begin(s)
+	}
 	switch {
 	case len(s.changes()) == 0 && s.kind != NestedStack: // whose template may have changed under its URL
 	case s.row.update != nil:
@@ -400,7 +405,7 @@ func (s *Step) await(done func() bool) {
 func again(s *Step) {
 	before := *s
 	before.values = s.old
-	if err := before.remove(); !IsNotFound(err) {
+	if err := before.remove(); err != nil && !s.isUndone(err) {
 		s.err = err
 	}
 	s.calls, s.wrote = before.calls, before.wrote
@@ -409,6 +414,9 @@ func again(s *Step) {
 		s.err = s.create()
 	}
 }
+
+// isUndone reports whether the failure of a removal means that there was nothing to remove.
+func (s *Step) isUndone(err error) bool { return IsNotFound(err) || s.undoing && !IsUnavailable(err) }
 
 func nothing(*Step) {}
 

@@ -30,7 +30,11 @@ func (o *operationRun) remove(r *statev1.StackResource, state *statev1.StackReso
 		return nil
 	}
 	others := slices.DeleteFunc(slices.Collect(maps.Values(o.resources)), func(other *statev1.StackResource) bool { return other == r })
-	return o.step(r, nil).Remove(state, others)
+	err := o.step(r, nil).Remove(state, others)
+	if o.stack.GetStack().GetStackStatus() == rollbackCleanup {
+		o.noteDisplaced(r, state)
+	}
+	return err
 }
 
 // discard deletes resources, and returns those that their services keep.
@@ -61,17 +65,17 @@ func (o *operationRun) discard(ids []string, kept func(*statev1.StackResource) b
 	return failed
 }
 
-func failedToDelete(ids []string) string {
-	return fmt.Sprintf("The following resource(s) failed to delete: [%s]. ", strings.Join(ids, ", "))
+func failedTo(verb string, ids ...string) string {
+	return fmt.Sprintf("The following resource(s) failed to %s: [%s]. ", verb, strings.Join(ids, ", "))
 }
 
 // delete deletes all resources, and with them the stack.
 func (o *operationRun) delete() {
 	failed := o.discard(o.deletionOrder(), func(r *statev1.StackResource) bool {
-		return slices.Contains(o.stack.GetOperation().GetRetained(), r.GetLogicalId()) || strings.HasPrefix(r.GetDeletionPolicy(), "Retain")
+		return o.retains(r) || strings.HasPrefix(r.GetDeletionPolicy(), "Retain")
 	})
 	if failed != nil {
-		o.turn("DELETE_FAILED", failedToDelete(failed), true)
+		o.turn("DELETE_FAILED", failedTo("delete", failed...), true)
 		return
 	}
 	stack := o.stack.GetStack()
@@ -108,6 +112,7 @@ func (o *operationRun) cleanUp() {
 		o.turn("UPDATE_FAILED", apierr.FromGRPC(err).Message, true)
 		return
 	}
+	var failed []string
 	for _, id := range o.deletionOrder() {
 		r := o.resources[id]
 		was := proto.CloneOf(r)
@@ -115,7 +120,9 @@ func (o *operationRun) cleanUp() {
 			step := o.step(r, nil)
 			if err := step.CleanUp(r.GetState()); err != nil {
 				o.refusal(err)
-				whole = false
+				if whole = false; back { // its own rollback has failed, and goes on with this one
+					r.Before, failed = r.GetState(), append(failed, id)
+				}
 			}
 			r.State = step.State(r.GetState().GetDeclared())
 		}
@@ -131,16 +138,21 @@ func (o *operationRun) cleanUp() {
 			}
 			whole = o.dispose(r, !back && r.GetUpdateReplacePolicy() != "Delete") && whole
 		}
-		if r.Before, r.DependsOn = nil, o.scope.Template.Dependencies(id); back {
-			if d, _, _, err := evaluated(o.scope, id); err == nil {
-				r.DeletionPolicy, r.UpdateReplacePolicy = d.GetDeletionPolicy(), d.GetUpdateReplacePolicy()
-			}
+		if r.DependsOn = o.scope.Template.Dependencies(id); !back {
+			r.Before = nil
+		} else if d, _, _, err := evaluated(o.scope, id); err == nil {
+			r.DeletionPolicy, r.UpdateReplacePolicy = d.GetDeletionPolicy(), d.GetUpdateReplacePolicy()
 		}
 		if !proto.Equal(was, r) {
 			o.write(nil, []*statev1.Record{resourceRecord(o.key, r)})
 		}
 	}
+	if back && failed == nil {
+		failed = o.reconcile()
+	}
 	switch {
+	case failed != nil:
+		o.turn(updateRollbackFailed, failedTo("update", failed...), true)
 	case back:
 		show(o.stack.GetStack(), o.scope.Template, o.stack.GetCurrent())
 		_ = o.outputs() // which only a paused update has changed; they were evaluated before
@@ -152,57 +164,3 @@ func (o *operationRun) cleanUp() {
 	}
 }
 
-// rollBack goes back to what there was before a creation or an update.
-func (o *operationRun) rollBack() {
-	stack := o.stack.GetStack()
-	if stack.GetStackStatus() == "ROLLBACK_IN_PROGRESS" {
-		failed := o.discard(o.deletionOrder(), func(r *statev1.StackResource) bool {
-			return r.GetDeletionPolicy() == "Retain" && !o.stack.GetOperation().GetRetainExceptOnCreate() && r.GetState().GetPhysicalId() != ""
-		})
-		stack.DeletionTime, stack.ChangeSetId = new(o.server.now()), nil
-		if failed != nil {
-			o.turn("ROLLBACK_FAILED", failedToDelete(failed), true)
-		} else {
-			o.turn(rollbackComplete, "", true)
-		}
-		return
-	}
-	o.stack.Next = nil
-	var failed []string
-	for _, id := range o.deletionOrder() {
-		if !o.restore(o.resources[id]) {
-			failed = append(failed, id)
-		}
-	}
-	if failed != nil {
-		o.turn("UPDATE_ROLLBACK_FAILED", fmt.Sprintf("The following resource(s) failed to update: [%s]. ", strings.Join(failed, ", ")), true)
-		return
-	}
-	o.turn(rollbackCleanup, "", o.pauses())
-}
-
-// restore makes a resource what it was before an update.
-func (o *operationRun) restore(r *statev1.StackResource) (ok bool) {
-	before, now := r.GetBefore(), r.GetState()
-	switch {
-	case before == nil: // unchanged, or new: the cleanup deletes that
-		if strings.HasSuffix(r.GetStatus(), "_FAILED") && now.GetPhysicalId() != "" {
-			o.keep(r, now.GetPhysicalId(), "UPDATE_COMPLETE")
-		}
-		return true
-	case r.GetReplaced(): // the cleanup goes back to the old one, when nothing needs the new one any more
-		o.keep(r, before.GetPhysicalId(), "UPDATE_COMPLETE")
-		return true
-	case slices.Contains(o.stack.GetOperation().GetRetained(), r.GetLogicalId()):
-		r.State, r.Before = before, nil
-		o.keep(r, before.GetPhysicalId(), "UPDATE_COMPLETE Resource skipped during UpdateRollback")
-		return true
-	}
-	step := o.step(r, nil)
-	if err := step.Restore(now, before, strings.HasSuffix(r.GetStatus(), "_FAILED")); err != nil {
-		return o.refuse(r, before.GetPhysicalId(), "UPDATE", err)
-	}
-	r.State, r.Before = step.State(before.GetDeclared()), nil
-	o.keep(r, before.GetPhysicalId(), "UPDATE_IN_PROGRESS", "UPDATE_COMPLETE")
-	return true
-}
