@@ -72,6 +72,10 @@ func asStatus(err error) error {
 		return apierr.NotFound("%s", err)
 	case errors.Is(err, cluster.ErrRefused), errors.Is(err, cluster.ErrUnreachable):
 		return apierr.BadRequest("%s", err)
+	case errors.Is(err, cluster.ErrTooLarge):
+		return apierr.New(apierr.KindTooLarge, "", "%s", err)
+	case errors.Is(err, state.ErrMalformed):
+		return apierr.New(apierr.KindInternal, "", "%s", err)
 	case errors.Is(err, cluster.ErrDisk):
 		return apierr.New(apierr.KindUnavailable, "", "%s", err)
 	case errors.Is(err, cluster.ErrNoLeader) && !errors.Is(err, context.Canceled):

@@ -466,3 +466,17 @@ Resources:`+aParameter, "CREATE_COMPLETE")
 		t.Error(all)
 	}
 }
+
+// An operation that can't be written down ends: no leader could do better.
+func TestStackThatIsTooLargeToKeep(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	template := "Resources:" + aVPC + "\nMappings: {A: {B: {C: " + strings.Repeat("x", 1000) + "}}}\nOutputs:"
+	for i := range 100 {
+		template += fmt.Sprintf("\n  O%d: {Value: !Sub ['%s', {a: !FindInMap [A, B, C]}]}", i, strings.Repeat("${a}", 100+100*(i%2)+30))
+	}
+	s.execute(&cloudformationv1.CreateChangeSetRequest{ChangeSetType: new("CREATE"), Template: &template})
+	if s.ends("shop", "CREATE_FAILED"); !strings.Contains(s.reasons("shop"), "too large") {
+		t.Error(s.reasons("shop"))
+	}
+	s.delete("shop", "DELETE_COMPLETE")
+}

@@ -138,7 +138,7 @@ func (n *Node) Propose(ctx context.Context, txn *statev1.Txn) (state.Result, err
 	}
 	data, err := proto.Marshal(txn)
 	if err != nil {
-		return state.Result{}, fmt.Errorf("encode transaction: %w", err)
+		return state.Result{}, fmt.Errorf("%w: %w", state.ErrMalformed, err)
 	}
 	if len(data) > maxTxnBytes {
 		return state.Result{}, fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, len(data), maxTxnBytes)

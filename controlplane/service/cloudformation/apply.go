@@ -91,7 +91,7 @@ func (o *operationRun) make(id string) (ok bool) {
 		return o.fail(r, id, err)
 	}
 	step, public := o.step(made, func() bool { return o.unwanted() || o.overdue() }), tree.String(publicOf(o.scope, id))
-	step.Without(strange)
+	step.NoteIdle(strange)
 	now = withTags(o.scope, id, now, o.stack.GetNext().GetTags())
 	made.State = &statev1.StackResourceState{Declared: public}
 	if r.GetState().GetPhysicalId() != "" && r.GetStatus() != deleteComplete {
@@ -219,7 +219,7 @@ func withTags(s *template.Scope, id string, properties values, tags []*cfnv1.Tag
 // step prepares the calls that a resource needs. unwanted is nil for those that go on whatever the caller does.
 func (o *operationRun) step(r *statev1.StackResource, unwanted func() bool) *resource.Step {
 	stack, operation := o.stack.GetStack(), o.stack.GetOperation()
-	id := operation.GetId()
+	id := o.id
 	if stack.GetStackStatus() == rollbackCleanup {
 		id += "/cleanup" // its calls must not get the answers of the update's
 	}

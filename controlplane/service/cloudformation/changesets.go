@@ -275,7 +275,7 @@ func obsolete(v *state.View, stack state.Key, executed string) (puts []*statev1.
 }
 
 func isSpent(set *cfnv1.DescribeChangeSetResponse) bool {
-	return tree.Has("EXECUTE_COMPLETE OBSOLETE", set.GetExecutionStatus())
+	return tree.HasWord("EXECUTE_COMPLETE OBSOLETE", set.GetExecutionStatus())
 }
 
 // DeleteChangeSet implements the service.

@@ -90,7 +90,7 @@ func (o *operationRun) retains(r *statev1.StackResource) bool {
 
 // touched reports whether the operation has done something to a resource.
 func (o *operationRun) touched(id string) bool {
-	return o.resources[id].GetOperation() == o.stack.GetOperation().GetId()
+	return o.resources[id].GetOperation() == o.id
 }
 
 // noteDisplaced writes down what other resources have lost with a state of one that has been undone.
@@ -111,7 +111,7 @@ func (o *operationRun) noteDisplaced(r *statev1.StackResource, undone *statev1.S
 		} else {
 			continue
 		}
-		other.Operation = o.stack.GetOperation().GetId()
+		other.Operation = o.id
 		o.write(nil, []*statev1.Record{resourceRecord(o.key, other)})
 	}
 }

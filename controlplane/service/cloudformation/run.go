@@ -75,6 +75,7 @@ type operationRun struct {
 	ctx       context.Context
 	key       state.Key
 	leads     func() bool
+	id        string // of the operation
 	stack     *statev1.Stack
 	resources map[string]*statev1.StackResource
 	scope     *template.Scope // nil without a version
@@ -91,11 +92,10 @@ var (
 
 // run takes the steps of an operation, by the status of the stack, until it has ended.
 func (o *operationRun) run(ctx context.Context) error {
-	v, err := o.server.cfg.Cluster.ReadView(ctx) // which has all that earlier leaders have done
-	if err != nil {
+	o.ctx = ctx
+	if err := o.load(); err != nil {
 		return err
 	}
-	o.stack, o.resources, o.last = proto.CloneOf(v.Get(o.key).GetStack()), resourcesOf(v, o.key), lastEvent(v, o.key)
 	o.ctx = envelope.As(ctx, o.stack.GetOperation().GetCaller())
 	for o.err == nil && o.stack.GetOperation() != nil {
 		o.phase(o.stack.GetStack().GetStackStatus())
@@ -103,12 +103,31 @@ func (o *operationRun) run(ctx context.Context) error {
 	return o.err
 }
 
-// phase takes the steps of a status. A mistake of Postern's fails the stack: if it ended the node, it
-// would end each next leader, too.
+// load reads what has been written of the stack.
+func (o *operationRun) load() error {
+	v, err := o.server.cfg.Cluster.ReadView(o.ctx) // which has all that earlier leaders have done
+	if err != nil {
+		return err
+	}
+	stack := v.Get(o.key).GetStack()
+	if o.stack != nil && stack.GetOperation().GetId() != o.id {
+		return errReplaced
+	}
+	o.stack, o.id, o.resources, o.last = proto.CloneOf(stack), stack.GetOperation().GetId(), resourcesOf(v, o.key), lastEvent(v, o.key)
+	return nil
+}
+
+// phase takes the steps of a status. A mistake of Postern's, or a record that can't be written, fails the stack:
+// each next leader would meet it again.
 func (o *operationRun) phase(status string) {
 	defer func() {
-		if mistake := recover(); mistake != nil {
+		mistake := recover()
+		if mistake != nil {
 			o.server.cfg.Logger.Error("the operation of a stack panicked", "component", "cloudformation", "stack", o.key.ID, "panic", mistake, "trace", string(debug.Stack()))
+		} else if e, ok := errors.AsType[*apierr.Error](o.err); ok && (e.Kind == apierr.KindTooLarge || e.Kind == apierr.KindInternal) {
+			mistake, o.err = e.Message, o.load()
+		}
+		if mistake != nil {
 			failed := strings.TrimSuffix(strings.TrimSuffix(status, "_IN_PROGRESS"), "_COMPLETE_CLEANUP") + "_FAILED"
 			o.turn(failed, fmt.Sprintf("Internal failure: %v", mistake), true)
 		}
@@ -128,7 +147,7 @@ func (o *operationRun) phase(status string) {
 // unwanted reports whether the caller has cancelled the update, or deleted the stack that is being created.
 func (o *operationRun) unwanted() bool {
 	now := o.server.cfg.Cluster.StaleView().Get(o.key).GetStack().GetOperation()
-	return now.GetId() != o.stack.GetOperation().GetId() || now.GetCancelled() && o.stack.GetStack().GetStackStatus() == updateInProgress
+	return now.GetId() != o.id || now.GetCancelled() && o.stack.GetStack().GetStackStatus() == updateInProgress
 }
 
 // overdue reports whether a creation takes longer than its caller allows.
@@ -183,7 +202,7 @@ func (o *operationRun) commit(events []*cfnv1.StackEvent, change func(*state.Vie
 
 // turn gives the stack another status. An operation without one has ended.
 func (o *operationRun) turn(status, reason string, ended bool) {
-	stack, id, next := o.stack.GetStack(), o.stack.GetOperation().GetId(), ""
+	stack, next := o.stack.GetStack(), ""
 	if status == "UPDATE_COMPLETE" {
 		next = o.stack.GetOperation().GetNextPolicy()
 	}
@@ -194,7 +213,7 @@ func (o *operationRun) turn(status, reason string, ended bool) {
 	e := o.server.stackEvent(o.stack)
 	var letterboxes []*statev1.Key
 	if ended {
-		for r := range o.server.cfg.Cluster.StaleView().List(statev1.Type_TYPE_OBJECT, "", "", service.Letterboxes+"/"+id+"/") {
+		for r := range o.server.cfg.Cluster.StaleView().List(statev1.Type_TYPE_OBJECT, "", "", service.Letterboxes+"/"+o.id+"/") {
 			letterboxes = append(letterboxes, r.GetKey())
 		}
 		o.stack.Operation = nil
@@ -202,7 +221,7 @@ func (o *operationRun) turn(status, reason string, ended bool) {
 	o.commit([]*cfnv1.StackEvent{e}, func(v *state.View) (*statev1.Txn, error) {
 		now := v.Get(o.key)
 		txn := &statev1.Txn{Deletes: letterboxes}
-		if now.GetStack().GetOperation().GetId() != id {
+		if now.GetStack().GetOperation().GetId() != o.id {
 			return nil, errReplaced
 		}
 		txn.Guards = []*statev1.Guard{service.Guard(now)}
@@ -245,7 +264,7 @@ func (o *operationRun) keep(r *statev1.StackResource, physical string, statuses 
 		reason, _, _ = strings.Cut(reason, resource.Warning)
 		r.Status, r.Reason = status, strings.TrimSpace(reason)
 	}
-	r.Timestamp, r.Operation = o.server.now(), o.stack.GetOperation().GetId()
+	r.Timestamp, r.Operation = o.server.now(), o.id
 	o.resources[r.GetLogicalId()] = r
 	o.write(events, []*statev1.Record{resourceRecord(o.key, r)})
 }

@@ -290,7 +290,7 @@ func (s *Server) rollBack(ctx context.Context, req proto.Message, name string, o
 	return service.Change(ctx, s.cfg.Config, req, service.On(stackNamed, name, func(v *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*cfnv1.RollbackStackResponse], error) {
 		stack := proto.CloneOf(r.GetStack())
 		status := stack.Stack.GetStackStatus()
-		if !tree.Has(from, status) {
+		if !tree.HasWord(from, status) {
 			return nil, invalid("Stack:%s is in %s state and can not be rolled back.", stack.Stack.GetStackId(), status)
 		}
 		stack.Operation = operation

@@ -14,7 +14,7 @@ const restAPI = "AWS::ApiGateway::RestApi"
 // isAPIPart reports whether the definition of an API replaces the resources of a type.
 func isAPIPart(kind string) bool {
 	noun, ok := strings.CutPrefix(kind, "AWS::ApiGateway::")
-	return ok && tree.Has("Authorizer DocumentationPart GatewayResponse Method Model RequestValidator Resource", noun)
+	return ok && tree.HasWord("Authorizer DocumentationPart GatewayResponse Method Model RequestValidator Resource", noun)
 }
 
 // claims returns the things that a resource sets without asking whether another one has set them, and the properties

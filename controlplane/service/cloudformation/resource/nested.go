@@ -118,7 +118,7 @@ func (s *Step) nestedDone(verb, statuses string) {
 	if s.err != nil {
 		return
 	}
-	if tree.Has(statuses, stack.GetStackStatus()) {
+	if tree.HasWord(statuses, stack.GetStackStatus()) {
 		s.attributes = values{}
 		for _, output := range stack.GetOutputs() {
 			s.attributes["Outputs."+output.GetOutputKey()] = output.GetOutputValue()

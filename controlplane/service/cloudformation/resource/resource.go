@@ -16,6 +16,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/service/cloudformation/template"
 	"github.com/posternhq/postern/controlplane/service/cloudformation/tree"
 	"github.com/posternhq/postern/internal/textfile"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -41,12 +42,9 @@ type Client struct {
 	Properties func(ctx context.Context, kind, physical string) values
 }
 
-// maxObject is the size of templates and definitions.
-const maxObject = 1 << 20
-
 // Object returns a text that is kept in a bucket, as UTF-8.
 func (c *Client) Object(ctx context.Context, bucket, key, version string) (string, error) {
-	content, err := c.Read(ctx, bucket, key, version, maxObject)
+	content, err := c.Read(ctx, bucket, key, version, template.MaxSize)
 	if err != nil {
 		return "", err
 	}
@@ -181,8 +179,7 @@ func Compare(kind string, from *State, properties values) Change {
 	row, schema, old, now := rowOf(kind), SchemaOf(kind), tree.Decode(from.GetProperties()), withName(kind, from, properties)
 	c := Change{Properties: differing(old, now), Sole: row.sole}
 	c.Replaces = slices.ContainsFunc(c.Properties, func(name string) bool { return schema.Properties[name].Replaces == "yes" })
-	c.KeepsName = slices.Equal(schema.Identifier, []string{row.name}) && tree.Same(old[row.name], properties[row.name]) &&
-		old["RestApiId"] == nil // in which alone a model's name is unique
+	c.KeepsName = slices.Equal(schema.Identifier, []string{row.name}) && tree.Same(old[row.name], properties[row.name]) && !row.scoped
 	return c
 }
 

@@ -18,6 +18,7 @@ type row struct {
 	name    string
 	longest int
 	lower   bool   // its names have no capitals
+	scoped  bool   // its name is unique only in another resource
 	iam     bool   // stacks with it need a capability
 	tag     string // what EC2 calls the type in requests with tags
 	// read is the operation that describes one, and where in the answer it does. Types without it
@@ -58,7 +59,7 @@ var rows = map[string]row{
 	"AWS::ApiGateway::DomainNameV2":                {id: "DomainNameArn", noun: "DomainName", usual: values{"SecurityPolicy": "TLS_1_2"}},
 	"AWS::ApiGateway::GatewayResponse":             {ref: "{RestApiId}|{ResponseType}", put: true, create: making("PutGatewayResponse"), update: calling("PutGatewayResponse")},
 	"AWS::ApiGateway::Method":                      {ref: "{RestApiId}|{ResourceId}|{HttpMethod}", read: "GetMethod", create: createMethod, update: again, usual: values{"AuthorizationType": "NONE"}},
-	"AWS::ApiGateway::Model":                       {id: "ModelName", ref: "{Name}", name: "Name", longest: 128, read: "GetModel", usual: values{"Schema": values{}}},
+	"AWS::ApiGateway::Model":                       {id: "ModelName", ref: "{Name}", name: "Name", longest: 128, scoped: true, read: "GetModel", usual: values{"Schema": values{}}},
 	"AWS::ApiGateway::RequestValidator":            {id: "RequestValidatorId", name: "Name", longest: 128, read: "GetRequestValidator"},
 	"AWS::ApiGateway::Resource":                    {id: "ResourceId", read: "GetResource"},
 	"AWS::ApiGateway::RestApi":                     {id: "RestApiId", name: "Name", longest: 1024, read: "GetRestApi", create: createAPI, update: updateAPI, apart: "Mode FailOnWarnings Parameters CloneFrom"},

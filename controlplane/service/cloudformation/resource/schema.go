@@ -110,15 +110,15 @@ func (t *typing) value(k kind, v any, path string) any {
 	switch {
 	case v == tree.Unknown{}:
 		return v
-	case !tree.Has("string date-time boolean integer number array ref map", k.Name):
+	case !tree.HasWord("string date-time boolean integer number array ref map", k.Name):
 		return quoteAccounts(v, false)
 	case strings.HasPrefix(path, "/BinaryMediaTypes/") && scalar: // templates may escape their slashes
 		return strings.ReplaceAll(word, "~1", "/")
-	case tree.Has("string date-time", k.Name) && scalar:
+	case tree.HasWord("string date-time", k.Name) && scalar:
 		return word
 	case k.Name == "boolean" && notBool == nil:
 		return is
-	case tree.Has("integer number", k.Name) && notNumber == nil:
+	case tree.HasWord("integer number", k.Name) && notNumber == nil:
 		return json.Number(strings.TrimSuffix(word, ".0"))
 	case k.Name == "array":
 		out := slices.Clone(tree.List(v)) // one is taken for a list of one

@@ -138,7 +138,7 @@ func (s *Step) update() error {
 	if s.row.finish != nil && s.err == nil {
 		s.row.finish(s)
 	}
-	s.Without(slices.DeleteFunc(s.changed(), func(name string) bool { return !s.isIdle(name) }))
+	s.NoteIdle(slices.DeleteFunc(s.changed(), func(name string) bool { return !s.isIdle(name) }))
 	s.retag()
 	return s.err
 }
@@ -171,8 +171,8 @@ func (s *Step) tell(sentence string) {
 	}
 }
 
-// Without says in the event which properties have no effect.
-func (s *Step) Without(idle []string) {
+// NoteIdle says in the event which properties have no effect.
+func (s *Step) NoteIdle(idle []string) {
 	if len(idle) > 0 {
 		s.tell("Without effect in Postern: " + strings.Join(idle, ", "))
 	}
@@ -180,7 +180,7 @@ func (s *Step) Without(idle []string) {
 
 // isIdle reports whether a property has no effect.
 func (s *Step) isIdle(name string) bool {
-	return tree.Has(s.row.idle, name) || s.row.idle == "*" && name != s.row.name && name != SchemaOf(s.kind).Tags.Property
+	return tree.HasWord(s.row.idle, name) || s.row.idle == "*" && name != s.row.name && name != SchemaOf(s.kind).Tags.Property
 }
 
 // changed returns the names of the properties that differ.

@@ -72,7 +72,7 @@ func (t *Template) CheckDeclarations() error {
 			}
 			d := tree.Map(all[name])
 			for _, member := range tree.Keys(d) {
-				if !tree.Has(section.members, member) {
+				if !tree.HasWord(section.members, member) {
 					return invalid(section.unknown, member)
 				}
 			}
@@ -104,7 +104,7 @@ func (*Template) checkParameter(_ string, d values) error {
 
 func (*Template) checkResource(id string, d values) error {
 	for _, policy := range [][2]string{{"DeletionPolicy", "Delete Retain RetainExceptOnCreate Snapshot"}, {"UpdateReplacePolicy", "Delete Retain Snapshot"}} {
-		if value, ok := d[policy[0]].(string); ok && !tree.Has(policy[1], value) {
+		if value, ok := d[policy[0]].(string); ok && !tree.HasWord(policy[1], value) {
 			return badFormat("Unrecognized %s %s for resource %s", policy[0], value, id)
 		}
 	}
@@ -166,8 +166,8 @@ func (t *Template) CheckReferences() (mistake error) {
 			}
 		}
 		mistake = cmp.Or(mistake, t.Mentions(used, func(r Reference) {
-			isResource := t.Resources[r.ID] != nil && tree.Has("Resources Outputs", section)
-			if !isResource && (r.Attribute != "" || t.Parameters[r.ID] == nil && !tree.Has(pseudo, r.ID)) {
+			isResource := t.Resources[r.ID] != nil && tree.HasWord("Resources Outputs", section)
+			if !isResource && (r.Attribute != "" || t.Parameters[r.ID] == nil && !tree.HasWord(pseudo, r.ID)) {
 				missing[r.ID] = true
 			}
 		}))

@@ -21,7 +21,7 @@ func element(kind string) string {
 }
 
 func isParameterType(kind string) bool {
-	return tree.Has("String Number CommaDelimitedList "+accountTypes, element(kind))
+	return tree.HasWord("String Number CommaDelimitedList "+accountTypes, element(kind))
 }
 
 // ParameterType returns the type that a parameter is declared with.

@@ -132,7 +132,7 @@ const sections = "AWSTemplateFormatVersion Description Metadata Parameters Rules
 func Read(body map[string]any) (*Template, error) {
 	t := &Template{Body: body, Resources: map[string]*Resource{}, Parameters: map[string]map[string]any{}, Outputs: map[string]map[string]any{}}
 	for _, name := range tree.Keys(body) {
-		if !tree.Has(sections, name) && (name != "Globals" || body["Transform"] == nil) {
+		if !tree.HasWord(sections, name) && (name != "Globals" || body["Transform"] == nil) {
 			return nil, invalid("Invalid template property or properties [%s]", name)
 		}
 	}

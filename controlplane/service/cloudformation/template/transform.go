@@ -23,7 +23,7 @@ func (s *Scope) Transform(object func(bucket, key string) (string, error)) (proc
 	for i, name := range t.Transforms {
 		if name == "AWS::Include" {
 			body["Fn::Transform"] = append(tree.List(body["Fn::Transform"]), tree.List(t.Body["Transform"])[i])
-		} else if !tree.Has("AWS::LanguageExtensions AWS::Serverless-2016-10-31", name) {
+		} else if !tree.HasWord("AWS::LanguageExtensions AWS::Serverless-2016-10-31", name) {
 			return "", invalid("No transform named %s found.", name)
 		}
 	}
@@ -84,7 +84,7 @@ func (x *expansion) expand(v any, loop map[string]string) any {
 				x.err = cmp.Or(x.err, unsupportedFunction(name))
 			}
 			return x.resolved(values{name: x.expand(argument, loop)})
-		case x.extended && x.sam && tree.Has("Ref Fn::Sub Fn::Join Fn::Select Fn::FindInMap", name) && !x.scope.Template.refersTo(v, x.scope.Template.IsSecret): // of which SAM knows few
+		case x.extended && x.sam && tree.HasWord("Ref Fn::Sub Fn::Join Fn::Select Fn::FindInMap", name) && !x.scope.Template.refersTo(v, x.scope.Template.IsSecret): // of which SAM knows few
 			return x.resolved(values{name: x.names(name, argument, loop)})
 		case x.extended && (name == "Ref" || name == "Fn::GetAtt"):
 			return values{name: x.names(name, argument, loop)}

@@ -207,7 +207,6 @@ type StackOperation struct {
 	DeleteOnFailure      bool              `protobuf:"varint,5,opt,name=delete_on_failure,json=deleteOnFailure,proto3" json:"delete_on_failure,omitempty"`
 	RetainExceptOnCreate bool              `protobuf:"varint,6,opt,name=retain_except_on_create,json=retainExceptOnCreate,proto3" json:"retain_except_on_create,omitempty"`
 	Retained             []string          `protobuf:"bytes,7,rep,name=retained,proto3" json:"retained,omitempty"` // resources that the deletion leaves
-	FormerStatus         string            `protobuf:"bytes,8,opt,name=former_status,json=formerStatus,proto3" json:"former_status,omitempty"`
 	Cancelled            bool              `protobuf:"varint,9,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
 	Imported             map[string]string `protobuf:"bytes,10,rep,name=imported,proto3" json:"imported,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // physical ids of the resources that exist already, by logical id
 	Policy               string            `protobuf:"bytes,11,opt,name=policy,proto3" json:"policy,omitempty"`                                                                               // for this update, instead of that of the stack
@@ -293,13 +292,6 @@ func (x *StackOperation) GetRetained() []string {
 		return x.Retained
 	}
 	return nil
-}
-
-func (x *StackOperation) GetFormerStatus() string {
-	if x != nil {
-		return x.FormerStatus
-	}
-	return ""
 }
 
 func (x *StackOperation) GetCancelled() bool {
@@ -631,7 +623,7 @@ const file_postern_state_v1_stack_proto_rawDesc = "" +
 	"parameters\x122\n" +
 	"\x04tags\x18\x04 \x03(\v2\x1e.postern.cloudformation.v1.TagR\x04tags\x12\"\n" +
 	"\fcapabilities\x18\x05 \x03(\tR\fcapabilities\x12+\n" +
-	"\x11notification_arns\x18\x06 \x03(\tR\x10notificationArns\"\xe6\x04\n" +
+	"\x11notification_arns\x18\x06 \x03(\tR\x10notificationArns\"\xc7\x04\n" +
 	"\x0eStackOperation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12D\n" +
 	"\x06caller\x18\x02 \x03(\v2,.postern.state.v1.StackOperation.CallerEntryR\x06caller\x12\x14\n" +
@@ -639,8 +631,7 @@ const file_postern_state_v1_stack_proto_rawDesc = "" +
 	"\x10disable_rollback\x18\x04 \x01(\bR\x0fdisableRollback\x12*\n" +
 	"\x11delete_on_failure\x18\x05 \x01(\bR\x0fdeleteOnFailure\x125\n" +
 	"\x17retain_except_on_create\x18\x06 \x01(\bR\x14retainExceptOnCreate\x12\x1a\n" +
-	"\bretained\x18\a \x03(\tR\bretained\x12#\n" +
-	"\rformer_status\x18\b \x01(\tR\fformerStatus\x12\x1c\n" +
+	"\bretained\x18\a \x03(\tR\bretained\x12\x1c\n" +
 	"\tcancelled\x18\t \x01(\bR\tcancelled\x12J\n" +
 	"\bimported\x18\n" +
 	" \x03(\v2..postern.state.v1.StackOperation.ImportedEntryR\bimported\x12\x16\n" +
@@ -652,7 +643,7 @@ const file_postern_state_v1_stack_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a;\n" +
 	"\rImportedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x85\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\b\x10\t\"\x85\x04\n" +
 	"\rStackResource\x12\x1d\n" +
 	"\n" +
 	"logical_id\x18\x01 \x01(\tR\tlogicalId\x12\x12\n" +
