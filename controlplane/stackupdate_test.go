@@ -112,6 +112,7 @@ var updates = []struct {
 	{"IAM::ManagedPolicy", aRole, "ManagedPolicyName: it", []string{`PolicyDocument: ` + reading, `Roles: [!Ref Role], PolicyDocument: ` + writing}, `Roles: [nobody], PolicyDocument: {Statement: {Effect: Deny, Action: "*", Resource: "*"}}`},
 	{"Lambda::Function", aRole, "FunctionName: it, " + code, []string{"",
 		`Description: one, Timeout: 9, MemorySize: 256, Environment: {Variables: {A: b}}, TracingConfig: {Mode: Active}, EphemeralStorage: {Size: 1024}, ReservedConcurrentExecutions: 3,
+		 FileSystemConfigs: [{Arn: "arn:aws:elasticfilesystem:us-west-2:123456789012:access-point/fsap-0123456789abcdef0", LocalMountPath: /mnt/a}],
 		 KmsKeyArn: "arn:aws:kms:us-west-2:123456789012:key/k", Architectures: [arm64], LoggingConfig: {LogGroup: own}, Tags: [{Key: a, Value: b}]`,
 	}, `Architectures: [arm64], Timeout: 5000`},
 	{"Lambda::Alias", aFunction, "FunctionName: !Ref Function, Name: it, FunctionVersion: $LATEST", []string{"", `Description: one`}, ""},

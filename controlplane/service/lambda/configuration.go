@@ -22,7 +22,6 @@ type settings interface {
 	GetEnvironment() *lambdav1.Environment
 	GetVpcConfig() *lambdav1.VpcConfig
 	GetDeadLetterConfig() *lambdav1.DeadLetterConfig
-	GetFileSystemConfigs() []*lambdav1.FileSystemConfig
 	GetImageConfig() *lambdav1.ImageConfig
 	GetSnapStart() *lambdav1.SnapStart
 	GetLoggingConfig() *lambdav1.LoggingConfig
@@ -35,12 +34,12 @@ const (
 
 // configure sets the members that a request has. It returns warnings about those that are recorded
 // without effect, although a function can depend on them.
-func (s *server) configure(v *state.View, c service.Caller, f *statev1.Function, from settings, layers []string) (warnings []string, err error) {
+func (s *server) configure(v *state.View, c service.Caller, f *statev1.Function, from settings, layers []string, mounts []*lambdav1.FileSystemConfig) (warnings []string, err error) {
 	to := f.GetConfiguration()
 	in, out := from.ProtoReflect(), to.ProtoReflect()
 	for _, name := range []string{
 		"role", "handler", "description", "timeout", "memory_size", "runtime", "dead_letter_config", "kms_key_arn", "tracing_config",
-		"file_system_configs", "ephemeral_storage", "vpc_config",
+		"ephemeral_storage", "vpc_config",
 	} {
 		given := in.Descriptor().Fields().ByName(protoreflect.Name(name))
 		if in.Has(given) {
@@ -105,7 +104,8 @@ func (s *server) configure(v *state.View, c service.Caller, f *statev1.Function,
 	if from.GetDeadLetterConfig().GetTargetArn() != "" {
 		warnings = append(warnings, "DeadLetterConfig is recorded, but failed events go nowhere")
 	}
-	if len(from.GetFileSystemConfigs()) > 0 {
+	if len(mounts) > 0 {
+		to.FileSystemConfigs = mounts
 		warnings = append(warnings, "FileSystemConfigs are recorded, but nothing is mounted")
 	}
 	for _, arn := range layers {
@@ -155,7 +155,10 @@ func (s *server) UpdateFunctionConfiguration(ctx context.Context, req *lambdav1.
 		if req.Layers != nil {
 			f.Configuration.Layers = nil
 		}
-		warnings, err := s.configure(v, c, f, req, req.GetLayers().GetValues())
+		if req.FileSystemConfigs != nil {
+			f.Configuration.FileSystemConfigs = nil
+		}
+		warnings, err := s.configure(v, c, f, req, req.GetLayers().GetValues(), req.GetFileSystemConfigs().GetValues())
 		if err != nil {
 			return nil, err
 		}

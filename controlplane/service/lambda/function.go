@@ -61,7 +61,7 @@ func (s *server) createFunction(
 		cfg.Architectures = req.GetArchitectures()
 	}
 	f := &statev1.Function{Configuration: cfg, ImageUri: req.GetCode().GetImageUri(), Tags: req.GetTags().GetEntries()}
-	warnings, err := s.configure(v, c, f, req, req.GetLayers())
+	warnings, err := s.configure(v, c, f, req, req.GetLayers(), req.GetFileSystemConfigs())
 	if err != nil {
 		return nil, err
 	}

@@ -658,6 +658,51 @@ func (x *FileSystemConfig) GetLocalMountPath() string {
 	return ""
 }
 
+// FileSystemConfigs may be absent or empty.
+type FileSystemConfigs struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Values        []*FileSystemConfig    `protobuf:"bytes,1,rep,name=values,proto3" json:"values,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FileSystemConfigs) Reset() {
+	*x = FileSystemConfigs{}
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FileSystemConfigs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FileSystemConfigs) ProtoMessage() {}
+
+func (x *FileSystemConfigs) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FileSystemConfigs.ProtoReflect.Descriptor instead.
+func (*FileSystemConfigs) Descriptor() ([]byte, []int) {
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *FileSystemConfigs) GetValues() []*FileSystemConfig {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
 type ImageConfig struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	EntryPoint       []string               `protobuf:"bytes,1,rep,name=entry_point,json=entryPoint,proto3" json:"entry_point,omitempty"`
@@ -669,7 +714,7 @@ type ImageConfig struct {
 
 func (x *ImageConfig) Reset() {
 	*x = ImageConfig{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[8]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -681,7 +726,7 @@ func (x *ImageConfig) String() string {
 func (*ImageConfig) ProtoMessage() {}
 
 func (x *ImageConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[8]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -694,7 +739,7 @@ func (x *ImageConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageConfig.ProtoReflect.Descriptor instead.
 func (*ImageConfig) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{8}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ImageConfig) GetEntryPoint() []string {
@@ -727,7 +772,7 @@ type EphemeralStorage struct {
 
 func (x *EphemeralStorage) Reset() {
 	*x = EphemeralStorage{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[9]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -739,7 +784,7 @@ func (x *EphemeralStorage) String() string {
 func (*EphemeralStorage) ProtoMessage() {}
 
 func (x *EphemeralStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[9]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -752,7 +797,7 @@ func (x *EphemeralStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EphemeralStorage.ProtoReflect.Descriptor instead.
 func (*EphemeralStorage) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{9}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *EphemeralStorage) GetSize() int32 {
@@ -772,7 +817,7 @@ type SnapStart struct {
 
 func (x *SnapStart) Reset() {
 	*x = SnapStart{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[10]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -784,7 +829,7 @@ func (x *SnapStart) String() string {
 func (*SnapStart) ProtoMessage() {}
 
 func (x *SnapStart) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[10]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -797,7 +842,7 @@ func (x *SnapStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapStart.ProtoReflect.Descriptor instead.
 func (*SnapStart) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{10}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SnapStart) GetApplyOn() string {
@@ -826,7 +871,7 @@ type LoggingConfig struct {
 
 func (x *LoggingConfig) Reset() {
 	*x = LoggingConfig{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[11]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -838,7 +883,7 @@ func (x *LoggingConfig) String() string {
 func (*LoggingConfig) ProtoMessage() {}
 
 func (x *LoggingConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[11]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -851,7 +896,7 @@ func (x *LoggingConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoggingConfig.ProtoReflect.Descriptor instead.
 func (*LoggingConfig) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{11}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *LoggingConfig) GetLogFormat() string {
@@ -919,7 +964,7 @@ type FunctionConfiguration struct {
 
 func (x *FunctionConfiguration) Reset() {
 	*x = FunctionConfiguration{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[12]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -931,7 +976,7 @@ func (x *FunctionConfiguration) String() string {
 func (*FunctionConfiguration) ProtoMessage() {}
 
 func (x *FunctionConfiguration) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[12]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -944,7 +989,7 @@ func (x *FunctionConfiguration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FunctionConfiguration.ProtoReflect.Descriptor instead.
 func (*FunctionConfiguration) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{12}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FunctionConfiguration) GetFunctionName() string {
@@ -1159,7 +1204,7 @@ type RuntimeVersionConfig struct {
 
 func (x *RuntimeVersionConfig) Reset() {
 	*x = RuntimeVersionConfig{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[13]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1171,7 +1216,7 @@ func (x *RuntimeVersionConfig) String() string {
 func (*RuntimeVersionConfig) ProtoMessage() {}
 
 func (x *RuntimeVersionConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[13]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1184,7 +1229,7 @@ func (x *RuntimeVersionConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuntimeVersionConfig.ProtoReflect.Descriptor instead.
 func (*RuntimeVersionConfig) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{13}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RuntimeVersionConfig) GetRuntimeVersionArn() string {
@@ -1204,7 +1249,7 @@ type Layer struct {
 
 func (x *Layer) Reset() {
 	*x = Layer{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[14]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1216,7 +1261,7 @@ func (x *Layer) String() string {
 func (*Layer) ProtoMessage() {}
 
 func (x *Layer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[14]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1229,7 +1274,7 @@ func (x *Layer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Layer.ProtoReflect.Descriptor instead.
 func (*Layer) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{14}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Layer) GetArn() string {
@@ -1255,7 +1300,7 @@ type ImageConfigResponse struct {
 
 func (x *ImageConfigResponse) Reset() {
 	*x = ImageConfigResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[15]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1267,7 +1312,7 @@ func (x *ImageConfigResponse) String() string {
 func (*ImageConfigResponse) ProtoMessage() {}
 
 func (x *ImageConfigResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[15]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1280,7 +1325,7 @@ func (x *ImageConfigResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageConfigResponse.ProtoReflect.Descriptor instead.
 func (*ImageConfigResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{15}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ImageConfigResponse) GetImageConfig() *ImageConfig {
@@ -1301,7 +1346,7 @@ type GetFunctionRequest struct {
 
 func (x *GetFunctionRequest) Reset() {
 	*x = GetFunctionRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[16]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1313,7 +1358,7 @@ func (x *GetFunctionRequest) String() string {
 func (*GetFunctionRequest) ProtoMessage() {}
 
 func (x *GetFunctionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[16]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1326,7 +1371,7 @@ func (x *GetFunctionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFunctionRequest.ProtoReflect.Descriptor instead.
 func (*GetFunctionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{16}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GetFunctionRequest) GetFunctionName() string {
@@ -1362,7 +1407,7 @@ type GetFunctionResponse struct {
 
 func (x *GetFunctionResponse) Reset() {
 	*x = GetFunctionResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[17]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1374,7 +1419,7 @@ func (x *GetFunctionResponse) String() string {
 func (*GetFunctionResponse) ProtoMessage() {}
 
 func (x *GetFunctionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[17]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1387,7 +1432,7 @@ func (x *GetFunctionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFunctionResponse.ProtoReflect.Descriptor instead.
 func (*GetFunctionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{17}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GetFunctionResponse) GetConfiguration() *FunctionConfiguration {
@@ -1432,7 +1477,7 @@ type FunctionCodeLocation struct {
 
 func (x *FunctionCodeLocation) Reset() {
 	*x = FunctionCodeLocation{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[18]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1444,7 +1489,7 @@ func (x *FunctionCodeLocation) String() string {
 func (*FunctionCodeLocation) ProtoMessage() {}
 
 func (x *FunctionCodeLocation) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[18]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1457,7 +1502,7 @@ func (x *FunctionCodeLocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FunctionCodeLocation.ProtoReflect.Descriptor instead.
 func (*FunctionCodeLocation) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{18}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FunctionCodeLocation) GetRepositoryType() string {
@@ -1504,7 +1549,7 @@ type Concurrency struct {
 
 func (x *Concurrency) Reset() {
 	*x = Concurrency{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[19]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1516,7 +1561,7 @@ func (x *Concurrency) String() string {
 func (*Concurrency) ProtoMessage() {}
 
 func (x *Concurrency) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[19]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1529,7 +1574,7 @@ func (x *Concurrency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concurrency.ProtoReflect.Descriptor instead.
 func (*Concurrency) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{19}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Concurrency) GetReservedConcurrentExecutions() int32 {
@@ -1549,7 +1594,7 @@ type GetFunctionConfigurationRequest struct {
 
 func (x *GetFunctionConfigurationRequest) Reset() {
 	*x = GetFunctionConfigurationRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[20]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1561,7 +1606,7 @@ func (x *GetFunctionConfigurationRequest) String() string {
 func (*GetFunctionConfigurationRequest) ProtoMessage() {}
 
 func (x *GetFunctionConfigurationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[20]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1574,7 +1619,7 @@ func (x *GetFunctionConfigurationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFunctionConfigurationRequest.ProtoReflect.Descriptor instead.
 func (*GetFunctionConfigurationRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{20}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GetFunctionConfigurationRequest) GetFunctionName() string {
@@ -1603,7 +1648,7 @@ type ListFunctionsRequest struct {
 
 func (x *ListFunctionsRequest) Reset() {
 	*x = ListFunctionsRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[21]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1615,7 +1660,7 @@ func (x *ListFunctionsRequest) String() string {
 func (*ListFunctionsRequest) ProtoMessage() {}
 
 func (x *ListFunctionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[21]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1628,7 +1673,7 @@ func (x *ListFunctionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFunctionsRequest.ProtoReflect.Descriptor instead.
 func (*ListFunctionsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{21}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListFunctionsRequest) GetMasterRegion() string {
@@ -1669,7 +1714,7 @@ type ListFunctionsResponse struct {
 
 func (x *ListFunctionsResponse) Reset() {
 	*x = ListFunctionsResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[22]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1681,7 +1726,7 @@ func (x *ListFunctionsResponse) String() string {
 func (*ListFunctionsResponse) ProtoMessage() {}
 
 func (x *ListFunctionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[22]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1694,7 +1739,7 @@ func (x *ListFunctionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFunctionsResponse.ProtoReflect.Descriptor instead.
 func (*ListFunctionsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{22}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListFunctionsResponse) GetNextMarker() string {
@@ -1731,7 +1776,7 @@ type UpdateFunctionCodeRequest struct {
 
 func (x *UpdateFunctionCodeRequest) Reset() {
 	*x = UpdateFunctionCodeRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[23]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1743,7 +1788,7 @@ func (x *UpdateFunctionCodeRequest) String() string {
 func (*UpdateFunctionCodeRequest) ProtoMessage() {}
 
 func (x *UpdateFunctionCodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[23]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1756,7 +1801,7 @@ func (x *UpdateFunctionCodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFunctionCodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateFunctionCodeRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{23}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *UpdateFunctionCodeRequest) GetFunctionName() string {
@@ -1859,7 +1904,7 @@ type UpdateFunctionConfigurationRequest struct {
 	TracingConfig          *TracingConfig         `protobuf:"bytes,12,opt,name=tracing_config,json=tracingConfig,proto3" json:"tracing_config,omitempty"`
 	RevisionId             *string                `protobuf:"bytes,13,opt,name=revision_id,json=revisionId,proto3,oneof" json:"revision_id,omitempty"`
 	Layers                 *v1.StringList         `protobuf:"bytes,14,opt,name=layers,proto3" json:"layers,omitempty"`
-	FileSystemConfigs      []*FileSystemConfig    `protobuf:"bytes,15,rep,name=file_system_configs,json=fileSystemConfigs,proto3" json:"file_system_configs,omitempty"`
+	FileSystemConfigs      *FileSystemConfigs     `protobuf:"bytes,22,opt,name=file_system_configs,json=fileSystemConfigs,proto3" json:"file_system_configs,omitempty"`
 	ImageConfig            *ImageConfig           `protobuf:"bytes,16,opt,name=image_config,json=imageConfig,proto3" json:"image_config,omitempty"`
 	EphemeralStorage       *EphemeralStorage      `protobuf:"bytes,17,opt,name=ephemeral_storage,json=ephemeralStorage,proto3" json:"ephemeral_storage,omitempty"`
 	SnapStart              *SnapStart             `protobuf:"bytes,18,opt,name=snap_start,json=snapStart,proto3" json:"snap_start,omitempty"`
@@ -1872,7 +1917,7 @@ type UpdateFunctionConfigurationRequest struct {
 
 func (x *UpdateFunctionConfigurationRequest) Reset() {
 	*x = UpdateFunctionConfigurationRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[24]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1884,7 +1929,7 @@ func (x *UpdateFunctionConfigurationRequest) String() string {
 func (*UpdateFunctionConfigurationRequest) ProtoMessage() {}
 
 func (x *UpdateFunctionConfigurationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[24]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1897,7 +1942,7 @@ func (x *UpdateFunctionConfigurationRequest) ProtoReflect() protoreflect.Message
 
 // Deprecated: Use UpdateFunctionConfigurationRequest.ProtoReflect.Descriptor instead.
 func (*UpdateFunctionConfigurationRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{24}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *UpdateFunctionConfigurationRequest) GetFunctionName() string {
@@ -1998,7 +2043,7 @@ func (x *UpdateFunctionConfigurationRequest) GetLayers() *v1.StringList {
 	return nil
 }
 
-func (x *UpdateFunctionConfigurationRequest) GetFileSystemConfigs() []*FileSystemConfig {
+func (x *UpdateFunctionConfigurationRequest) GetFileSystemConfigs() *FileSystemConfigs {
 	if x != nil {
 		return x.FileSystemConfigs
 	}
@@ -2057,7 +2102,7 @@ type DeleteFunctionRequest struct {
 
 func (x *DeleteFunctionRequest) Reset() {
 	*x = DeleteFunctionRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[25]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2069,7 +2114,7 @@ func (x *DeleteFunctionRequest) String() string {
 func (*DeleteFunctionRequest) ProtoMessage() {}
 
 func (x *DeleteFunctionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[25]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2082,7 +2127,7 @@ func (x *DeleteFunctionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteFunctionRequest.ProtoReflect.Descriptor instead.
 func (*DeleteFunctionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{25}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DeleteFunctionRequest) GetFunctionName() string {
@@ -2115,7 +2160,7 @@ type InvokeRequest struct {
 
 func (x *InvokeRequest) Reset() {
 	*x = InvokeRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[26]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2127,7 +2172,7 @@ func (x *InvokeRequest) String() string {
 func (*InvokeRequest) ProtoMessage() {}
 
 func (x *InvokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[26]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2140,7 +2185,7 @@ func (x *InvokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvokeRequest.ProtoReflect.Descriptor instead.
 func (*InvokeRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{26}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *InvokeRequest) GetFunctionName() string {
@@ -2212,7 +2257,7 @@ type InvokeResponse struct {
 
 func (x *InvokeResponse) Reset() {
 	*x = InvokeResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[27]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2224,7 +2269,7 @@ func (x *InvokeResponse) String() string {
 func (*InvokeResponse) ProtoMessage() {}
 
 func (x *InvokeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[27]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2237,7 +2282,7 @@ func (x *InvokeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvokeResponse.ProtoReflect.Descriptor instead.
 func (*InvokeResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{27}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *InvokeResponse) GetStatusCode() int32 {
@@ -2288,7 +2333,7 @@ type PublishVersionRequest struct {
 
 func (x *PublishVersionRequest) Reset() {
 	*x = PublishVersionRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[28]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2300,7 +2345,7 @@ func (x *PublishVersionRequest) String() string {
 func (*PublishVersionRequest) ProtoMessage() {}
 
 func (x *PublishVersionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[28]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2313,7 +2358,7 @@ func (x *PublishVersionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishVersionRequest.ProtoReflect.Descriptor instead.
 func (*PublishVersionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{28}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *PublishVersionRequest) GetFunctionName() string {
@@ -2362,7 +2407,7 @@ type ListVersionsByFunctionRequest struct {
 
 func (x *ListVersionsByFunctionRequest) Reset() {
 	*x = ListVersionsByFunctionRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[29]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2374,7 +2419,7 @@ func (x *ListVersionsByFunctionRequest) String() string {
 func (*ListVersionsByFunctionRequest) ProtoMessage() {}
 
 func (x *ListVersionsByFunctionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[29]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2387,7 +2432,7 @@ func (x *ListVersionsByFunctionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsByFunctionRequest.ProtoReflect.Descriptor instead.
 func (*ListVersionsByFunctionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{29}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListVersionsByFunctionRequest) GetFunctionName() string {
@@ -2421,7 +2466,7 @@ type ListVersionsByFunctionResponse struct {
 
 func (x *ListVersionsByFunctionResponse) Reset() {
 	*x = ListVersionsByFunctionResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[30]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2433,7 +2478,7 @@ func (x *ListVersionsByFunctionResponse) String() string {
 func (*ListVersionsByFunctionResponse) ProtoMessage() {}
 
 func (x *ListVersionsByFunctionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[30]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2446,7 +2491,7 @@ func (x *ListVersionsByFunctionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsByFunctionResponse.ProtoReflect.Descriptor instead.
 func (*ListVersionsByFunctionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{30}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListVersionsByFunctionResponse) GetNextMarker() string {
@@ -2476,7 +2521,7 @@ type CreateAliasRequest struct {
 
 func (x *CreateAliasRequest) Reset() {
 	*x = CreateAliasRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[31]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2488,7 +2533,7 @@ func (x *CreateAliasRequest) String() string {
 func (*CreateAliasRequest) ProtoMessage() {}
 
 func (x *CreateAliasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[31]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2501,7 +2546,7 @@ func (x *CreateAliasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAliasRequest.ProtoReflect.Descriptor instead.
 func (*CreateAliasRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{31}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CreateAliasRequest) GetFunctionName() string {
@@ -2548,7 +2593,7 @@ type AliasRoutingConfiguration struct {
 
 func (x *AliasRoutingConfiguration) Reset() {
 	*x = AliasRoutingConfiguration{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[32]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2560,7 +2605,7 @@ func (x *AliasRoutingConfiguration) String() string {
 func (*AliasRoutingConfiguration) ProtoMessage() {}
 
 func (x *AliasRoutingConfiguration) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[32]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2573,7 +2618,7 @@ func (x *AliasRoutingConfiguration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AliasRoutingConfiguration.ProtoReflect.Descriptor instead.
 func (*AliasRoutingConfiguration) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{32}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AliasRoutingConfiguration) GetAdditionalVersionWeights() map[string]float64 {
@@ -2597,7 +2642,7 @@ type AliasConfiguration struct {
 
 func (x *AliasConfiguration) Reset() {
 	*x = AliasConfiguration{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[33]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2609,7 +2654,7 @@ func (x *AliasConfiguration) String() string {
 func (*AliasConfiguration) ProtoMessage() {}
 
 func (x *AliasConfiguration) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[33]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2622,7 +2667,7 @@ func (x *AliasConfiguration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AliasConfiguration.ProtoReflect.Descriptor instead.
 func (*AliasConfiguration) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{33}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AliasConfiguration) GetAliasArn() string {
@@ -2677,7 +2722,7 @@ type GetAliasRequest struct {
 
 func (x *GetAliasRequest) Reset() {
 	*x = GetAliasRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[34]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2689,7 +2734,7 @@ func (x *GetAliasRequest) String() string {
 func (*GetAliasRequest) ProtoMessage() {}
 
 func (x *GetAliasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[34]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2702,7 +2747,7 @@ func (x *GetAliasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAliasRequest.ProtoReflect.Descriptor instead.
 func (*GetAliasRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{34}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *GetAliasRequest) GetFunctionName() string {
@@ -2733,7 +2778,7 @@ type UpdateAliasRequest struct {
 
 func (x *UpdateAliasRequest) Reset() {
 	*x = UpdateAliasRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[35]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2745,7 +2790,7 @@ func (x *UpdateAliasRequest) String() string {
 func (*UpdateAliasRequest) ProtoMessage() {}
 
 func (x *UpdateAliasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[35]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2758,7 +2803,7 @@ func (x *UpdateAliasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateAliasRequest.ProtoReflect.Descriptor instead.
 func (*UpdateAliasRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{35}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *UpdateAliasRequest) GetFunctionName() string {
@@ -2813,7 +2858,7 @@ type DeleteAliasRequest struct {
 
 func (x *DeleteAliasRequest) Reset() {
 	*x = DeleteAliasRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[36]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2825,7 +2870,7 @@ func (x *DeleteAliasRequest) String() string {
 func (*DeleteAliasRequest) ProtoMessage() {}
 
 func (x *DeleteAliasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[36]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2838,7 +2883,7 @@ func (x *DeleteAliasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAliasRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAliasRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{36}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DeleteAliasRequest) GetFunctionName() string {
@@ -2867,7 +2912,7 @@ type ListAliasesRequest struct {
 
 func (x *ListAliasesRequest) Reset() {
 	*x = ListAliasesRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[37]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2879,7 +2924,7 @@ func (x *ListAliasesRequest) String() string {
 func (*ListAliasesRequest) ProtoMessage() {}
 
 func (x *ListAliasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[37]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2892,7 +2937,7 @@ func (x *ListAliasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAliasesRequest.ProtoReflect.Descriptor instead.
 func (*ListAliasesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{37}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListAliasesRequest) GetFunctionName() string {
@@ -2933,7 +2978,7 @@ type ListAliasesResponse struct {
 
 func (x *ListAliasesResponse) Reset() {
 	*x = ListAliasesResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[38]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2945,7 +2990,7 @@ func (x *ListAliasesResponse) String() string {
 func (*ListAliasesResponse) ProtoMessage() {}
 
 func (x *ListAliasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[38]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2958,7 +3003,7 @@ func (x *ListAliasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAliasesResponse.ProtoReflect.Descriptor instead.
 func (*ListAliasesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{38}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListAliasesResponse) GetNextMarker() string {
@@ -2995,7 +3040,7 @@ type AddPermissionRequest struct {
 
 func (x *AddPermissionRequest) Reset() {
 	*x = AddPermissionRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[39]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3007,7 +3052,7 @@ func (x *AddPermissionRequest) String() string {
 func (*AddPermissionRequest) ProtoMessage() {}
 
 func (x *AddPermissionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[39]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3020,7 +3065,7 @@ func (x *AddPermissionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPermissionRequest.ProtoReflect.Descriptor instead.
 func (*AddPermissionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{39}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AddPermissionRequest) GetFunctionName() string {
@@ -3116,7 +3161,7 @@ type AddPermissionResponse struct {
 
 func (x *AddPermissionResponse) Reset() {
 	*x = AddPermissionResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[40]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3128,7 +3173,7 @@ func (x *AddPermissionResponse) String() string {
 func (*AddPermissionResponse) ProtoMessage() {}
 
 func (x *AddPermissionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[40]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3141,7 +3186,7 @@ func (x *AddPermissionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPermissionResponse.ProtoReflect.Descriptor instead.
 func (*AddPermissionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{40}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *AddPermissionResponse) GetStatement() string {
@@ -3161,7 +3206,7 @@ type GetPolicyRequest struct {
 
 func (x *GetPolicyRequest) Reset() {
 	*x = GetPolicyRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[41]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3173,7 +3218,7 @@ func (x *GetPolicyRequest) String() string {
 func (*GetPolicyRequest) ProtoMessage() {}
 
 func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[41]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3186,7 +3231,7 @@ func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyRequest.ProtoReflect.Descriptor instead.
 func (*GetPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{41}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *GetPolicyRequest) GetFunctionName() string {
@@ -3213,7 +3258,7 @@ type GetPolicyResponse struct {
 
 func (x *GetPolicyResponse) Reset() {
 	*x = GetPolicyResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[42]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3225,7 +3270,7 @@ func (x *GetPolicyResponse) String() string {
 func (*GetPolicyResponse) ProtoMessage() {}
 
 func (x *GetPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[42]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3238,7 +3283,7 @@ func (x *GetPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyResponse.ProtoReflect.Descriptor instead.
 func (*GetPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{42}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GetPolicyResponse) GetPolicy() string {
@@ -3267,7 +3312,7 @@ type RemovePermissionRequest struct {
 
 func (x *RemovePermissionRequest) Reset() {
 	*x = RemovePermissionRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[43]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3279,7 +3324,7 @@ func (x *RemovePermissionRequest) String() string {
 func (*RemovePermissionRequest) ProtoMessage() {}
 
 func (x *RemovePermissionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[43]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3292,7 +3337,7 @@ func (x *RemovePermissionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovePermissionRequest.ProtoReflect.Descriptor instead.
 func (*RemovePermissionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{43}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RemovePermissionRequest) GetFunctionName() string {
@@ -3333,7 +3378,7 @@ type TagResourceRequest struct {
 
 func (x *TagResourceRequest) Reset() {
 	*x = TagResourceRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[44]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3345,7 +3390,7 @@ func (x *TagResourceRequest) String() string {
 func (*TagResourceRequest) ProtoMessage() {}
 
 func (x *TagResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[44]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3358,7 +3403,7 @@ func (x *TagResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TagResourceRequest.ProtoReflect.Descriptor instead.
 func (*TagResourceRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{44}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TagResourceRequest) GetResource() string {
@@ -3385,7 +3430,7 @@ type UntagResourceRequest struct {
 
 func (x *UntagResourceRequest) Reset() {
 	*x = UntagResourceRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[45]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3397,7 +3442,7 @@ func (x *UntagResourceRequest) String() string {
 func (*UntagResourceRequest) ProtoMessage() {}
 
 func (x *UntagResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[45]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3410,7 +3455,7 @@ func (x *UntagResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UntagResourceRequest.ProtoReflect.Descriptor instead.
 func (*UntagResourceRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{45}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *UntagResourceRequest) GetResource() string {
@@ -3436,7 +3481,7 @@ type ListTagsRequest struct {
 
 func (x *ListTagsRequest) Reset() {
 	*x = ListTagsRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[46]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3448,7 +3493,7 @@ func (x *ListTagsRequest) String() string {
 func (*ListTagsRequest) ProtoMessage() {}
 
 func (x *ListTagsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[46]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3461,7 +3506,7 @@ func (x *ListTagsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTagsRequest.ProtoReflect.Descriptor instead.
 func (*ListTagsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{46}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListTagsRequest) GetResource() string {
@@ -3480,7 +3525,7 @@ type ListTagsResponse struct {
 
 func (x *ListTagsResponse) Reset() {
 	*x = ListTagsResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[47]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3492,7 +3537,7 @@ func (x *ListTagsResponse) String() string {
 func (*ListTagsResponse) ProtoMessage() {}
 
 func (x *ListTagsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[47]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3505,7 +3550,7 @@ func (x *ListTagsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTagsResponse.ProtoReflect.Descriptor instead.
 func (*ListTagsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{47}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListTagsResponse) GetTags() map[string]string {
@@ -3524,7 +3569,7 @@ type GetFunctionCodeSigningConfigRequest struct {
 
 func (x *GetFunctionCodeSigningConfigRequest) Reset() {
 	*x = GetFunctionCodeSigningConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[48]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3536,7 +3581,7 @@ func (x *GetFunctionCodeSigningConfigRequest) String() string {
 func (*GetFunctionCodeSigningConfigRequest) ProtoMessage() {}
 
 func (x *GetFunctionCodeSigningConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[48]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3549,7 +3594,7 @@ func (x *GetFunctionCodeSigningConfigRequest) ProtoReflect() protoreflect.Messag
 
 // Deprecated: Use GetFunctionCodeSigningConfigRequest.ProtoReflect.Descriptor instead.
 func (*GetFunctionCodeSigningConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{48}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *GetFunctionCodeSigningConfigRequest) GetFunctionName() string {
@@ -3568,7 +3613,7 @@ type GetFunctionCodeSigningConfigResponse struct {
 
 func (x *GetFunctionCodeSigningConfigResponse) Reset() {
 	*x = GetFunctionCodeSigningConfigResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[49]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3580,7 +3625,7 @@ func (x *GetFunctionCodeSigningConfigResponse) String() string {
 func (*GetFunctionCodeSigningConfigResponse) ProtoMessage() {}
 
 func (x *GetFunctionCodeSigningConfigResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[49]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3593,7 +3638,7 @@ func (x *GetFunctionCodeSigningConfigResponse) ProtoReflect() protoreflect.Messa
 
 // Deprecated: Use GetFunctionCodeSigningConfigResponse.ProtoReflect.Descriptor instead.
 func (*GetFunctionCodeSigningConfigResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{49}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *GetFunctionCodeSigningConfigResponse) GetFunctionName() string {
@@ -3613,7 +3658,7 @@ type PutFunctionConcurrencyRequest struct {
 
 func (x *PutFunctionConcurrencyRequest) Reset() {
 	*x = PutFunctionConcurrencyRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[50]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3625,7 +3670,7 @@ func (x *PutFunctionConcurrencyRequest) String() string {
 func (*PutFunctionConcurrencyRequest) ProtoMessage() {}
 
 func (x *PutFunctionConcurrencyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[50]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3638,7 +3683,7 @@ func (x *PutFunctionConcurrencyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFunctionConcurrencyRequest.ProtoReflect.Descriptor instead.
 func (*PutFunctionConcurrencyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{50}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *PutFunctionConcurrencyRequest) GetFunctionName() string {
@@ -3664,7 +3709,7 @@ type GetFunctionConcurrencyRequest struct {
 
 func (x *GetFunctionConcurrencyRequest) Reset() {
 	*x = GetFunctionConcurrencyRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[51]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3676,7 +3721,7 @@ func (x *GetFunctionConcurrencyRequest) String() string {
 func (*GetFunctionConcurrencyRequest) ProtoMessage() {}
 
 func (x *GetFunctionConcurrencyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[51]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3689,7 +3734,7 @@ func (x *GetFunctionConcurrencyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFunctionConcurrencyRequest.ProtoReflect.Descriptor instead.
 func (*GetFunctionConcurrencyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{51}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *GetFunctionConcurrencyRequest) GetFunctionName() string {
@@ -3708,7 +3753,7 @@ type DeleteFunctionConcurrencyRequest struct {
 
 func (x *DeleteFunctionConcurrencyRequest) Reset() {
 	*x = DeleteFunctionConcurrencyRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[52]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3720,7 +3765,7 @@ func (x *DeleteFunctionConcurrencyRequest) String() string {
 func (*DeleteFunctionConcurrencyRequest) ProtoMessage() {}
 
 func (x *DeleteFunctionConcurrencyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[52]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3733,7 +3778,7 @@ func (x *DeleteFunctionConcurrencyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteFunctionConcurrencyRequest.ProtoReflect.Descriptor instead.
 func (*DeleteFunctionConcurrencyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{52}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DeleteFunctionConcurrencyRequest) GetFunctionName() string {
@@ -3757,7 +3802,7 @@ type Cors struct {
 
 func (x *Cors) Reset() {
 	*x = Cors{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[53]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3769,7 +3814,7 @@ func (x *Cors) String() string {
 func (*Cors) ProtoMessage() {}
 
 func (x *Cors) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[53]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3782,7 +3827,7 @@ func (x *Cors) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cors.ProtoReflect.Descriptor instead.
 func (*Cors) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{53}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Cors) GetAllowCredentials() bool {
@@ -3840,7 +3885,7 @@ type CreateFunctionUrlConfigRequest struct {
 
 func (x *CreateFunctionUrlConfigRequest) Reset() {
 	*x = CreateFunctionUrlConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[54]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3852,7 +3897,7 @@ func (x *CreateFunctionUrlConfigRequest) String() string {
 func (*CreateFunctionUrlConfigRequest) ProtoMessage() {}
 
 func (x *CreateFunctionUrlConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[54]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3865,7 +3910,7 @@ func (x *CreateFunctionUrlConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateFunctionUrlConfigRequest.ProtoReflect.Descriptor instead.
 func (*CreateFunctionUrlConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{54}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CreateFunctionUrlConfigRequest) GetFunctionName() string {
@@ -3918,7 +3963,7 @@ type FunctionUrlConfig struct {
 
 func (x *FunctionUrlConfig) Reset() {
 	*x = FunctionUrlConfig{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[55]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3930,7 +3975,7 @@ func (x *FunctionUrlConfig) String() string {
 func (*FunctionUrlConfig) ProtoMessage() {}
 
 func (x *FunctionUrlConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[55]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3943,7 +3988,7 @@ func (x *FunctionUrlConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FunctionUrlConfig.ProtoReflect.Descriptor instead.
 func (*FunctionUrlConfig) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{55}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *FunctionUrlConfig) GetFunctionUrl() string {
@@ -4005,7 +4050,7 @@ type GetFunctionUrlConfigRequest struct {
 
 func (x *GetFunctionUrlConfigRequest) Reset() {
 	*x = GetFunctionUrlConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[56]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4017,7 +4062,7 @@ func (x *GetFunctionUrlConfigRequest) String() string {
 func (*GetFunctionUrlConfigRequest) ProtoMessage() {}
 
 func (x *GetFunctionUrlConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[56]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4030,7 +4075,7 @@ func (x *GetFunctionUrlConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFunctionUrlConfigRequest.ProtoReflect.Descriptor instead.
 func (*GetFunctionUrlConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{56}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *GetFunctionUrlConfigRequest) GetFunctionName() string {
@@ -4060,7 +4105,7 @@ type UpdateFunctionUrlConfigRequest struct {
 
 func (x *UpdateFunctionUrlConfigRequest) Reset() {
 	*x = UpdateFunctionUrlConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[57]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4072,7 +4117,7 @@ func (x *UpdateFunctionUrlConfigRequest) String() string {
 func (*UpdateFunctionUrlConfigRequest) ProtoMessage() {}
 
 func (x *UpdateFunctionUrlConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[57]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4085,7 +4130,7 @@ func (x *UpdateFunctionUrlConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFunctionUrlConfigRequest.ProtoReflect.Descriptor instead.
 func (*UpdateFunctionUrlConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{57}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *UpdateFunctionUrlConfigRequest) GetFunctionName() string {
@@ -4133,7 +4178,7 @@ type DeleteFunctionUrlConfigRequest struct {
 
 func (x *DeleteFunctionUrlConfigRequest) Reset() {
 	*x = DeleteFunctionUrlConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[58]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4145,7 +4190,7 @@ func (x *DeleteFunctionUrlConfigRequest) String() string {
 func (*DeleteFunctionUrlConfigRequest) ProtoMessage() {}
 
 func (x *DeleteFunctionUrlConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[58]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4158,7 +4203,7 @@ func (x *DeleteFunctionUrlConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteFunctionUrlConfigRequest.ProtoReflect.Descriptor instead.
 func (*DeleteFunctionUrlConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{58}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *DeleteFunctionUrlConfigRequest) GetFunctionName() string {
@@ -4186,7 +4231,7 @@ type ListFunctionUrlConfigsRequest struct {
 
 func (x *ListFunctionUrlConfigsRequest) Reset() {
 	*x = ListFunctionUrlConfigsRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[59]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4198,7 +4243,7 @@ func (x *ListFunctionUrlConfigsRequest) String() string {
 func (*ListFunctionUrlConfigsRequest) ProtoMessage() {}
 
 func (x *ListFunctionUrlConfigsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[59]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4211,7 +4256,7 @@ func (x *ListFunctionUrlConfigsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFunctionUrlConfigsRequest.ProtoReflect.Descriptor instead.
 func (*ListFunctionUrlConfigsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{59}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ListFunctionUrlConfigsRequest) GetFunctionName() string {
@@ -4245,7 +4290,7 @@ type ListFunctionUrlConfigsResponse struct {
 
 func (x *ListFunctionUrlConfigsResponse) Reset() {
 	*x = ListFunctionUrlConfigsResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[60]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4257,7 +4302,7 @@ func (x *ListFunctionUrlConfigsResponse) String() string {
 func (*ListFunctionUrlConfigsResponse) ProtoMessage() {}
 
 func (x *ListFunctionUrlConfigsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[60]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4270,7 +4315,7 @@ func (x *ListFunctionUrlConfigsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFunctionUrlConfigsResponse.ProtoReflect.Descriptor instead.
 func (*ListFunctionUrlConfigsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{60}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ListFunctionUrlConfigsResponse) GetFunctionUrlConfigs() []*FunctionUrlConfig {
@@ -4297,7 +4342,7 @@ type DestinationConfig struct {
 
 func (x *DestinationConfig) Reset() {
 	*x = DestinationConfig{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[61]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4309,7 +4354,7 @@ func (x *DestinationConfig) String() string {
 func (*DestinationConfig) ProtoMessage() {}
 
 func (x *DestinationConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[61]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4322,7 +4367,7 @@ func (x *DestinationConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestinationConfig.ProtoReflect.Descriptor instead.
 func (*DestinationConfig) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{61}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *DestinationConfig) GetOnSuccess() *Destination {
@@ -4348,7 +4393,7 @@ type Destination struct {
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[62]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4360,7 +4405,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[62]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4373,7 +4418,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{62}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Destination) GetDestination() string {
@@ -4396,7 +4441,7 @@ type PutFunctionEventInvokeConfigRequest struct {
 
 func (x *PutFunctionEventInvokeConfigRequest) Reset() {
 	*x = PutFunctionEventInvokeConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[63]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4408,7 +4453,7 @@ func (x *PutFunctionEventInvokeConfigRequest) String() string {
 func (*PutFunctionEventInvokeConfigRequest) ProtoMessage() {}
 
 func (x *PutFunctionEventInvokeConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[63]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4421,7 +4466,7 @@ func (x *PutFunctionEventInvokeConfigRequest) ProtoReflect() protoreflect.Messag
 
 // Deprecated: Use PutFunctionEventInvokeConfigRequest.ProtoReflect.Descriptor instead.
 func (*PutFunctionEventInvokeConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{63}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *PutFunctionEventInvokeConfigRequest) GetFunctionName() string {
@@ -4472,7 +4517,7 @@ type UpdateFunctionEventInvokeConfigRequest struct {
 
 func (x *UpdateFunctionEventInvokeConfigRequest) Reset() {
 	*x = UpdateFunctionEventInvokeConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[64]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4484,7 +4529,7 @@ func (x *UpdateFunctionEventInvokeConfigRequest) String() string {
 func (*UpdateFunctionEventInvokeConfigRequest) ProtoMessage() {}
 
 func (x *UpdateFunctionEventInvokeConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[64]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4497,7 +4542,7 @@ func (x *UpdateFunctionEventInvokeConfigRequest) ProtoReflect() protoreflect.Mes
 
 // Deprecated: Use UpdateFunctionEventInvokeConfigRequest.ProtoReflect.Descriptor instead.
 func (*UpdateFunctionEventInvokeConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{64}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *UpdateFunctionEventInvokeConfigRequest) GetFunctionName() string {
@@ -4548,7 +4593,7 @@ type FunctionEventInvokeConfig struct {
 
 func (x *FunctionEventInvokeConfig) Reset() {
 	*x = FunctionEventInvokeConfig{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[65]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4560,7 +4605,7 @@ func (x *FunctionEventInvokeConfig) String() string {
 func (*FunctionEventInvokeConfig) ProtoMessage() {}
 
 func (x *FunctionEventInvokeConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[65]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4573,7 +4618,7 @@ func (x *FunctionEventInvokeConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FunctionEventInvokeConfig.ProtoReflect.Descriptor instead.
 func (*FunctionEventInvokeConfig) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{65}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *FunctionEventInvokeConfig) GetLastModified() int64 {
@@ -4621,7 +4666,7 @@ type GetFunctionEventInvokeConfigRequest struct {
 
 func (x *GetFunctionEventInvokeConfigRequest) Reset() {
 	*x = GetFunctionEventInvokeConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[66]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4633,7 +4678,7 @@ func (x *GetFunctionEventInvokeConfigRequest) String() string {
 func (*GetFunctionEventInvokeConfigRequest) ProtoMessage() {}
 
 func (x *GetFunctionEventInvokeConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[66]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4646,7 +4691,7 @@ func (x *GetFunctionEventInvokeConfigRequest) ProtoReflect() protoreflect.Messag
 
 // Deprecated: Use GetFunctionEventInvokeConfigRequest.ProtoReflect.Descriptor instead.
 func (*GetFunctionEventInvokeConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{66}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *GetFunctionEventInvokeConfigRequest) GetFunctionName() string {
@@ -4673,7 +4718,7 @@ type DeleteFunctionEventInvokeConfigRequest struct {
 
 func (x *DeleteFunctionEventInvokeConfigRequest) Reset() {
 	*x = DeleteFunctionEventInvokeConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[67]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4685,7 +4730,7 @@ func (x *DeleteFunctionEventInvokeConfigRequest) String() string {
 func (*DeleteFunctionEventInvokeConfigRequest) ProtoMessage() {}
 
 func (x *DeleteFunctionEventInvokeConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[67]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4698,7 +4743,7 @@ func (x *DeleteFunctionEventInvokeConfigRequest) ProtoReflect() protoreflect.Mes
 
 // Deprecated: Use DeleteFunctionEventInvokeConfigRequest.ProtoReflect.Descriptor instead.
 func (*DeleteFunctionEventInvokeConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{67}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *DeleteFunctionEventInvokeConfigRequest) GetFunctionName() string {
@@ -4726,7 +4771,7 @@ type ListFunctionEventInvokeConfigsRequest struct {
 
 func (x *ListFunctionEventInvokeConfigsRequest) Reset() {
 	*x = ListFunctionEventInvokeConfigsRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[68]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4738,7 +4783,7 @@ func (x *ListFunctionEventInvokeConfigsRequest) String() string {
 func (*ListFunctionEventInvokeConfigsRequest) ProtoMessage() {}
 
 func (x *ListFunctionEventInvokeConfigsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[68]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4751,7 +4796,7 @@ func (x *ListFunctionEventInvokeConfigsRequest) ProtoReflect() protoreflect.Mess
 
 // Deprecated: Use ListFunctionEventInvokeConfigsRequest.ProtoReflect.Descriptor instead.
 func (*ListFunctionEventInvokeConfigsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{68}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ListFunctionEventInvokeConfigsRequest) GetFunctionName() string {
@@ -4785,7 +4830,7 @@ type ListFunctionEventInvokeConfigsResponse struct {
 
 func (x *ListFunctionEventInvokeConfigsResponse) Reset() {
 	*x = ListFunctionEventInvokeConfigsResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[69]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4797,7 +4842,7 @@ func (x *ListFunctionEventInvokeConfigsResponse) String() string {
 func (*ListFunctionEventInvokeConfigsResponse) ProtoMessage() {}
 
 func (x *ListFunctionEventInvokeConfigsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[69]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4810,7 +4855,7 @@ func (x *ListFunctionEventInvokeConfigsResponse) ProtoReflect() protoreflect.Mes
 
 // Deprecated: Use ListFunctionEventInvokeConfigsResponse.ProtoReflect.Descriptor instead.
 func (*ListFunctionEventInvokeConfigsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{69}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ListFunctionEventInvokeConfigsResponse) GetFunctionEventInvokeConfigs() []*FunctionEventInvokeConfig {
@@ -4838,7 +4883,7 @@ type PutProvisionedConcurrencyConfigRequest struct {
 
 func (x *PutProvisionedConcurrencyConfigRequest) Reset() {
 	*x = PutProvisionedConcurrencyConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[70]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4850,7 +4895,7 @@ func (x *PutProvisionedConcurrencyConfigRequest) String() string {
 func (*PutProvisionedConcurrencyConfigRequest) ProtoMessage() {}
 
 func (x *PutProvisionedConcurrencyConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[70]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4863,7 +4908,7 @@ func (x *PutProvisionedConcurrencyConfigRequest) ProtoReflect() protoreflect.Mes
 
 // Deprecated: Use PutProvisionedConcurrencyConfigRequest.ProtoReflect.Descriptor instead.
 func (*PutProvisionedConcurrencyConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{70}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *PutProvisionedConcurrencyConfigRequest) GetFunctionName() string {
@@ -4900,7 +4945,7 @@ type ProvisionedConcurrencyConfig struct {
 
 func (x *ProvisionedConcurrencyConfig) Reset() {
 	*x = ProvisionedConcurrencyConfig{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[71]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4912,7 +4957,7 @@ func (x *ProvisionedConcurrencyConfig) String() string {
 func (*ProvisionedConcurrencyConfig) ProtoMessage() {}
 
 func (x *ProvisionedConcurrencyConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[71]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4925,7 +4970,7 @@ func (x *ProvisionedConcurrencyConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvisionedConcurrencyConfig.ProtoReflect.Descriptor instead.
 func (*ProvisionedConcurrencyConfig) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{71}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ProvisionedConcurrencyConfig) GetRequestedProvisionedConcurrentExecutions() int32 {
@@ -4973,7 +5018,7 @@ type GetProvisionedConcurrencyConfigRequest struct {
 
 func (x *GetProvisionedConcurrencyConfigRequest) Reset() {
 	*x = GetProvisionedConcurrencyConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[72]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4985,7 +5030,7 @@ func (x *GetProvisionedConcurrencyConfigRequest) String() string {
 func (*GetProvisionedConcurrencyConfigRequest) ProtoMessage() {}
 
 func (x *GetProvisionedConcurrencyConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[72]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4998,7 +5043,7 @@ func (x *GetProvisionedConcurrencyConfigRequest) ProtoReflect() protoreflect.Mes
 
 // Deprecated: Use GetProvisionedConcurrencyConfigRequest.ProtoReflect.Descriptor instead.
 func (*GetProvisionedConcurrencyConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{72}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *GetProvisionedConcurrencyConfigRequest) GetFunctionName() string {
@@ -5025,7 +5070,7 @@ type DeleteProvisionedConcurrencyConfigRequest struct {
 
 func (x *DeleteProvisionedConcurrencyConfigRequest) Reset() {
 	*x = DeleteProvisionedConcurrencyConfigRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[73]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5037,7 +5082,7 @@ func (x *DeleteProvisionedConcurrencyConfigRequest) String() string {
 func (*DeleteProvisionedConcurrencyConfigRequest) ProtoMessage() {}
 
 func (x *DeleteProvisionedConcurrencyConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[73]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5050,7 +5095,7 @@ func (x *DeleteProvisionedConcurrencyConfigRequest) ProtoReflect() protoreflect.
 
 // Deprecated: Use DeleteProvisionedConcurrencyConfigRequest.ProtoReflect.Descriptor instead.
 func (*DeleteProvisionedConcurrencyConfigRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{73}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *DeleteProvisionedConcurrencyConfigRequest) GetFunctionName() string {
@@ -5081,7 +5126,7 @@ type PublishLayerVersionRequest struct {
 
 func (x *PublishLayerVersionRequest) Reset() {
 	*x = PublishLayerVersionRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[74]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5093,7 +5138,7 @@ func (x *PublishLayerVersionRequest) String() string {
 func (*PublishLayerVersionRequest) ProtoMessage() {}
 
 func (x *PublishLayerVersionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[74]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5106,7 +5151,7 @@ func (x *PublishLayerVersionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishLayerVersionRequest.ProtoReflect.Descriptor instead.
 func (*PublishLayerVersionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{74}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *PublishLayerVersionRequest) GetLayerName() string {
@@ -5163,7 +5208,7 @@ type LayerVersionContentInput struct {
 
 func (x *LayerVersionContentInput) Reset() {
 	*x = LayerVersionContentInput{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[75]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5175,7 +5220,7 @@ func (x *LayerVersionContentInput) String() string {
 func (*LayerVersionContentInput) ProtoMessage() {}
 
 func (x *LayerVersionContentInput) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[75]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5188,7 +5233,7 @@ func (x *LayerVersionContentInput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayerVersionContentInput.ProtoReflect.Descriptor instead.
 func (*LayerVersionContentInput) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{75}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *LayerVersionContentInput) GetS3Bucket() string {
@@ -5236,7 +5281,7 @@ type LayerVersion struct {
 
 func (x *LayerVersion) Reset() {
 	*x = LayerVersion{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[76]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5248,7 +5293,7 @@ func (x *LayerVersion) String() string {
 func (*LayerVersion) ProtoMessage() {}
 
 func (x *LayerVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[76]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5261,7 +5306,7 @@ func (x *LayerVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayerVersion.ProtoReflect.Descriptor instead.
 func (*LayerVersion) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{76}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *LayerVersion) GetContent() *LayerVersionContentOutput {
@@ -5337,7 +5382,7 @@ type LayerVersionContentOutput struct {
 
 func (x *LayerVersionContentOutput) Reset() {
 	*x = LayerVersionContentOutput{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[77]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5349,7 +5394,7 @@ func (x *LayerVersionContentOutput) String() string {
 func (*LayerVersionContentOutput) ProtoMessage() {}
 
 func (x *LayerVersionContentOutput) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[77]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5362,7 +5407,7 @@ func (x *LayerVersionContentOutput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayerVersionContentOutput.ProtoReflect.Descriptor instead.
 func (*LayerVersionContentOutput) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{77}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *LayerVersionContentOutput) GetCodeSha256() string {
@@ -5389,7 +5434,7 @@ type GetLayerVersionRequest struct {
 
 func (x *GetLayerVersionRequest) Reset() {
 	*x = GetLayerVersionRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[78]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5401,7 +5446,7 @@ func (x *GetLayerVersionRequest) String() string {
 func (*GetLayerVersionRequest) ProtoMessage() {}
 
 func (x *GetLayerVersionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[78]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5414,7 +5459,7 @@ func (x *GetLayerVersionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLayerVersionRequest.ProtoReflect.Descriptor instead.
 func (*GetLayerVersionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{78}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *GetLayerVersionRequest) GetLayerName() string {
@@ -5441,7 +5486,7 @@ type DeleteLayerVersionRequest struct {
 
 func (x *DeleteLayerVersionRequest) Reset() {
 	*x = DeleteLayerVersionRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[79]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5453,7 +5498,7 @@ func (x *DeleteLayerVersionRequest) String() string {
 func (*DeleteLayerVersionRequest) ProtoMessage() {}
 
 func (x *DeleteLayerVersionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[79]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5466,7 +5511,7 @@ func (x *DeleteLayerVersionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLayerVersionRequest.ProtoReflect.Descriptor instead.
 func (*DeleteLayerVersionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{79}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *DeleteLayerVersionRequest) GetLayerName() string {
@@ -5495,7 +5540,7 @@ type ListLayersRequest struct {
 
 func (x *ListLayersRequest) Reset() {
 	*x = ListLayersRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[80]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5507,7 +5552,7 @@ func (x *ListLayersRequest) String() string {
 func (*ListLayersRequest) ProtoMessage() {}
 
 func (x *ListLayersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[80]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5520,7 +5565,7 @@ func (x *ListLayersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLayersRequest.ProtoReflect.Descriptor instead.
 func (*ListLayersRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{80}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListLayersRequest) GetCompatibleRuntime() string {
@@ -5562,7 +5607,7 @@ type LayersListItem struct {
 
 func (x *LayersListItem) Reset() {
 	*x = LayersListItem{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[81]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5574,7 +5619,7 @@ func (x *LayersListItem) String() string {
 func (*LayersListItem) ProtoMessage() {}
 
 func (x *LayersListItem) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[81]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5587,7 +5632,7 @@ func (x *LayersListItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayersListItem.ProtoReflect.Descriptor instead.
 func (*LayersListItem) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{81}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *LayersListItem) GetLayerName() string {
@@ -5621,7 +5666,7 @@ type ListLayersResponse struct {
 
 func (x *ListLayersResponse) Reset() {
 	*x = ListLayersResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[82]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5633,7 +5678,7 @@ func (x *ListLayersResponse) String() string {
 func (*ListLayersResponse) ProtoMessage() {}
 
 func (x *ListLayersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[82]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5646,7 +5691,7 @@ func (x *ListLayersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLayersResponse.ProtoReflect.Descriptor instead.
 func (*ListLayersResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{82}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ListLayersResponse) GetNextMarker() string {
@@ -5676,7 +5721,7 @@ type ListLayerVersionsRequest struct {
 
 func (x *ListLayerVersionsRequest) Reset() {
 	*x = ListLayerVersionsRequest{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[83]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5688,7 +5733,7 @@ func (x *ListLayerVersionsRequest) String() string {
 func (*ListLayerVersionsRequest) ProtoMessage() {}
 
 func (x *ListLayerVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[83]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5701,7 +5746,7 @@ func (x *ListLayerVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLayerVersionsRequest.ProtoReflect.Descriptor instead.
 func (*ListLayerVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{83}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ListLayerVersionsRequest) GetCompatibleRuntime() string {
@@ -5749,7 +5794,7 @@ type ListLayerVersionsResponse struct {
 
 func (x *ListLayerVersionsResponse) Reset() {
 	*x = ListLayerVersionsResponse{}
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[84]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5761,7 +5806,7 @@ func (x *ListLayerVersionsResponse) String() string {
 func (*ListLayerVersionsResponse) ProtoMessage() {}
 
 func (x *ListLayerVersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[84]
+	mi := &file_postern_lambda_v1_lambda_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5774,7 +5819,7 @@ func (x *ListLayerVersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLayerVersionsResponse.ProtoReflect.Descriptor instead.
 func (*ListLayerVersionsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{84}
+	return file_postern_lambda_v1_lambda_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ListLayerVersionsResponse) GetNextMarker() string {
@@ -5890,7 +5935,9 @@ const file_postern_lambda_v1_lambda_proto_rawDesc = "" +
 	"\x03arn\x18\x01 \x01(\tB\x06\xaa\xbb\x18\x028\x01H\x00R\x03arn\x88\x01\x01\x125\n" +
 	"\x10local_mount_path\x18\x02 \x01(\tB\x06\xaa\xbb\x18\x028\x01H\x01R\x0elocalMountPath\x88\x01\x01B\x06\n" +
 	"\x04_arnB\x13\n" +
-	"\x11_local_mount_path\"\x90\x01\n" +
+	"\x11_local_mount_path\"X\n" +
+	"\x11FileSystemConfigs\x12;\n" +
+	"\x06values\x18\x01 \x03(\v2#.postern.lambda.v1.FileSystemConfigR\x06values:\x06\xb2\xbb\x18\x02\b\x01\"\x90\x01\n" +
 	"\vImageConfig\x12\x1f\n" +
 	"\ventry_point\x18\x01 \x03(\tR\n" +
 	"entryPoint\x12\x18\n" +
@@ -6067,7 +6114,7 @@ const file_postern_lambda_v1_lambda_proto_rawDesc = "" +
 	"\b_dry_runB\x0e\n" +
 	"\f_revision_idB\x15\n" +
 	"\x13_source_kms_key_arnB\r\n" +
-	"\v_publish_to\"\xc5\n" +
+	"\v_publish_to\"\xcc\n" +
 	"\n" +
 	"\"UpdateFunctionConfigurationRequest\x12(\n" +
 	"\rfunction_name\x18\x01 \x01(\tH\x00R\ffunctionName\x88\x01\x01\x12\x17\n" +
@@ -6087,8 +6134,8 @@ const file_postern_lambda_v1_lambda_proto_rawDesc = "" +
 	"\x0etracing_config\x18\f \x01(\v2 .postern.lambda.v1.TracingConfigR\rtracingConfig\x12$\n" +
 	"\vrevision_id\x18\r \x01(\tH\bR\n" +
 	"revisionId\x88\x01\x01\x122\n" +
-	"\x06layers\x18\x0e \x01(\v2\x1a.postern.aws.v1.StringListR\x06layers\x12S\n" +
-	"\x13file_system_configs\x18\x0f \x03(\v2#.postern.lambda.v1.FileSystemConfigR\x11fileSystemConfigs\x12A\n" +
+	"\x06layers\x18\x0e \x01(\v2\x1a.postern.aws.v1.StringListR\x06layers\x12T\n" +
+	"\x13file_system_configs\x18\x16 \x01(\v2$.postern.lambda.v1.FileSystemConfigsR\x11fileSystemConfigs\x12A\n" +
 	"\fimage_config\x18\x10 \x01(\v2\x1e.postern.lambda.v1.ImageConfigR\vimageConfig\x12P\n" +
 	"\x11ephemeral_storage\x18\x11 \x01(\v2#.postern.lambda.v1.EphemeralStorageR\x10ephemeralStorage\x12;\n" +
 	"\n" +
@@ -6110,7 +6157,7 @@ const file_postern_lambda_v1_lambda_proto_rawDesc = "" +
 	"\f_kms_key_arnB\x0e\n" +
 	"\f_revision_idB\x1b\n" +
 	"\x19_capacity_provider_configB\x11\n" +
-	"\x0f_durable_config\"\x84\x01\n" +
+	"\x0f_durable_configJ\x04\b\x0f\x10\x10\"\x84\x01\n" +
 	"\x15DeleteFunctionRequest\x12(\n" +
 	"\rfunction_name\x18\x01 \x01(\tH\x00R\ffunctionName\x88\x01\x01\x12!\n" +
 	"\tqualifier\x18\x02 \x01(\tH\x01R\tqualifier\x88\x01\x01B\x10\n" +
@@ -6670,7 +6717,7 @@ func file_postern_lambda_v1_lambda_proto_rawDescGZIP() []byte {
 	return file_postern_lambda_v1_lambda_proto_rawDescData
 }
 
-var file_postern_lambda_v1_lambda_proto_msgTypes = make([]protoimpl.MessageInfo, 89)
+var file_postern_lambda_v1_lambda_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
 var file_postern_lambda_v1_lambda_proto_goTypes = []any{
 	(*Empty)(nil),                                     // 0: postern.lambda.v1.Empty
 	(*CreateFunctionRequest)(nil),                     // 1: postern.lambda.v1.CreateFunctionRequest
@@ -6680,89 +6727,90 @@ var file_postern_lambda_v1_lambda_proto_goTypes = []any{
 	(*Environment)(nil),                               // 5: postern.lambda.v1.Environment
 	(*TracingConfig)(nil),                             // 6: postern.lambda.v1.TracingConfig
 	(*FileSystemConfig)(nil),                          // 7: postern.lambda.v1.FileSystemConfig
-	(*ImageConfig)(nil),                               // 8: postern.lambda.v1.ImageConfig
-	(*EphemeralStorage)(nil),                          // 9: postern.lambda.v1.EphemeralStorage
-	(*SnapStart)(nil),                                 // 10: postern.lambda.v1.SnapStart
-	(*LoggingConfig)(nil),                             // 11: postern.lambda.v1.LoggingConfig
-	(*FunctionConfiguration)(nil),                     // 12: postern.lambda.v1.FunctionConfiguration
-	(*RuntimeVersionConfig)(nil),                      // 13: postern.lambda.v1.RuntimeVersionConfig
-	(*Layer)(nil),                                     // 14: postern.lambda.v1.Layer
-	(*ImageConfigResponse)(nil),                       // 15: postern.lambda.v1.ImageConfigResponse
-	(*GetFunctionRequest)(nil),                        // 16: postern.lambda.v1.GetFunctionRequest
-	(*GetFunctionResponse)(nil),                       // 17: postern.lambda.v1.GetFunctionResponse
-	(*FunctionCodeLocation)(nil),                      // 18: postern.lambda.v1.FunctionCodeLocation
-	(*Concurrency)(nil),                               // 19: postern.lambda.v1.Concurrency
-	(*GetFunctionConfigurationRequest)(nil),           // 20: postern.lambda.v1.GetFunctionConfigurationRequest
-	(*ListFunctionsRequest)(nil),                      // 21: postern.lambda.v1.ListFunctionsRequest
-	(*ListFunctionsResponse)(nil),                     // 22: postern.lambda.v1.ListFunctionsResponse
-	(*UpdateFunctionCodeRequest)(nil),                 // 23: postern.lambda.v1.UpdateFunctionCodeRequest
-	(*UpdateFunctionConfigurationRequest)(nil),        // 24: postern.lambda.v1.UpdateFunctionConfigurationRequest
-	(*DeleteFunctionRequest)(nil),                     // 25: postern.lambda.v1.DeleteFunctionRequest
-	(*InvokeRequest)(nil),                             // 26: postern.lambda.v1.InvokeRequest
-	(*InvokeResponse)(nil),                            // 27: postern.lambda.v1.InvokeResponse
-	(*PublishVersionRequest)(nil),                     // 28: postern.lambda.v1.PublishVersionRequest
-	(*ListVersionsByFunctionRequest)(nil),             // 29: postern.lambda.v1.ListVersionsByFunctionRequest
-	(*ListVersionsByFunctionResponse)(nil),            // 30: postern.lambda.v1.ListVersionsByFunctionResponse
-	(*CreateAliasRequest)(nil),                        // 31: postern.lambda.v1.CreateAliasRequest
-	(*AliasRoutingConfiguration)(nil),                 // 32: postern.lambda.v1.AliasRoutingConfiguration
-	(*AliasConfiguration)(nil),                        // 33: postern.lambda.v1.AliasConfiguration
-	(*GetAliasRequest)(nil),                           // 34: postern.lambda.v1.GetAliasRequest
-	(*UpdateAliasRequest)(nil),                        // 35: postern.lambda.v1.UpdateAliasRequest
-	(*DeleteAliasRequest)(nil),                        // 36: postern.lambda.v1.DeleteAliasRequest
-	(*ListAliasesRequest)(nil),                        // 37: postern.lambda.v1.ListAliasesRequest
-	(*ListAliasesResponse)(nil),                       // 38: postern.lambda.v1.ListAliasesResponse
-	(*AddPermissionRequest)(nil),                      // 39: postern.lambda.v1.AddPermissionRequest
-	(*AddPermissionResponse)(nil),                     // 40: postern.lambda.v1.AddPermissionResponse
-	(*GetPolicyRequest)(nil),                          // 41: postern.lambda.v1.GetPolicyRequest
-	(*GetPolicyResponse)(nil),                         // 42: postern.lambda.v1.GetPolicyResponse
-	(*RemovePermissionRequest)(nil),                   // 43: postern.lambda.v1.RemovePermissionRequest
-	(*TagResourceRequest)(nil),                        // 44: postern.lambda.v1.TagResourceRequest
-	(*UntagResourceRequest)(nil),                      // 45: postern.lambda.v1.UntagResourceRequest
-	(*ListTagsRequest)(nil),                           // 46: postern.lambda.v1.ListTagsRequest
-	(*ListTagsResponse)(nil),                          // 47: postern.lambda.v1.ListTagsResponse
-	(*GetFunctionCodeSigningConfigRequest)(nil),       // 48: postern.lambda.v1.GetFunctionCodeSigningConfigRequest
-	(*GetFunctionCodeSigningConfigResponse)(nil),      // 49: postern.lambda.v1.GetFunctionCodeSigningConfigResponse
-	(*PutFunctionConcurrencyRequest)(nil),             // 50: postern.lambda.v1.PutFunctionConcurrencyRequest
-	(*GetFunctionConcurrencyRequest)(nil),             // 51: postern.lambda.v1.GetFunctionConcurrencyRequest
-	(*DeleteFunctionConcurrencyRequest)(nil),          // 52: postern.lambda.v1.DeleteFunctionConcurrencyRequest
-	(*Cors)(nil),                                      // 53: postern.lambda.v1.Cors
-	(*CreateFunctionUrlConfigRequest)(nil),            // 54: postern.lambda.v1.CreateFunctionUrlConfigRequest
-	(*FunctionUrlConfig)(nil),                         // 55: postern.lambda.v1.FunctionUrlConfig
-	(*GetFunctionUrlConfigRequest)(nil),               // 56: postern.lambda.v1.GetFunctionUrlConfigRequest
-	(*UpdateFunctionUrlConfigRequest)(nil),            // 57: postern.lambda.v1.UpdateFunctionUrlConfigRequest
-	(*DeleteFunctionUrlConfigRequest)(nil),            // 58: postern.lambda.v1.DeleteFunctionUrlConfigRequest
-	(*ListFunctionUrlConfigsRequest)(nil),             // 59: postern.lambda.v1.ListFunctionUrlConfigsRequest
-	(*ListFunctionUrlConfigsResponse)(nil),            // 60: postern.lambda.v1.ListFunctionUrlConfigsResponse
-	(*DestinationConfig)(nil),                         // 61: postern.lambda.v1.DestinationConfig
-	(*Destination)(nil),                               // 62: postern.lambda.v1.Destination
-	(*PutFunctionEventInvokeConfigRequest)(nil),       // 63: postern.lambda.v1.PutFunctionEventInvokeConfigRequest
-	(*UpdateFunctionEventInvokeConfigRequest)(nil),    // 64: postern.lambda.v1.UpdateFunctionEventInvokeConfigRequest
-	(*FunctionEventInvokeConfig)(nil),                 // 65: postern.lambda.v1.FunctionEventInvokeConfig
-	(*GetFunctionEventInvokeConfigRequest)(nil),       // 66: postern.lambda.v1.GetFunctionEventInvokeConfigRequest
-	(*DeleteFunctionEventInvokeConfigRequest)(nil),    // 67: postern.lambda.v1.DeleteFunctionEventInvokeConfigRequest
-	(*ListFunctionEventInvokeConfigsRequest)(nil),     // 68: postern.lambda.v1.ListFunctionEventInvokeConfigsRequest
-	(*ListFunctionEventInvokeConfigsResponse)(nil),    // 69: postern.lambda.v1.ListFunctionEventInvokeConfigsResponse
-	(*PutProvisionedConcurrencyConfigRequest)(nil),    // 70: postern.lambda.v1.PutProvisionedConcurrencyConfigRequest
-	(*ProvisionedConcurrencyConfig)(nil),              // 71: postern.lambda.v1.ProvisionedConcurrencyConfig
-	(*GetProvisionedConcurrencyConfigRequest)(nil),    // 72: postern.lambda.v1.GetProvisionedConcurrencyConfigRequest
-	(*DeleteProvisionedConcurrencyConfigRequest)(nil), // 73: postern.lambda.v1.DeleteProvisionedConcurrencyConfigRequest
-	(*PublishLayerVersionRequest)(nil),                // 74: postern.lambda.v1.PublishLayerVersionRequest
-	(*LayerVersionContentInput)(nil),                  // 75: postern.lambda.v1.LayerVersionContentInput
-	(*LayerVersion)(nil),                              // 76: postern.lambda.v1.LayerVersion
-	(*LayerVersionContentOutput)(nil),                 // 77: postern.lambda.v1.LayerVersionContentOutput
-	(*GetLayerVersionRequest)(nil),                    // 78: postern.lambda.v1.GetLayerVersionRequest
-	(*DeleteLayerVersionRequest)(nil),                 // 79: postern.lambda.v1.DeleteLayerVersionRequest
-	(*ListLayersRequest)(nil),                         // 80: postern.lambda.v1.ListLayersRequest
-	(*LayersListItem)(nil),                            // 81: postern.lambda.v1.LayersListItem
-	(*ListLayersResponse)(nil),                        // 82: postern.lambda.v1.ListLayersResponse
-	(*ListLayerVersionsRequest)(nil),                  // 83: postern.lambda.v1.ListLayerVersionsRequest
-	(*ListLayerVersionsResponse)(nil),                 // 84: postern.lambda.v1.ListLayerVersionsResponse
-	nil,                                               // 85: postern.lambda.v1.Environment.VariablesEntry
-	nil,                                               // 86: postern.lambda.v1.GetFunctionResponse.TagsEntry
-	nil,                                               // 87: postern.lambda.v1.AliasRoutingConfiguration.AdditionalVersionWeightsEntry
-	nil,                                               // 88: postern.lambda.v1.ListTagsResponse.TagsEntry
-	(*v1.StringMap)(nil),                              // 89: postern.aws.v1.StringMap
-	(*v1.StringList)(nil),                             // 90: postern.aws.v1.StringList
+	(*FileSystemConfigs)(nil),                         // 8: postern.lambda.v1.FileSystemConfigs
+	(*ImageConfig)(nil),                               // 9: postern.lambda.v1.ImageConfig
+	(*EphemeralStorage)(nil),                          // 10: postern.lambda.v1.EphemeralStorage
+	(*SnapStart)(nil),                                 // 11: postern.lambda.v1.SnapStart
+	(*LoggingConfig)(nil),                             // 12: postern.lambda.v1.LoggingConfig
+	(*FunctionConfiguration)(nil),                     // 13: postern.lambda.v1.FunctionConfiguration
+	(*RuntimeVersionConfig)(nil),                      // 14: postern.lambda.v1.RuntimeVersionConfig
+	(*Layer)(nil),                                     // 15: postern.lambda.v1.Layer
+	(*ImageConfigResponse)(nil),                       // 16: postern.lambda.v1.ImageConfigResponse
+	(*GetFunctionRequest)(nil),                        // 17: postern.lambda.v1.GetFunctionRequest
+	(*GetFunctionResponse)(nil),                       // 18: postern.lambda.v1.GetFunctionResponse
+	(*FunctionCodeLocation)(nil),                      // 19: postern.lambda.v1.FunctionCodeLocation
+	(*Concurrency)(nil),                               // 20: postern.lambda.v1.Concurrency
+	(*GetFunctionConfigurationRequest)(nil),           // 21: postern.lambda.v1.GetFunctionConfigurationRequest
+	(*ListFunctionsRequest)(nil),                      // 22: postern.lambda.v1.ListFunctionsRequest
+	(*ListFunctionsResponse)(nil),                     // 23: postern.lambda.v1.ListFunctionsResponse
+	(*UpdateFunctionCodeRequest)(nil),                 // 24: postern.lambda.v1.UpdateFunctionCodeRequest
+	(*UpdateFunctionConfigurationRequest)(nil),        // 25: postern.lambda.v1.UpdateFunctionConfigurationRequest
+	(*DeleteFunctionRequest)(nil),                     // 26: postern.lambda.v1.DeleteFunctionRequest
+	(*InvokeRequest)(nil),                             // 27: postern.lambda.v1.InvokeRequest
+	(*InvokeResponse)(nil),                            // 28: postern.lambda.v1.InvokeResponse
+	(*PublishVersionRequest)(nil),                     // 29: postern.lambda.v1.PublishVersionRequest
+	(*ListVersionsByFunctionRequest)(nil),             // 30: postern.lambda.v1.ListVersionsByFunctionRequest
+	(*ListVersionsByFunctionResponse)(nil),            // 31: postern.lambda.v1.ListVersionsByFunctionResponse
+	(*CreateAliasRequest)(nil),                        // 32: postern.lambda.v1.CreateAliasRequest
+	(*AliasRoutingConfiguration)(nil),                 // 33: postern.lambda.v1.AliasRoutingConfiguration
+	(*AliasConfiguration)(nil),                        // 34: postern.lambda.v1.AliasConfiguration
+	(*GetAliasRequest)(nil),                           // 35: postern.lambda.v1.GetAliasRequest
+	(*UpdateAliasRequest)(nil),                        // 36: postern.lambda.v1.UpdateAliasRequest
+	(*DeleteAliasRequest)(nil),                        // 37: postern.lambda.v1.DeleteAliasRequest
+	(*ListAliasesRequest)(nil),                        // 38: postern.lambda.v1.ListAliasesRequest
+	(*ListAliasesResponse)(nil),                       // 39: postern.lambda.v1.ListAliasesResponse
+	(*AddPermissionRequest)(nil),                      // 40: postern.lambda.v1.AddPermissionRequest
+	(*AddPermissionResponse)(nil),                     // 41: postern.lambda.v1.AddPermissionResponse
+	(*GetPolicyRequest)(nil),                          // 42: postern.lambda.v1.GetPolicyRequest
+	(*GetPolicyResponse)(nil),                         // 43: postern.lambda.v1.GetPolicyResponse
+	(*RemovePermissionRequest)(nil),                   // 44: postern.lambda.v1.RemovePermissionRequest
+	(*TagResourceRequest)(nil),                        // 45: postern.lambda.v1.TagResourceRequest
+	(*UntagResourceRequest)(nil),                      // 46: postern.lambda.v1.UntagResourceRequest
+	(*ListTagsRequest)(nil),                           // 47: postern.lambda.v1.ListTagsRequest
+	(*ListTagsResponse)(nil),                          // 48: postern.lambda.v1.ListTagsResponse
+	(*GetFunctionCodeSigningConfigRequest)(nil),       // 49: postern.lambda.v1.GetFunctionCodeSigningConfigRequest
+	(*GetFunctionCodeSigningConfigResponse)(nil),      // 50: postern.lambda.v1.GetFunctionCodeSigningConfigResponse
+	(*PutFunctionConcurrencyRequest)(nil),             // 51: postern.lambda.v1.PutFunctionConcurrencyRequest
+	(*GetFunctionConcurrencyRequest)(nil),             // 52: postern.lambda.v1.GetFunctionConcurrencyRequest
+	(*DeleteFunctionConcurrencyRequest)(nil),          // 53: postern.lambda.v1.DeleteFunctionConcurrencyRequest
+	(*Cors)(nil),                                      // 54: postern.lambda.v1.Cors
+	(*CreateFunctionUrlConfigRequest)(nil),            // 55: postern.lambda.v1.CreateFunctionUrlConfigRequest
+	(*FunctionUrlConfig)(nil),                         // 56: postern.lambda.v1.FunctionUrlConfig
+	(*GetFunctionUrlConfigRequest)(nil),               // 57: postern.lambda.v1.GetFunctionUrlConfigRequest
+	(*UpdateFunctionUrlConfigRequest)(nil),            // 58: postern.lambda.v1.UpdateFunctionUrlConfigRequest
+	(*DeleteFunctionUrlConfigRequest)(nil),            // 59: postern.lambda.v1.DeleteFunctionUrlConfigRequest
+	(*ListFunctionUrlConfigsRequest)(nil),             // 60: postern.lambda.v1.ListFunctionUrlConfigsRequest
+	(*ListFunctionUrlConfigsResponse)(nil),            // 61: postern.lambda.v1.ListFunctionUrlConfigsResponse
+	(*DestinationConfig)(nil),                         // 62: postern.lambda.v1.DestinationConfig
+	(*Destination)(nil),                               // 63: postern.lambda.v1.Destination
+	(*PutFunctionEventInvokeConfigRequest)(nil),       // 64: postern.lambda.v1.PutFunctionEventInvokeConfigRequest
+	(*UpdateFunctionEventInvokeConfigRequest)(nil),    // 65: postern.lambda.v1.UpdateFunctionEventInvokeConfigRequest
+	(*FunctionEventInvokeConfig)(nil),                 // 66: postern.lambda.v1.FunctionEventInvokeConfig
+	(*GetFunctionEventInvokeConfigRequest)(nil),       // 67: postern.lambda.v1.GetFunctionEventInvokeConfigRequest
+	(*DeleteFunctionEventInvokeConfigRequest)(nil),    // 68: postern.lambda.v1.DeleteFunctionEventInvokeConfigRequest
+	(*ListFunctionEventInvokeConfigsRequest)(nil),     // 69: postern.lambda.v1.ListFunctionEventInvokeConfigsRequest
+	(*ListFunctionEventInvokeConfigsResponse)(nil),    // 70: postern.lambda.v1.ListFunctionEventInvokeConfigsResponse
+	(*PutProvisionedConcurrencyConfigRequest)(nil),    // 71: postern.lambda.v1.PutProvisionedConcurrencyConfigRequest
+	(*ProvisionedConcurrencyConfig)(nil),              // 72: postern.lambda.v1.ProvisionedConcurrencyConfig
+	(*GetProvisionedConcurrencyConfigRequest)(nil),    // 73: postern.lambda.v1.GetProvisionedConcurrencyConfigRequest
+	(*DeleteProvisionedConcurrencyConfigRequest)(nil), // 74: postern.lambda.v1.DeleteProvisionedConcurrencyConfigRequest
+	(*PublishLayerVersionRequest)(nil),                // 75: postern.lambda.v1.PublishLayerVersionRequest
+	(*LayerVersionContentInput)(nil),                  // 76: postern.lambda.v1.LayerVersionContentInput
+	(*LayerVersion)(nil),                              // 77: postern.lambda.v1.LayerVersion
+	(*LayerVersionContentOutput)(nil),                 // 78: postern.lambda.v1.LayerVersionContentOutput
+	(*GetLayerVersionRequest)(nil),                    // 79: postern.lambda.v1.GetLayerVersionRequest
+	(*DeleteLayerVersionRequest)(nil),                 // 80: postern.lambda.v1.DeleteLayerVersionRequest
+	(*ListLayersRequest)(nil),                         // 81: postern.lambda.v1.ListLayersRequest
+	(*LayersListItem)(nil),                            // 82: postern.lambda.v1.LayersListItem
+	(*ListLayersResponse)(nil),                        // 83: postern.lambda.v1.ListLayersResponse
+	(*ListLayerVersionsRequest)(nil),                  // 84: postern.lambda.v1.ListLayerVersionsRequest
+	(*ListLayerVersionsResponse)(nil),                 // 85: postern.lambda.v1.ListLayerVersionsResponse
+	nil,                                               // 86: postern.lambda.v1.Environment.VariablesEntry
+	nil,                                               // 87: postern.lambda.v1.GetFunctionResponse.TagsEntry
+	nil,                                               // 88: postern.lambda.v1.AliasRoutingConfiguration.AdditionalVersionWeightsEntry
+	nil,                                               // 89: postern.lambda.v1.ListTagsResponse.TagsEntry
+	(*v1.StringMap)(nil),                              // 90: postern.aws.v1.StringMap
+	(*v1.StringList)(nil),                             // 91: postern.aws.v1.StringList
 }
 var file_postern_lambda_v1_lambda_proto_depIdxs = []int32{
 	2,   // 0: postern.lambda.v1.CreateFunctionRequest.code:type_name -> postern.lambda.v1.FunctionCode
@@ -6770,154 +6818,155 @@ var file_postern_lambda_v1_lambda_proto_depIdxs = []int32{
 	4,   // 2: postern.lambda.v1.CreateFunctionRequest.dead_letter_config:type_name -> postern.lambda.v1.DeadLetterConfig
 	5,   // 3: postern.lambda.v1.CreateFunctionRequest.environment:type_name -> postern.lambda.v1.Environment
 	6,   // 4: postern.lambda.v1.CreateFunctionRequest.tracing_config:type_name -> postern.lambda.v1.TracingConfig
-	89,  // 5: postern.lambda.v1.CreateFunctionRequest.tags:type_name -> postern.aws.v1.StringMap
+	90,  // 5: postern.lambda.v1.CreateFunctionRequest.tags:type_name -> postern.aws.v1.StringMap
 	7,   // 6: postern.lambda.v1.CreateFunctionRequest.file_system_configs:type_name -> postern.lambda.v1.FileSystemConfig
-	8,   // 7: postern.lambda.v1.CreateFunctionRequest.image_config:type_name -> postern.lambda.v1.ImageConfig
-	9,   // 8: postern.lambda.v1.CreateFunctionRequest.ephemeral_storage:type_name -> postern.lambda.v1.EphemeralStorage
-	10,  // 9: postern.lambda.v1.CreateFunctionRequest.snap_start:type_name -> postern.lambda.v1.SnapStart
-	11,  // 10: postern.lambda.v1.CreateFunctionRequest.logging_config:type_name -> postern.lambda.v1.LoggingConfig
-	85,  // 11: postern.lambda.v1.Environment.variables:type_name -> postern.lambda.v1.Environment.VariablesEntry
-	3,   // 12: postern.lambda.v1.FunctionConfiguration.vpc_config:type_name -> postern.lambda.v1.VpcConfig
-	4,   // 13: postern.lambda.v1.FunctionConfiguration.dead_letter_config:type_name -> postern.lambda.v1.DeadLetterConfig
-	5,   // 14: postern.lambda.v1.FunctionConfiguration.environment:type_name -> postern.lambda.v1.Environment
-	6,   // 15: postern.lambda.v1.FunctionConfiguration.tracing_config:type_name -> postern.lambda.v1.TracingConfig
-	14,  // 16: postern.lambda.v1.FunctionConfiguration.layers:type_name -> postern.lambda.v1.Layer
-	7,   // 17: postern.lambda.v1.FunctionConfiguration.file_system_configs:type_name -> postern.lambda.v1.FileSystemConfig
-	15,  // 18: postern.lambda.v1.FunctionConfiguration.image_config_response:type_name -> postern.lambda.v1.ImageConfigResponse
-	9,   // 19: postern.lambda.v1.FunctionConfiguration.ephemeral_storage:type_name -> postern.lambda.v1.EphemeralStorage
-	10,  // 20: postern.lambda.v1.FunctionConfiguration.snap_start:type_name -> postern.lambda.v1.SnapStart
-	11,  // 21: postern.lambda.v1.FunctionConfiguration.logging_config:type_name -> postern.lambda.v1.LoggingConfig
-	13,  // 22: postern.lambda.v1.FunctionConfiguration.runtime_version_config:type_name -> postern.lambda.v1.RuntimeVersionConfig
-	8,   // 23: postern.lambda.v1.ImageConfigResponse.image_config:type_name -> postern.lambda.v1.ImageConfig
-	12,  // 24: postern.lambda.v1.GetFunctionResponse.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
-	18,  // 25: postern.lambda.v1.GetFunctionResponse.code:type_name -> postern.lambda.v1.FunctionCodeLocation
-	86,  // 26: postern.lambda.v1.GetFunctionResponse.tags:type_name -> postern.lambda.v1.GetFunctionResponse.TagsEntry
-	19,  // 27: postern.lambda.v1.GetFunctionResponse.concurrency:type_name -> postern.lambda.v1.Concurrency
-	12,  // 28: postern.lambda.v1.ListFunctionsResponse.functions:type_name -> postern.lambda.v1.FunctionConfiguration
-	3,   // 29: postern.lambda.v1.UpdateFunctionConfigurationRequest.vpc_config:type_name -> postern.lambda.v1.VpcConfig
-	5,   // 30: postern.lambda.v1.UpdateFunctionConfigurationRequest.environment:type_name -> postern.lambda.v1.Environment
-	4,   // 31: postern.lambda.v1.UpdateFunctionConfigurationRequest.dead_letter_config:type_name -> postern.lambda.v1.DeadLetterConfig
-	6,   // 32: postern.lambda.v1.UpdateFunctionConfigurationRequest.tracing_config:type_name -> postern.lambda.v1.TracingConfig
-	90,  // 33: postern.lambda.v1.UpdateFunctionConfigurationRequest.layers:type_name -> postern.aws.v1.StringList
-	7,   // 34: postern.lambda.v1.UpdateFunctionConfigurationRequest.file_system_configs:type_name -> postern.lambda.v1.FileSystemConfig
-	8,   // 35: postern.lambda.v1.UpdateFunctionConfigurationRequest.image_config:type_name -> postern.lambda.v1.ImageConfig
-	9,   // 36: postern.lambda.v1.UpdateFunctionConfigurationRequest.ephemeral_storage:type_name -> postern.lambda.v1.EphemeralStorage
-	10,  // 37: postern.lambda.v1.UpdateFunctionConfigurationRequest.snap_start:type_name -> postern.lambda.v1.SnapStart
-	11,  // 38: postern.lambda.v1.UpdateFunctionConfigurationRequest.logging_config:type_name -> postern.lambda.v1.LoggingConfig
-	12,  // 39: postern.lambda.v1.ListVersionsByFunctionResponse.versions:type_name -> postern.lambda.v1.FunctionConfiguration
-	32,  // 40: postern.lambda.v1.CreateAliasRequest.routing_config:type_name -> postern.lambda.v1.AliasRoutingConfiguration
-	87,  // 41: postern.lambda.v1.AliasRoutingConfiguration.additional_version_weights:type_name -> postern.lambda.v1.AliasRoutingConfiguration.AdditionalVersionWeightsEntry
-	32,  // 42: postern.lambda.v1.AliasConfiguration.routing_config:type_name -> postern.lambda.v1.AliasRoutingConfiguration
-	32,  // 43: postern.lambda.v1.UpdateAliasRequest.routing_config:type_name -> postern.lambda.v1.AliasRoutingConfiguration
-	33,  // 44: postern.lambda.v1.ListAliasesResponse.aliases:type_name -> postern.lambda.v1.AliasConfiguration
-	89,  // 45: postern.lambda.v1.TagResourceRequest.tags:type_name -> postern.aws.v1.StringMap
-	88,  // 46: postern.lambda.v1.ListTagsResponse.tags:type_name -> postern.lambda.v1.ListTagsResponse.TagsEntry
-	53,  // 47: postern.lambda.v1.CreateFunctionUrlConfigRequest.cors:type_name -> postern.lambda.v1.Cors
-	53,  // 48: postern.lambda.v1.FunctionUrlConfig.cors:type_name -> postern.lambda.v1.Cors
-	53,  // 49: postern.lambda.v1.UpdateFunctionUrlConfigRequest.cors:type_name -> postern.lambda.v1.Cors
-	55,  // 50: postern.lambda.v1.ListFunctionUrlConfigsResponse.function_url_configs:type_name -> postern.lambda.v1.FunctionUrlConfig
-	62,  // 51: postern.lambda.v1.DestinationConfig.on_success:type_name -> postern.lambda.v1.Destination
-	62,  // 52: postern.lambda.v1.DestinationConfig.on_failure:type_name -> postern.lambda.v1.Destination
-	61,  // 53: postern.lambda.v1.PutFunctionEventInvokeConfigRequest.destination_config:type_name -> postern.lambda.v1.DestinationConfig
-	61,  // 54: postern.lambda.v1.UpdateFunctionEventInvokeConfigRequest.destination_config:type_name -> postern.lambda.v1.DestinationConfig
-	61,  // 55: postern.lambda.v1.FunctionEventInvokeConfig.destination_config:type_name -> postern.lambda.v1.DestinationConfig
-	65,  // 56: postern.lambda.v1.ListFunctionEventInvokeConfigsResponse.function_event_invoke_configs:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
-	75,  // 57: postern.lambda.v1.PublishLayerVersionRequest.content:type_name -> postern.lambda.v1.LayerVersionContentInput
-	77,  // 58: postern.lambda.v1.LayerVersion.content:type_name -> postern.lambda.v1.LayerVersionContentOutput
-	76,  // 59: postern.lambda.v1.LayersListItem.latest_matching_version:type_name -> postern.lambda.v1.LayerVersion
-	81,  // 60: postern.lambda.v1.ListLayersResponse.layers:type_name -> postern.lambda.v1.LayersListItem
-	76,  // 61: postern.lambda.v1.ListLayerVersionsResponse.layer_versions:type_name -> postern.lambda.v1.LayerVersion
-	1,   // 62: postern.lambda.v1.Lambda.CreateFunction:input_type -> postern.lambda.v1.CreateFunctionRequest
-	16,  // 63: postern.lambda.v1.Lambda.GetFunction:input_type -> postern.lambda.v1.GetFunctionRequest
-	20,  // 64: postern.lambda.v1.Lambda.GetFunctionConfiguration:input_type -> postern.lambda.v1.GetFunctionConfigurationRequest
-	21,  // 65: postern.lambda.v1.Lambda.ListFunctions:input_type -> postern.lambda.v1.ListFunctionsRequest
-	23,  // 66: postern.lambda.v1.Lambda.UpdateFunctionCode:input_type -> postern.lambda.v1.UpdateFunctionCodeRequest
-	24,  // 67: postern.lambda.v1.Lambda.UpdateFunctionConfiguration:input_type -> postern.lambda.v1.UpdateFunctionConfigurationRequest
-	25,  // 68: postern.lambda.v1.Lambda.DeleteFunction:input_type -> postern.lambda.v1.DeleteFunctionRequest
-	26,  // 69: postern.lambda.v1.Lambda.Invoke:input_type -> postern.lambda.v1.InvokeRequest
-	28,  // 70: postern.lambda.v1.Lambda.PublishVersion:input_type -> postern.lambda.v1.PublishVersionRequest
-	29,  // 71: postern.lambda.v1.Lambda.ListVersionsByFunction:input_type -> postern.lambda.v1.ListVersionsByFunctionRequest
-	31,  // 72: postern.lambda.v1.Lambda.CreateAlias:input_type -> postern.lambda.v1.CreateAliasRequest
-	34,  // 73: postern.lambda.v1.Lambda.GetAlias:input_type -> postern.lambda.v1.GetAliasRequest
-	35,  // 74: postern.lambda.v1.Lambda.UpdateAlias:input_type -> postern.lambda.v1.UpdateAliasRequest
-	36,  // 75: postern.lambda.v1.Lambda.DeleteAlias:input_type -> postern.lambda.v1.DeleteAliasRequest
-	37,  // 76: postern.lambda.v1.Lambda.ListAliases:input_type -> postern.lambda.v1.ListAliasesRequest
-	39,  // 77: postern.lambda.v1.Lambda.AddPermission:input_type -> postern.lambda.v1.AddPermissionRequest
-	41,  // 78: postern.lambda.v1.Lambda.GetPolicy:input_type -> postern.lambda.v1.GetPolicyRequest
-	43,  // 79: postern.lambda.v1.Lambda.RemovePermission:input_type -> postern.lambda.v1.RemovePermissionRequest
-	44,  // 80: postern.lambda.v1.Lambda.TagResource:input_type -> postern.lambda.v1.TagResourceRequest
-	45,  // 81: postern.lambda.v1.Lambda.UntagResource:input_type -> postern.lambda.v1.UntagResourceRequest
-	46,  // 82: postern.lambda.v1.Lambda.ListTags:input_type -> postern.lambda.v1.ListTagsRequest
-	48,  // 83: postern.lambda.v1.Lambda.GetFunctionCodeSigningConfig:input_type -> postern.lambda.v1.GetFunctionCodeSigningConfigRequest
-	50,  // 84: postern.lambda.v1.Lambda.PutFunctionConcurrency:input_type -> postern.lambda.v1.PutFunctionConcurrencyRequest
-	51,  // 85: postern.lambda.v1.Lambda.GetFunctionConcurrency:input_type -> postern.lambda.v1.GetFunctionConcurrencyRequest
-	52,  // 86: postern.lambda.v1.Lambda.DeleteFunctionConcurrency:input_type -> postern.lambda.v1.DeleteFunctionConcurrencyRequest
-	54,  // 87: postern.lambda.v1.Lambda.CreateFunctionUrlConfig:input_type -> postern.lambda.v1.CreateFunctionUrlConfigRequest
-	56,  // 88: postern.lambda.v1.Lambda.GetFunctionUrlConfig:input_type -> postern.lambda.v1.GetFunctionUrlConfigRequest
-	57,  // 89: postern.lambda.v1.Lambda.UpdateFunctionUrlConfig:input_type -> postern.lambda.v1.UpdateFunctionUrlConfigRequest
-	58,  // 90: postern.lambda.v1.Lambda.DeleteFunctionUrlConfig:input_type -> postern.lambda.v1.DeleteFunctionUrlConfigRequest
-	59,  // 91: postern.lambda.v1.Lambda.ListFunctionUrlConfigs:input_type -> postern.lambda.v1.ListFunctionUrlConfigsRequest
-	63,  // 92: postern.lambda.v1.Lambda.PutFunctionEventInvokeConfig:input_type -> postern.lambda.v1.PutFunctionEventInvokeConfigRequest
-	64,  // 93: postern.lambda.v1.Lambda.UpdateFunctionEventInvokeConfig:input_type -> postern.lambda.v1.UpdateFunctionEventInvokeConfigRequest
-	66,  // 94: postern.lambda.v1.Lambda.GetFunctionEventInvokeConfig:input_type -> postern.lambda.v1.GetFunctionEventInvokeConfigRequest
-	67,  // 95: postern.lambda.v1.Lambda.DeleteFunctionEventInvokeConfig:input_type -> postern.lambda.v1.DeleteFunctionEventInvokeConfigRequest
-	68,  // 96: postern.lambda.v1.Lambda.ListFunctionEventInvokeConfigs:input_type -> postern.lambda.v1.ListFunctionEventInvokeConfigsRequest
-	70,  // 97: postern.lambda.v1.Lambda.PutProvisionedConcurrencyConfig:input_type -> postern.lambda.v1.PutProvisionedConcurrencyConfigRequest
-	72,  // 98: postern.lambda.v1.Lambda.GetProvisionedConcurrencyConfig:input_type -> postern.lambda.v1.GetProvisionedConcurrencyConfigRequest
-	73,  // 99: postern.lambda.v1.Lambda.DeleteProvisionedConcurrencyConfig:input_type -> postern.lambda.v1.DeleteProvisionedConcurrencyConfigRequest
-	74,  // 100: postern.lambda.v1.Lambda.PublishLayerVersion:input_type -> postern.lambda.v1.PublishLayerVersionRequest
-	78,  // 101: postern.lambda.v1.Lambda.GetLayerVersion:input_type -> postern.lambda.v1.GetLayerVersionRequest
-	79,  // 102: postern.lambda.v1.Lambda.DeleteLayerVersion:input_type -> postern.lambda.v1.DeleteLayerVersionRequest
-	80,  // 103: postern.lambda.v1.Lambda.ListLayers:input_type -> postern.lambda.v1.ListLayersRequest
-	83,  // 104: postern.lambda.v1.Lambda.ListLayerVersions:input_type -> postern.lambda.v1.ListLayerVersionsRequest
-	12,  // 105: postern.lambda.v1.Lambda.CreateFunction:output_type -> postern.lambda.v1.FunctionConfiguration
-	17,  // 106: postern.lambda.v1.Lambda.GetFunction:output_type -> postern.lambda.v1.GetFunctionResponse
-	12,  // 107: postern.lambda.v1.Lambda.GetFunctionConfiguration:output_type -> postern.lambda.v1.FunctionConfiguration
-	22,  // 108: postern.lambda.v1.Lambda.ListFunctions:output_type -> postern.lambda.v1.ListFunctionsResponse
-	12,  // 109: postern.lambda.v1.Lambda.UpdateFunctionCode:output_type -> postern.lambda.v1.FunctionConfiguration
-	12,  // 110: postern.lambda.v1.Lambda.UpdateFunctionConfiguration:output_type -> postern.lambda.v1.FunctionConfiguration
-	0,   // 111: postern.lambda.v1.Lambda.DeleteFunction:output_type -> postern.lambda.v1.Empty
-	27,  // 112: postern.lambda.v1.Lambda.Invoke:output_type -> postern.lambda.v1.InvokeResponse
-	12,  // 113: postern.lambda.v1.Lambda.PublishVersion:output_type -> postern.lambda.v1.FunctionConfiguration
-	30,  // 114: postern.lambda.v1.Lambda.ListVersionsByFunction:output_type -> postern.lambda.v1.ListVersionsByFunctionResponse
-	33,  // 115: postern.lambda.v1.Lambda.CreateAlias:output_type -> postern.lambda.v1.AliasConfiguration
-	33,  // 116: postern.lambda.v1.Lambda.GetAlias:output_type -> postern.lambda.v1.AliasConfiguration
-	33,  // 117: postern.lambda.v1.Lambda.UpdateAlias:output_type -> postern.lambda.v1.AliasConfiguration
-	0,   // 118: postern.lambda.v1.Lambda.DeleteAlias:output_type -> postern.lambda.v1.Empty
-	38,  // 119: postern.lambda.v1.Lambda.ListAliases:output_type -> postern.lambda.v1.ListAliasesResponse
-	40,  // 120: postern.lambda.v1.Lambda.AddPermission:output_type -> postern.lambda.v1.AddPermissionResponse
-	42,  // 121: postern.lambda.v1.Lambda.GetPolicy:output_type -> postern.lambda.v1.GetPolicyResponse
-	0,   // 122: postern.lambda.v1.Lambda.RemovePermission:output_type -> postern.lambda.v1.Empty
-	0,   // 123: postern.lambda.v1.Lambda.TagResource:output_type -> postern.lambda.v1.Empty
-	0,   // 124: postern.lambda.v1.Lambda.UntagResource:output_type -> postern.lambda.v1.Empty
-	47,  // 125: postern.lambda.v1.Lambda.ListTags:output_type -> postern.lambda.v1.ListTagsResponse
-	49,  // 126: postern.lambda.v1.Lambda.GetFunctionCodeSigningConfig:output_type -> postern.lambda.v1.GetFunctionCodeSigningConfigResponse
-	19,  // 127: postern.lambda.v1.Lambda.PutFunctionConcurrency:output_type -> postern.lambda.v1.Concurrency
-	19,  // 128: postern.lambda.v1.Lambda.GetFunctionConcurrency:output_type -> postern.lambda.v1.Concurrency
-	0,   // 129: postern.lambda.v1.Lambda.DeleteFunctionConcurrency:output_type -> postern.lambda.v1.Empty
-	55,  // 130: postern.lambda.v1.Lambda.CreateFunctionUrlConfig:output_type -> postern.lambda.v1.FunctionUrlConfig
-	55,  // 131: postern.lambda.v1.Lambda.GetFunctionUrlConfig:output_type -> postern.lambda.v1.FunctionUrlConfig
-	55,  // 132: postern.lambda.v1.Lambda.UpdateFunctionUrlConfig:output_type -> postern.lambda.v1.FunctionUrlConfig
-	0,   // 133: postern.lambda.v1.Lambda.DeleteFunctionUrlConfig:output_type -> postern.lambda.v1.Empty
-	60,  // 134: postern.lambda.v1.Lambda.ListFunctionUrlConfigs:output_type -> postern.lambda.v1.ListFunctionUrlConfigsResponse
-	65,  // 135: postern.lambda.v1.Lambda.PutFunctionEventInvokeConfig:output_type -> postern.lambda.v1.FunctionEventInvokeConfig
-	65,  // 136: postern.lambda.v1.Lambda.UpdateFunctionEventInvokeConfig:output_type -> postern.lambda.v1.FunctionEventInvokeConfig
-	65,  // 137: postern.lambda.v1.Lambda.GetFunctionEventInvokeConfig:output_type -> postern.lambda.v1.FunctionEventInvokeConfig
-	0,   // 138: postern.lambda.v1.Lambda.DeleteFunctionEventInvokeConfig:output_type -> postern.lambda.v1.Empty
-	69,  // 139: postern.lambda.v1.Lambda.ListFunctionEventInvokeConfigs:output_type -> postern.lambda.v1.ListFunctionEventInvokeConfigsResponse
-	71,  // 140: postern.lambda.v1.Lambda.PutProvisionedConcurrencyConfig:output_type -> postern.lambda.v1.ProvisionedConcurrencyConfig
-	71,  // 141: postern.lambda.v1.Lambda.GetProvisionedConcurrencyConfig:output_type -> postern.lambda.v1.ProvisionedConcurrencyConfig
-	0,   // 142: postern.lambda.v1.Lambda.DeleteProvisionedConcurrencyConfig:output_type -> postern.lambda.v1.Empty
-	76,  // 143: postern.lambda.v1.Lambda.PublishLayerVersion:output_type -> postern.lambda.v1.LayerVersion
-	76,  // 144: postern.lambda.v1.Lambda.GetLayerVersion:output_type -> postern.lambda.v1.LayerVersion
-	0,   // 145: postern.lambda.v1.Lambda.DeleteLayerVersion:output_type -> postern.lambda.v1.Empty
-	82,  // 146: postern.lambda.v1.Lambda.ListLayers:output_type -> postern.lambda.v1.ListLayersResponse
-	84,  // 147: postern.lambda.v1.Lambda.ListLayerVersions:output_type -> postern.lambda.v1.ListLayerVersionsResponse
-	105, // [105:148] is the sub-list for method output_type
-	62,  // [62:105] is the sub-list for method input_type
-	62,  // [62:62] is the sub-list for extension type_name
-	62,  // [62:62] is the sub-list for extension extendee
-	0,   // [0:62] is the sub-list for field type_name
+	9,   // 7: postern.lambda.v1.CreateFunctionRequest.image_config:type_name -> postern.lambda.v1.ImageConfig
+	10,  // 8: postern.lambda.v1.CreateFunctionRequest.ephemeral_storage:type_name -> postern.lambda.v1.EphemeralStorage
+	11,  // 9: postern.lambda.v1.CreateFunctionRequest.snap_start:type_name -> postern.lambda.v1.SnapStart
+	12,  // 10: postern.lambda.v1.CreateFunctionRequest.logging_config:type_name -> postern.lambda.v1.LoggingConfig
+	86,  // 11: postern.lambda.v1.Environment.variables:type_name -> postern.lambda.v1.Environment.VariablesEntry
+	7,   // 12: postern.lambda.v1.FileSystemConfigs.values:type_name -> postern.lambda.v1.FileSystemConfig
+	3,   // 13: postern.lambda.v1.FunctionConfiguration.vpc_config:type_name -> postern.lambda.v1.VpcConfig
+	4,   // 14: postern.lambda.v1.FunctionConfiguration.dead_letter_config:type_name -> postern.lambda.v1.DeadLetterConfig
+	5,   // 15: postern.lambda.v1.FunctionConfiguration.environment:type_name -> postern.lambda.v1.Environment
+	6,   // 16: postern.lambda.v1.FunctionConfiguration.tracing_config:type_name -> postern.lambda.v1.TracingConfig
+	15,  // 17: postern.lambda.v1.FunctionConfiguration.layers:type_name -> postern.lambda.v1.Layer
+	7,   // 18: postern.lambda.v1.FunctionConfiguration.file_system_configs:type_name -> postern.lambda.v1.FileSystemConfig
+	16,  // 19: postern.lambda.v1.FunctionConfiguration.image_config_response:type_name -> postern.lambda.v1.ImageConfigResponse
+	10,  // 20: postern.lambda.v1.FunctionConfiguration.ephemeral_storage:type_name -> postern.lambda.v1.EphemeralStorage
+	11,  // 21: postern.lambda.v1.FunctionConfiguration.snap_start:type_name -> postern.lambda.v1.SnapStart
+	12,  // 22: postern.lambda.v1.FunctionConfiguration.logging_config:type_name -> postern.lambda.v1.LoggingConfig
+	14,  // 23: postern.lambda.v1.FunctionConfiguration.runtime_version_config:type_name -> postern.lambda.v1.RuntimeVersionConfig
+	9,   // 24: postern.lambda.v1.ImageConfigResponse.image_config:type_name -> postern.lambda.v1.ImageConfig
+	13,  // 25: postern.lambda.v1.GetFunctionResponse.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
+	19,  // 26: postern.lambda.v1.GetFunctionResponse.code:type_name -> postern.lambda.v1.FunctionCodeLocation
+	87,  // 27: postern.lambda.v1.GetFunctionResponse.tags:type_name -> postern.lambda.v1.GetFunctionResponse.TagsEntry
+	20,  // 28: postern.lambda.v1.GetFunctionResponse.concurrency:type_name -> postern.lambda.v1.Concurrency
+	13,  // 29: postern.lambda.v1.ListFunctionsResponse.functions:type_name -> postern.lambda.v1.FunctionConfiguration
+	3,   // 30: postern.lambda.v1.UpdateFunctionConfigurationRequest.vpc_config:type_name -> postern.lambda.v1.VpcConfig
+	5,   // 31: postern.lambda.v1.UpdateFunctionConfigurationRequest.environment:type_name -> postern.lambda.v1.Environment
+	4,   // 32: postern.lambda.v1.UpdateFunctionConfigurationRequest.dead_letter_config:type_name -> postern.lambda.v1.DeadLetterConfig
+	6,   // 33: postern.lambda.v1.UpdateFunctionConfigurationRequest.tracing_config:type_name -> postern.lambda.v1.TracingConfig
+	91,  // 34: postern.lambda.v1.UpdateFunctionConfigurationRequest.layers:type_name -> postern.aws.v1.StringList
+	8,   // 35: postern.lambda.v1.UpdateFunctionConfigurationRequest.file_system_configs:type_name -> postern.lambda.v1.FileSystemConfigs
+	9,   // 36: postern.lambda.v1.UpdateFunctionConfigurationRequest.image_config:type_name -> postern.lambda.v1.ImageConfig
+	10,  // 37: postern.lambda.v1.UpdateFunctionConfigurationRequest.ephemeral_storage:type_name -> postern.lambda.v1.EphemeralStorage
+	11,  // 38: postern.lambda.v1.UpdateFunctionConfigurationRequest.snap_start:type_name -> postern.lambda.v1.SnapStart
+	12,  // 39: postern.lambda.v1.UpdateFunctionConfigurationRequest.logging_config:type_name -> postern.lambda.v1.LoggingConfig
+	13,  // 40: postern.lambda.v1.ListVersionsByFunctionResponse.versions:type_name -> postern.lambda.v1.FunctionConfiguration
+	33,  // 41: postern.lambda.v1.CreateAliasRequest.routing_config:type_name -> postern.lambda.v1.AliasRoutingConfiguration
+	88,  // 42: postern.lambda.v1.AliasRoutingConfiguration.additional_version_weights:type_name -> postern.lambda.v1.AliasRoutingConfiguration.AdditionalVersionWeightsEntry
+	33,  // 43: postern.lambda.v1.AliasConfiguration.routing_config:type_name -> postern.lambda.v1.AliasRoutingConfiguration
+	33,  // 44: postern.lambda.v1.UpdateAliasRequest.routing_config:type_name -> postern.lambda.v1.AliasRoutingConfiguration
+	34,  // 45: postern.lambda.v1.ListAliasesResponse.aliases:type_name -> postern.lambda.v1.AliasConfiguration
+	90,  // 46: postern.lambda.v1.TagResourceRequest.tags:type_name -> postern.aws.v1.StringMap
+	89,  // 47: postern.lambda.v1.ListTagsResponse.tags:type_name -> postern.lambda.v1.ListTagsResponse.TagsEntry
+	54,  // 48: postern.lambda.v1.CreateFunctionUrlConfigRequest.cors:type_name -> postern.lambda.v1.Cors
+	54,  // 49: postern.lambda.v1.FunctionUrlConfig.cors:type_name -> postern.lambda.v1.Cors
+	54,  // 50: postern.lambda.v1.UpdateFunctionUrlConfigRequest.cors:type_name -> postern.lambda.v1.Cors
+	56,  // 51: postern.lambda.v1.ListFunctionUrlConfigsResponse.function_url_configs:type_name -> postern.lambda.v1.FunctionUrlConfig
+	63,  // 52: postern.lambda.v1.DestinationConfig.on_success:type_name -> postern.lambda.v1.Destination
+	63,  // 53: postern.lambda.v1.DestinationConfig.on_failure:type_name -> postern.lambda.v1.Destination
+	62,  // 54: postern.lambda.v1.PutFunctionEventInvokeConfigRequest.destination_config:type_name -> postern.lambda.v1.DestinationConfig
+	62,  // 55: postern.lambda.v1.UpdateFunctionEventInvokeConfigRequest.destination_config:type_name -> postern.lambda.v1.DestinationConfig
+	62,  // 56: postern.lambda.v1.FunctionEventInvokeConfig.destination_config:type_name -> postern.lambda.v1.DestinationConfig
+	66,  // 57: postern.lambda.v1.ListFunctionEventInvokeConfigsResponse.function_event_invoke_configs:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
+	76,  // 58: postern.lambda.v1.PublishLayerVersionRequest.content:type_name -> postern.lambda.v1.LayerVersionContentInput
+	78,  // 59: postern.lambda.v1.LayerVersion.content:type_name -> postern.lambda.v1.LayerVersionContentOutput
+	77,  // 60: postern.lambda.v1.LayersListItem.latest_matching_version:type_name -> postern.lambda.v1.LayerVersion
+	82,  // 61: postern.lambda.v1.ListLayersResponse.layers:type_name -> postern.lambda.v1.LayersListItem
+	77,  // 62: postern.lambda.v1.ListLayerVersionsResponse.layer_versions:type_name -> postern.lambda.v1.LayerVersion
+	1,   // 63: postern.lambda.v1.Lambda.CreateFunction:input_type -> postern.lambda.v1.CreateFunctionRequest
+	17,  // 64: postern.lambda.v1.Lambda.GetFunction:input_type -> postern.lambda.v1.GetFunctionRequest
+	21,  // 65: postern.lambda.v1.Lambda.GetFunctionConfiguration:input_type -> postern.lambda.v1.GetFunctionConfigurationRequest
+	22,  // 66: postern.lambda.v1.Lambda.ListFunctions:input_type -> postern.lambda.v1.ListFunctionsRequest
+	24,  // 67: postern.lambda.v1.Lambda.UpdateFunctionCode:input_type -> postern.lambda.v1.UpdateFunctionCodeRequest
+	25,  // 68: postern.lambda.v1.Lambda.UpdateFunctionConfiguration:input_type -> postern.lambda.v1.UpdateFunctionConfigurationRequest
+	26,  // 69: postern.lambda.v1.Lambda.DeleteFunction:input_type -> postern.lambda.v1.DeleteFunctionRequest
+	27,  // 70: postern.lambda.v1.Lambda.Invoke:input_type -> postern.lambda.v1.InvokeRequest
+	29,  // 71: postern.lambda.v1.Lambda.PublishVersion:input_type -> postern.lambda.v1.PublishVersionRequest
+	30,  // 72: postern.lambda.v1.Lambda.ListVersionsByFunction:input_type -> postern.lambda.v1.ListVersionsByFunctionRequest
+	32,  // 73: postern.lambda.v1.Lambda.CreateAlias:input_type -> postern.lambda.v1.CreateAliasRequest
+	35,  // 74: postern.lambda.v1.Lambda.GetAlias:input_type -> postern.lambda.v1.GetAliasRequest
+	36,  // 75: postern.lambda.v1.Lambda.UpdateAlias:input_type -> postern.lambda.v1.UpdateAliasRequest
+	37,  // 76: postern.lambda.v1.Lambda.DeleteAlias:input_type -> postern.lambda.v1.DeleteAliasRequest
+	38,  // 77: postern.lambda.v1.Lambda.ListAliases:input_type -> postern.lambda.v1.ListAliasesRequest
+	40,  // 78: postern.lambda.v1.Lambda.AddPermission:input_type -> postern.lambda.v1.AddPermissionRequest
+	42,  // 79: postern.lambda.v1.Lambda.GetPolicy:input_type -> postern.lambda.v1.GetPolicyRequest
+	44,  // 80: postern.lambda.v1.Lambda.RemovePermission:input_type -> postern.lambda.v1.RemovePermissionRequest
+	45,  // 81: postern.lambda.v1.Lambda.TagResource:input_type -> postern.lambda.v1.TagResourceRequest
+	46,  // 82: postern.lambda.v1.Lambda.UntagResource:input_type -> postern.lambda.v1.UntagResourceRequest
+	47,  // 83: postern.lambda.v1.Lambda.ListTags:input_type -> postern.lambda.v1.ListTagsRequest
+	49,  // 84: postern.lambda.v1.Lambda.GetFunctionCodeSigningConfig:input_type -> postern.lambda.v1.GetFunctionCodeSigningConfigRequest
+	51,  // 85: postern.lambda.v1.Lambda.PutFunctionConcurrency:input_type -> postern.lambda.v1.PutFunctionConcurrencyRequest
+	52,  // 86: postern.lambda.v1.Lambda.GetFunctionConcurrency:input_type -> postern.lambda.v1.GetFunctionConcurrencyRequest
+	53,  // 87: postern.lambda.v1.Lambda.DeleteFunctionConcurrency:input_type -> postern.lambda.v1.DeleteFunctionConcurrencyRequest
+	55,  // 88: postern.lambda.v1.Lambda.CreateFunctionUrlConfig:input_type -> postern.lambda.v1.CreateFunctionUrlConfigRequest
+	57,  // 89: postern.lambda.v1.Lambda.GetFunctionUrlConfig:input_type -> postern.lambda.v1.GetFunctionUrlConfigRequest
+	58,  // 90: postern.lambda.v1.Lambda.UpdateFunctionUrlConfig:input_type -> postern.lambda.v1.UpdateFunctionUrlConfigRequest
+	59,  // 91: postern.lambda.v1.Lambda.DeleteFunctionUrlConfig:input_type -> postern.lambda.v1.DeleteFunctionUrlConfigRequest
+	60,  // 92: postern.lambda.v1.Lambda.ListFunctionUrlConfigs:input_type -> postern.lambda.v1.ListFunctionUrlConfigsRequest
+	64,  // 93: postern.lambda.v1.Lambda.PutFunctionEventInvokeConfig:input_type -> postern.lambda.v1.PutFunctionEventInvokeConfigRequest
+	65,  // 94: postern.lambda.v1.Lambda.UpdateFunctionEventInvokeConfig:input_type -> postern.lambda.v1.UpdateFunctionEventInvokeConfigRequest
+	67,  // 95: postern.lambda.v1.Lambda.GetFunctionEventInvokeConfig:input_type -> postern.lambda.v1.GetFunctionEventInvokeConfigRequest
+	68,  // 96: postern.lambda.v1.Lambda.DeleteFunctionEventInvokeConfig:input_type -> postern.lambda.v1.DeleteFunctionEventInvokeConfigRequest
+	69,  // 97: postern.lambda.v1.Lambda.ListFunctionEventInvokeConfigs:input_type -> postern.lambda.v1.ListFunctionEventInvokeConfigsRequest
+	71,  // 98: postern.lambda.v1.Lambda.PutProvisionedConcurrencyConfig:input_type -> postern.lambda.v1.PutProvisionedConcurrencyConfigRequest
+	73,  // 99: postern.lambda.v1.Lambda.GetProvisionedConcurrencyConfig:input_type -> postern.lambda.v1.GetProvisionedConcurrencyConfigRequest
+	74,  // 100: postern.lambda.v1.Lambda.DeleteProvisionedConcurrencyConfig:input_type -> postern.lambda.v1.DeleteProvisionedConcurrencyConfigRequest
+	75,  // 101: postern.lambda.v1.Lambda.PublishLayerVersion:input_type -> postern.lambda.v1.PublishLayerVersionRequest
+	79,  // 102: postern.lambda.v1.Lambda.GetLayerVersion:input_type -> postern.lambda.v1.GetLayerVersionRequest
+	80,  // 103: postern.lambda.v1.Lambda.DeleteLayerVersion:input_type -> postern.lambda.v1.DeleteLayerVersionRequest
+	81,  // 104: postern.lambda.v1.Lambda.ListLayers:input_type -> postern.lambda.v1.ListLayersRequest
+	84,  // 105: postern.lambda.v1.Lambda.ListLayerVersions:input_type -> postern.lambda.v1.ListLayerVersionsRequest
+	13,  // 106: postern.lambda.v1.Lambda.CreateFunction:output_type -> postern.lambda.v1.FunctionConfiguration
+	18,  // 107: postern.lambda.v1.Lambda.GetFunction:output_type -> postern.lambda.v1.GetFunctionResponse
+	13,  // 108: postern.lambda.v1.Lambda.GetFunctionConfiguration:output_type -> postern.lambda.v1.FunctionConfiguration
+	23,  // 109: postern.lambda.v1.Lambda.ListFunctions:output_type -> postern.lambda.v1.ListFunctionsResponse
+	13,  // 110: postern.lambda.v1.Lambda.UpdateFunctionCode:output_type -> postern.lambda.v1.FunctionConfiguration
+	13,  // 111: postern.lambda.v1.Lambda.UpdateFunctionConfiguration:output_type -> postern.lambda.v1.FunctionConfiguration
+	0,   // 112: postern.lambda.v1.Lambda.DeleteFunction:output_type -> postern.lambda.v1.Empty
+	28,  // 113: postern.lambda.v1.Lambda.Invoke:output_type -> postern.lambda.v1.InvokeResponse
+	13,  // 114: postern.lambda.v1.Lambda.PublishVersion:output_type -> postern.lambda.v1.FunctionConfiguration
+	31,  // 115: postern.lambda.v1.Lambda.ListVersionsByFunction:output_type -> postern.lambda.v1.ListVersionsByFunctionResponse
+	34,  // 116: postern.lambda.v1.Lambda.CreateAlias:output_type -> postern.lambda.v1.AliasConfiguration
+	34,  // 117: postern.lambda.v1.Lambda.GetAlias:output_type -> postern.lambda.v1.AliasConfiguration
+	34,  // 118: postern.lambda.v1.Lambda.UpdateAlias:output_type -> postern.lambda.v1.AliasConfiguration
+	0,   // 119: postern.lambda.v1.Lambda.DeleteAlias:output_type -> postern.lambda.v1.Empty
+	39,  // 120: postern.lambda.v1.Lambda.ListAliases:output_type -> postern.lambda.v1.ListAliasesResponse
+	41,  // 121: postern.lambda.v1.Lambda.AddPermission:output_type -> postern.lambda.v1.AddPermissionResponse
+	43,  // 122: postern.lambda.v1.Lambda.GetPolicy:output_type -> postern.lambda.v1.GetPolicyResponse
+	0,   // 123: postern.lambda.v1.Lambda.RemovePermission:output_type -> postern.lambda.v1.Empty
+	0,   // 124: postern.lambda.v1.Lambda.TagResource:output_type -> postern.lambda.v1.Empty
+	0,   // 125: postern.lambda.v1.Lambda.UntagResource:output_type -> postern.lambda.v1.Empty
+	48,  // 126: postern.lambda.v1.Lambda.ListTags:output_type -> postern.lambda.v1.ListTagsResponse
+	50,  // 127: postern.lambda.v1.Lambda.GetFunctionCodeSigningConfig:output_type -> postern.lambda.v1.GetFunctionCodeSigningConfigResponse
+	20,  // 128: postern.lambda.v1.Lambda.PutFunctionConcurrency:output_type -> postern.lambda.v1.Concurrency
+	20,  // 129: postern.lambda.v1.Lambda.GetFunctionConcurrency:output_type -> postern.lambda.v1.Concurrency
+	0,   // 130: postern.lambda.v1.Lambda.DeleteFunctionConcurrency:output_type -> postern.lambda.v1.Empty
+	56,  // 131: postern.lambda.v1.Lambda.CreateFunctionUrlConfig:output_type -> postern.lambda.v1.FunctionUrlConfig
+	56,  // 132: postern.lambda.v1.Lambda.GetFunctionUrlConfig:output_type -> postern.lambda.v1.FunctionUrlConfig
+	56,  // 133: postern.lambda.v1.Lambda.UpdateFunctionUrlConfig:output_type -> postern.lambda.v1.FunctionUrlConfig
+	0,   // 134: postern.lambda.v1.Lambda.DeleteFunctionUrlConfig:output_type -> postern.lambda.v1.Empty
+	61,  // 135: postern.lambda.v1.Lambda.ListFunctionUrlConfigs:output_type -> postern.lambda.v1.ListFunctionUrlConfigsResponse
+	66,  // 136: postern.lambda.v1.Lambda.PutFunctionEventInvokeConfig:output_type -> postern.lambda.v1.FunctionEventInvokeConfig
+	66,  // 137: postern.lambda.v1.Lambda.UpdateFunctionEventInvokeConfig:output_type -> postern.lambda.v1.FunctionEventInvokeConfig
+	66,  // 138: postern.lambda.v1.Lambda.GetFunctionEventInvokeConfig:output_type -> postern.lambda.v1.FunctionEventInvokeConfig
+	0,   // 139: postern.lambda.v1.Lambda.DeleteFunctionEventInvokeConfig:output_type -> postern.lambda.v1.Empty
+	70,  // 140: postern.lambda.v1.Lambda.ListFunctionEventInvokeConfigs:output_type -> postern.lambda.v1.ListFunctionEventInvokeConfigsResponse
+	72,  // 141: postern.lambda.v1.Lambda.PutProvisionedConcurrencyConfig:output_type -> postern.lambda.v1.ProvisionedConcurrencyConfig
+	72,  // 142: postern.lambda.v1.Lambda.GetProvisionedConcurrencyConfig:output_type -> postern.lambda.v1.ProvisionedConcurrencyConfig
+	0,   // 143: postern.lambda.v1.Lambda.DeleteProvisionedConcurrencyConfig:output_type -> postern.lambda.v1.Empty
+	77,  // 144: postern.lambda.v1.Lambda.PublishLayerVersion:output_type -> postern.lambda.v1.LayerVersion
+	77,  // 145: postern.lambda.v1.Lambda.GetLayerVersion:output_type -> postern.lambda.v1.LayerVersion
+	0,   // 146: postern.lambda.v1.Lambda.DeleteLayerVersion:output_type -> postern.lambda.v1.Empty
+	83,  // 147: postern.lambda.v1.Lambda.ListLayers:output_type -> postern.lambda.v1.ListLayersResponse
+	85,  // 148: postern.lambda.v1.Lambda.ListLayerVersions:output_type -> postern.lambda.v1.ListLayerVersionsResponse
+	106, // [106:149] is the sub-list for method output_type
+	63,  // [63:106] is the sub-list for method input_type
+	63,  // [63:63] is the sub-list for extension type_name
+	63,  // [63:63] is the sub-list for extension extendee
+	0,   // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_postern_lambda_v1_lambda_proto_init() }
@@ -6931,15 +6980,14 @@ func file_postern_lambda_v1_lambda_proto_init() {
 	file_postern_lambda_v1_lambda_proto_msgTypes[4].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[6].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[7].OneofWrappers = []any{}
-	file_postern_lambda_v1_lambda_proto_msgTypes[8].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[9].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[10].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[11].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[12].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[13].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[14].OneofWrappers = []any{}
-	file_postern_lambda_v1_lambda_proto_msgTypes[16].OneofWrappers = []any{}
-	file_postern_lambda_v1_lambda_proto_msgTypes[18].OneofWrappers = []any{}
+	file_postern_lambda_v1_lambda_proto_msgTypes[15].OneofWrappers = []any{}
+	file_postern_lambda_v1_lambda_proto_msgTypes[17].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[19].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[20].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[21].OneofWrappers = []any{}
@@ -6953,7 +7001,7 @@ func file_postern_lambda_v1_lambda_proto_init() {
 	file_postern_lambda_v1_lambda_proto_msgTypes[29].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[30].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[31].OneofWrappers = []any{}
-	file_postern_lambda_v1_lambda_proto_msgTypes[33].OneofWrappers = []any{}
+	file_postern_lambda_v1_lambda_proto_msgTypes[32].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[34].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[35].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[36].OneofWrappers = []any{}
@@ -6967,7 +7015,7 @@ func file_postern_lambda_v1_lambda_proto_init() {
 	file_postern_lambda_v1_lambda_proto_msgTypes[44].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[45].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[46].OneofWrappers = []any{}
-	file_postern_lambda_v1_lambda_proto_msgTypes[48].OneofWrappers = []any{}
+	file_postern_lambda_v1_lambda_proto_msgTypes[47].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[49].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[50].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[51].OneofWrappers = []any{}
@@ -6980,7 +7028,7 @@ func file_postern_lambda_v1_lambda_proto_init() {
 	file_postern_lambda_v1_lambda_proto_msgTypes[58].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[59].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[60].OneofWrappers = []any{}
-	file_postern_lambda_v1_lambda_proto_msgTypes[62].OneofWrappers = []any{}
+	file_postern_lambda_v1_lambda_proto_msgTypes[61].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[63].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[64].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[65].OneofWrappers = []any{}
@@ -7003,13 +7051,14 @@ func file_postern_lambda_v1_lambda_proto_init() {
 	file_postern_lambda_v1_lambda_proto_msgTypes[82].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[83].OneofWrappers = []any{}
 	file_postern_lambda_v1_lambda_proto_msgTypes[84].OneofWrappers = []any{}
+	file_postern_lambda_v1_lambda_proto_msgTypes[85].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_lambda_v1_lambda_proto_rawDesc), len(file_postern_lambda_v1_lambda_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   89,
+			NumMessages:   90,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
