@@ -11,11 +11,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/internal/pattern"
 	"github.com/posternhq/postern/internal/textfile"
 )
 
 // deployment is a template with the stack that it is for.
 type deployment struct{ stack, template string }
+
+var stackName = pattern.Lazy(`^[a-zA-Z][-a-zA-Z0-9]*$`)
 
 // deployments reads a template, or the templates of a folder that cdk synth has written.
 func deployments(path, stack string) ([]deployment, error) {
@@ -37,6 +40,9 @@ func deployments(path, stack string) ([]deployment, error) {
 	text, err := readTemplate(path)
 	if stack == "" {
 		stack, _, _ = strings.Cut(filepath.Base(path), ".")
+		if err == nil && !stackName().MatchString(stack) {
+			err = fmt.Errorf("no stack can be called %q, as the file is: name it with --stack", stack)
+		}
 	}
 	return []deployment{{stack, text}}, err
 }

@@ -54,6 +54,9 @@ func TestDiff(t *testing.T) {
 	if said := diff(2, write("1252.yaml", "Description: Caf\xe9\n"+shop)); !strings.Contains(said, "1252.yaml:1:17: the byte 0xe9 is not UTF-8") {
 		t.Errorf("in code page 1252:\n%s", said)
 	}
+	if said := diff(2, write("my_shop.yaml", shop)); !strings.Contains(said, "name it with --stack") {
+		t.Errorf("with a name that no stack can have:\n%s", said)
+	}
 
 	conn, closeConn, err := (&cli.Client{API: []string{address}}).Conn()
 	if err != nil {

@@ -83,8 +83,8 @@ func (o *operationRun) makeAll(status string) (why string) {
 // make makes, changes or replaces a resource, if that is needed. ok means that it is as it should be.
 func (o *operationRun) make(id string) (ok bool) {
 	r := o.resources[id]
-	if o.touched(id) && strings.HasSuffix(r.GetStatus(), "_COMPLETE") {
-		return true // before another node led
+	if o.touched(id) { // before another node led
+		return strings.HasSuffix(r.GetStatus(), "_COMPLETE")
 	}
 	made, now, strange, err := evaluated(o.scope, id)
 	if err != nil {

@@ -44,7 +44,7 @@ func (o *operationRun) rollBack() {
 	var failed []string
 	for _, id := range o.deletionOrder() {
 		r := o.resources[id]
-		if err := o.restore(r); err != nil && (!hasNew || !resource.MayBeInTheWay(r.GetType(), err)) { // else reconcile tries again
+		if err := o.restore(r, hasNew); err != nil && (!hasNew || !resource.MayBeInTheWay(r.GetType(), err)) { // else reconcile tries again
 			failed = append(failed, id)
 		}
 	}
@@ -55,8 +55,8 @@ func (o *operationRun) rollBack() {
 	o.turn(rollbackCleanup, "", o.pauses())
 }
 
-// restore makes a resource what it was before an update.
-func (o *operationRun) restore(r *statev1.StackResource) error {
+// restore makes a resource what it was before an update. hasNew means that the cleanup has resources to delete.
+func (o *operationRun) restore(r *statev1.StackResource, hasNew bool) error {
 	before, now := r.GetBefore(), r.GetState()
 	switch {
 	case before == nil: // unchanged, or new: the cleanup deletes that
@@ -73,7 +73,7 @@ func (o *operationRun) restore(r *statev1.StackResource) error {
 		return nil
 	}
 	step := o.step(r, nil)
-	if err := step.Restore(now, before, strings.HasSuffix(r.GetStatus(), "_FAILED")); err != nil {
+	if err := step.Restore(now, before, strings.HasSuffix(r.GetStatus(), "_FAILED"), hasNew); err != nil {
 		o.refuse(r, before.GetPhysicalId(), "UPDATE", err)
 		return err
 	}
@@ -119,7 +119,7 @@ func (o *operationRun) noteDisplaced(r *statev1.StackResource, undone *statev1.S
 // reconcile ends a rollback whose cleanup has deleted the new resources. It returns those that it can't bring back.
 func (o *operationRun) reconcile() (failed []string) {
 	for _, id := range o.deletionOrder() {
-		if r := o.resources[id]; r.GetBefore() != nil && o.restore(r) != nil {
+		if r := o.resources[id]; r.GetBefore() != nil && o.restore(r, false) != nil {
 			failed = append(failed, id)
 		}
 	}

@@ -28,7 +28,13 @@ func (s *Step) setApart() {
 			s.runBut(s.service()+"."+unset, in.(values), s.isUndone)
 		}
 		for _, in := range tree.Lacking(calls(set, s.old), calls(set, now)) {
-			s.runBut(s.service()+"."+set, in.(values), func(err error) bool { return s.undoing && isDuplicate(err) })
+			s.runBut(s.service()+"."+set, in.(values), func(err error) bool {
+				if !isDuplicate(err) || !s.undoing && !s.restoring {
+					return false
+				}
+				s.duplicate = err
+				return true
+			})
 		}
 	}
 }

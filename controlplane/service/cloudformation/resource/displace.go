@@ -42,7 +42,9 @@ func claims(kind string, state *State) (things, properties []string) {
 	case "AWS::ApiGateway::Stage":
 		return []string{fmt.Sprintln("stage", of()["RestApiId"], state.GetPhysicalId())}, nil
 	case "AWS::ApiGateway::Deployment":
-		return []string{fmt.Sprintln("stage", of()["RestApiId"], of()["StageName"])}, []string{"StageName", "StageDescription"}
+		if deployment := of(); deployment["StageName"] != nil {
+			return []string{fmt.Sprintln("stage", deployment["RestApiId"], deployment["StageName"])}, []string{"StageName", "StageDescription"}
+		}
 	case restAPI:
 		if properties = []string{"Body", "BodyS3Location"}; len(tree.Only(of(), properties...)) > 0 {
 			return []string{"API " + state.GetPhysicalId()}, properties
@@ -57,23 +59,23 @@ func claims(kind string, state *State) (things, properties []string) {
 
 // Claim is what a state of a resource has set. Other resources that set the same lose it when that state is undone.
 type Claim struct {
-	kind   string
-	things []string
+	kind      string
+	things    []string
+	handsBack bool // a deployment gives its stage to the former one itself
 }
 
 // ClaimOf returns the claim of a resource in a state.
 func ClaimOf(kind string, state *State) Claim {
 	things, _ := claims(kind, state)
-	return Claim{kind, things}
+	former, _ := tree.Text(tree.Decode(state.GetAttributes())[formerDeployment])
+	return Claim{kind, things, former != ""}
 }
 
 // Displaces reports whether another resource loses something: some properties or, if none are returned, its existence.
 // changed means that the other one is being rolled back itself.
 func (c Claim) Displaces(kind string, state *State, changed bool) (properties []string, ok bool) {
 	switch {
-	case len(c.things) == 0, isAPIPart(c.kind) && kind != restAPI:
-		return nil, false
-	case c.kind == kind && nounOf(kind) == "Deployment": // which hand a stage over themselves
+	case len(c.things) == 0, c.handsBack && c.kind == kind, isAPIPart(c.kind) && kind != restAPI:
 		return nil, false
 	case isAPIPart(c.kind) && !changed && !rowOf(c.kind).put: // it could only be made because the definition lacks it
 		return nil, false

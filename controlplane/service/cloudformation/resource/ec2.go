@@ -46,16 +46,24 @@ func ipv6Blocks(all map[string]*statev1.StackResource, vpc string) []any {
 	return blocks
 }
 
-// subnetBlock gives a subnet the IPv6 block of its template, in the place of the one that it has.
+// subnetBlock gives a subnet the IPv6 block of its template, in the place of the one that it has. It keeps the id of
+// the association: a node that takes the step again would read that of the new one.
 func subnetBlock(s *Step) {
+	const association = "Ipv6CidrBlockAssociation"
 	block := s.values["Ipv6CidrBlock"]
+	current := func() string { return s.read().Get("ipv6_cidr_block_associations.0.association_id") }
 	if !tree.Same(s.old["Ipv6CidrBlock"], block) {
-		for _, was := range s.read().List("ipv6_cidr_block_associations") {
-			s.drop("ec2.DisassociateSubnetCidrBlock", values{"AssociationId": was.Get("association_id")})
+		if id := tree.Or(s.attributes[association], current()); id != "" { // an imported subnet lacks the attribute
+			s.drop("ec2.DisassociateSubnetCidrBlock", values{"AssociationId": id})
 		}
 		if block != nil {
 			s.do("AssociateSubnetCidrBlock", nil)
 		}
+	}
+	if s.err == nil && block == nil {
+		s.attributes[association] = ""
+	} else if s.err == nil {
+		s.attributes[association] = current()
 	}
 	s.attributes["Ipv6CidrBlocks"], s.attributes["NetworkAclAssociationId"] = append([]any{}, tree.List(block)...), ""
 }
@@ -76,14 +84,23 @@ func (s *Step) currentACL() (association, vpc string) {
 
 func associateACL(s *Step) {
 	association, _ := s.currentACL()
-	s.physical = s.do("ReplaceNetworkAclAssociation", values{"AssociationId": association}).Get("new_association_id")
-	s.learn(nil)
+	if made := s.do("ReplaceNetworkAclAssociation", values{"AssociationId": association}); s.err == nil {
+		s.physical = made.Get("new_association_id")
+		s.learn(nil)
+	}
+}
+
+func updateACL(s *Step) {
+	if tree.Same(s.old["SubnetId"], s.values["SubnetId"]) { // which has no moment with the default ACL, and nothing to take back
+		associateACL(s)
+	} else {
+		again(s)
+	}
 }
 
 func dissociateACL(s *Step) {
-	if association, vpc := s.currentACL(); association == s.physical {
-		s.do("ReplaceNetworkAclAssociation", values{"NetworkAclId": s.defaultsOf(vpc)["DefaultNetworkAcl"]})
-	}
+	_, vpc := s.currentACL()
+	s.drop("ec2.ReplaceNetworkAclAssociation", values{"AssociationId": s.physical, "NetworkAclId": s.defaultsOf(vpc)["DefaultNetworkAcl"]})
 }
 
 func routeAttributes(s *Step) {

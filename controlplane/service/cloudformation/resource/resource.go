@@ -134,11 +134,15 @@ func (s *Step) Update(from *State, properties values) error {
 	return err
 }
 
-// Restore gives a resource the properties that it had before an update, which may have failed half way.
-func (s *Step) Restore(from, before *State, failed bool) error {
+// Restore gives a resource the properties that it had before an update, which may have failed half way. beside
+// means that the update's new resources are still there: a rule that exists already may be theirs, and go with them.
+func (s *Step) Restore(from, before *State, failed, beside bool) error {
 	s.toward(from, tree.Decode(before.GetProperties()))
 	s.calls, s.restoring, s.undoing = restoreCalls, true, failed
-	return s.update()
+	if err := s.update(); err != nil || !beside {
+		return err
+	}
+	return s.duplicate
 }
 
 // Remove deletes a resource, which may be gone already. others are those that its stack has besides: if one is the

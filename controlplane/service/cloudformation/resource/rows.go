@@ -88,7 +88,7 @@ var rows = map[string]row{
 	"AWS::EC2::SecurityGroupEgress":         {create: createEgress, update: describeRule, remove: removeEgress},
 	"AWS::EC2::SecurityGroupIngress":        {create: createRule, update: describeRule, remove: removeRule},
 	"AWS::EC2::Subnet":                      {id: "SubnetId", tag: "subnet", read: "DescribeSubnets subnets", finish: subnetBlock, apart: "MapPublicIpOnLaunch:ModifySubnetAttribute Ipv6CidrBlock", idle: idleOfSubnets},
-	"AWS::EC2::SubnetNetworkAclAssociation": {id: "AssociationId", sole: true, create: associateACL, update: again, remove: dissociateACL},
+	"AWS::EC2::SubnetNetworkAclAssociation": {id: "AssociationId", sole: true, create: associateACL, update: updateACL, remove: dissociateACL},
 	"AWS::EC2::SubnetRouteTableAssociation": {id: "AssociationId", sole: true, create: making("AssociateRouteTable"), update: again, remove: calling("DisassociateRouteTable")},
 	"AWS::EC2::VPC":                         {id: "VpcId", tag: "vpc", read: "DescribeVpcs vpcs", finish: vpcAttributes, apart: "EnableDnsSupport:ModifyVpcAttribute EnableDnsHostnames:ModifyVpcAttribute", idle: "Ipv4IpamPoolId VpcEncryptionControl"},
 	"AWS::EC2::VPCCidrBlock":                {id: "AssociationId", create: createBlock, remove: calling("DisassociateVpcCidrBlock")},

@@ -34,6 +34,7 @@ type Step struct {
 	wrote       bool   // a call has changed something
 	note        string // for the event: what the resource lacks
 	err         error  // of the first call that has failed
+	duplicate   error  // of a rule that was there already
 	undoing     bool   // what it takes back may not have been done
 	restoring   bool   // it is a part of a rollback
 }
