@@ -251,3 +251,10 @@ func (s stacks) send(method, path, service, content string) (status int, body st
 	text, _ := io.ReadAll(resp.Body) // what is missing fails the comparison
 	return resp.StatusCode, string(text)
 }
+
+// failWithoutRollback makes an update that must fail, and stays so.
+func (s stacks) failWithoutRollback(name, template string) {
+	s.Helper()
+	s.must(s.UpdateStack(s.Context(), &cloudformationv1.UpdateStackRequest{StackName: &name, TemplateBody: &template, DisableRollback: new(true), Capabilities: []string{"CAPABILITY_NAMED_IAM"}}))
+	s.ends(name, "UPDATE_FAILED")
+}

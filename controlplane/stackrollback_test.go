@@ -1,9 +1,14 @@
 package controlplane
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"strings"
 	"testing"
+
+	cloudformationv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
+	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
+	ssmv1 "github.com/posternhq/postern/proto/postern/ssm/v1"
 )
 
 const (
@@ -23,7 +28,17 @@ func declare(id, kind string, properties ...string) string {
 }
 
 // contests have for one thing, such as the network ACL of a subnet, the ways in which a template can have it.
-func contests() map[string][]string {
+func contests(s stacks) map[string][]string {
+	s.put("/templates", "")
+	nested := func(resources string, parameters ...string) string {
+		var declared, given []string
+		for _, name := range parameters {
+			declared, given = append(declared, name+": {Type: String}"), append(given, name+": !Ref "+name)
+		}
+		key := fmt.Sprintf("/%x", sha256.Sum256(fmt.Append(nil, resources, parameters)))
+		s.put("/templates"+key, "Parameters: {"+strings.Join(declared, ", ")+"}\nResources:"+declare("Idle", "CDK::Metadata")+resources)
+		return declare("Inner", "CloudFormation::Stack", `TemplateURL: "https://templates.s3.amazonaws.com`+key+`", Parameters: {`+strings.Join(given, ", ")+"}")
+	}
 	group := func(more ...string) string {
 		return aVPC + declare("Group", "EC2::SecurityGroup", append(more, "GroupDescription: ours, VpcId: !Ref Vpc")...)
 	}
@@ -44,6 +59,9 @@ func contests() map[string][]string {
 	}
 	policy := func(id, name, document string) string {
 		return declare(id, "IAM::Policy", "Roles: [!Ref Role], PolicyName: "+name, "PolicyDocument: "+document)
+	}
+	own := func(more ...string) string {
+		return declare("Managed", "IAM::ManagedPolicy", append(more, "PolicyDocument: "+reading)...)
 	}
 	set := func(kind, value string) string {
 		return "Name: www.example.com, TTL: 60, Type: " + kind + ", ResourceRecords: ['" + value + "']"
@@ -82,31 +100,37 @@ func contests() map[string][]string {
 	return map[string][]string{
 		"egress": {
 			group(), group("SecurityGroupEgress: [{" + anywhere + "}]"), group("SecurityGroupEgress: [{" + https + "}]"),
-			group() + rule("A", "Egress", anywhere), group() + rule("A", "Egress", https), group() + rule("B", "Egress", https),
+			group() + rule("A", "Egress", anywhere), group() + rule("A", "Egress", https), group() + rule("B", "Egress", https), group() + nested(rule("A", "Egress", https), "Group"),
 		},
-		"ingress":    {group(), group("SecurityGroupIngress: [{" + https + ", Description: web}]"), group() + rule("A", "Ingress", https), group() + rule("B", "Ingress", https)},
-		"acl":        {acls + acl("A", "One"), acls + acl("B", "One"), acls + acl("B", "Two")},
+		"ingress": {
+			group(), group("SecurityGroupIngress: [{"+https+", Description: web}]") + nested("", "Group"), group() + rule("A", "Ingress", https), group() + rule("B", "Ingress", https),
+			group() + nested(rule("A", "Ingress", https), "Group"),
+		},
+		"acl":        {acls + acl("A", "One"), acls + acl("B", "One"), acls + acl("B", "Two"), acls + nested(acl("C", "Two"), "Subnet", "Two")},
 		"attachment": {gateways + attached("A", "One", "Vpc"), gateways + attached("A", "One", "Other") + attached("B", "Two", "Vpc")},
 		"endpoint":   {resolving + endpoint("A", "true"), resolving + endpoint("A", "false") + endpoint("B", "true")},
 		"policy": {
 			role(), role("Policies: [{PolicyName: it, PolicyDocument: " + reading + "}]"), role() + policy("A", "it", writing), role() + policy("B", "it", reading),
-			role() + policy("A", "other", writing) + policy("B", "it", reading),
+			role() + policy("A", "other", writing) + policy("B", "it", reading), role() + nested(policy("C", "it", writing), "Role"),
+			role() + nested(policy("C", "it", writing), "Role") + policy("A", "other", reading), role() + nested("", "Role") + policy("B", "it", reading),
 		},
+		"managed": {role("ManagedPolicyArns: [!Ref Managed]") + own(), role() + own("Roles: [!Ref Role]")},
 		"record": {
 			aZone + sets("A", set("A", "10.0.0.1"), set("TXT", `"a"`)), aZone + sets("A", set("TXT", `"a"`)) + record("B", set("A", "10.0.0.2")),
-			aZone + record("B", set("TXT", `"b"`)) + record("C", set("A", "10.0.0.2")),
+			aZone + record("B", set("TXT", `"b"`)) + record("C", set("A", "10.0.0.2")), aZone + sets("A", strings.Replace(set("A", "10.0.0.3"), "www.example.com", "WWW.example.com.", 1)),
 		},
 		"domain": {domain("REGIONAL", "RegionalCertificateArn", "us-west-2", "Regional"), domain("EDGE", "CertificateArn", "us-east-1", "Distribution")},
 		"stage": {
 			anAPI + deployment("A", "StageName: dev, StageDescription: {Variables: {a: b}}"), anAPI + deployment("B", "StageName: dev"),
-			anAPI + deployment("A") + declare("Stage", "ApiGateway::Stage", "RestApiId: !Ref Api, DeploymentId: !Ref A, StageName: dev, Description: own"),
+			anAPI + deployment("A") + declare("Stage", "ApiGateway::Stage", "RestApiId: !Ref Api, DeploymentId: !Ref A, StageName: dev, Description: own, Variables: {a: c}"),
 		},
 		"definition": {
 			defined("1", "/: "+get+", /pets: "+get, ", x-amazon-apigateway-gateway-responses: {DEFAULT_4XX: {statusCode: 418}}"),
 			defined("2", "", "") + pets + method("Root", "!GetAtt Api.RootResourceId") + response("A", "420"), defined("3", "", "") + pets,
+			declare("Api", "ApiGateway::RestApi", "Name: shop") + pets + method("Root", "!GetAtt Api.RootResourceId"),
 			defined("1", "/: "+get+", /pets: "+get, ", x-amazon-apigateway-gateway-responses: {DEFAULT_4XX: {statusCode: 418}}") + response("B", "421"),
 		},
-		"response": {anAPI, anAPI + response("A", "418"), anAPI + response("B", "420")},
+		"response": {anAPI, anAPI + response("A", "418"), anAPI + response("B", "420"), anAPI + nested(response("C", "421"), "Api")},
 		"account":  {account("A", "One"), account("B", "Two")},
 	}
 }
@@ -117,7 +141,7 @@ func TestRollbackOfContestedThings(t *testing.T) {
 		t.Skip("some hundred deployments are not for -short")
 	}
 	node := startTrio(t, nil).nodes[0]
-	for name, ways := range contests() {
+	for name, ways := range contests(stacksOn(t, node)) {
 		for i, before := range ways {
 			t.Run(fmt.Sprint(name, i), func(t *testing.T) {
 				s, stack := stacksOn(t, node), fmt.Sprint(name, i)
@@ -126,6 +150,10 @@ func TestRollbackOfContestedThings(t *testing.T) {
 				for j, next := range ways {
 					s.deploy(stack, "Resources:"+next+failsLast, "UPDATE_ROLLBACK_COMPLETE")
 					s.has(fmt.Sprint("back from ", j), made)
+					s.failWithoutRollback(stack, "Resources:"+next+failsLast)
+					s.must(s.RollbackStack(t.Context(), &cloudformationv1.RollbackStackRequest{StackName: &stack}))
+					s.ends(stack, "UPDATE_ROLLBACK_COMPLETE")
+					s.has(fmt.Sprint("on request back from ", j), made)
 				}
 				if drifted := s.drifted(stack); drifted != "" || strings.Contains(s.reasons(stack), "DELETE_FAILED") {
 					t.Errorf("drifted: %s; events: %s", drifted, s.reasons(stack))
@@ -134,4 +162,79 @@ func TestRollbackOfContestedThings(t *testing.T) {
 			})
 		}
 	}
+}
+
+// What a rollback has taken from a resource comes back also if the rollback has to be continued.
+func TestContinuedRollbackRepairs(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	iam := iamv1.NewIAMClient(s.node.Conn())
+	own := &iamv1.CreatePolicyRequest{PolicyName: new("own"), PolicyDocument: new(`{"Statement": {"Effect": "Allow", "Action": "*", "Resource": "*"}}`)}
+	const arn = "arn:aws:iam::123456789012:policy/own"
+	template := func(inline, attached string) string {
+		return "Resources:" + declare("Role", "IAM::Role", "RoleName: worker, Policies: ["+inline+"]", trust) + declare("User", "IAM::User", "UserName: it, ManagedPolicyArns: ["+attached+"]") +
+			declare("Policy", "IAM::Policy", "Roles: [!Ref Role], PolicyName: it, PolicyDocument: "+reading)
+	}
+	s.must(iam.CreatePolicy(t.Context(), own))
+	s.deploy("shop", template("", arn), "CREATE_COMPLETE")
+	made := s.made()
+	s.failWithoutRollback("shop", template("{PolicyName: it, PolicyDocument: "+writing+"}", "")+failsLast)
+	s.must(iam.DeletePolicy(t.Context(), &iamv1.DeletePolicyRequest{PolicyArn: new(arn)}))
+	s.must(s.RollbackStack(t.Context(), &cloudformationv1.RollbackStackRequest{StackName: new("shop")}))
+	s.ends("shop", "UPDATE_ROLLBACK_FAILED")
+	s.must(iam.CreatePolicy(t.Context(), own))
+	s.must(s.ContinueUpdateRollback(t.Context(), &cloudformationv1.ContinueUpdateRollbackRequest{StackName: new("shop")}))
+	s.ends("shop", "UPDATE_ROLLBACK_COMPLETE")
+	s.has("continued", made)
+}
+
+// A rollback doesn't look up again what the former template has read from outside.
+func TestRollbackKeepsWhatWasLookedUp(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	put := func(value string) {
+		s.must(ssmv1.NewSSMClient(s.node.Conn()).PutParameter(t.Context(), &ssmv1.PutParameterRequest{Name: new("/in"), Type: new("String"), Value: &value, Overwrite: new(true)}))
+	}
+	template := func(description string) string {
+		return "Resources:" + declare("Api", "ApiGateway::RestApi", "Name: shop, Description: "+description) +
+			declare("Copy", "SSM::Parameter", `Type: String, Value: !Sub "${Api} {{resolve:ssm:/in}}"`)
+	}
+	put("one")
+	s.deploy("shop", template("a"), "CREATE_COMPLETE")
+	put("two")
+	made := s.made()
+	s.deploy("shop", template("b")+failsLast, "UPDATE_ROLLBACK_COMPLETE")
+	s.has("rolled back", made)
+}
+
+// A rollback gives a group the rule that allows everything if, and only if, it had that before.
+func TestRollbackOpensNoGroup(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	group := func(more ...string) string {
+		return "Resources:" + aVPC + declare("Group", "EC2::SecurityGroup", append(more, "GroupDescription: ours, VpcId: !Ref Vpc")...)
+	}
+	narrow, tagged := group("SecurityGroupEgress: [{"+https+"}]"), group("Tags: [{Key: a, Value: b}]")
+	s.deploy("net", group(), "CREATE_COMPLETE")
+	open := s.made()
+	s.failWithoutRollback("net", narrow+failsLast)
+	s.deploy("net", tagged+failsLast, "UPDATE_ROLLBACK_COMPLETE")
+	s.has("after two failures", open)
+	s.deploy("net", narrow, "UPDATE_COMPLETE")
+	s.deploy("net", group(), "UPDATE_COMPLETE")
+	closed := s.made()
+	for _, next := range []string{narrow, tagged, group() + declare("Rule", "EC2::SecurityGroupEgress", "GroupId: !Ref Group", https)} {
+		s.deploy("net", next+failsLast, "UPDATE_ROLLBACK_COMPLETE")
+		s.has("back from "+next, closed)
+	}
+}
+
+// A resource whose change has failed still uses what it did.
+func TestStackIsDeletedAfterAFailedChange(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	template := func(group string) string {
+		return "Resources:" + aVPC + declare("Group", "EC2::SecurityGroup", "GroupDescription: ours, VpcId: !Ref Vpc") +
+			declare("Endpoint", "EC2::VPCEndpoint", "VpcId: !Ref Vpc, VpcEndpointType: Interface, ServiceName: com.amazonaws.us-west-2.execute-api, SecurityGroupIds: ["+group+"]",
+				"SubnetIds: [!Ref Subnet]") + declare("Subnet", "EC2::Subnet", "VpcId: !Ref Vpc, CidrBlock: 10.9.0.0/24, AvailabilityZone: us-west-2a")
+	}
+	s.deploy("net", template("!Ref Group"), "CREATE_COMPLETE")
+	s.failWithoutRollback("net", strings.Replace(template("sg-0123456789abcdef0"), "Group: {Type: AWS::EC2::SecurityGroup,", "Group: {Type: AWS::EC2::SecurityGroup, DependsOn: Subnet,", 1))
+	s.delete("net", "DELETE_COMPLETE")
 }

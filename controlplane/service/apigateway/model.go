@@ -34,19 +34,26 @@ func errNoSchema() error {
 }
 
 func (s *server) defaultModels() []*apigatewayv1.Model {
+	all := DefaultModels()
+	for _, m := range all {
+		m.Id = new(s.cfg.Alphanumeric(idLength))
+	}
+	return all
+}
+
+// DefaultModels returns those of a new API, without ids.
+func DefaultModels() []*apigatewayv1.Model {
 	schema := func(name, more string) string {
 		return fmt.Sprintf("{\n  \"$schema\" : \"http://json-schema.org/draft-04/schema#\",\n  \"title\" : \"%s Schema\",\n  \"type\" : \"object\"%s\n}", name, more)
 	}
 	return []*apigatewayv1.Model{
 		{
-			Id:          new(s.cfg.Alphanumeric(idLength)),
 			Name:        new(modelEmpty),
 			Description: new(defaultModel + "empty schema model"),
 			Schema:      new(schema(modelEmpty, "")),
 			ContentType: new("application/json"),
 		},
 		{
-			Id:          new(s.cfg.Alphanumeric(idLength)),
 			Name:        new(modelError),
 			Description: new(defaultModel + "error schema model"),
 			Schema:      new(schema(modelError, ",\n  \"properties\" : {\n    \"message\" : { \"type\" : \"string\" }\n  }")),

@@ -83,7 +83,7 @@ func (o *operationRun) makeAll(status string) (why string) {
 // make makes, changes or replaces a resource, if that is needed. ok means that it is as it should be.
 func (o *operationRun) make(id string) (ok bool) {
 	r := o.resources[id]
-	if o.touched(id) { // before another node led
+	if r.GetOperation() == o.id { // before another node led
 		return strings.HasSuffix(r.GetStatus(), "_COMPLETE")
 	}
 	made, now, strange, err := evaluated(o.scope, id)
@@ -132,14 +132,13 @@ func (o *operationRun) change(made, r *statev1.StackResource, step *resource.Ste
 	id, was, public := r.GetLogicalId(), r.GetState().GetPhysicalId(), made.GetState().GetDeclared()
 	made.State, made.Before, made.Replaced = r.GetState(), r.GetBefore(), r.GetReplaced()
 	if r.GetReplaced() { // by an update that has failed without a rollback
-		made.DependsOn = slices.Compact(slices.Sorted(slices.Values(append(made.DependsOn, r.GetDependsOn()...))))
+		made.DependsOn = united(made.GetDependsOn(), r.GetDependsOn())
 	}
 	change := resource.Compare(r.GetType(), r.GetState(), properties)
 	if len(change.Properties) == 0 && r.GetType() != resource.NestedStack { // whose template may have changed under its URL
 		if r.GetDeletionPolicy() != made.GetDeletionPolicy() || r.GetUpdateReplacePolicy() != made.GetUpdateReplacePolicy() || !slices.Equal(r.GetDependsOn(), made.GetDependsOn()) {
 			made.Status, made.Timestamp, made.Operation = r.GetStatus(), r.GetTimestamp(), r.GetOperation()
-			o.resources[id] = made
-			o.write(nil, []*statev1.Record{resourceRecord(o.key, made)})
+			o.save(made)
 		}
 		return true
 	}
@@ -152,6 +151,7 @@ func (o *operationRun) change(made, r *statev1.StackResource, step *resource.Ste
 		}
 		if err := step.Update(r.GetState(), properties); err != nil {
 			made.State = step.State(r.GetState().GetDeclared()) // what is left of the change is for the rollback
+			made.DependsOn = united(made.GetDependsOn(), r.GetDependsOn())
 			return o.refuse(made, made.GetState().GetPhysicalId(), "UPDATE", err)
 		}
 		if made.State = step.State(public); resource.IsCustom(r.GetType()) && made.GetState().GetPhysicalId() != was { // its function has made another one
@@ -166,6 +166,7 @@ func (o *operationRun) change(made, r *statev1.StackResource, step *resource.Ste
 	if change.KeepsName {
 		return o.fail(r, id, invalid("CloudFormation cannot update a stack when a custom-named resource requires replacing. Rename %s and update the stack again.", was))
 	}
+	made.DependsOn = united(made.GetDependsOn(), r.GetDependsOn()) // until the cleanup has deleted one of the two
 	if err := o.create(made, step, properties); err != nil {
 		return o.refuse(made, "", "UPDATE", err)
 	}
@@ -175,7 +176,6 @@ func (o *operationRun) change(made, r *statev1.StackResource, step *resource.Ste
 		made.Before = r.GetState() // which is deleted when all else has succeeded
 	}
 	made.Replaced, made.State = true, step.State(public)
-	made.DependsOn = append(made.DependsOn, r.GetDependsOn()...) // until the cleanup has deleted one of the two
 	o.keep(made, was, "UPDATE_IN_PROGRESS Requested update requires the creation of a new physical resource; hence creating one.",
 		"UPDATE_IN_PROGRESS Resource creation Initiated", "UPDATE_COMPLETE "+step.Note())
 	return true
@@ -225,7 +225,7 @@ func (o *operationRun) step(r *statev1.StackResource, unwanted func() bool) *res
 	}
 	return o.server.resources.Step(o.ctx, resource.Operation{
 		ID: id, StackName: stack.GetStackName(), StackID: stack.GetStackId(), Capabilities: cmp.Or(o.stack.GetNext(), o.stack.GetCurrent()).GetCapabilities(),
-		Undoable: o.stack.GetCurrent() != nil && !operation.GetDisableRollback(), RollsBack: strings.Contains(stack.GetStackStatus(), "ROLLBACK"),
+		Undoable: o.stack.GetCurrent() != nil && stack.GetStackStatus() != rollbackCleanup, NoRollback: operation.GetDisableRollback(), RollsBack: o.rollsBack,
 		Skipped: operation.GetRetained(), Unwanted: unwanted, Err: o.err,
 	}, r.GetType(), r.GetLogicalId())
 }

@@ -84,7 +84,7 @@ func (s *Server) changes(ctx context.Context, stack *statev1.Stack, existing map
 		none = none && r.GetType() != resource.NestedStack
 	}
 	changes, err = plan(scope, before, existing, version.GetTags())
-	return changes, none && err == nil && len(changes) == 0 && !strings.HasSuffix(stack.GetStack().GetStackStatus(), "_FAILED"), err
+	return changes, none && err == nil && len(changes) == 0 && strings.HasSuffix(stack.GetStack().GetStackStatus(), "_COMPLETE"), err
 }
 
 // besides returns what a template says besides properties, as far as it is known without its resources.

@@ -34,10 +34,17 @@ func resourceOf(kind string) service.Finder {
 	}
 }
 
-// propertiesOf returns those that a stack has given a resource, none if no stack has it.
-func (s *Server) propertiesOf(ctx context.Context, kind, physical string) values {
-	r, _ := resourceOf(kind)(s.cfg.Cluster.StaleView(), service.CallerOf(ctx), physical)
-	return tree.Decode(r.GetStackResource().GetState().GetProperties())
+// propertiesOf returns those that a stack has given a resource, none if no stack has it with some of them.
+func (s *Server) propertiesOf(ctx context.Context, kind, physical string, with values) values {
+	c := service.CallerOf(ctx)
+	for r := range s.cfg.Cluster.StaleView().List(statev1.Type_TYPE_STACK_RESOURCE, c.Account, c.Region, "") {
+		if found := r.GetStackResource(); found.GetType() == kind && found.GetState().GetPhysicalId() == physical {
+			if all := tree.Decode(found.GetState().GetProperties()); tree.Same(all, tree.Merged(all, with)) {
+				return all
+			}
+		}
+	}
+	return nil
 }
 
 func noSuchResource(kind, id string) error {

@@ -6,7 +6,7 @@
 //   - version.go: a template with its parameters, ready to be deployed
 //   - plan.go: what a deployment would change
 //   - run.go: operations. They run on the leader, write down each step, and go on where they were
-//     if another node leads. apply.go has the way forward, rollback.go the way back, and delete.go
+//     if another node leads. apply.go has the way forward, rollback.go and reconcile.go the way back, and delete.go
 //     deletions and cleanups.
 package cloudformation
 

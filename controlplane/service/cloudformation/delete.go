@@ -16,10 +16,15 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// deletionOrder returns resources, each before those that it depends on.
-func (o *operationRun) deletionOrder() []string {
+// creationOrder returns resources, each after those that it depends on.
+func (o *operationRun) creationOrder() []string {
 	// The dependencies of two templates may form a circle.
 	order, _ := template.Ordered(slices.Sorted(maps.Keys(o.resources)), func(id string) []string { return o.resources[id].GetDependsOn() })
+	return order
+}
+
+func (o *operationRun) deletionOrder() []string {
+	order := o.creationOrder()
 	slices.Reverse(order)
 	return order
 }
@@ -31,7 +36,7 @@ func (o *operationRun) remove(r *statev1.StackResource, state *statev1.StackReso
 	}
 	others := slices.DeleteFunc(slices.Collect(maps.Values(o.resources)), func(other *statev1.StackResource) bool { return other == r })
 	err := o.step(r, nil).Remove(state, others)
-	if o.stack.GetStack().GetStackStatus() == rollbackCleanup {
+	if o.rollsBack() {
 		o.noteDisplaced(r, state)
 	}
 	return err
@@ -47,11 +52,10 @@ func (o *operationRun) discard(ids []string, kept func(*statev1.StackResource) b
 		}
 		switch {
 		case kept(r):
-			o.forget(r, "DELETE_SKIPPED")
+			o.forget(r, resourceEvent(r, physical, "DELETE_SKIPPED"))
 			continue
 		case physical == "": // it was never made
-			delete(o.resources, id)
-			o.write(nil, nil, resourceKey(o.key, id).Proto())
+			o.forget(r)
 			continue
 		}
 		o.keep(r, physical, "DELETE_IN_PROGRESS")
@@ -59,7 +63,7 @@ func (o *operationRun) discard(ids []string, kept func(*statev1.StackResource) b
 			failed = append(failed, id)
 			o.keep(r, physical, "DELETE_FAILED "+o.refusal(err))
 		} else {
-			o.forget(r, "DELETE_COMPLETE")
+			o.forget(r, resourceEvent(r, physical, deleteComplete))
 		}
 	}
 	return failed
@@ -100,7 +104,7 @@ func (o *operationRun) dispose(r *statev1.StackResource, kept bool) (ok bool) {
 		}
 	}
 	r.Before, r.Replaced = nil, false
-	o.write(events, []*statev1.Record{resourceRecord(o.key, r)})
+	o.save(r, events...)
 	return err == nil
 }
 
@@ -124,7 +128,9 @@ func (o *operationRun) cleanUp() {
 					r.Before, failed = r.GetState(), append(failed, id)
 				}
 			}
-			r.State = step.State(r.GetState().GetDeclared())
+			if r.State = step.State(r.GetState().GetDeclared()); back {
+				o.noteOutdated(id, was.GetState(), r.GetState())
+			}
 		}
 		if o.scope.Template.Resources[id] == nil {
 			whole = o.discard([]string{id}, func(r *statev1.StackResource) bool {
@@ -144,7 +150,7 @@ func (o *operationRun) cleanUp() {
 			r.DeletionPolicy, r.UpdateReplacePolicy = d.GetDeletionPolicy(), d.GetUpdateReplacePolicy()
 		}
 		if !proto.Equal(was, r) {
-			o.write(nil, []*statev1.Record{resourceRecord(o.key, r)})
+			o.save(r)
 		}
 	}
 	if back && failed == nil {
@@ -163,4 +169,3 @@ func (o *operationRun) cleanUp() {
 		o.turn("UPDATE_COMPLETE", "", true)
 	}
 }
-

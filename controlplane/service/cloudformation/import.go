@@ -58,7 +58,7 @@ func (o *operationRun) imported(why string) {
 	}
 	for id := range o.stack.GetOperation().GetImported() {
 		if r := o.resources[id]; r != nil {
-			o.forget(r, "IMPORT_ROLLBACK_COMPLETE")
+			o.forget(r, resourceEvent(r, r.GetState().GetPhysicalId(), "IMPORT_ROLLBACK_COMPLETE"))
 		}
 	}
 	o.stack.Next = nil

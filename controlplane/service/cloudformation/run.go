@@ -165,11 +165,6 @@ func resourcesOf(v *state.View, key state.Key) map[string]*statev1.StackResource
 	return all
 }
 
-// write commits what has happened.
-func (o *operationRun) write(events []*cfnv1.StackEvent, puts []*statev1.Record, deletes ...*statev1.Key) {
-	o.commit(events, func(*state.View) (*statev1.Txn, error) { return &statev1.Txn{Puts: puts, Deletes: deletes}, nil })
-}
-
 // commit commits events with what change returns. Whoever does it must still lead.
 func (o *operationRun) commit(events []*cfnv1.StackEvent, change func(*state.View) (*statev1.Txn, error)) {
 	if o.err == nil && !o.leads() {
@@ -265,14 +260,24 @@ func (o *operationRun) keep(r *statev1.StackResource, physical string, statuses 
 		r.Status, r.Reason = status, strings.TrimSpace(reason)
 	}
 	r.Timestamp, r.Operation = o.server.now(), o.id
+	o.save(r, events...)
+}
+
+// save writes a resource. It leaves its damage as it is: nested stacks note some, too.
+func (o *operationRun) save(r *statev1.StackResource, events ...*cfnv1.StackEvent) {
 	o.resources[r.GetLogicalId()] = r
-	o.write(events, []*statev1.Record{resourceRecord(o.key, r)})
+	o.commit(events, func(v *state.View) (*statev1.Txn, error) {
+		r.Damage = v.Get(resourceKey(o.key, r.GetLogicalId())).GetStackResource().GetDamage()
+		return &statev1.Txn{Puts: []*statev1.Record{resourceRecord(o.key, r)}}, nil
+	})
 }
 
 // forget removes a resource that the stack has no more.
-func (o *operationRun) forget(r *statev1.StackResource, status string) {
+func (o *operationRun) forget(r *statev1.StackResource, events ...*cfnv1.StackEvent) {
 	delete(o.resources, r.GetLogicalId())
-	o.write([]*cfnv1.StackEvent{resourceEvent(r, r.GetState().GetPhysicalId(), status)}, nil, resourceKey(o.key, r.GetLogicalId()).Proto())
+	o.commit(events, func(*state.View) (*statev1.Txn, error) {
+		return &statev1.Txn{Deletes: []*statev1.Key{resourceKey(o.key, r.GetLogicalId()).Proto()}}, nil
+	})
 }
 
 // of reads a version of the stack.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/service/apigateway"
 	"github.com/posternhq/postern/controlplane/service/cloudformation/tree"
 )
 
@@ -153,10 +154,21 @@ func updateAPI(s *Step) {
 	if changed := s.changed(); slices.Contains(changed, "Body") || slices.Contains(changed, "BodyS3Location") {
 		if body := s.definition(); body != "" {
 			s.redefined(s.do("PutRestApi", values{"Body": body, "Mode": tree.Or(s.values["Mode"], "overwrite")}))
+		} else if s.restoring || s.undoing {
+			s.undefine()
 		}
 		s.old = tree.Merged(s.old, values{"Body": s.values["Body"], "BodyS3Location": s.values["BodyS3Location"]})
 	}
 	s.change("UpdateRestApi")
+}
+
+// undefine leaves an API with what a new one has.
+func (s *Step) undefine() {
+	empty := values{"openapi": "3.0.1", "info": values{"title": s.text("Name"), "version": ""}, "paths": values{}}
+	s.redefined(s.run("apigateway.PutRestApi", values{"RestApiId": s.physical, "Body": empty, "Mode": "overwrite"}))
+	for _, m := range apigateway.DefaultModels() {
+		s.run("apigateway.CreateModel", values{"RestApiId": s.physical, "Name": m.GetName(), "Description": m.GetDescription(), "Schema": m.GetSchema(), "ContentType": m.GetContentType()})
+	}
 }
 
 // redefined takes the properties of an API after a new definition, which may have set any: those of the
@@ -267,11 +279,13 @@ func (s *Step) leaveStage(of values) {
 	if former, _ := tree.Text(s.attributes[formerDeployment]); former != "" {
 		if _, err := s.call("apigateway.GetDeployment", values{"RestApiId": of["RestApiId"], "DeploymentId": former}); !IsNotFound(err) {
 			s.pointStage(of, former)
-			s.describeStage(of, of["StageDescription"], s.client.Properties(s.ctx, s.kind, former)["StageDescription"])
+			s.describeStage(of, of["StageDescription"], s.client.Properties(s.ctx, s.kind, former, nil)["StageDescription"])
 			return
 		}
 	}
-	s.run("apigateway.DeleteStage", tree.Only(of, "RestApiId", "StageName"))
+	if !s.restoring || s.client.Properties(s.ctx, "AWS::ApiGateway::Stage", tree.String(of["StageName"]), tree.Only(of, "RestApiId")) == nil {
+		s.run("apigateway.DeleteStage", tree.Only(of, "RestApiId", "StageName"))
+	}
 }
 
 func removeDeployment(s *Step) {

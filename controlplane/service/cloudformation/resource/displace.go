@@ -2,6 +2,7 @@ package resource
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -9,79 +10,98 @@ import (
 	"github.com/posternhq/postern/controlplane/service/cloudformation/tree"
 )
 
-const restAPI = "AWS::ApiGateway::RestApi"
+// Some things can be set by resources of several types, none of which asks whether another one has set them: an inline
+// policy by a role and by an AWS::IAM::Policy, for example. To undo one of them takes the thing from the other, too.
 
-// isAPIPart reports whether the definition of an API replaces the resources of a type.
-func isAPIPart(kind string) bool {
-	noun, ok := strings.CutPrefix(kind, "AWS::ApiGateway::")
-	return ok && tree.HasWord("Authorizer DocumentationPart GatewayResponse Method Model RequestValidator Resource", noun)
-}
+// Whole stands for all properties of a resource: it is to be made again.
+const Whole = "*"
 
-// claims returns the things that a resource sets without asking whether another one has set them, and the properties
-// that do it. Without properties it is the resource as a whole.
-func claims(kind string, state *State) (things, properties []string) {
-	of := func() values { return tree.Decode(state.GetDeclared()) }
-	switch kind {
-	case "AWS::ApiGateway::Account":
-		return []string{kind}, nil
-	case "AWS::EC2::SubnetNetworkAclAssociation":
-		return []string{fmt.Sprint("ACL ", of()["SubnetId"])}, nil
-	case "AWS::IAM::Policy":
-		policy := of()
+// Definition are the properties that give an API its definition.
+var Definition = []string{"Body", "BodyS3Location"}
+
+// Claims returns the things that a resource sets, each with the properties that do it.
+func Claims(kind string, state *State) map[string][]string {
+	all, noun, physical := map[string][]string{}, nounOf(kind), state.GetPhysicalId()
+	claim := func(properties string, thing ...any) { all[fmt.Sprintln(thing...)] = strings.Fields(properties) }
+	if !IsSupported(kind) || IsCustom(kind) {
+		return nil
+	}
+	of := tree.Decode(state.GetDeclared())
+	if rows[kind].put {
+		claim(Whole, kind, physical)
+	}
+	switch noun {
+	case "Account":
+		claim(Whole, kind)
+	case "SubnetNetworkAclAssociation":
+		claim(Whole, kind, of["SubnetId"])
+	case "Policy", "ManagedPolicy":
 		for _, holder := range []string{"Group", "Role", "User"} {
-			for _, name := range tree.List(policy[holder+"s"]) {
-				things = append(things, fmt.Sprintln(holder, name, policy["PolicyName"]))
+			for _, name := range tree.List(of[holder+"s"]) {
+				claim(holder+"s", holder, name, tree.Or(of["PolicyName"], physical))
 			}
 		}
-		return things, nil
-	case "AWS::IAM::Group", "AWS::IAM::Role", "AWS::IAM::User":
-		for _, policy := range tree.List(of()["Policies"]) {
-			things = append(things, fmt.Sprintln(nounOf(kind), state.GetPhysicalId(), tree.Map(policy)["PolicyName"]))
+	case "Group", "Role", "User":
+		for _, policy := range tree.List(of["Policies"]) {
+			claim("Policies", noun, physical, tree.Map(policy)["PolicyName"])
 		}
-		return things, []string{"Policies"}
-	case "AWS::ApiGateway::Stage":
-		return []string{fmt.Sprintln("stage", of()["RestApiId"], state.GetPhysicalId())}, nil
-	case "AWS::ApiGateway::Deployment":
-		if deployment := of(); deployment["StageName"] != nil {
-			return []string{fmt.Sprintln("stage", deployment["RestApiId"], deployment["StageName"])}, []string{"StageName", "StageDescription"}
+		for _, arn := range tree.List(of["ManagedPolicyArns"]) {
+			claim("ManagedPolicyArns", noun, physical, arn)
 		}
-	case restAPI:
-		if properties = []string{"Body", "BodyS3Location"}; len(tree.Only(of(), properties...)) > 0 {
-			return []string{"API " + state.GetPhysicalId()}, properties
+	case "Stage":
+		settings := slices.Sorted(maps.Keys(of))
+		claim(strings.Join(slices.DeleteFunc(settings, func(name string) bool { return SchemaOf(kind).Properties[name].Replaces == "yes" }), " "), "stage", of["RestApiId"], physical)
+	case "Deployment":
+		if of["StageName"] != nil {
+			claim("StageName StageDescription", "stage", of["RestApiId"], of["StageName"])
 		}
-	default:
-		if isAPIPart(kind) {
-			return []string{fmt.Sprint("API ", of()["RestApiId"])}, nil
+	case "RestApi":
+		if len(tree.Only(of, Definition...)) > 0 {
+			claim(strings.Join(Definition, " "), "definition", physical)
 		}
+	case "Authorizer", "DocumentationPart", "GatewayResponse", "Method", "Model", "RequestValidator", "Resource":
+		claim(Whole, "parts", of["RestApiId"])
 	}
-	return nil, nil
+	return all
 }
 
-// Claim is what a state of a resource has set. Other resources that set the same lose it when that state is undone.
-type Claim struct {
+// Undoing is the end of a state of a resource.
+type Undoing struct {
 	kind      string
 	things    []string
-	handsBack bool // a deployment gives its stage to the former one itself
+	handsBack bool // it is a deployment that gives its stage to the former one itself
 }
 
-// ClaimOf returns the claim of a resource in a state.
-func ClaimOf(kind string, state *State) Claim {
-	things, _ := claims(kind, state)
+// UndoingOf returns what the end of a state takes with it.
+func UndoingOf(kind string, state *State) Undoing {
 	former, _ := tree.Text(tree.Decode(state.GetAttributes())[formerDeployment])
-	return Claim{kind, things, former != ""}
+	u := Undoing{kind: kind, handsBack: former != ""}
+	for thing := range Claims(kind, state) {
+		switch what, api, _ := strings.Cut(thing, " "); {
+		case what == "definition": // which replaces all parts
+			u.things = append(u.things, "parts "+api)
+		case what != "parts":
+			u.things = append(u.things, thing)
+		case rows[kind].put: // other parts can be made only where the definition has none
+			u.things = append(u.things, "definition "+api)
+		}
+	}
+	return u
 }
 
-// Displaces reports whether another resource loses something: some properties or, if none are returned, its existence.
-// changed means that the other one is being rolled back itself.
-func (c Claim) Displaces(kind string, state *State, changed bool) (properties []string, ok bool) {
-	switch {
-	case len(c.things) == 0, c.handsBack && c.kind == kind, isAPIPart(c.kind) && kind != restAPI:
-		return nil, false
-	case isAPIPart(c.kind) && !changed && !rowOf(c.kind).put: // it could only be made because the definition lacks it
-		return nil, false
+// IsHarmless reports whether no other resource can lose anything.
+func (u Undoing) IsHarmless() bool { return len(u.things) == 0 }
+
+// Displaces returns the properties that another resource loses.
+func (u Undoing) Displaces(kind string, state *State) (lost []string) {
+	if u.handsBack && kind == u.kind {
+		return nil
 	}
-	things, properties := claims(kind, state)
-	return properties, slices.ContainsFunc(things, func(thing string) bool { return slices.Contains(c.things, thing) })
+	claims := Claims(kind, state)
+	for _, thing := range u.things {
+		lost = append(lost, claims[thing]...)
+	}
+	return lost
 }
 
 // MayBeInTheWay reports whether an error can be that of a resource whose place another one has taken.
@@ -89,8 +109,29 @@ func MayBeInTheWay(kind string, err error) bool {
 	return !IsCustom(kind) && kind != NestedStack && !IsNotFound(err) && !IsUnavailable(err) && apierr.FromGRPC(err).Kind != apierr.KindAccessDenied
 }
 
-// IsThere reports whether the service says that a resource exists.
-func (s *Step) IsThere(state *State) bool {
-	gone, _ := s.IsGone(state) // one that can't be asked for can't be made either
-	return s.row.read != "" && !gone
+// Renew sets the properties that a resource has lost again, with some that have other values now, or makes it again
+// if it is gone. It replaces nothing. did is false if there was nothing to do.
+func (s *Step) Renew(state *State, lost []string, changed values) (did bool, err error) {
+	was := tree.Decode(state.GetProperties())
+	now := tree.Merged(was, changed)
+	gone, _ := s.IsGone(state) // whatever else is wrong shows in the next call
+	if s.err = s.operation.Err; len(lost) > 0 && s.kind != NestedStack && (gone || s.row.read == "" && slices.Contains(lost, Whole)) {
+		s.physical, s.attributes = "", nil
+		if err := s.Create(now); apierr.FromGRPC(err) == nil || apierr.FromGRPC(err).Kind != apierr.KindConflict {
+			return true, err
+		}
+		return false, nil // its type can't be asked for
+	}
+	if s.kind == NestedStack && len(lost) > 0 {
+		s.renewNested()
+	}
+	if change := Compare(s.kind, state, now); change.Replaces && !change.Sole {
+		now = tree.Merged(nil, was)
+	}
+	maps.DeleteFunc(was, func(name string, _ any) bool { return slices.Contains(lost, name) })
+	if len(differing(was, now)) == 0 {
+		return s.kind == NestedStack, s.err
+	}
+	s.old, s.values = was, now
+	return true, s.update()
 }

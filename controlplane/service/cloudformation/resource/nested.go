@@ -33,14 +33,14 @@ func createNested(s *Step) {
 }
 
 func updateNested(s *Step) {
-	if status := s.nestedStatus(); s.restoring && (isPaused(status) || status == "UPDATE_ROLLBACK_FAILED") {
+	if status := s.nestedStatus(); s.restoring && (isPaused(status) || strings.HasSuffix(status, "_FAILED")) {
 		if status != pausedRollback {
 			s.resumeNested("UPDATE_ROLLBACK_IN_PROGRESS", Pausing)
 		}
 		s.nestedDone("rolled back", pausedRollback)
 		return
 	}
-	in := tree.Merged(s.nested(), values{"StackName": s.physical})
+	in := tree.Merged(s.nested(), values{"StackName": s.physical, "DisableRollback": s.operation.NoRollback})
 	if s.operation.Undoable {
 		in["ClientRequestToken"] = Pausing
 	}
@@ -64,6 +64,12 @@ func (s *Step) CleanUp(from *State) error {
 	}
 	s.nestedDone("updated", s.nestedStatus())
 	return s.err
+}
+
+// renewNested has a stack inside this one repair what the rollback of this one has done to its resources.
+func (s *Step) renewNested() {
+	s.resumeNested(pausedRollback, "")
+	s.nestedDone("rolled back", "UPDATE_ROLLBACK_COMPLETE")
 }
 
 func removeNested(s *Step) {

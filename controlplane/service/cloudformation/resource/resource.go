@@ -38,8 +38,9 @@ type Client struct {
 	Stack func(ctx context.Context, id string) (*statev1.Stack, error)
 	// Resume gives a paused stack an operation, which begins with a status and skips some resources.
 	Resume func(ctx context.Context, id, status, token string, skipped []string) error
-	// Properties returns those that a stack has given a resource, none if no stack has it.
-	Properties func(ctx context.Context, kind, physical string) values
+	// Properties returns those that a stack has given a resource, none if no stack has it. Some properties
+	// tell apart those with the same id.
+	Properties func(ctx context.Context, kind, physical string, with values) values
 }
 
 // Object returns a text that is kept in a bucket, as UTF-8.
@@ -70,8 +71,10 @@ type Operation struct {
 	// Capabilities are those that the caller has acknowledged, which hold for stacks inside this one.
 	Capabilities []string
 	Undoable     bool // it may be rolled back
-	RollsBack    bool
-	Skipped      []string // by its rollback, as STACK.ID if they are those of a stack inside this one
+	NoRollback   bool // unless its caller asks for one later
+	// RollsBack reports whether it is a rollback, or a part of one.
+	RollsBack func() bool
+	Skipped   []string // by its rollback, as STACK.ID if they are those of a stack inside this one
 	// Unwanted, if it isn't nil, reports whether nobody waits for the resource any more.
 	Unwanted func() bool
 	// Err has stopped it: its steps call nothing.
@@ -121,6 +124,7 @@ func (s *Step) Adopt(physical string, properties values) error {
 // done. Then State has the properties of before, unless that has failed, too.
 func (s *Step) Update(from *State, properties values) error {
 	s.toward(from, withName(s.kind, from, properties))
+	s.formerAttributes = maps.Clone(s.attributes)
 	back := *s
 	back.old, back.values = s.values, maps.Clone(s.old)
 	err := s.update()
@@ -135,24 +139,24 @@ func (s *Step) Update(from *State, properties values) error {
 }
 
 // Restore gives a resource the properties that it had before an update, which may have failed half way. beside
-// means that the update's new resources are still there: a rule that exists already may be theirs, and go with them.
+// means that the update's new resources may still be there: a rule that exists already may be theirs, and go with them.
 func (s *Step) Restore(from, before *State, failed, beside bool) error {
 	s.toward(from, tree.Decode(before.GetProperties()))
 	s.calls, s.restoring, s.undoing = restoreCalls, true, failed
+	s.formerAttributes = tree.Decode(before.GetAttributes())
 	if err := s.update(); err != nil || !beside {
 		return err
 	}
 	return s.duplicate
 }
 
-// Remove deletes a resource, which may be gone already. others are those that its stack has besides: if one is the
-// same setting, as when a template gives it another logical id, that gets its properties.
+// Remove deletes a resource, which may be gone already. others are those that its stack has besides: a setting
+// stays if one of them is the same, as when a template gives it another logical id.
 func (s *Step) Remove(from *State, others []*statev1.StackResource) error {
 	s.calls = removeCalls
 	for _, other := range others {
 		if s.row.put && other.GetType() == s.kind && other.GetState().GetPhysicalId() == from.GetPhysicalId() {
-			s.toward(from, tree.Decode(other.GetState().GetProperties()))
-			return s.update()
+			return nil
 		}
 	}
 	s.from(from)

@@ -43,7 +43,10 @@ func removeRecords(s *Step) { s.records(s.recordSets(s.values), nil) }
 
 // records replaces some record sets by others, all at once, in the zone that a resource names. It overwrites none but those.
 func (s *Step) records(before, now []any) {
-	identity := func(v any) values { return tree.Only(tree.Map(v), "Name", "Type", "SetIdentifier") }
+	identity := func(v any) values {
+		name := strings.ToLower(strings.TrimSuffix(tree.String(tree.Map(v)["Name"]), "."))
+		return tree.Merged(tree.Only(tree.Map(v), "Type", "SetIdentifier"), values{"Name": name})
+	}
 	lacking := func(list, from []any) []any {
 		return slices.DeleteFunc(slices.Clone(from), func(v any) bool {
 			return slices.ContainsFunc(list, func(other any) bool { return tree.Same(identity(v), identity(other)) })

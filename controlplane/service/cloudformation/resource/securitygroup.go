@@ -57,7 +57,7 @@ func removeRule(s *Step) {
 	s.run("ec2.Revoke"+noun, in)
 }
 
-// tookAllEgress is the attribute of a group or a rule that says whether it has revoked allEgress.
+// tookAllEgress is the attribute of a group or a rule with the operation in which it has revoked allEgress.
 const tookAllEgress = "TookAllEgress"
 
 // takeAllEgress revokes the first rule of a group, unless it is one that a template gives it.
@@ -65,7 +65,7 @@ func (s *Step) takeAllEgress(group string) (took bool) {
 	filter := values{"Name": "group-id", "Values": []any{group}}
 	found, _ := s.call("ec2.DescribeSecurityGroupRules", values{"Filters": []any{filter}}) // which AWS doesn't need the right for
 	for _, rule := range found.List("security_group_rules") {
-		if len(s.client.Properties(s.ctx, "AWS::EC2::SecurityGroupEgress", rule.Get("security_group_rule_id"))) > 0 {
+		if len(s.client.Properties(s.ctx, "AWS::EC2::SecurityGroupEgress", rule.Get("security_group_rule_id"), nil)) > 0 {
 			return false
 		}
 	}
@@ -79,28 +79,29 @@ func (s *Step) takeAllEgress(group string) (took bool) {
 
 // giveAllEgress takes that back. Only a rollback may: otherwise the end of a rule would open its group.
 func (s *Step) giveAllEgress(group string) {
-	if s.attributes[tookAllEgress] == true {
+	if s.attributes[tookAllEgress] != s.formerAttributes[tookAllEgress] {
 		s.runBut("ec2.AuthorizeSecurityGroupEgress", values{"GroupId": group, "IpPermissions": permission(allEgress)}, isDuplicate)
 	}
 }
 
 func beginGroup(s *Step) {
-	if s.old["SecurityGroupEgress"] == nil && s.values["SecurityGroupEgress"] != nil && !s.restoring && !s.undoing {
-		s.attributes[tookAllEgress] = s.takeAllEgress(s.physical)
+	if s.old["SecurityGroupEgress"] == nil && s.values["SecurityGroupEgress"] != nil && !s.restoring && !s.undoing && s.takeAllEgress(s.physical) {
+		s.attributes[tookAllEgress] = s.operation.ID
 	}
 }
 
 func finishGroup(s *Step) {
-	if s.old["SecurityGroupEgress"] != nil && s.values["SecurityGroupEgress"] == nil && (s.restoring || s.undoing) {
+	if s.values["SecurityGroupEgress"] == nil && (s.restoring || s.undoing) {
 		s.giveAllEgress(s.physical)
 	}
 }
 
 func createEgress(s *Step) {
-	group := s.client.Properties(s.ctx, "AWS::EC2::SecurityGroup", s.text("GroupId"))
+	group := s.client.Properties(s.ctx, "AWS::EC2::SecurityGroup", s.text("GroupId"), nil)
 	took := len(group) > 0 && group["SecurityGroupEgress"] == nil && s.takeAllEgress(s.text("GroupId"))
-	createRule(s)
-	s.attributes[tookAllEgress] = took
+	if createRule(s); took {
+		s.attributes[tookAllEgress] = s.operation.ID
+	}
 	if err := s.err; err != nil { // without an id, nobody removes it
 		s.err = nil
 		s.giveAllEgress(s.text("GroupId"))
@@ -109,7 +110,7 @@ func createEgress(s *Step) {
 }
 
 func removeEgress(s *Step) {
-	if removeRule(s); s.operation.RollsBack {
+	if removeRule(s); s.operation.RollsBack() {
 		s.giveAllEgress(s.text("GroupId"))
 	}
 }

@@ -340,6 +340,7 @@ type StackResource struct {
 	DeletionPolicy      string                 `protobuf:"bytes,11,opt,name=deletion_policy,json=deletionPolicy,proto3" json:"deletion_policy,omitempty"`
 	UpdateReplacePolicy string                 `protobuf:"bytes,12,opt,name=update_replace_policy,json=updateReplacePolicy,proto3" json:"update_replace_policy,omitempty"`
 	Drift               *v1.StackResourceDrift `protobuf:"bytes,13,opt,name=drift,proto3" json:"drift,omitempty"` // as the last detection found it
+	Damage              *StackResourceDamage   `protobuf:"bytes,14,opt,name=damage,proto3" json:"damage,omitempty"`
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -465,6 +466,66 @@ func (x *StackResource) GetDrift() *v1.StackResourceDrift {
 	return nil
 }
 
+func (x *StackResource) GetDamage() *StackResourceDamage {
+	if x != nil {
+		return x.Damage
+	}
+	return nil
+}
+
+// StackResourceDamage is what the rollback of other resources has done to one, by the names of its properties.
+type StackResourceDamage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Lost          []string               `protobuf:"bytes,1,rep,name=lost,proto3" json:"lost,omitempty"`         // to be set again; "*" if it may be gone
+	Outdated      []string               `protobuf:"bytes,2,rep,name=outdated,proto3" json:"outdated,omitempty"` // they refer to what has another value now
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StackResourceDamage) Reset() {
+	*x = StackResourceDamage{}
+	mi := &file_postern_state_v1_stack_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StackResourceDamage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StackResourceDamage) ProtoMessage() {}
+
+func (x *StackResourceDamage) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_state_v1_stack_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StackResourceDamage.ProtoReflect.Descriptor instead.
+func (*StackResourceDamage) Descriptor() ([]byte, []int) {
+	return file_postern_state_v1_stack_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *StackResourceDamage) GetLost() []string {
+	if x != nil {
+		return x.Lost
+	}
+	return nil
+}
+
+func (x *StackResourceDamage) GetOutdated() []string {
+	if x != nil {
+		return x.Outdated
+	}
+	return nil
+}
+
 // StackResourceState is what a resource was made of, and what it became.
 type StackResourceState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -478,7 +539,7 @@ type StackResourceState struct {
 
 func (x *StackResourceState) Reset() {
 	*x = StackResourceState{}
-	mi := &file_postern_state_v1_stack_proto_msgTypes[4]
+	mi := &file_postern_state_v1_stack_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -490,7 +551,7 @@ func (x *StackResourceState) String() string {
 func (*StackResourceState) ProtoMessage() {}
 
 func (x *StackResourceState) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_stack_proto_msgTypes[4]
+	mi := &file_postern_state_v1_stack_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -503,7 +564,7 @@ func (x *StackResourceState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackResourceState.ProtoReflect.Descriptor instead.
 func (*StackResourceState) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_stack_proto_rawDescGZIP(), []int{4}
+	return file_postern_state_v1_stack_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *StackResourceState) GetPhysicalId() string {
@@ -547,7 +608,7 @@ type ChangeSet struct {
 
 func (x *ChangeSet) Reset() {
 	*x = ChangeSet{}
-	mi := &file_postern_state_v1_stack_proto_msgTypes[5]
+	mi := &file_postern_state_v1_stack_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -559,7 +620,7 @@ func (x *ChangeSet) String() string {
 func (*ChangeSet) ProtoMessage() {}
 
 func (x *ChangeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_stack_proto_msgTypes[5]
+	mi := &file_postern_state_v1_stack_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -572,7 +633,7 @@ func (x *ChangeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSet.ProtoReflect.Descriptor instead.
 func (*ChangeSet) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_stack_proto_rawDescGZIP(), []int{5}
+	return file_postern_state_v1_stack_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ChangeSet) GetDescribed() *v1.DescribeChangeSetResponse {
@@ -643,7 +704,7 @@ const file_postern_state_v1_stack_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a;\n" +
 	"\rImportedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\b\x10\t\"\x85\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\b\x10\t\"\xc4\x04\n" +
 	"\rStackResource\x12\x1d\n" +
 	"\n" +
 	"logical_id\x18\x01 \x01(\tR\tlogicalId\x12\x12\n" +
@@ -660,7 +721,11 @@ const file_postern_state_v1_stack_proto_rawDesc = "" +
 	" \x03(\tR\tdependsOn\x12'\n" +
 	"\x0fdeletion_policy\x18\v \x01(\tR\x0edeletionPolicy\x122\n" +
 	"\x15update_replace_policy\x18\f \x01(\tR\x13updateReplacePolicy\x12C\n" +
-	"\x05drift\x18\r \x01(\v2-.postern.cloudformation.v1.StackResourceDriftR\x05drift\"\x91\x01\n" +
+	"\x05drift\x18\r \x01(\v2-.postern.cloudformation.v1.StackResourceDriftR\x05drift\x12=\n" +
+	"\x06damage\x18\x0e \x01(\v2%.postern.state.v1.StackResourceDamageR\x06damage\"E\n" +
+	"\x13StackResourceDamage\x12\x12\n" +
+	"\x04lost\x18\x01 \x03(\tR\x04lost\x12\x1a\n" +
+	"\boutdated\x18\x02 \x03(\tR\boutdated\"\x91\x01\n" +
 	"\x12StackResourceState\x12\x1f\n" +
 	"\vphysical_id\x18\x01 \x01(\tR\n" +
 	"physicalId\x12\x1e\n" +
@@ -692,43 +757,45 @@ func file_postern_state_v1_stack_proto_rawDescGZIP() []byte {
 	return file_postern_state_v1_stack_proto_rawDescData
 }
 
-var file_postern_state_v1_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_postern_state_v1_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_postern_state_v1_stack_proto_goTypes = []any{
 	(*Stack)(nil),                        // 0: postern.state.v1.Stack
 	(*StackVersion)(nil),                 // 1: postern.state.v1.StackVersion
 	(*StackOperation)(nil),               // 2: postern.state.v1.StackOperation
 	(*StackResource)(nil),                // 3: postern.state.v1.StackResource
-	(*StackResourceState)(nil),           // 4: postern.state.v1.StackResourceState
-	(*ChangeSet)(nil),                    // 5: postern.state.v1.ChangeSet
-	nil,                                  // 6: postern.state.v1.StackOperation.CallerEntry
-	nil,                                  // 7: postern.state.v1.StackOperation.ImportedEntry
-	nil,                                  // 8: postern.state.v1.ChangeSet.ImportedEntry
-	(*v1.Stack)(nil),                     // 9: postern.cloudformation.v1.Stack
-	(*v1.Parameter)(nil),                 // 10: postern.cloudformation.v1.Parameter
-	(*v1.Tag)(nil),                       // 11: postern.cloudformation.v1.Tag
-	(*v1.StackResourceDrift)(nil),        // 12: postern.cloudformation.v1.StackResourceDrift
-	(*v1.DescribeChangeSetResponse)(nil), // 13: postern.cloudformation.v1.DescribeChangeSetResponse
+	(*StackResourceDamage)(nil),          // 4: postern.state.v1.StackResourceDamage
+	(*StackResourceState)(nil),           // 5: postern.state.v1.StackResourceState
+	(*ChangeSet)(nil),                    // 6: postern.state.v1.ChangeSet
+	nil,                                  // 7: postern.state.v1.StackOperation.CallerEntry
+	nil,                                  // 8: postern.state.v1.StackOperation.ImportedEntry
+	nil,                                  // 9: postern.state.v1.ChangeSet.ImportedEntry
+	(*v1.Stack)(nil),                     // 10: postern.cloudformation.v1.Stack
+	(*v1.Parameter)(nil),                 // 11: postern.cloudformation.v1.Parameter
+	(*v1.Tag)(nil),                       // 12: postern.cloudformation.v1.Tag
+	(*v1.StackResourceDrift)(nil),        // 13: postern.cloudformation.v1.StackResourceDrift
+	(*v1.DescribeChangeSetResponse)(nil), // 14: postern.cloudformation.v1.DescribeChangeSetResponse
 }
 var file_postern_state_v1_stack_proto_depIdxs = []int32{
-	9,  // 0: postern.state.v1.Stack.stack:type_name -> postern.cloudformation.v1.Stack
+	10, // 0: postern.state.v1.Stack.stack:type_name -> postern.cloudformation.v1.Stack
 	1,  // 1: postern.state.v1.Stack.current:type_name -> postern.state.v1.StackVersion
 	1,  // 2: postern.state.v1.Stack.next:type_name -> postern.state.v1.StackVersion
 	2,  // 3: postern.state.v1.Stack.operation:type_name -> postern.state.v1.StackOperation
-	10, // 4: postern.state.v1.StackVersion.parameters:type_name -> postern.cloudformation.v1.Parameter
-	11, // 5: postern.state.v1.StackVersion.tags:type_name -> postern.cloudformation.v1.Tag
-	6,  // 6: postern.state.v1.StackOperation.caller:type_name -> postern.state.v1.StackOperation.CallerEntry
-	7,  // 7: postern.state.v1.StackOperation.imported:type_name -> postern.state.v1.StackOperation.ImportedEntry
-	4,  // 8: postern.state.v1.StackResource.state:type_name -> postern.state.v1.StackResourceState
-	4,  // 9: postern.state.v1.StackResource.before:type_name -> postern.state.v1.StackResourceState
-	12, // 10: postern.state.v1.StackResource.drift:type_name -> postern.cloudformation.v1.StackResourceDrift
-	13, // 11: postern.state.v1.ChangeSet.described:type_name -> postern.cloudformation.v1.DescribeChangeSetResponse
-	1,  // 12: postern.state.v1.ChangeSet.version:type_name -> postern.state.v1.StackVersion
-	8,  // 13: postern.state.v1.ChangeSet.imported:type_name -> postern.state.v1.ChangeSet.ImportedEntry
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	11, // 4: postern.state.v1.StackVersion.parameters:type_name -> postern.cloudformation.v1.Parameter
+	12, // 5: postern.state.v1.StackVersion.tags:type_name -> postern.cloudformation.v1.Tag
+	7,  // 6: postern.state.v1.StackOperation.caller:type_name -> postern.state.v1.StackOperation.CallerEntry
+	8,  // 7: postern.state.v1.StackOperation.imported:type_name -> postern.state.v1.StackOperation.ImportedEntry
+	5,  // 8: postern.state.v1.StackResource.state:type_name -> postern.state.v1.StackResourceState
+	5,  // 9: postern.state.v1.StackResource.before:type_name -> postern.state.v1.StackResourceState
+	13, // 10: postern.state.v1.StackResource.drift:type_name -> postern.cloudformation.v1.StackResourceDrift
+	4,  // 11: postern.state.v1.StackResource.damage:type_name -> postern.state.v1.StackResourceDamage
+	14, // 12: postern.state.v1.ChangeSet.described:type_name -> postern.cloudformation.v1.DescribeChangeSetResponse
+	1,  // 13: postern.state.v1.ChangeSet.version:type_name -> postern.state.v1.StackVersion
+	9,  // 14: postern.state.v1.ChangeSet.imported:type_name -> postern.state.v1.ChangeSet.ImportedEntry
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_postern_state_v1_stack_proto_init() }
@@ -742,7 +809,7 @@ func file_postern_state_v1_stack_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_state_v1_stack_proto_rawDesc), len(file_postern_state_v1_stack_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
