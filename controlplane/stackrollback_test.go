@@ -2,10 +2,15 @@ package controlplane
 
 import (
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	cloudformationv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 	ssmv1 "github.com/posternhq/postern/proto/postern/ssm/v1"
@@ -237,4 +242,43 @@ func TestStackIsDeletedAfterAFailedChange(t *testing.T) {
 	s.deploy("net", template("!Ref Group"), "CREATE_COMPLETE")
 	s.failWithoutRollback("net", strings.Replace(template("sg-0123456789abcdef0"), "Group: {Type: AWS::EC2::SecurityGroup,", "Group: {Type: AWS::EC2::SecurityGroup, DependsOn: Subnet,", 1))
 	s.delete("net", "DELETE_COMPLETE")
+}
+
+// A resource goes back after those that it depends on. If one of them comes back with other attributes, what refers to
+// them follows, also in a nested stack.
+func TestRollbackFollowsReferences(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	ssm := ssmv1.NewSSMClient(s.node.Conn())
+	value := func(name string) string {
+		answer, _ := ssm.GetParameter(t.Context(), &ssmv1.GetParameterRequest{Name: &name}) // one that is missing fails the comparison
+		return answer.GetParameter().GetValue()
+	}
+	var calls atomic.Int32
+	function := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		var event struct {
+			ResponseURL        string
+			ResourceProperties struct{ Version string }
+		}
+		if err := json.NewDecoder(r.Body).Decode(&event); err != nil || event.ResourceProperties.Version != value("version") {
+			t.Errorf("%+v meets the version %s: %v", event, value("version"), err)
+		}
+		answer := fmt.Sprintf(`{"Status": "SUCCESS", "PhysicalResourceId": "thing", "Data": {"Call": "%d"}}`, calls.Add(1))
+		if put, err := http.NewRequestWithContext(r.Context(), http.MethodPut, event.ResponseURL, strings.NewReader(answer)); err == nil {
+			send(t, put)
+		}
+	}))
+	defer function.Close()
+	s.must(adminv1.NewAdminClient(s.node.Conn()).UpdateSettings(t.Context(), &adminv1.UpdateSettingsRequest{Settings: &adminv1.Settings{Functions: map[string]string{"make": function.URL}}}))
+	s.put("/templates", "")
+	s.put("/templates/inner", "Parameters: {Call: {Type: String}}\nResources:"+declare("Copy", "SSM::Parameter", "Name: call, Type: String, Value: !Ref Call"))
+	template := func(version string) string {
+		return "Resources:" + declare("Version", "SSM::Parameter", "Name: version, Type: String, Value: "+version) +
+			declare("Thing", "CloudFormation::CustomResource", `ServiceToken: "arn:aws:lambda:us-west-2:123456789012:function:make", Version: !GetAtt Version.Value`) +
+			declare("Inner", "CloudFormation::Stack", `TemplateURL: "https://templates.s3.amazonaws.com/inner", Parameters: {Call: !GetAtt Thing.Call}`)
+	}
+	s.deploy("shop", template("one"), "CREATE_COMPLETE")
+	s.deploy("shop", template("two")+failsLast, "UPDATE_ROLLBACK_COMPLETE")
+	if s.ends(s.physical("shop", "Inner"), "UPDATE_COMPLETE"); value("call") != "3" {
+		t.Errorf("the nested stack has the answer of call %s of %d", value("call"), calls.Load())
+	}
 }

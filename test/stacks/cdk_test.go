@@ -98,7 +98,7 @@ func TestCDK(t *testing.T) {
 	}
 }
 
-// stopwatch measures for how long a request is under way.
+// stopwatch measures for how long a request is under way, and the longest pause between two.
 type stopwatch struct {
 	to http.Handler
 
@@ -106,6 +106,7 @@ type stopwatch struct {
 	underWay int
 	since    time.Time
 	busy     time.Duration
+	pause    time.Duration
 }
 
 func (s *stopwatch) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -114,20 +115,29 @@ func (s *stopwatch) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.to.ServeHTTP(w, r)
 }
 
-// count changes the number of requests under way, and returns the time so far.
-func (s *stopwatch) count(more int) time.Duration {
+// count changes the number of requests under way.
+func (s *stopwatch) count(more int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.underWay > 0 {
 		s.busy += time.Since(s.since)
+	} else if !s.since.IsZero() {
+		s.pause = max(s.pause, time.Since(s.since))
 	}
 	s.underWay, s.since = s.underWay+more, time.Now()
-	return s.busy
+}
+
+// lap returns what has been measured, and begins anew.
+func (s *stopwatch) lap() (busy, pause time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	busy, pause, s.busy, s.pause, s.since = s.busy, s.pause, 0, 0, time.Time{}
+	return busy, pause
 }
 
 // BenchmarkCDK times `cdk deploy` of an application that is synthesized: the whole command, and the part of it in
 // which a request to Postern is under way. The rest is the tool's: its start, which a deployment without a change has
-// too, and for a change set its database of resource types, which `--method direct` does without.
+// too, and for a change set the loading of its database of resource types, which is its longest pause between two requests.
 func BenchmarkCDK(b *testing.B) {
 	l := startCDK(b)
 	apps := []string{l.synth("hello"), l.synth("moin")}
@@ -143,10 +153,13 @@ func BenchmarkCDK(b *testing.B) {
 	l.env = append(l.env, "AWS_ENDPOINT_URL="+proxy.URL)
 	took := map[string][]float64{}
 	deploy := func(name, app string, args ...string) {
-		began, busy := time.Now(), watch.count(0)
+		watch.lap()
+		began := time.Now()
 		l.deploy(app, args...)
-		took[name+"-s"] = append(took[name+"-s"], time.Since(began).Seconds())
-		took[name+"-postern-s"] = append(took[name+"-postern-s"], (watch.count(0) - busy).Seconds())
+		busy, pause := watch.lap()
+		for unit, d := range map[string]time.Duration{"-s": time.Since(began), "-postern-s": busy, "-pause-s": pause} {
+			took[name+unit] = append(took[name+unit], d.Seconds())
+		}
 	}
 	for b.Loop() {
 		deploy("unchanged", apps[0], "--exclusively", "Orders")
