@@ -2,24 +2,15 @@ package apigateway
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/service/apigateway/openapi"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
-)
-
-// Names of the default models of a new API.
-const (
-	modelEmpty = "Empty"
-	modelError = "Error"
-
-	// defaultModel begins their descriptions.
-	defaultModel = "This is a default "
 )
 
 var models = collection[*apigatewayv1.Model]{
@@ -34,32 +25,11 @@ func errNoSchema() error {
 }
 
 func (s *server) defaultModels() []*apigatewayv1.Model {
-	all := DefaultModels()
+	all := openapi.DefaultModels()
 	for _, m := range all {
 		m.Id = new(s.cfg.Alphanumeric(idLength))
 	}
 	return all
-}
-
-// DefaultModels returns those of a new API, without ids.
-func DefaultModels() []*apigatewayv1.Model {
-	schema := func(name, more string) string {
-		return fmt.Sprintf("{\n  \"$schema\" : \"http://json-schema.org/draft-04/schema#\",\n  \"title\" : \"%s Schema\",\n  \"type\" : \"object\"%s\n}", name, more)
-	}
-	return []*apigatewayv1.Model{
-		{
-			Name:        new(modelEmpty),
-			Description: new(defaultModel + "empty schema model"),
-			Schema:      new(schema(modelEmpty, "")),
-			ContentType: new("application/json"),
-		},
-		{
-			Name:        new(modelError),
-			Description: new(defaultModel + "error schema model"),
-			Schema:      new(schema(modelError, ",\n  \"properties\" : {\n    \"message\" : { \"type\" : \"string\" }\n  }")),
-			ContentType: new("application/json"),
-		},
-	}
 }
 
 func (s *server) CreateModel(ctx context.Context, req *apigatewayv1.CreateModelRequest) (*apigatewayv1.Model, error) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/posternhq/postern/controlplane/service/apigateway"
+	"github.com/posternhq/postern/controlplane/service/apigateway/openapi"
 	"github.com/posternhq/postern/controlplane/service/cloudformation/tree"
 )
 
@@ -166,7 +166,7 @@ func updateAPI(s *Step) {
 func (s *Step) undefine() {
 	empty := values{"openapi": "3.0.1", "info": values{"title": s.text("Name"), "version": ""}, "paths": values{}}
 	s.redefined(s.run("apigateway.PutRestApi", values{"RestApiId": s.physical, "Body": empty, "Mode": "overwrite"}))
-	for _, m := range apigateway.DefaultModels() {
+	for _, m := range openapi.DefaultModels() {
 		s.run("apigateway.CreateModel", values{"RestApiId": s.physical, "Name": m.GetName(), "Description": m.GetDescription(), "Schema": m.GetSchema(), "ContentType": m.GetContentType()})
 	}
 }
