@@ -337,6 +337,9 @@ func TestStackRenamesASetting(t *testing.T) {
 	s.deploy("shop", fmt.Sprintf(response, "First", 418), "CREATE_COMPLETE")
 	s.deploy("shop", fmt.Sprintf(response, "It", 420)+fails, "UPDATE_ROLLBACK_COMPLETE")
 	has("418")
+	s.failWithoutRollback("shop", fmt.Sprintf(response, "It", 420)+fails)
+	s.deploy("shop", fmt.Sprintf(response, "First", 418), "UPDATE_COMPLETE")
+	has("418")
 	s.deploy("shop", fmt.Sprintf(response, "It", 420), "UPDATE_COMPLETE")
 	has("420")
 }

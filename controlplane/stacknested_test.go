@@ -7,6 +7,7 @@ import (
 
 	cloudformationv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
+	ssmv1 "github.com/posternhq/postern/proto/postern/ssm/v1"
 )
 
 // What a stack inside another one replaces stays until the outer one has succeeded.
@@ -139,4 +140,18 @@ func TestNestedStackIsProtected(t *testing.T) {
 	s.refuses(err, "while TerminationProtection is enabled")
 	s.deploy("shop", "Resources: {Other: {Type: AWS::CDK::Metadata}}", "UPDATE_COMPLETE")
 	s.ends(inner, "DELETE_COMPLETE")
+}
+
+// CDK adds an output to a nested stack for each new reference into it.
+func TestNestedStackGetsAnOutput(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s.put("/templates", "")
+	for i, c := range [][2]string{{"one", "A"}, {"two", "B"}, {"two", "C"}} {
+		s.put("/templates/"+c[0], "Resources:"+aVPC+"\nOutputs: {"+c[1]+": {Value: "+c[1]+"}}")
+		s.deploy("outer", "Resources:"+declare("Inner", "CloudFormation::Stack", `TemplateURL: "https://templates.s3.amazonaws.com/`+c[0]+`"`)+
+			declare("Copy", "SSM::Parameter", "Name: copy, Type: String, Value: !GetAtt Inner.Outputs."+c[1]), map[bool]string{true: "CREATE_COMPLETE", false: "UPDATE_COMPLETE"}[i == 0])
+		if got, err := ssmv1.NewSSMClient(s.node.Conn()).GetParameter(t.Context(), &ssmv1.GetParameterRequest{Name: new("copy")}); got.GetParameter().GetValue() != c[1] {
+			t.Errorf("the parameter is %v, %v, want the output %s", got, err, c[1])
+		}
+	}
 }

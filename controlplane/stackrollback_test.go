@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -280,5 +281,54 @@ func TestRollbackFollowsReferences(t *testing.T) {
 	s.deploy("shop", template("two")+failsLast, "UPDATE_ROLLBACK_COMPLETE")
 	if s.ends(s.physical("shop", "Inner"), "UPDATE_COMPLETE"); value("call") != "3" {
 		t.Errorf("the nested stack has the answer of call %s of %d", value("call"), calls.Load())
+	}
+}
+
+// After a failure without a rollback, the next deployment makes what is missing, with the values of the one that has failed.
+func TestStackIsDeployedAgain(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	template := func(policy, path string) string {
+		return "Parameters: {Name: {Type: String}}\nResources:" + anAPI + declare("Role", "IAM::Role", trust, "ManagedPolicyArns: ["+managed+policy+"]") +
+			declare("Copy", "SSM::Parameter", "Name: !Ref Name, Type: String, Value: !GetAtt Role.Arn") +
+			declare("Path", "ApiGateway::Resource", "RestApiId: !Ref Api, ParentId: !GetAtt Api.RootResourceId, PathPart: "+path)
+	}
+	again := func(template, want string) {
+		t.Helper()
+		s.must(s.UpdateStack(t.Context(), &cloudformationv1.UpdateStackRequest{
+			StackName: new("shop"), TemplateBody: &template, DisableRollback: new(true), Capabilities: []string{"CAPABILITY_IAM"},
+			Parameters: []*cloudformationv1.Parameter{{ParameterKey: new("Name"), UsePreviousValue: new(true)}},
+		}))
+		s.ends("shop", want)
+	}
+	s.must(s.CreateStack(t.Context(), &cloudformationv1.CreateStackRequest{
+		StackName: new("shop"), TemplateBody: new(template("Missing", "a")), DisableRollback: new(true), Capabilities: []string{"CAPABILITY_IAM"}, Parameters: parameters("Name", "copy"),
+	}))
+	s.ends("shop", "CREATE_FAILED")
+	again(template("ReadOnlyAccess", "a"), "UPDATE_COMPLETE")
+	made := s.made()
+	again(template("ReadOnlyAccess", "b")+failsLast, "UPDATE_FAILED")
+	again(template("ReadOnlyAccess", "a"), "UPDATE_COMPLETE")
+	s.has("with the first template again", made)
+}
+
+// After a failure, each operation has an id in its events, and so has each rollback.
+func TestEventsNameTheirOperation(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s.deploy("shop", "Resources:"+aVPC, "CREATE_COMPLETE")
+	for range 2 {
+		s.deploy("shop", "Resources:"+aSubnet+failsLast, "UPDATE_ROLLBACK_COMPLETE")
+	}
+	s.deploy("shop", "Resources:"+aSubnet, "UPDATE_COMPLETE")
+	answer, err := s.DescribeStackEvents(t.Context(), &cloudformationv1.DescribeStackEventsRequest{StackName: new("shop")})
+	s.must(nil, err)
+	var firsts []string
+	last := ""
+	for _, e := range slices.Backward(answer.GetStackEvents()) {
+		if e.GetOperationId() != last {
+			firsts, last = append(firsts, e.GetResourceStatus()), e.GetOperationId()
+		}
+	}
+	if got := strings.Join(firsts, " "); got != "UPDATE_IN_PROGRESS UPDATE_ROLLBACK_IN_PROGRESS UPDATE_IN_PROGRESS" {
+		t.Errorf("operations begin with %s", got)
 	}
 }

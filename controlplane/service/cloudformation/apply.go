@@ -129,6 +129,10 @@ func (o *operationRun) create(made *statev1.StackResource, step *resource.Step, 
 
 // change makes a resource what the template says, in place or anew.
 func (o *operationRun) change(made, r *statev1.StackResource, step *resource.Step, properties values) (ok bool) {
+	if r.GetReplaced() && resource.Compare(r.GetType(), r.GetState(), properties).Replaces && !resource.Compare(r.GetType(), r.GetBefore(), properties).Replaces {
+		r.State, r.Before = r.GetBefore(), r.GetState() // an update has failed without a rollback, and this one goes back
+		o.dispose(r, false)
+	}
 	id, was, public := r.GetLogicalId(), r.GetState().GetPhysicalId(), made.GetState().GetDeclared()
 	made.State, made.Before, made.Replaced = r.GetState(), r.GetBefore(), r.GetReplaced()
 	if r.GetReplaced() { // by an update that has failed without a rollback

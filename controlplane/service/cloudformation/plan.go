@@ -36,11 +36,14 @@ func plan(s, before *template.Scope, existing map[string]*statev1.StackResource,
 		changed := slices.ContainsFunc(c.GetDetails(), func(d *cfnv1.ResourceChangeDetail) bool {
 			return attribute != "" && d.GetTarget().GetName() == attribute
 		})
+		// Only their update tells which attributes these have.
+		changed = changed || attribute != "" && c != nil && (resource.IsCustom(r.GetType()) || r.GetType() == resource.NestedStack)
 		if r == nil || c.GetReplacement() == "True" || changed {
 			return tree.Unknown{}, nil
 		}
 		v, err := resource.Attribute(existing, id, attribute)
-		if attribute == "Ipv6CidrBlocks" && len(tree.List(v)) == 0 { // which another resource may give it
+		// A template may have changed under its URL, and another resource may give a VPC its blocks.
+		if err != nil && r.GetType() == resource.NestedStack || attribute == "Ipv6CidrBlocks" && len(tree.List(v)) == 0 {
 			return tree.Unknown{}, nil
 		}
 		return v, err

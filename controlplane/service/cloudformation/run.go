@@ -177,7 +177,7 @@ func (o *operationRun) commit(events []*cfnv1.StackEvent, change func(*state.Vie
 	var records []*statev1.Record
 	for _, e := range events {
 		o.last = max(o.last+1, o.server.cfg.Now().UnixMilli())
-		e.StackId, e.StackName = stack.StackId, stack.StackName
+		e.StackId, e.StackName, e.OperationId = stack.StackId, stack.StackName, o.stack.Attempt
 		if token := o.stack.GetOperation().GetToken(); token != "" {
 			e.ClientRequestToken = new(token)
 		}
@@ -204,6 +204,9 @@ func (o *operationRun) turn(status, reason string, ended bool) {
 	stack.StackStatus, stack.StackStatusReason = new(status), nil
 	if reason != "" {
 		stack.StackStatusReason = new(reason)
+	}
+	if o.stack.Attempt != nil && strings.HasSuffix(status, "ROLLBACK_IN_PROGRESS") {
+		o.stack.Attempt = new(o.server.cfg.UUID())
 	}
 	e := o.server.stackEvent(o.stack)
 	var letterboxes []*statev1.Key
@@ -234,7 +237,7 @@ func (s *Server) stackEvent(of *statev1.Stack) *cfnv1.StackEvent {
 	stack := of.GetStack()
 	e := &cfnv1.StackEvent{
 		EventId: new(s.cfg.UUID()), StackId: stack.StackId, StackName: stack.StackName, LogicalResourceId: stack.StackName, PhysicalResourceId: stack.StackId,
-		ResourceType: new("AWS::CloudFormation::Stack"), ResourceStatus: stack.StackStatus, ResourceStatusReason: stack.StackStatusReason,
+		ResourceType: new("AWS::CloudFormation::Stack"), ResourceStatus: stack.StackStatus, ResourceStatusReason: stack.StackStatusReason, OperationId: of.Attempt,
 	}
 	if token := of.GetOperation().GetToken(); token != "" {
 		e.ClientRequestToken = new(token)

@@ -43,6 +43,10 @@ func (s *Server) operation(ctx context.Context, token string) *statev1.StackOper
 
 // begin returns the transaction that gives a stack an operation.
 func (s *Server) begin(v *state.View, key state.Key, stack *statev1.Stack, status string, puts ...*statev1.Record) *statev1.Txn {
+	was := stack.GetStack().GetStackStatus()
+	if (stack.Attempt != nil || strings.Contains(was, "FAILED") || strings.Contains(was, "ROLLBACK")) && !strings.Contains(status, "CLEANUP") {
+		stack.Attempt = new(s.cfg.UUID())
+	}
 	stack.Stack.StackStatus, stack.Stack.StackStatusReason = new(status), new("User Initiated")
 	e := s.stackEvent(stack)
 	at := max(s.cfg.Now().UnixMilli(), lastEvent(v, key)+1)

@@ -95,7 +95,8 @@ func objectOf(address string) (bucket, key string, ok bool) {
 
 // version prepares what a request makes of a stack.
 func (s *Server) version(ctx context.Context, stack *statev1.Stack, in asked) (*statev1.StackVersion, *template.Scope, error) {
-	text, err := s.templateOfRequest(ctx, in, stack.GetCurrent())
+	previous := cmp.Or(stack.GetNext(), stack.GetCurrent()) // as the stack is described, also after a failure without a rollback
+	text, err := s.templateOfRequest(ctx, in, previous)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -108,9 +109,9 @@ func (s *Server) version(ctx context.Context, stack *statev1.Stack, in asked) (*
 	}
 	version := &statev1.StackVersion{Template: text, Tags: in.GetTags().GetItems(), Capabilities: in.GetCapabilities(), NotificationArns: in.GetNotificationArns()}
 	if in.GetTags() == nil {
-		version.Tags = stack.GetCurrent().GetTags()
+		version.Tags = previous.GetTags()
 	}
-	if version.Parameters, err = s.parameters(ctx, t, in.GetParameters(), stack.GetCurrent()); err != nil {
+	if version.Parameters, err = s.parameters(ctx, t, in.GetParameters(), previous); err != nil {
 		return nil, nil, err
 	}
 	scope := scopeOf(service.CallerOf(ctx), stack.GetStack(), t, version)

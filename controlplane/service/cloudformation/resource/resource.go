@@ -150,13 +150,14 @@ func (s *Step) Restore(from, before *State, failed, beside bool) error {
 	return s.duplicate
 }
 
-// Remove deletes a resource, which may be gone already. others are those that its stack has besides: a setting
-// stays if one of them is the same, as when a template gives it another logical id.
+// Remove deletes a resource, which may be gone already. others are those that its stack has besides: if one is the
+// same setting, as when a template gives it another logical id, that gets its properties.
 func (s *Step) Remove(from *State, others []*statev1.StackResource) error {
 	s.calls = removeCalls
 	for _, other := range others {
 		if s.row.put && other.GetType() == s.kind && other.GetState().GetPhysicalId() == from.GetPhysicalId() {
-			return nil
+			s.toward(from, tree.Decode(other.GetState().GetProperties()))
+			return s.update()
 		}
 	}
 	s.from(from)

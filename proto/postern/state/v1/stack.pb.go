@@ -35,8 +35,11 @@ type Stack struct {
 	Operation      *StackOperation `protobuf:"bytes,4,opt,name=operation,proto3" json:"operation,omitempty"`
 	Policy         string          `protobuf:"bytes,5,opt,name=policy,proto3" json:"policy,omitempty"`
 	DriftDetection string          `protobuf:"bytes,6,opt,name=drift_detection,json=driftDetection,proto3" json:"drift_detection,omitempty"` // id of the last one
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The OperationId of its events, by which CDK tells the failures of one deployment from earlier ones. A rollback
+	// has its own, a cleanup has not. There is none before the first failure: AWS's recorded events lack the member.
+	Attempt       *string `protobuf:"bytes,7,opt,name=attempt,proto3,oneof" json:"attempt,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Stack) Reset() {
@@ -107,6 +110,13 @@ func (x *Stack) GetPolicy() string {
 func (x *Stack) GetDriftDetection() string {
 	if x != nil {
 		return x.DriftDetection
+	}
+	return ""
+}
+
+func (x *Stack) GetAttempt() string {
+	if x != nil && x.Attempt != nil {
+		return *x.Attempt
 	}
 	return ""
 }
@@ -668,14 +678,17 @@ var File_postern_state_v1_stack_proto protoreflect.FileDescriptor
 
 const file_postern_state_v1_stack_proto_rawDesc = "" +
 	"\n" +
-	"\x1cpostern/state/v1/stack.proto\x12\x10postern.state.v1\x1a.postern/cloudformation/v1/cloudformation.proto\"\xae\x02\n" +
+	"\x1cpostern/state/v1/stack.proto\x12\x10postern.state.v1\x1a.postern/cloudformation/v1/cloudformation.proto\"\xd9\x02\n" +
 	"\x05Stack\x126\n" +
 	"\x05stack\x18\x01 \x01(\v2 .postern.cloudformation.v1.StackR\x05stack\x128\n" +
 	"\acurrent\x18\x02 \x01(\v2\x1e.postern.state.v1.StackVersionR\acurrent\x122\n" +
 	"\x04next\x18\x03 \x01(\v2\x1e.postern.state.v1.StackVersionR\x04next\x12>\n" +
 	"\toperation\x18\x04 \x01(\v2 .postern.state.v1.StackOperationR\toperation\x12\x16\n" +
 	"\x06policy\x18\x05 \x01(\tR\x06policy\x12'\n" +
-	"\x0fdrift_detection\x18\x06 \x01(\tR\x0edriftDetection\"\x93\x02\n" +
+	"\x0fdrift_detection\x18\x06 \x01(\tR\x0edriftDetection\x12\x1d\n" +
+	"\aattempt\x18\a \x01(\tH\x00R\aattempt\x88\x01\x01B\n" +
+	"\n" +
+	"\b_attempt\"\x93\x02\n" +
 	"\fStackVersion\x12\x1a\n" +
 	"\btemplate\x18\x01 \x01(\tR\btemplate\x12\x1c\n" +
 	"\tprocessed\x18\x02 \x01(\tR\tprocessed\x12D\n" +
@@ -803,6 +816,7 @@ func file_postern_state_v1_stack_proto_init() {
 	if File_postern_state_v1_stack_proto != nil {
 		return
 	}
+	file_postern_state_v1_stack_proto_msgTypes[0].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
