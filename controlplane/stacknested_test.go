@@ -155,3 +155,33 @@ func TestNestedStackGetsAnOutput(t *testing.T) {
 		}
 	}
 }
+
+// CDK looks for the failure of a nested stack in its events since the last one of the outer stack that begins something with it.
+func TestNestedFailureIsFound(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s.put("/templates", "")
+	s.put("/templates/good", "Resources:"+declare("It", "CDK::Metadata"))
+	s.put("/templates/bad", "Resources:"+declare("It", "CDK::Metadata")+fails)
+	outer := func(inner string) string {
+		return "Resources:" + aSubnet + declare("Z", "CloudFormation::Stack", `TemplateURL: "https://templates.s3.amazonaws.com/`+inner+`"`)
+	}
+	events := func(stack string) []*cloudformationv1.StackEvent {
+		answer, err := s.DescribeStackEvents(t.Context(), &cloudformationv1.DescribeStackEventsRequest{StackName: &stack})
+		s.must(nil, err)
+		return answer.GetStackEvents()
+	}
+	s.deploy("created", outer("bad"), "ROLLBACK_COMPLETE")
+	s.deploy("updated", outer("good"), "CREATE_COMPLETE")
+	s.deploy("updated", outer("bad"), "UPDATE_ROLLBACK_COMPLETE")
+	for _, name := range []string{"created", "updated"} {
+		all := events(name)
+		began := all[slices.IndexFunc(all, func(e *cloudformationv1.StackEvent) bool {
+			return e.GetLogicalResourceId() == "Z" && strings.HasSuffix(e.GetResourceStatus(), "_IN_PROGRESS")
+		})]
+		if !slices.ContainsFunc(events(began.GetPhysicalResourceId()), func(e *cloudformationv1.StackEvent) bool {
+			return e.GetResourceStatus() == "CREATE_FAILED" && e.GetTimestamp() > began.GetTimestamp()
+		}) {
+			t.Errorf("%s: no failure since %v", name, began)
+		}
+	}
+}

@@ -106,6 +106,9 @@ func (o *operationRun) make(id string) (ok bool) {
 		return true
 	}
 	if err := o.create(made, step, now); err != nil {
+		if made.GetType() == resource.NestedStack { // it is deleted, but its events say why
+			return o.refuse(made, step.State("").GetPhysicalId(), "CREATE", err)
+		}
 		return o.refuse(made, "", "CREATE", err)
 	}
 	made.State = step.State(public)

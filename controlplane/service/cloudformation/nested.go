@@ -2,6 +2,7 @@ package cloudformation
 
 import (
 	"context"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -67,4 +68,21 @@ func (s *Server) resumePaused(ctx context.Context, id, status, token string, ski
 		return s.begin(v, state.KeyOf(r.GetKey()), stack, status), nil
 	})
 	return err
+}
+
+// CDK shows the events of a nested stack, and so why it has failed, from the last event of the outer one that begins
+// something with it. Such an event is written only with the result, so it gets the earliest time that it can have,
+// and the operation of the nested stack begins later than that.
+func beginsNested(e *cfnv1.StackEvent) bool {
+	return e.GetResourceType() == resource.NestedStack && e.GetPhysicalResourceId() != e.GetStackId() && strings.HasSuffix(e.GetResourceStatus(), "_IN_PROGRESS")
+}
+
+// afterParent returns the earliest time for the first event of an operation, in milliseconds.
+func afterParent(v *state.View, key state.Key, stack *cfnv1.Stack) int64 {
+	_, id, ok := strings.Cut(stack.GetParentId(), ":stack/")
+	if !ok {
+		return 0
+	}
+	key.ID = id
+	return lastEvent(v, key) + 3 // a creation begins with two events
 }

@@ -77,7 +77,11 @@ func (o *operationRun) restore(r *statev1.StackResource) error {
 	if o.scope.Template.Resources[r.GetLogicalId()] != nil {
 		r.DependsOn = united(r.GetDependsOn(), o.scope.Template.Dependencies(r.GetLogicalId())) // for a deletion before the cleanup
 	}
-	o.keep(r, before.GetPhysicalId(), "UPDATE_IN_PROGRESS", "UPDATE_COMPLETE")
+	if r.GetType() == resource.NestedStack && r.GetStatus() == "UPDATE_FAILED" { // it has rolled itself back; see beginsNested
+		o.keep(r, before.GetPhysicalId(), "UPDATE_COMPLETE")
+	} else {
+		o.keep(r, before.GetPhysicalId(), "UPDATE_IN_PROGRESS", "UPDATE_COMPLETE")
+	}
 	return nil
 }
 

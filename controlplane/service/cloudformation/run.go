@@ -176,8 +176,10 @@ func (o *operationRun) commit(events []*cfnv1.StackEvent, change func(*state.Vie
 	stack := o.stack.GetStack()
 	var records []*statev1.Record
 	for _, e := range events {
-		o.last = max(o.last+1, o.server.cfg.Now().UnixMilli())
 		e.StackId, e.StackName, e.OperationId = stack.StackId, stack.StackName, o.stack.Attempt
+		if o.last++; !beginsNested(e) {
+			o.last = max(o.last, o.server.cfg.Now().UnixMilli())
+		}
 		if token := o.stack.GetOperation().GetToken(); token != "" {
 			e.ClientRequestToken = new(token)
 		}

@@ -49,7 +49,7 @@ func (s *Server) begin(v *state.View, key state.Key, stack *statev1.Stack, statu
 	}
 	stack.Stack.StackStatus, stack.Stack.StackStatusReason = new(status), new("User Initiated")
 	e := s.stackEvent(stack)
-	at := max(s.cfg.Now().UnixMilli(), lastEvent(v, key)+1)
+	at := max(s.cfg.Now().UnixMilli(), lastEvent(v, key)+1, afterParent(v, key, stack.GetStack()))
 	guarded := key
 	if v.Get(key) == nil {
 		guarded = claimKey(key, stack.GetStack().GetStackName())
