@@ -332,3 +332,13 @@ func TestEventsNameTheirOperation(t *testing.T) {
 		t.Errorf("operations begin with %s", got)
 	}
 }
+
+// A definition replaces all parts of its API, also in a change that fails after that.
+func TestRollbackOfHalfADefinition(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	s.deploy("shop", "Resources:"+anAPI, "CREATE_COMPLETE")
+	made := s.made()
+	const more = `Name: shop, Body: {openapi: 3.0.1, info: {title: t, version: "1"}, paths: {}}, MinimumCompressionSize: -7`
+	s.deploy("shop", "Resources:"+strings.Replace(anAPI, "Name: shop", more, 1), "UPDATE_ROLLBACK_COMPLETE")
+	s.has("rolled back", made)
+}

@@ -159,6 +159,7 @@ func (o *operationRun) change(made, r *statev1.StackResource, step *resource.Ste
 		if err := step.Update(r.GetState(), properties); err != nil {
 			made.State = step.State(r.GetState().GetDeclared()) // what is left of the change is for the rollback
 			made.DependsOn = united(made.GetDependsOn(), r.GetDependsOn())
+			o.noteDisplaced(r, &statev1.StackResourceState{PhysicalId: was, Declared: public}) // the step has taken back its part
 			return o.refuse(made, made.GetState().GetPhysicalId(), "UPDATE", err)
 		}
 		if made.State = step.State(public); resource.IsCustom(r.GetType()) && made.GetState().GetPhysicalId() != was { // its function has made another one

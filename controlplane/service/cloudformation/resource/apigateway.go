@@ -154,7 +154,7 @@ func updateAPI(s *Step) {
 	if changed := s.changed(); slices.Contains(changed, "Body") || slices.Contains(changed, "BodyS3Location") {
 		if body := s.definition(); body != "" {
 			s.redefined(s.do("PutRestApi", values{"Body": body, "Mode": tree.Or(s.values["Mode"], "overwrite")}))
-		} else if s.restoring || s.undoing {
+		} else if (s.restoring || s.undoing) && s.old["Mode"] != "merge" { // a merge has left what others have made
 			s.undefine()
 		}
 		s.old = tree.Merged(s.old, values{"Body": s.values["Body"], "BodyS3Location": s.values["BodyS3Location"]})

@@ -19,8 +19,8 @@ const Whole = "*"
 // Definition are the properties that give an API its definition.
 var Definition = []string{"Body", "BodyS3Location"}
 
-// Claims returns the things that a resource sets, each with the properties that do it.
-func Claims(kind string, state *State) map[string][]string {
+// claims returns the things that a resource sets, each with the properties that do it.
+func claims(kind string, state *State) map[string][]string {
 	all, noun, physical := map[string][]string{}, nounOf(kind), state.GetPhysicalId()
 	claim := func(properties string, thing ...any) { all[fmt.Sprintln(thing...)] = strings.Fields(properties) }
 	if !IsSupported(kind) || IsCustom(kind) {
@@ -76,7 +76,7 @@ type Undoing struct {
 func UndoingOf(kind string, state *State) Undoing {
 	former, _ := tree.Text(tree.Decode(state.GetAttributes())[formerDeployment])
 	u := Undoing{kind: kind, handsBack: former != ""}
-	for thing := range Claims(kind, state) {
+	for thing := range claims(kind, state) {
 		switch what, api, _ := strings.Cut(thing, " "); {
 		case what == "definition": // which replaces all parts
 			u.things = append(u.things, "parts "+api)
@@ -97,9 +97,9 @@ func (u Undoing) Displaces(kind string, state *State) (lost []string) {
 	if u.handsBack && kind == u.kind {
 		return nil
 	}
-	claims := Claims(kind, state)
+	held := claims(kind, state)
 	for _, thing := range u.things {
-		lost = append(lost, claims[thing]...)
+		lost = append(lost, held[thing]...)
 	}
 	return lost
 }
@@ -114,16 +114,18 @@ func MayBeInTheWay(kind string, err error) bool {
 func (s *Step) Renew(state *State, lost []string, changed values) (did bool, err error) {
 	was := tree.Decode(state.GetProperties())
 	now := tree.Merged(was, changed)
-	gone, _ := s.IsGone(state) // whatever else is wrong shows in the next call
-	if s.err = s.operation.Err; len(lost) > 0 && s.kind != NestedStack && (gone || s.row.read == "" && slices.Contains(lost, Whole)) {
-		s.physical, s.attributes = "", nil
-		if err := s.Create(now); apierr.FromGRPC(err) == nil || apierr.FromGRPC(err).Kind != apierr.KindConflict {
-			return true, err
-		}
-		return false, nil // its type can't be asked for
-	}
-	if s.kind == NestedStack && len(lost) > 0 {
+	gone, _ := s.IsGone(state)
+	s.err = s.operation.Err // whatever else is wrong shows in the next call
+	switch {
+	case len(lost) == 0:
+	case s.kind == NestedStack:
 		s.renewNested()
+	case gone, s.row.read == "" && slices.Contains(lost, Whole):
+		s.physical, s.attributes = "", nil
+		if err = s.Create(now); err != nil && apierr.FromGRPC(err).Kind == apierr.KindConflict {
+			return false, nil // it is still there
+		}
+		return true, err
 	}
 	if change := Compare(s.kind, state, now); change.Replaces && !change.Sole {
 		now = tree.Merged(nil, was)
