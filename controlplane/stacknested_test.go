@@ -185,3 +185,30 @@ func TestNestedFailureIsFound(t *testing.T) {
 		}
 	}
 }
+
+// Without a rollback, a new nested stack keeps what it has made: the next update goes on with it, and a rollback deletes it.
+func TestNestedCreationWithoutRollback(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	good := "Resources:" + declare("It", "SSM::Parameter", "Name: it, Type: String, Value: a")
+	s.put("/templates", "")
+	s.put("/templates/good", good)
+	s.put("/templates/bad", good+fails)
+	outer := func(inner string) string {
+		return "Resources:" + aVPC + declare("Inner", "CloudFormation::Stack", `TemplateURL: "https://templates.s3.amazonaws.com/`+inner+`"`)
+	}
+	s.deploy("outer", "Resources:"+aVPC, "CREATE_COMPLETE")
+	made := s.made()
+	s.failWithoutRollback("outer", outer("bad"))
+	s.ends(s.physical("outer", "Inner"), "CREATE_FAILED")
+	if got, err := s.GetTemplate(t.Context(), &cloudformationv1.GetTemplateRequest{StackName: new("outer")}); got.GetTemplateBody() != outer("bad") {
+		t.Errorf("the template is %v, %v", got, err)
+	}
+	s.deploy("outer", outer("good")+failsLast, "UPDATE_ROLLBACK_COMPLETE")
+	s.has("rolled back", made)
+
+	s.failWithoutRollback("outer", outer("bad"))
+	inner := s.physical("outer", "Inner")
+	s.deploy("outer", outer("good"), "UPDATE_COMPLETE")
+	s.ends(inner, "UPDATE_COMPLETE")
+	s.delete("outer", "DELETE_COMPLETE")
+}

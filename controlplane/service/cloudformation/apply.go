@@ -106,10 +106,14 @@ func (o *operationRun) make(id string) (ok bool) {
 		return true
 	}
 	if err := o.create(made, step, now); err != nil {
-		if made.GetType() == resource.NestedStack { // it is deleted, but its events say why
-			return o.refuse(made, step.State("").GetPhysicalId(), "CREATE", err)
+		if made.GetType() != resource.NestedStack {
+			return o.refuse(made, "", "CREATE", err)
 		}
-		return o.refuse(made, "", "CREATE", err)
+		left := step.State(public) // whose events say why, also if it is deleted
+		if o.stack.GetOperation().GetDisableRollback() {
+			made.State = left
+		}
+		return o.refuse(made, left.GetPhysicalId(), "CREATE", err)
 	}
 	made.State = step.State(public)
 	o.keep(made, "", "CREATE_IN_PROGRESS", "CREATE_IN_PROGRESS Resource creation Initiated", "CREATE_COMPLETE "+step.Note())

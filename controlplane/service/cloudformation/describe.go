@@ -242,7 +242,7 @@ func (s *Server) GetTemplate(ctx context.Context, req *cfnv1.GetTemplateRequest)
 	if err != nil {
 		return nil, err
 	}
-	version := cmp.Or(r.GetChangeSet().GetVersion(), r.GetStack().GetCurrent(), r.GetStack().GetNext())
+	version := cmp.Or(r.GetChangeSet().GetVersion(), r.GetStack().GetNext(), r.GetStack().GetCurrent())
 	body := version.GetTemplate()
 	if processed := version.GetProcessed(); req.GetTemplateStage() == "Processed" && processed != "" {
 		body = processed

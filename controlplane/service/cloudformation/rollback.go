@@ -49,7 +49,9 @@ func (o *operationRun) rollBack() {
 func (o *operationRun) restore(r *statev1.StackResource) error {
 	before, now := r.GetBefore(), r.GetState()
 	switch {
-	case before == nil: // unchanged, or new: the cleanup deletes that
+	case o.scope.Template.Resources[r.GetLogicalId()] == nil: // the cleanup deletes it
+		return nil
+	case before == nil:
 		if strings.HasSuffix(r.GetStatus(), "_FAILED") && now.GetPhysicalId() != "" {
 			o.keep(r, now.GetPhysicalId(), "UPDATE_COMPLETE")
 		}
@@ -74,10 +76,8 @@ func (o *operationRun) restore(r *statev1.StackResource) error {
 	}
 	r.State, r.Before = step.State(before.GetDeclared()), nil
 	o.noteOutdated(r.GetLogicalId(), before, r.GetState())
-	if o.scope.Template.Resources[r.GetLogicalId()] != nil {
-		r.DependsOn = united(r.GetDependsOn(), o.scope.Template.Dependencies(r.GetLogicalId())) // for a deletion before the cleanup
-	}
-	if r.GetType() == resource.NestedStack && r.GetStatus() == "UPDATE_FAILED" { // it has rolled itself back; see beginsNested
+	r.DependsOn = united(r.GetDependsOn(), o.scope.Template.Dependencies(r.GetLogicalId())) // for a deletion before the cleanup
+	if r.GetType() == resource.NestedStack && r.GetStatus() == "UPDATE_FAILED" {            // it has rolled itself back; see beginsNested
 		o.keep(r, before.GetPhysicalId(), "UPDATE_COMPLETE")
 	} else {
 		o.keep(r, before.GetPhysicalId(), "UPDATE_IN_PROGRESS", "UPDATE_COMPLETE")

@@ -27,7 +27,7 @@ const NoUpdates = "No updates are to be performed."
 func isPaused(status string) bool { return status == pausedUpdate || status == pausedRollback }
 
 func createNested(s *Step) {
-	in := tree.Merged(s.nested(), values{"StackName": s.ownName(), "ParentId": s.operation.StackID, "TimeoutInMinutes": s.values["TimeoutInMinutes"]})
+	in := tree.Merged(s.nested(), values{"StackName": s.ownName(), "ParentId": s.operation.StackID, "TimeoutInMinutes": s.values["TimeoutInMinutes"], "DisableRollback": s.operation.NoRollback})
 	s.physical = s.run("cloudformation.CreateStack", in).Get("stack_id")
 	s.nestedDone("created", "CREATE_COMPLETE")
 }

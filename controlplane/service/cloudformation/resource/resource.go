@@ -97,12 +97,12 @@ func (s *Step) State(declared string) *State {
 // Note returns what the event of the step is to say.
 func (s *Step) Note() string { return s.note }
 
-// Create makes a resource, or nothing of it.
+// Create makes a resource, or nothing of it. Only a nested stack that is not to be rolled back stays half made.
 func (s *Step) Create(properties values) error {
 	s.values = properties
 	s.name()
 	err := s.create()
-	if err != nil && s.wrote && s.physical != "" {
+	if err != nil && s.wrote && s.physical != "" && (s.kind != NestedStack || !s.operation.NoRollback) {
 		s.err, s.calls = nil, s.calls+undoCalls
 		_ = s.remove() // the failure of the creation is what counts
 	}
