@@ -1,5 +1,5 @@
-# Postern: everything a contributor types. Go alone is enough for all targets
-# but `race`, which needs a C compiler.
+# The commands that a contributor runs; `make help` lists them. Go alone is enough for `build`,
+# `demo` and `test`.
 
 GO ?= go
 TOOLS := .tools/bin
@@ -42,18 +42,28 @@ demo: build ## the private-API story on a throw-away cluster
 dev: build ## a cluster on loopback for AWS clients
 	./bin/postern dev
 
-# What takes longest begins first, so that it does not run alone at the end.
+# The packages under test/ that `make test` runs. The others are suites that take minutes or drive
+# other programs. Under -short, the remaining packages skip their own tests of that kind.
+QUICK_UNDER_TEST := accepted|arch|chaos/.+|linearize|sim|smoke
+QUICK = $(shell $(GO) list ./... | grep -v '/test/'; $(GO) list ./test/... | grep -E '/test/($(QUICK_UNDER_TEST))$$')
+
+# `make lint` runs go vet, which would add a third to the time here.
 .PHONY: test
-test: ## unit tests and whole clusters on loopback
-	$(GO) test -timeout 25m $(TESTFLAGS) ./test/terraform ./...
+test: ## the unit tests and one cluster of real processes; needs only Go
+	$(GO) test -short -vet=off -timeout 15m $(TESTFLAGS) $(QUICK)
+
+# The longest suites start first, so that they do not run alone at the end.
+.PHONY: test-all
+test-all: ## every test, including the long suites; a test skips if a program that it drives is missing
+	$(GO) test -vet=off -timeout 30m $(TESTFLAGS) ./test/terraform ./test/procs ./test/stacks ./...
 
 .PHONY: test-one-address
-test-one-address: ## the same where 127.0.0.1 is the only address on loopback, and without root
+test-one-address: ## `make test` where 127.0.0.1 is the only address on loopback, and without root
 	./test/hosts/one-address $(MAKE) test
 
 .PHONY: race
 race: ## the tests under the race detector, but for those that start processes or make one call after the other
-	CGO_ENABLED=1 $(GO) test -race -short -timeout 25m $$($(GO) list ./... | grep -vE '/(test/(apis|arch|bench|chaos|clients|conformance|console|dashboard|deploy|packages|procs|readme|release|resolvers|seed|stacks|terraform)|cmd/postern|dataplane/policy(/.+)?|controlplane/service/(apigateway|cloudformation|ec2|iam|lambda|resolver|route53)(/.+)?)$$')
+	CGO_ENABLED=1 $(GO) test -race -short -timeout 25m $$($(GO) list ./... | grep -vE '/(test/(apis|arch|bench|chaos|clients|conformance|console|dashboard|deploy|packages|procs|readme|release|resolvers|seed|smoke|stacks|terraform)|cmd/postern|dataplane/policy(/.+)?|controlplane/service/(apigateway|cloudformation|ec2|iam|lambda|resolver|route53)(/.+)?)$$')
 
 .PHONY: screenshots
 screenshots: ## the pictures in README, taken while a test uses the console; needs Chromium
@@ -102,6 +112,20 @@ bench-dns: ## the authorities beside CoreDNS, Knot and a bare server, and simula
 .PHONY: bench-cluster
 bench-cluster: ## three nodes beside etcd and go-control-plane, some minutes; BENCHCLUSTER="-only writes -rounds 1" is a look
 	cd test/bench/cluster && $(GO) run . $(BENCHCLUSTER)
+
+# The comparisons with other products also check that both sides give the same answers.
+.PHONY: pre-release
+pre-release: ## what CI leaves out: fuzzing, the benchmarks and the comparisons with other products
+	$(MAKE) fuzz FUZZTIME=10s
+	$(MAKE) reference
+	$(MAKE) chaos
+	cd test/bench/policy && $(GO) test ./...
+	cd test/bench/dns && $(GO) test ./...
+	cd test/bench/cluster && $(GO) test ./...
+	$(MAKE) bench
+	$(MAKE) bench-policy
+	$(MAKE) bench-dns
+	$(MAKE) bench-cluster
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME

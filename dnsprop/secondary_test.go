@@ -48,10 +48,7 @@ func (b *syncBuffer) String() string {
 // startKnot starts Knot DNS as the secondary of an authority, and returns what it logs.
 func startKnot(t *testing.T, port, primary string) *syncBuffer {
 	t.Helper()
-	knotd := "/usr/sbin/knotd"
-	if _, err := os.Stat(knotd); err != nil {
-		knotd = optional.Tool(t, "knotd")
-	}
+	knotd := optional.Tool(t, "knotd")
 	dir := t.TempDir()
 	config := fmt.Sprintf(`server:
     listen: 127.0.0.1@%s

@@ -42,7 +42,7 @@ keep() { # file:func Target
 }
 export -f keep
 
-targets=$(git ls-files '*_test.go' | xargs grep -oHE '^func Fuzz[A-Za-z0-9_]+')
+targets=$(grep -roE --include='*_test.go' --exclude-dir=node_modules --exclude-dir=bin '^func Fuzz[A-Za-z0-9_]+' -- *)
 [ -n "$targets" ] || { echo "no fuzz target was found"; exit 1; }
 xargs -d '\n' -P "$(nproc)" -I{} bash -c 'fuzz "$1"' _ {} <<<"$targets" || exit 1
 if [ -n "${KEEP:-}" ]; then

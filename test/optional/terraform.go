@@ -17,6 +17,7 @@ const terraformPlugins = "POSTERN_TERRAFORM_PLUGINS"
 // absence is no failure anywhere.
 func Terraform(t testing.TB) (program string, initArgs []string) {
 	t.Helper()
+	Long(t, "the test runs terraform")
 	program, err := exec.LookPath("terraform")
 	if err != nil {
 		t.Skip("skipped: terraform is not installed")

@@ -65,6 +65,9 @@ func TestPackages(t *testing.T) {
 	if os.Getuid() != 0 {
 		optional.Missing(t, "systemd in a container needs root")
 	}
+	optional.Namespaces(t)
+	optional.Commit(t, root, "HEAD") // The packages carry the time of the commit.
+	optional.Modules(t, filepath.Join(root, "tools/packages"))
 	first := build(t)
 	if second := build(t); !maps.Equal(first, second) {
 		t.Errorf("two runs made different files:\n%v\n%v", first, second)
@@ -79,13 +82,10 @@ func TestPackages(t *testing.T) {
 // TestInstall checks that `go install …@VERSION` gets this repository as a module: it refuses one with
 // replacements, or with files that some system can't store.
 func TestInstall(t *testing.T) {
-	optional.Tool(t, "git")
+	optional.Commit(t, root, "HEAD")
 	repository, err := filepath.Abs(root)
 	if err != nil {
 		t.Fatal(err)
-	}
-	if _, err := os.Stat(filepath.Join(repository, ".git")); err != nil {
-		t.Skip("this is no git repository")
 	}
 	const module = "github.com/posternhq/postern"
 	env := []string{
@@ -183,7 +183,8 @@ func installed(t *testing.T) {
 	run(t, nil, "cp", one(t, "*.deb"), dir+"/postern.deb")
 	run(t, nil, "cp", one(t, "*.rpm"), dir+"/postern.rpm")
 	run(t, nil, "cp", "test/packages/installed.sh", dir)
-	run(t, nil, "mmdebstrap", "--mode=root", "--variant=essential", "--include=systemd-sysv,rpm", "stable", dir+"/machine")
+	optional.Capability(t, "a Debian mirror", dir,
+		"mmdebstrap", "--mode=root", "--variant=essential", "--include=systemd-sysv,rpm", "stable", dir+"/machine")
 
 	e := engine{t, dir}
 	machine := slices.Concat([]string{"run", "--detach", "--name", "machine", "--cap-add", "SYS_ADMIN", "--systemd", "always", "--volume", dir + ":/packages:ro"}, limits,

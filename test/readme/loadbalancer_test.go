@@ -2,6 +2,7 @@ package readme
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -49,6 +50,9 @@ URL=https://$(aws apigateway get-rest-apis --query 'items[0].id' --output text).
 	call := `curl -sS -m 5 --cacert ca.pem --connect-to ::10.20.8.10:443 "$URL"`
 	for program, arguments := range map[string]string{"haproxy": " -db -f " + files + "/haproxy.cfg", "nginx": " -g 'daemon off;' -e stderr -c " + files + "/nginx.conf"} {
 		t.Run(program, func(t *testing.T) {
+			if program == "nginx" {
+				needStreamModule(t)
+			}
 			cmd := n.machines["lb"].command("exec " + optional.Tool(t, program) + arguments)
 			cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
 			if err := cmd.Start(); err != nil {
@@ -64,4 +68,17 @@ URL=https://$(aws apigateway get-rest-apis --query 'items[0].id' --output text).
 			}
 		})
 	}
+}
+
+// needStreamModule skips the test if nginx cannot proxy TCP. The probe has a configuration of its
+// own, so that an error in the shipped configuration still fails the test.
+func needStreamModule(t *testing.T) {
+	t.Helper()
+	dir := t.TempDir()
+	config := filepath.Join(dir, "nginx.conf")
+	text := "include /etc/nginx/modules-enabled/*.conf;\npid " + filepath.Join(dir, "pid") + ";\nevents {}\nstream {}\n"
+	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	optional.Capability(t, "nginx with the stream module", dir, "nginx", "-t", "-e", "stderr", "-c", config)
 }

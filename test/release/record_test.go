@@ -19,6 +19,7 @@ import (
 
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/test/clusters"
+	"github.com/posternhq/postern/test/optional"
 	"github.com/posternhq/postern/test/poll"
 	"github.com/posternhq/postern/test/tenant"
 )
@@ -195,12 +196,15 @@ func answers(ctx context.Context, t *testing.T, node *processes.Process, api str
 	return all
 }
 
-// checkout returns a temporary work tree of a commit.
+// checkout returns a temporary work tree of a commit. It skips the test if the commit or its
+// modules cannot be had.
 func checkout(t *testing.T, id string) string {
 	t.Helper()
+	optional.Commit(t, root, id)
 	tree := filepath.Join(t.TempDir(), "tree")
 	run(t, root, "git", "worktree", "add", "--detach", tree, id)
 	t.Cleanup(func() { run(t, root, "git", "worktree", "remove", "--force", tree) })
+	optional.Modules(t, tree)
 	return tree
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -42,9 +41,6 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 		optional.Missing(t, "the last release needs all of 127.0.0.0/8 on loopback")
 	}
 	dir := t.TempDir()
-	if err := exec.CommandContext(t.Context(), "git", "-C", root, "cat-file", "-e", commit).Run(); err != nil {
-		t.Skipf("this clone does not have commit %s of the release", commit)
-	}
 	old := filepath.Join(dir, "postern-old")
 	run(t, checkout(t, commit), "go", "build", "-o", old, "./cmd/postern")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)

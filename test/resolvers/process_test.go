@@ -75,14 +75,7 @@ func (c clock) set(at time.Time) error {
 // run starts a resolver, which ends with the test, and returns its address.
 func (w software) run(t *testing.T, c clock, authority int, m mode) string {
 	t.Helper()
-	program := w.program
-	if path, err := exec.LookPath(program); err == nil {
-		program = path
-	} else if path := "/usr/sbin/" + program; exists(path) {
-		program = path
-	} else {
-		optional.Missing(t, w.program+" is not installed")
-	}
+	program := optional.Tool(t, w.program)
 	port, err := freeport.Find()
 	if err != nil {
 		t.Fatal(err)
@@ -126,11 +119,6 @@ func (w software) run(t *testing.T, c clock, authority int, m mode) string {
 			t.Fatalf("%s does not get ready: %v %v\n%s", w.name, r, err, log.String())
 		}
 	}
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
 }
 
 func lastLines(s string, n int) string {

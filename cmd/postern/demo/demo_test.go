@@ -25,6 +25,7 @@ func TestCrossAccountDemo(t *testing.T) {
 
 // TestLambdaDemo checks that all checks of the story of a function hold.
 func TestLambdaDemo(t *testing.T) {
+	optional.Long(t, "the test runs Python or Node.js")
 	f, err := newFunctions(exec.LookPath)
 	if err != nil {
 		optional.Missing(t, err.Error())
