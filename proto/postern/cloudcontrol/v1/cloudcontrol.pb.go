@@ -405,14 +405,14 @@ var File_postern_cloudcontrol_v1_cloudcontrol_proto protoreflect.FileDescriptor
 
 const file_postern_cloudcontrol_v1_cloudcontrol_proto_rawDesc = "" +
 	"\n" +
-	"*postern/cloudcontrol/v1/cloudcontrol.proto\x12\x17postern.cloudcontrol.v1\x1a\x1cpostern/aws/v1/options.proto\"\x86\x02\n" +
+	"*postern/cloudcontrol/v1/cloudcontrol.proto\x12\x17postern.cloudcontrol.v1\x1a\x1cpostern/aws/v1/options.proto\"\xfe\x01\n" +
 	"\x12GetResourceRequest\x12(\n" +
 	"\ttype_name\x18\x01 \x01(\tB\x06\xaa\xbb\x18\x028\x01H\x00R\btypeName\x88\x01\x01\x12+\n" +
 	"\n" +
 	"identifier\x18\x02 \x01(\tB\x06\xaa\xbb\x18\x028\x01H\x01R\n" +
 	"identifier\x88\x01\x01\x123\n" +
-	"\x0ftype_version_id\x18\x03 \x01(\tB\x06\xaa\xbb\x18\x02x\x01H\x02R\rtypeVersionId\x88\x01\x01\x12&\n" +
-	"\brole_arn\x18\x04 \x01(\tB\x06\xaa\xbb\x18\x02x\x01H\x03R\aroleArn\x88\x01\x01B\f\n" +
+	"\x0ftype_version_id\x18\x03 \x01(\tB\x06\xaa\xbb\x18\x02x\x01H\x02R\rtypeVersionId\x88\x01\x01\x12\x1e\n" +
+	"\brole_arn\x18\x04 \x01(\tH\x03R\aroleArn\x88\x01\x01B\f\n" +
 	"\n" +
 	"_type_nameB\r\n" +
 	"\v_identifierB\x12\n" +
@@ -431,7 +431,7 @@ const file_postern_cloudcontrol_v1_cloudcontrol_proto_rawDesc = "" +
 	"\ttype_name\x18\x01 \x01(\tH\x00R\btypeName\x88\x01\x01\x12_\n" +
 	"\x14resource_description\x18\x02 \x01(\v2,.postern.cloudcontrol.v1.ResourceDescriptionR\x13resourceDescriptionB\f\n" +
 	"\n" +
-	"_type_name\"\x89\x03\n" +
+	"_type_name\"\x81\x03\n" +
 	"\x15UpdateResourceRequest\x12(\n" +
 	"\ttype_name\x18\x01 \x01(\tB\x06\xaa\xbb\x18\x028\x01H\x00R\btypeName\x88\x01\x01\x12+\n" +
 	"\n" +
@@ -439,8 +439,8 @@ const file_postern_cloudcontrol_v1_cloudcontrol_proto_rawDesc = "" +
 	"identifier\x88\x01\x01\x122\n" +
 	"\x0epatch_document\x18\x03 \x01(\tB\x06\xaa\xbb\x18\x028\x01H\x02R\rpatchDocument\x88\x01\x01\x12&\n" +
 	"\fclient_token\x18\x04 \x01(\tH\x03R\vclientToken\x88\x01\x01\x123\n" +
-	"\x0ftype_version_id\x18\x05 \x01(\tB\x06\xaa\xbb\x18\x02x\x01H\x04R\rtypeVersionId\x88\x01\x01\x12&\n" +
-	"\brole_arn\x18\x06 \x01(\tB\x06\xaa\xbb\x18\x02x\x01H\x05R\aroleArn\x88\x01\x01B\f\n" +
+	"\x0ftype_version_id\x18\x05 \x01(\tB\x06\xaa\xbb\x18\x02x\x01H\x04R\rtypeVersionId\x88\x01\x01\x12\x1e\n" +
+	"\brole_arn\x18\x06 \x01(\tH\x05R\aroleArn\x88\x01\x01B\f\n" +
 	"\n" +
 	"_type_nameB\r\n" +
 	"\v_identifierB\x11\n" +

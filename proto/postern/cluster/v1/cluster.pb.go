@@ -1660,10 +1660,12 @@ type ProgressResponse struct {
 	// Why this node accepts no writes; empty if it does.
 	Problem string `protobuf:"bytes,2,opt,name=problem,proto3" json:"problem,omitempty"`
 	// The ids of the keys in pki/sealing.key, which all nodes share.
-	SealingKeys   []string          `protobuf:"bytes,3,rep,name=sealing_keys,json=sealingKeys,proto3" json:"sealing_keys,omitempty"`
-	Certificates  []*v1.Certificate `protobuf:"bytes,4,rep,name=certificates,proto3" json:"certificates,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SealingKeys  []string          `protobuf:"bytes,3,rep,name=sealing_keys,json=sealingKeys,proto3" json:"sealing_keys,omitempty"`
+	Certificates []*v1.Certificate `protobuf:"bytes,4,rep,name=certificates,proto3" json:"certificates,omitempty"`
+	// This node's version can open sealed records (postern.state.v1.Sealing).
+	OpensSealedRecords bool `protobuf:"varint,10,opt,name=opens_sealed_records,json=opensSealedRecords,proto3" json:"opens_sealed_records,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ProgressResponse) Reset() {
@@ -1722,6 +1724,13 @@ func (x *ProgressResponse) GetCertificates() []*v1.Certificate {
 		return x.Certificates
 	}
 	return nil
+}
+
+func (x *ProgressResponse) GetOpensSealedRecords() bool {
+	if x != nil {
+		return x.OpensSealedRecords
+	}
+	return false
 }
 
 var File_postern_cluster_v1_cluster_proto protoreflect.FileDescriptor
@@ -1828,12 +1837,14 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"last_index\x18\x03 \x01(\x04R\tlastIndex\x12\x12\n" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\"\x11\n" +
-	"\x0fProgressRequest\"\xab\x01\n" +
+	"\x0fProgressRequest\"\xdd\x01\n" +
 	"\x10ProgressResponse\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x18\n" +
 	"\aproblem\x18\x02 \x01(\tR\aproblem\x12!\n" +
 	"\fsealing_keys\x18\x03 \x03(\tR\vsealingKeys\x12@\n" +
-	"\fcertificates\x18\x04 \x03(\v2\x1c.postern.sync.v1.CertificateR\fcertificates2\x83\t\n" +
+	"\fcertificates\x18\x04 \x03(\v2\x1c.postern.sync.v1.CertificateR\fcertificates\x120\n" +
+	"\x14opens_sealed_records\x18\n" +
+	" \x01(\bR\x12opensSealedRecords2\x83\t\n" +
 	"\x04Peer\x12U\n" +
 	"\bProgress\x12#.postern.cluster.v1.ProgressRequest\x1a$.postern.cluster.v1.ProgressResponse\x12X\n" +
 	"\tReadIndex\x12$.postern.cluster.v1.ReadIndexRequest\x1a%.postern.cluster.v1.ReadIndexResponse\x12e\n" +

@@ -644,6 +644,7 @@ type ChangeSet struct {
 	Version       *StackVersion                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	Type          string                        `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"`                                                                                   // CREATE, UPDATE or IMPORT
 	Imported      map[string]string             `protobuf:"bytes,4,rep,name=imported,proto3" json:"imported,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // as in StackOperation
+	RoleArn       string                        `protobuf:"bytes,5,opt,name=role_arn,json=roleArn,proto3" json:"role_arn,omitempty"`                                                              // The service role that the stack gets when the change set is executed.
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -704,6 +705,13 @@ func (x *ChangeSet) GetImported() map[string]string {
 		return x.Imported
 	}
 	return nil
+}
+
+func (x *ChangeSet) GetRoleArn() string {
+	if x != nil {
+		return x.RoleArn
+	}
+	return ""
 }
 
 var File_postern_state_v1_stack_proto protoreflect.FileDescriptor
@@ -785,12 +793,13 @@ const file_postern_state_v1_stack_proto_rawDesc = "" +
 	"\n" +
 	"attributes\x18\x03 \x01(\tR\n" +
 	"attributes\x12\x1a\n" +
-	"\bdeclared\x18\x04 \x01(\tR\bdeclared\"\xb1\x02\n" +
+	"\bdeclared\x18\x04 \x01(\tR\bdeclared\"\xcc\x02\n" +
 	"\tChangeSet\x12R\n" +
 	"\tdescribed\x18\x01 \x01(\v24.postern.cloudformation.v1.DescribeChangeSetResponseR\tdescribed\x128\n" +
 	"\aversion\x18\x02 \x01(\v2\x1e.postern.state.v1.StackVersionR\aversion\x12\x12\n" +
 	"\x04type\x18\x03 \x01(\tR\x04type\x12E\n" +
-	"\bimported\x18\x04 \x03(\v2).postern.state.v1.ChangeSet.ImportedEntryR\bimported\x1a;\n" +
+	"\bimported\x18\x04 \x03(\v2).postern.state.v1.ChangeSet.ImportedEntryR\bimported\x12\x19\n" +
+	"\brole_arn\x18\x05 \x01(\tR\aroleArn\x1a;\n" +
 	"\rImportedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B=Z;github.com/posternhq/postern/proto/postern/state/v1;statev1b\x06proto3"

@@ -122,6 +122,7 @@ const (
 	Type_TYPE_FUNCTION                          Type = 95 // id: name
 	Type_TYPE_FUNCTION_VERSION                  Type = 96 // id: name ":" version, 10 digits
 	Type_TYPE_LAYER_VERSION                     Type = 97 // id: name ":" version, 10 digits
+	Type_TYPE_SEALING                           Type = 98 // id: "sealing"; account and region empty
 )
 
 // Enum value maps for Type.
@@ -208,6 +209,7 @@ var (
 		95: "TYPE_FUNCTION",
 		96: "TYPE_FUNCTION_VERSION",
 		97: "TYPE_LAYER_VERSION",
+		98: "TYPE_SEALING",
 	}
 	Type_value = map[string]int32{
 		"TYPE_UNSPECIFIED":                       0,
@@ -291,6 +293,7 @@ var (
 		"TYPE_FUNCTION":                          95,
 		"TYPE_FUNCTION_VERSION":                  96,
 		"TYPE_LAYER_VERSION":                     97,
+		"TYPE_SEALING":                           98,
 	}
 )
 
@@ -398,6 +401,9 @@ type Record struct {
 	// Index of the entry that created the record, and of the last one that wrote it.
 	CreateIndex uint64 `protobuf:"varint,2,opt,name=create_index,json=createIndex,proto3" json:"create_index,omitempty"`
 	ModifyIndex uint64 `protobuf:"varint,3,opt,name=modify_index,json=modifyIndex,proto3" json:"modify_index,omitempty"`
+	// The encrypted value, encoded as a Record without key and indexes. If it is set, the member of
+	// value contains at most the hashes of the content that the record refers to.
+	Sealed *Sealed `protobuf:"bytes,4,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	// Types that are valid to be assigned to Value:
 	//
 	//	*Record_RestApi
@@ -479,6 +485,7 @@ type Record struct {
 	//	*Record_StackUndo
 	//	*Record_Function
 	//	*Record_LayerVersion
+	//	*Record_Sealing
 	Value         isRecord_Value `protobuf_oneof:"value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -533,6 +540,13 @@ func (x *Record) GetModifyIndex() uint64 {
 		return x.ModifyIndex
 	}
 	return 0
+}
+
+func (x *Record) GetSealed() *Sealed {
+	if x != nil {
+		return x.Sealed
+	}
+	return nil
 }
 
 func (x *Record) GetValue() isRecord_Value {
@@ -1253,6 +1267,15 @@ func (x *Record) GetLayerVersion() *v16.LayerVersion {
 	return nil
 }
 
+func (x *Record) GetSealing() *Sealing {
+	if x != nil {
+		if x, ok := x.Value.(*Record_Sealing); ok {
+			return x.Sealing
+		}
+	}
+	return nil
+}
+
 type isRecord_Value interface {
 	isRecord_Value()
 }
@@ -1575,6 +1598,10 @@ type Record_LayerVersion struct {
 	LayerVersion *v16.LayerVersion `protobuf:"bytes,106,opt,name=layer_version,json=layerVersion,proto3,oneof"`
 }
 
+type Record_Sealing struct {
+	Sealing *Sealing `protobuf:"bytes,107,opt,name=sealing,proto3,oneof"`
+}
+
 func (*Record_RestApi) isRecord_Value() {}
 
 func (*Record_Resource) isRecord_Value() {}
@@ -1733,6 +1760,56 @@ func (*Record_Function) isRecord_Value() {}
 
 func (*Record_LayerVersion) isRecord_Value() {}
 
+func (*Record_Sealing) isRecord_Value() {}
+
+// Sealing exists in a cluster that seals whole records. It is committed before the first sealed
+// record, so that a node which can't open such records stops at its unknown type.
+type Sealing struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the key that all records are sealed with. It is empty while older records are still
+	// in clear text. After a key is recorded here, each node purges the earlier history from its disk.
+	KeyId         string `protobuf:"bytes,1,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Sealing) Reset() {
+	*x = Sealing{}
+	mi := &file_postern_state_v1_state_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Sealing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Sealing) ProtoMessage() {}
+
+func (x *Sealing) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_state_v1_state_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Sealing.ProtoReflect.Descriptor instead.
+func (*Sealing) Descriptor() ([]byte, []int) {
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Sealing) GetKeyId() string {
+	if x != nil {
+		return x.KeyId
+	}
+	return ""
+}
+
 // Guard is a precondition: the record's modify index, or 0 for "absent".
 type Guard struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1744,7 +1821,7 @@ type Guard struct {
 
 func (x *Guard) Reset() {
 	*x = Guard{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[2]
+	mi := &file_postern_state_v1_state_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1756,7 +1833,7 @@ func (x *Guard) String() string {
 func (*Guard) ProtoMessage() {}
 
 func (x *Guard) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[2]
+	mi := &file_postern_state_v1_state_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1769,7 +1846,7 @@ func (x *Guard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Guard.ProtoReflect.Descriptor instead.
 func (*Guard) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{2}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Guard) GetKey() *Key {
@@ -1799,14 +1876,17 @@ type Txn struct {
 	// The audit event of the write. It is stored as a separate record when the Txn is applied.
 	Audit *AuditEvent `protobuf:"bytes,6,opt,name=audit,proto3" json:"audit,omitempty"`
 	// For the node that waits for the outcome. It is not part of the state.
-	Receipt       *Receipt `protobuf:"bytes,7,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	Receipt *Receipt `protobuf:"bytes,7,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	// The puts are existing records with their values sealed anew. They keep their indexes and do
+	// not count as changes.
+	Reseals       bool `protobuf:"varint,8,opt,name=reseals,proto3" json:"reseals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Txn) Reset() {
 	*x = Txn{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[3]
+	mi := &file_postern_state_v1_state_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1818,7 +1898,7 @@ func (x *Txn) String() string {
 func (*Txn) ProtoMessage() {}
 
 func (x *Txn) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[3]
+	mi := &file_postern_state_v1_state_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1831,7 +1911,7 @@ func (x *Txn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Txn.ProtoReflect.Descriptor instead.
 func (*Txn) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{3}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Txn) GetGuards() []*Guard {
@@ -1883,6 +1963,13 @@ func (x *Txn) GetReceipt() *Receipt {
 	return nil
 }
 
+func (x *Txn) GetReseals() bool {
+	if x != nil {
+		return x.Reseals
+	}
+	return false
+}
+
 // Receipt tells the node that forwarded a write to the leader that it was committed,
 // should the leader's own answer be lost.
 type Receipt struct {
@@ -1896,7 +1983,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[4]
+	mi := &file_postern_state_v1_state_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1908,7 +1995,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[4]
+	mi := &file_postern_state_v1_state_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1921,7 +2008,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{4}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Receipt) GetSession() string {
@@ -1956,7 +2043,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[5]
+	mi := &file_postern_state_v1_state_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1968,7 +2055,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[5]
+	mi := &file_postern_state_v1_state_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1981,7 +2068,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{5}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Entry) GetTxns() []*Txn {
@@ -2006,7 +2093,7 @@ type RaftSnapshotFrame struct {
 
 func (x *RaftSnapshotFrame) Reset() {
 	*x = RaftSnapshotFrame{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[6]
+	mi := &file_postern_state_v1_state_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2018,7 +2105,7 @@ func (x *RaftSnapshotFrame) String() string {
 func (*RaftSnapshotFrame) ProtoMessage() {}
 
 func (x *RaftSnapshotFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[6]
+	mi := &file_postern_state_v1_state_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2031,7 +2118,7 @@ func (x *RaftSnapshotFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftSnapshotFrame.ProtoReflect.Descriptor instead.
 func (*RaftSnapshotFrame) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{6}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RaftSnapshotFrame) GetFrame() isRaftSnapshotFrame_Frame {
@@ -2102,7 +2189,7 @@ type RaftSnapshotHeader struct {
 
 func (x *RaftSnapshotHeader) Reset() {
 	*x = RaftSnapshotHeader{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[7]
+	mi := &file_postern_state_v1_state_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2114,7 +2201,7 @@ func (x *RaftSnapshotHeader) String() string {
 func (*RaftSnapshotHeader) ProtoMessage() {}
 
 func (x *RaftSnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[7]
+	mi := &file_postern_state_v1_state_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2127,7 +2214,7 @@ func (x *RaftSnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftSnapshotHeader.ProtoReflect.Descriptor instead.
 func (*RaftSnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{7}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RaftSnapshotHeader) GetFormat() uint32 {
@@ -2160,7 +2247,7 @@ type RaftSnapshotRecords struct {
 
 func (x *RaftSnapshotRecords) Reset() {
 	*x = RaftSnapshotRecords{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[8]
+	mi := &file_postern_state_v1_state_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2172,7 +2259,7 @@ func (x *RaftSnapshotRecords) String() string {
 func (*RaftSnapshotRecords) ProtoMessage() {}
 
 func (x *RaftSnapshotRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[8]
+	mi := &file_postern_state_v1_state_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2185,7 +2272,7 @@ func (x *RaftSnapshotRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftSnapshotRecords.ProtoReflect.Descriptor instead.
 func (*RaftSnapshotRecords) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{8}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RaftSnapshotRecords) GetRecords() []*Record {
@@ -2204,7 +2291,7 @@ type RaftSnapshotTrailer struct {
 
 func (x *RaftSnapshotTrailer) Reset() {
 	*x = RaftSnapshotTrailer{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[9]
+	mi := &file_postern_state_v1_state_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2216,7 +2303,7 @@ func (x *RaftSnapshotTrailer) String() string {
 func (*RaftSnapshotTrailer) ProtoMessage() {}
 
 func (x *RaftSnapshotTrailer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[9]
+	mi := &file_postern_state_v1_state_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2229,7 +2316,7 @@ func (x *RaftSnapshotTrailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftSnapshotTrailer.ProtoReflect.Descriptor instead.
 func (*RaftSnapshotTrailer) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{9}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RaftSnapshotTrailer) GetRecords() uint64 {
@@ -2254,7 +2341,7 @@ type EncodedFrame struct {
 
 func (x *EncodedFrame) Reset() {
 	*x = EncodedFrame{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[10]
+	mi := &file_postern_state_v1_state_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2266,7 +2353,7 @@ func (x *EncodedFrame) String() string {
 func (*EncodedFrame) ProtoMessage() {}
 
 func (x *EncodedFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[10]
+	mi := &file_postern_state_v1_state_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2279,7 +2366,7 @@ func (x *EncodedFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncodedFrame.ProtoReflect.Descriptor instead.
 func (*EncodedFrame) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{10}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *EncodedFrame) GetFrame() isEncodedFrame_Frame {
@@ -2347,7 +2434,7 @@ type EncodedRecords struct {
 
 func (x *EncodedRecords) Reset() {
 	*x = EncodedRecords{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[11]
+	mi := &file_postern_state_v1_state_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2359,7 +2446,7 @@ func (x *EncodedRecords) String() string {
 func (*EncodedRecords) ProtoMessage() {}
 
 func (x *EncodedRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[11]
+	mi := &file_postern_state_v1_state_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2372,7 +2459,7 @@ func (x *EncodedRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncodedRecords.ProtoReflect.Descriptor instead.
 func (*EncodedRecords) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{11}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *EncodedRecords) GetRecords() [][]byte {
@@ -2403,7 +2490,7 @@ type Function struct {
 
 func (x *Function) Reset() {
 	*x = Function{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[12]
+	mi := &file_postern_state_v1_state_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2415,7 +2502,7 @@ func (x *Function) String() string {
 func (*Function) ProtoMessage() {}
 
 func (x *Function) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[12]
+	mi := &file_postern_state_v1_state_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2428,7 +2515,7 @@ func (x *Function) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Function.ProtoReflect.Descriptor instead.
 func (*Function) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{12}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Function) GetConfiguration() *v16.FunctionConfiguration {
@@ -2521,7 +2608,7 @@ type QualifierSettings struct {
 
 func (x *QualifierSettings) Reset() {
 	*x = QualifierSettings{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[13]
+	mi := &file_postern_state_v1_state_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2533,7 +2620,7 @@ func (x *QualifierSettings) String() string {
 func (*QualifierSettings) ProtoMessage() {}
 
 func (x *QualifierSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[13]
+	mi := &file_postern_state_v1_state_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2546,7 +2633,7 @@ func (x *QualifierSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QualifierSettings.ProtoReflect.Descriptor instead.
 func (*QualifierSettings) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{13}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *QualifierSettings) GetQualifier() string {
@@ -2589,7 +2676,7 @@ type Permission struct {
 
 func (x *Permission) Reset() {
 	*x = Permission{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[14]
+	mi := &file_postern_state_v1_state_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2601,7 +2688,7 @@ func (x *Permission) String() string {
 func (*Permission) ProtoMessage() {}
 
 func (x *Permission) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[14]
+	mi := &file_postern_state_v1_state_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2614,7 +2701,7 @@ func (x *Permission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Permission.ProtoReflect.Descriptor instead.
 func (*Permission) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{14}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Permission) GetQualifier() string {
@@ -2654,7 +2741,7 @@ type Deployment struct {
 
 func (x *Deployment) Reset() {
 	*x = Deployment{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[15]
+	mi := &file_postern_state_v1_state_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2666,7 +2753,7 @@ func (x *Deployment) String() string {
 func (*Deployment) ProtoMessage() {}
 
 func (x *Deployment) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[15]
+	mi := &file_postern_state_v1_state_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2679,7 +2766,7 @@ func (x *Deployment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deployment.ProtoReflect.Descriptor instead.
 func (*Deployment) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{15}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Deployment) GetDeployment() *v1.Deployment {
@@ -2742,7 +2829,7 @@ type DocumentationVersion struct {
 
 func (x *DocumentationVersion) Reset() {
 	*x = DocumentationVersion{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[16]
+	mi := &file_postern_state_v1_state_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2754,7 +2841,7 @@ func (x *DocumentationVersion) String() string {
 func (*DocumentationVersion) ProtoMessage() {}
 
 func (x *DocumentationVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[16]
+	mi := &file_postern_state_v1_state_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2767,7 +2854,7 @@ func (x *DocumentationVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentationVersion.ProtoReflect.Descriptor instead.
 func (*DocumentationVersion) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{16}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DocumentationVersion) GetVersion() *v1.DocumentationVersion {
@@ -2795,7 +2882,7 @@ type ClientCertificate struct {
 
 func (x *ClientCertificate) Reset() {
 	*x = ClientCertificate{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[17]
+	mi := &file_postern_state_v1_state_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2807,7 +2894,7 @@ func (x *ClientCertificate) String() string {
 func (*ClientCertificate) ProtoMessage() {}
 
 func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[17]
+	mi := &file_postern_state_v1_state_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2820,7 +2907,7 @@ func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientCertificate.ProtoReflect.Descriptor instead.
 func (*ClientCertificate) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{17}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ClientCertificate) GetCertificate() *v1.ClientCertificate {
@@ -2849,7 +2936,7 @@ type ApiKey struct {
 
 func (x *ApiKey) Reset() {
 	*x = ApiKey{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[18]
+	mi := &file_postern_state_v1_state_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2861,7 +2948,7 @@ func (x *ApiKey) String() string {
 func (*ApiKey) ProtoMessage() {}
 
 func (x *ApiKey) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[18]
+	mi := &file_postern_state_v1_state_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2874,7 +2961,7 @@ func (x *ApiKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApiKey.ProtoReflect.Descriptor instead.
 func (*ApiKey) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{18}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ApiKey) GetKey() *v1.ApiKey {
@@ -2909,7 +2996,7 @@ type ApiKeyValue struct {
 
 func (x *ApiKeyValue) Reset() {
 	*x = ApiKeyValue{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[19]
+	mi := &file_postern_state_v1_state_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2921,7 +3008,7 @@ func (x *ApiKeyValue) String() string {
 func (*ApiKeyValue) ProtoMessage() {}
 
 func (x *ApiKeyValue) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[19]
+	mi := &file_postern_state_v1_state_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2934,7 +3021,7 @@ func (x *ApiKeyValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApiKeyValue.ProtoReflect.Descriptor instead.
 func (*ApiKeyValue) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{19}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ApiKeyValue) GetApiKeyId() string {
@@ -2955,7 +3042,7 @@ type UsagePlanKey struct {
 
 func (x *UsagePlanKey) Reset() {
 	*x = UsagePlanKey{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[20]
+	mi := &file_postern_state_v1_state_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2967,7 +3054,7 @@ func (x *UsagePlanKey) String() string {
 func (*UsagePlanKey) ProtoMessage() {}
 
 func (x *UsagePlanKey) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[20]
+	mi := &file_postern_state_v1_state_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2980,7 +3067,7 @@ func (x *UsagePlanKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsagePlanKey.ProtoReflect.Descriptor instead.
 func (*UsagePlanKey) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{20}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *UsagePlanKey) GetType() string {
@@ -3002,7 +3089,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[21]
+	mi := &file_postern_state_v1_state_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3014,7 +3101,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[21]
+	mi := &file_postern_state_v1_state_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3027,7 +3114,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{21}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Usage) GetDays() []*UsageDay {
@@ -3056,7 +3143,7 @@ type UsageReport struct {
 
 func (x *UsageReport) Reset() {
 	*x = UsageReport{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[22]
+	mi := &file_postern_state_v1_state_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3068,7 +3155,7 @@ func (x *UsageReport) String() string {
 func (*UsageReport) ProtoMessage() {}
 
 func (x *UsageReport) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[22]
+	mi := &file_postern_state_v1_state_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3081,7 +3168,7 @@ func (x *UsageReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageReport.ProtoReflect.Descriptor instead.
 func (*UsageReport) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{22}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *UsageReport) GetRun() string {
@@ -3112,7 +3199,7 @@ type UsageDay struct {
 
 func (x *UsageDay) Reset() {
 	*x = UsageDay{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[23]
+	mi := &file_postern_state_v1_state_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3124,7 +3211,7 @@ func (x *UsageDay) String() string {
 func (*UsageDay) ProtoMessage() {}
 
 func (x *UsageDay) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[23]
+	mi := &file_postern_state_v1_state_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3137,7 +3224,7 @@ func (x *UsageDay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageDay.ProtoReflect.Descriptor instead.
 func (*UsageDay) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{23}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *UsageDay) GetDay() int32 {
@@ -3185,7 +3272,7 @@ type DomainName struct {
 
 func (x *DomainName) Reset() {
 	*x = DomainName{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[24]
+	mi := &file_postern_state_v1_state_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3197,7 +3284,7 @@ func (x *DomainName) String() string {
 func (*DomainName) ProtoMessage() {}
 
 func (x *DomainName) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[24]
+	mi := &file_postern_state_v1_state_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3210,7 +3297,7 @@ func (x *DomainName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DomainName.ProtoReflect.Descriptor instead.
 func (*DomainName) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{24}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *DomainName) GetDomain() *v1.DomainName {
@@ -3245,7 +3332,7 @@ type DomainNameAccessAssociation struct {
 
 func (x *DomainNameAccessAssociation) Reset() {
 	*x = DomainNameAccessAssociation{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[25]
+	mi := &file_postern_state_v1_state_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3257,7 +3344,7 @@ func (x *DomainNameAccessAssociation) String() string {
 func (*DomainNameAccessAssociation) ProtoMessage() {}
 
 func (x *DomainNameAccessAssociation) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[25]
+	mi := &file_postern_state_v1_state_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3270,7 +3357,7 @@ func (x *DomainNameAccessAssociation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DomainNameAccessAssociation.ProtoReflect.Descriptor instead.
 func (*DomainNameAccessAssociation) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{25}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DomainNameAccessAssociation) GetAssociation() *v1.DomainNameAccessAssociation {
@@ -3298,7 +3385,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[26]
+	mi := &file_postern_state_v1_state_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3310,7 +3397,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[26]
+	mi := &file_postern_state_v1_state_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3323,7 +3410,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{26}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Certificate) GetChain() [][]byte {
@@ -3362,7 +3449,7 @@ type Vpc struct {
 
 func (x *Vpc) Reset() {
 	*x = Vpc{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[27]
+	mi := &file_postern_state_v1_state_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3374,7 +3461,7 @@ func (x *Vpc) String() string {
 func (*Vpc) ProtoMessage() {}
 
 func (x *Vpc) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[27]
+	mi := &file_postern_state_v1_state_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3387,7 +3474,7 @@ func (x *Vpc) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vpc.ProtoReflect.Descriptor instead.
 func (*Vpc) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{27}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Vpc) GetVpc() *v11.Vpc {
@@ -3464,7 +3551,7 @@ type SecurityGroup struct {
 
 func (x *SecurityGroup) Reset() {
 	*x = SecurityGroup{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[28]
+	mi := &file_postern_state_v1_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3476,7 +3563,7 @@ func (x *SecurityGroup) String() string {
 func (*SecurityGroup) ProtoMessage() {}
 
 func (x *SecurityGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[28]
+	mi := &file_postern_state_v1_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3489,7 +3576,7 @@ func (x *SecurityGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecurityGroup.ProtoReflect.Descriptor instead.
 func (*SecurityGroup) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{28}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SecurityGroup) GetGroup() *v11.SecurityGroup {
@@ -3517,7 +3604,7 @@ type PrefixList struct {
 
 func (x *PrefixList) Reset() {
 	*x = PrefixList{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[29]
+	mi := &file_postern_state_v1_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3529,7 +3616,7 @@ func (x *PrefixList) String() string {
 func (*PrefixList) ProtoMessage() {}
 
 func (x *PrefixList) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[29]
+	mi := &file_postern_state_v1_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3542,7 +3629,7 @@ func (x *PrefixList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrefixList.ProtoReflect.Descriptor instead.
 func (*PrefixList) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{29}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PrefixList) GetList() *v11.ManagedPrefixList {
@@ -3582,7 +3669,7 @@ type VpcEndpoint struct {
 
 func (x *VpcEndpoint) Reset() {
 	*x = VpcEndpoint{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[30]
+	mi := &file_postern_state_v1_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3594,7 +3681,7 @@ func (x *VpcEndpoint) String() string {
 func (*VpcEndpoint) ProtoMessage() {}
 
 func (x *VpcEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[30]
+	mi := &file_postern_state_v1_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3607,7 +3694,7 @@ func (x *VpcEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VpcEndpoint.ProtoReflect.Descriptor instead.
 func (*VpcEndpoint) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{30}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *VpcEndpoint) GetEndpoint() *v11.VpcEndpoint {
@@ -3671,7 +3758,7 @@ type LateInterface struct {
 
 func (x *LateInterface) Reset() {
 	*x = LateInterface{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[31]
+	mi := &file_postern_state_v1_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3683,7 +3770,7 @@ func (x *LateInterface) String() string {
 func (*LateInterface) ProtoMessage() {}
 
 func (x *LateInterface) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[31]
+	mi := &file_postern_state_v1_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3696,7 +3783,7 @@ func (x *LateInterface) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LateInterface.ProtoReflect.Descriptor instead.
 func (*LateInterface) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{31}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *LateInterface) GetAvailabilityZone() string {
@@ -3728,7 +3815,7 @@ type ResolverEndpoint struct {
 
 func (x *ResolverEndpoint) Reset() {
 	*x = ResolverEndpoint{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[32]
+	mi := &file_postern_state_v1_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3740,7 +3827,7 @@ func (x *ResolverEndpoint) String() string {
 func (*ResolverEndpoint) ProtoMessage() {}
 
 func (x *ResolverEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[32]
+	mi := &file_postern_state_v1_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3753,7 +3840,7 @@ func (x *ResolverEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolverEndpoint.ProtoReflect.Descriptor instead.
 func (*ResolverEndpoint) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{32}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ResolverEndpoint) GetEndpoint() *v17.ResolverEndpoint {
@@ -3794,7 +3881,7 @@ type ResolverRule struct {
 
 func (x *ResolverRule) Reset() {
 	*x = ResolverRule{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[33]
+	mi := &file_postern_state_v1_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3806,7 +3893,7 @@ func (x *ResolverRule) String() string {
 func (*ResolverRule) ProtoMessage() {}
 
 func (x *ResolverRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[33]
+	mi := &file_postern_state_v1_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3819,7 +3906,7 @@ func (x *ResolverRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolverRule.ProtoReflect.Descriptor instead.
 func (*ResolverRule) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{33}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ResolverRule) GetRule() *v17.ResolverRule {
@@ -3847,7 +3934,7 @@ type ResolverRuleAssociation struct {
 
 func (x *ResolverRuleAssociation) Reset() {
 	*x = ResolverRuleAssociation{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[34]
+	mi := &file_postern_state_v1_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3859,7 +3946,7 @@ func (x *ResolverRuleAssociation) String() string {
 func (*ResolverRuleAssociation) ProtoMessage() {}
 
 func (x *ResolverRuleAssociation) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[34]
+	mi := &file_postern_state_v1_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3872,7 +3959,7 @@ func (x *ResolverRuleAssociation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolverRuleAssociation.ProtoReflect.Descriptor instead.
 func (*ResolverRuleAssociation) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{34}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ResolverRuleAssociation) GetAssociation() *v17.ResolverRuleAssociation {
@@ -3910,7 +3997,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[35]
+	mi := &file_postern_state_v1_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3922,7 +4009,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[35]
+	mi := &file_postern_state_v1_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3935,7 +4022,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{35}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Token) GetOperation() string {
@@ -3993,7 +4080,7 @@ type DnsClock struct {
 
 func (x *DnsClock) Reset() {
 	*x = DnsClock{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[36]
+	mi := &file_postern_state_v1_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4005,7 +4092,7 @@ func (x *DnsClock) String() string {
 func (*DnsClock) ProtoMessage() {}
 
 func (x *DnsClock) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[36]
+	mi := &file_postern_state_v1_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4018,7 +4105,7 @@ func (x *DnsClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsClock.ProtoReflect.Descriptor instead.
 func (*DnsClock) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{36}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DnsClock) GetDnsTime() int64 {
@@ -4077,7 +4164,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[37]
+	mi := &file_postern_state_v1_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4089,7 +4176,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[37]
+	mi := &file_postern_state_v1_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4102,7 +4189,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{37}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Settings) GetDnsProfile() string {
@@ -4253,7 +4340,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[38]
+	mi := &file_postern_state_v1_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4265,7 +4352,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[38]
+	mi := &file_postern_state_v1_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4278,7 +4365,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{38}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Place) GetId() string {
@@ -4354,7 +4441,7 @@ type RRset struct {
 
 func (x *RRset) Reset() {
 	*x = RRset{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[39]
+	mi := &file_postern_state_v1_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4366,7 +4453,7 @@ func (x *RRset) String() string {
 func (*RRset) ProtoMessage() {}
 
 func (x *RRset) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[39]
+	mi := &file_postern_state_v1_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4379,7 +4466,7 @@ func (x *RRset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RRset.ProtoReflect.Descriptor instead.
 func (*RRset) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{39}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RRset) GetTtl() uint32 {
@@ -4424,7 +4511,7 @@ type RecordChange struct {
 
 func (x *RecordChange) Reset() {
 	*x = RecordChange{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[40]
+	mi := &file_postern_state_v1_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4436,7 +4523,7 @@ func (x *RecordChange) String() string {
 func (*RecordChange) ProtoMessage() {}
 
 func (x *RecordChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[40]
+	mi := &file_postern_state_v1_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4449,7 +4536,7 @@ func (x *RecordChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordChange.ProtoReflect.Descriptor instead.
 func (*RecordChange) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{40}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RecordChange) GetName() string {
@@ -4521,7 +4608,7 @@ type DnsChange struct {
 
 func (x *DnsChange) Reset() {
 	*x = DnsChange{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[41]
+	mi := &file_postern_state_v1_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4533,7 +4620,7 @@ func (x *DnsChange) String() string {
 func (*DnsChange) ProtoMessage() {}
 
 func (x *DnsChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[41]
+	mi := &file_postern_state_v1_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4546,7 +4633,7 @@ func (x *DnsChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsChange.ProtoReflect.Descriptor instead.
 func (*DnsChange) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{41}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DnsChange) GetId() string {
@@ -4682,7 +4769,7 @@ type DnsHistory struct {
 
 func (x *DnsHistory) Reset() {
 	*x = DnsHistory{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[42]
+	mi := &file_postern_state_v1_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4694,7 +4781,7 @@ func (x *DnsHistory) String() string {
 func (*DnsHistory) ProtoMessage() {}
 
 func (x *DnsHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[42]
+	mi := &file_postern_state_v1_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4707,7 +4794,7 @@ func (x *DnsHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsHistory.ProtoReflect.Descriptor instead.
 func (*DnsHistory) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{42}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DnsHistory) GetSerials() uint64 {
@@ -4737,7 +4824,7 @@ type ZoneRef struct {
 
 func (x *ZoneRef) Reset() {
 	*x = ZoneRef{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[43]
+	mi := &file_postern_state_v1_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4749,7 +4836,7 @@ func (x *ZoneRef) String() string {
 func (*ZoneRef) ProtoMessage() {}
 
 func (x *ZoneRef) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[43]
+	mi := &file_postern_state_v1_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4762,7 +4849,7 @@ func (x *ZoneRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneRef.ProtoReflect.Descriptor instead.
 func (*ZoneRef) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{43}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ZoneRef) GetId() string {
@@ -4805,7 +4892,7 @@ type HostedZone struct {
 
 func (x *HostedZone) Reset() {
 	*x = HostedZone{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[44]
+	mi := &file_postern_state_v1_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4817,7 +4904,7 @@ func (x *HostedZone) String() string {
 func (*HostedZone) ProtoMessage() {}
 
 func (x *HostedZone) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[44]
+	mi := &file_postern_state_v1_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4830,7 +4917,7 @@ func (x *HostedZone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostedZone.ProtoReflect.Descriptor instead.
 func (*HostedZone) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{44}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *HostedZone) GetId() string {
@@ -4902,7 +4989,7 @@ type ZoneVpc struct {
 
 func (x *ZoneVpc) Reset() {
 	*x = ZoneVpc{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[45]
+	mi := &file_postern_state_v1_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4914,7 +5001,7 @@ func (x *ZoneVpc) String() string {
 func (*ZoneVpc) ProtoMessage() {}
 
 func (x *ZoneVpc) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[45]
+	mi := &file_postern_state_v1_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4927,7 +5014,7 @@ func (x *ZoneVpc) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneVpc.ProtoReflect.Descriptor instead.
 func (*ZoneVpc) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{45}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ZoneVpc) GetVpcId() string {
@@ -4965,7 +5052,7 @@ type ResourceRecordSet struct {
 
 func (x *ResourceRecordSet) Reset() {
 	*x = ResourceRecordSet{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[46]
+	mi := &file_postern_state_v1_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4977,7 +5064,7 @@ func (x *ResourceRecordSet) String() string {
 func (*ResourceRecordSet) ProtoMessage() {}
 
 func (x *ResourceRecordSet) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[46]
+	mi := &file_postern_state_v1_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4990,7 +5077,7 @@ func (x *ResourceRecordSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRecordSet.ProtoReflect.Descriptor instead.
 func (*ResourceRecordSet) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{46}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ResourceRecordSet) GetName() string {
@@ -5039,7 +5126,7 @@ type ZoneAlias struct {
 
 func (x *ZoneAlias) Reset() {
 	*x = ZoneAlias{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[47]
+	mi := &file_postern_state_v1_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5051,7 +5138,7 @@ func (x *ZoneAlias) String() string {
 func (*ZoneAlias) ProtoMessage() {}
 
 func (x *ZoneAlias) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[47]
+	mi := &file_postern_state_v1_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5064,7 +5151,7 @@ func (x *ZoneAlias) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneAlias.ProtoReflect.Descriptor instead.
 func (*ZoneAlias) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{47}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ZoneAlias) GetHostedZoneId() string {
@@ -5108,7 +5195,7 @@ type DnsFault struct {
 
 func (x *DnsFault) Reset() {
 	*x = DnsFault{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[48]
+	mi := &file_postern_state_v1_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5120,7 +5207,7 @@ func (x *DnsFault) String() string {
 func (*DnsFault) ProtoMessage() {}
 
 func (x *DnsFault) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[48]
+	mi := &file_postern_state_v1_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5133,7 +5220,7 @@ func (x *DnsFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsFault.ProtoReflect.Descriptor instead.
 func (*DnsFault) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{48}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DnsFault) GetId() string {
@@ -5211,7 +5298,7 @@ type DnsProfile struct {
 
 func (x *DnsProfile) Reset() {
 	*x = DnsProfile{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[49]
+	mi := &file_postern_state_v1_state_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5223,7 +5310,7 @@ func (x *DnsProfile) String() string {
 func (*DnsProfile) ProtoMessage() {}
 
 func (x *DnsProfile) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[49]
+	mi := &file_postern_state_v1_state_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5236,7 +5323,7 @@ func (x *DnsProfile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsProfile.ProtoReflect.Descriptor instead.
 func (*DnsProfile) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{49}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DnsProfile) GetEnqueue() *DelayDistribution {
@@ -5323,7 +5410,7 @@ type DelayDistribution struct {
 
 func (x *DelayDistribution) Reset() {
 	*x = DelayDistribution{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[50]
+	mi := &file_postern_state_v1_state_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5335,7 +5422,7 @@ func (x *DelayDistribution) String() string {
 func (*DelayDistribution) ProtoMessage() {}
 
 func (x *DelayDistribution) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[50]
+	mi := &file_postern_state_v1_state_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5348,7 +5435,7 @@ func (x *DelayDistribution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DelayDistribution.ProtoReflect.Descriptor instead.
 func (*DelayDistribution) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{50}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DelayDistribution) GetKind() string {
@@ -5399,7 +5486,7 @@ type AuditEvent struct {
 
 func (x *AuditEvent) Reset() {
 	*x = AuditEvent{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[51]
+	mi := &file_postern_state_v1_state_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5411,7 +5498,7 @@ func (x *AuditEvent) String() string {
 func (*AuditEvent) ProtoMessage() {}
 
 func (x *AuditEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[51]
+	mi := &file_postern_state_v1_state_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5424,7 +5511,7 @@ func (x *AuditEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEvent.ProtoReflect.Descriptor instead.
 func (*AuditEvent) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{51}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *AuditEvent) GetTimeUnixNano() int64 {
@@ -5531,7 +5618,7 @@ type AuditChange struct {
 
 func (x *AuditChange) Reset() {
 	*x = AuditChange{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[52]
+	mi := &file_postern_state_v1_state_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5543,7 +5630,7 @@ func (x *AuditChange) String() string {
 func (*AuditChange) ProtoMessage() {}
 
 func (x *AuditChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[52]
+	mi := &file_postern_state_v1_state_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5556,7 +5643,7 @@ func (x *AuditChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditChange.ProtoReflect.Descriptor instead.
 func (*AuditChange) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{52}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AuditChange) GetKey() *Key {
@@ -5596,7 +5683,7 @@ type Server struct {
 
 func (x *Server) Reset() {
 	*x = Server{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[53]
+	mi := &file_postern_state_v1_state_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5608,7 +5695,7 @@ func (x *Server) String() string {
 func (*Server) ProtoMessage() {}
 
 func (x *Server) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[53]
+	mi := &file_postern_state_v1_state_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5621,7 +5708,7 @@ func (x *Server) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Server.ProtoReflect.Descriptor instead.
 func (*Server) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{53}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Server) GetVpcId() string {
@@ -5671,7 +5758,7 @@ type ServerPort struct {
 
 func (x *ServerPort) Reset() {
 	*x = ServerPort{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[54]
+	mi := &file_postern_state_v1_state_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5683,7 +5770,7 @@ func (x *ServerPort) String() string {
 func (*ServerPort) ProtoMessage() {}
 
 func (x *ServerPort) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[54]
+	mi := &file_postern_state_v1_state_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5696,7 +5783,7 @@ func (x *ServerPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerPort.ProtoReflect.Descriptor instead.
 func (*ServerPort) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{54}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ServerPort) GetPort() uint32 {
@@ -5725,7 +5812,7 @@ type Parameter struct {
 
 func (x *Parameter) Reset() {
 	*x = Parameter{}
-	mi := &file_postern_state_v1_state_proto_msgTypes[55]
+	mi := &file_postern_state_v1_state_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5737,7 +5824,7 @@ func (x *Parameter) String() string {
 func (*Parameter) ProtoMessage() {}
 
 func (x *Parameter) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_state_v1_state_proto_msgTypes[55]
+	mi := &file_postern_state_v1_state_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5750,7 +5837,7 @@ func (x *Parameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parameter.ProtoReflect.Descriptor instead.
 func (*Parameter) Descriptor() ([]byte, []int) {
-	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{55}
+	return file_postern_state_v1_state_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Parameter) GetVersion() *v18.ParameterHistory {
@@ -5783,11 +5870,12 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x04type\x18\x01 \x01(\x0e2\x16.postern.state.v1.TypeR\x04type\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x16\n" +
 	"\x06region\x18\x03 \x01(\tR\x06region\x12\x0e\n" +
-	"\x02id\x18\x04 \x01(\tR\x02id\"\xd0*\n" +
+	"\x02id\x18\x04 \x01(\tR\x02id\"\xb9+\n" +
 	"\x06Record\x12'\n" +
 	"\x03key\x18\x01 \x01(\v2\x15.postern.state.v1.KeyR\x03key\x12!\n" +
 	"\fcreate_index\x18\x02 \x01(\x04R\vcreateIndex\x12!\n" +
-	"\fmodify_index\x18\x03 \x01(\x04R\vmodifyIndex\x12;\n" +
+	"\fmodify_index\x18\x03 \x01(\x04R\vmodifyIndex\x120\n" +
+	"\x06sealed\x18\x04 \x01(\v2\x18.postern.state.v1.SealedR\x06sealed\x12;\n" +
 	"\brest_api\x18\n" +
 	" \x01(\v2\x1e.postern.apigateway.v1.RestApiH\x00R\arestApi\x12=\n" +
 	"\bresource\x18\v \x01(\v2\x1f.postern.apigateway.v1.ResourceH\x00R\bresource\x12>\n" +
@@ -5889,11 +5977,14 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\n" +
 	"stack_undo\x18h \x01(\v2\x1b.postern.state.v1.StackUndoH\x00R\tstackUndo\x128\n" +
 	"\bfunction\x18i \x01(\v2\x1a.postern.state.v1.FunctionH\x00R\bfunction\x12F\n" +
-	"\rlayer_version\x18j \x01(\v2\x1f.postern.lambda.v1.LayerVersionH\x00R\flayerVersionB\a\n" +
-	"\x05value\"S\n" +
+	"\rlayer_version\x18j \x01(\v2\x1f.postern.lambda.v1.LayerVersionH\x00R\flayerVersion\x125\n" +
+	"\asealing\x18k \x01(\v2\x19.postern.state.v1.SealingH\x00R\asealingB\a\n" +
+	"\x05value\" \n" +
+	"\aSealing\x12\x15\n" +
+	"\x06key_id\x18\x01 \x01(\tR\x05keyId\"S\n" +
 	"\x05Guard\x12'\n" +
 	"\x03key\x18\x01 \x01(\v2\x15.postern.state.v1.KeyR\x03key\x12!\n" +
-	"\fmodify_index\x18\x02 \x01(\x04R\vmodifyIndex\"\xc9\x02\n" +
+	"\fmodify_index\x18\x02 \x01(\x04R\vmodifyIndex\"\xe3\x02\n" +
 	"\x03Txn\x12/\n" +
 	"\x06guards\x18\x01 \x03(\v2\x17.postern.state.v1.GuardR\x06guards\x12,\n" +
 	"\x04puts\x18\x02 \x03(\v2\x18.postern.state.v1.RecordR\x04puts\x12/\n" +
@@ -5902,7 +5993,8 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\n" +
 	"wipe_keeps\x18\x05 \x03(\x0e2\x16.postern.state.v1.TypeR\twipeKeeps\x122\n" +
 	"\x05audit\x18\x06 \x01(\v2\x1c.postern.state.v1.AuditEventR\x05audit\x123\n" +
-	"\areceipt\x18\a \x01(\v2\x19.postern.state.v1.ReceiptR\areceipt\"h\n" +
+	"\areceipt\x18\a \x01(\v2\x19.postern.state.v1.ReceiptR\areceipt\x12\x18\n" +
+	"\areseals\x18\b \x01(\bR\areseals\"h\n" +
 	"\aReceipt\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
 	"\x04call\x18\x02 \x01(\x04R\x04call\x12/\n" +
@@ -6233,7 +6325,7 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\tParameter\x12:\n" +
 	"\aversion\x18\x01 \x01(\v2 .postern.ssm.v1.ParameterHistoryR\aversion\x120\n" +
 	"\x06secret\x18\x02 \x01(\v2\x18.postern.state.v1.SealedR\x06secret\x12'\n" +
-	"\x04tags\x18\x03 \x03(\v2\x13.postern.ssm.v1.TagR\x04tags*\xb3\x0e\n" +
+	"\x04tags\x18\x03 \x03(\v2\x13.postern.ssm.v1.TagR\x04tags*\xc5\x0e\n" +
 	"\x04Type\x12\x14\n" +
 	"\x10TYPE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rTYPE_REST_API\x10\x01\x12\x11\n" +
@@ -6324,7 +6416,8 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x0fTYPE_STACK_UNDO\x10^\x12\x11\n" +
 	"\rTYPE_FUNCTION\x10_\x12\x19\n" +
 	"\x15TYPE_FUNCTION_VERSION\x10`\x12\x16\n" +
-	"\x12TYPE_LAYER_VERSION\x10aB=Z;github.com/posternhq/postern/proto/postern/state/v1;statev1b\x06proto3"
+	"\x12TYPE_LAYER_VERSION\x10a\x12\x10\n" +
+	"\fTYPE_SEALING\x10bB=Z;github.com/posternhq/postern/proto/postern/state/v1;statev1b\x06proto3"
 
 var (
 	file_postern_state_v1_state_proto_rawDescOnce sync.Once
@@ -6339,316 +6432,319 @@ func file_postern_state_v1_state_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_state_v1_state_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postern_state_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_postern_state_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
 var file_postern_state_v1_state_proto_goTypes = []any{
 	(Type)(0),                                 // 0: postern.state.v1.Type
 	(*Key)(nil),                               // 1: postern.state.v1.Key
 	(*Record)(nil),                            // 2: postern.state.v1.Record
-	(*Guard)(nil),                             // 3: postern.state.v1.Guard
-	(*Txn)(nil),                               // 4: postern.state.v1.Txn
-	(*Receipt)(nil),                           // 5: postern.state.v1.Receipt
-	(*Entry)(nil),                             // 6: postern.state.v1.Entry
-	(*RaftSnapshotFrame)(nil),                 // 7: postern.state.v1.RaftSnapshotFrame
-	(*RaftSnapshotHeader)(nil),                // 8: postern.state.v1.RaftSnapshotHeader
-	(*RaftSnapshotRecords)(nil),               // 9: postern.state.v1.RaftSnapshotRecords
-	(*RaftSnapshotTrailer)(nil),               // 10: postern.state.v1.RaftSnapshotTrailer
-	(*EncodedFrame)(nil),                      // 11: postern.state.v1.EncodedFrame
-	(*EncodedRecords)(nil),                    // 12: postern.state.v1.EncodedRecords
-	(*Function)(nil),                          // 13: postern.state.v1.Function
-	(*QualifierSettings)(nil),                 // 14: postern.state.v1.QualifierSettings
-	(*Permission)(nil),                        // 15: postern.state.v1.Permission
-	(*Deployment)(nil),                        // 16: postern.state.v1.Deployment
-	(*DocumentationVersion)(nil),              // 17: postern.state.v1.DocumentationVersion
-	(*ClientCertificate)(nil),                 // 18: postern.state.v1.ClientCertificate
-	(*ApiKey)(nil),                            // 19: postern.state.v1.ApiKey
-	(*ApiKeyValue)(nil),                       // 20: postern.state.v1.ApiKeyValue
-	(*UsagePlanKey)(nil),                      // 21: postern.state.v1.UsagePlanKey
-	(*Usage)(nil),                             // 22: postern.state.v1.Usage
-	(*UsageReport)(nil),                       // 23: postern.state.v1.UsageReport
-	(*UsageDay)(nil),                          // 24: postern.state.v1.UsageDay
-	(*DomainName)(nil),                        // 25: postern.state.v1.DomainName
-	(*DomainNameAccessAssociation)(nil),       // 26: postern.state.v1.DomainNameAccessAssociation
-	(*Certificate)(nil),                       // 27: postern.state.v1.Certificate
-	(*Vpc)(nil),                               // 28: postern.state.v1.Vpc
-	(*SecurityGroup)(nil),                     // 29: postern.state.v1.SecurityGroup
-	(*PrefixList)(nil),                        // 30: postern.state.v1.PrefixList
-	(*VpcEndpoint)(nil),                       // 31: postern.state.v1.VpcEndpoint
-	(*LateInterface)(nil),                     // 32: postern.state.v1.LateInterface
-	(*ResolverEndpoint)(nil),                  // 33: postern.state.v1.ResolverEndpoint
-	(*ResolverRule)(nil),                      // 34: postern.state.v1.ResolverRule
-	(*ResolverRuleAssociation)(nil),           // 35: postern.state.v1.ResolverRuleAssociation
-	(*Token)(nil),                             // 36: postern.state.v1.Token
-	(*DnsClock)(nil),                          // 37: postern.state.v1.DnsClock
-	(*Settings)(nil),                          // 38: postern.state.v1.Settings
-	(*Place)(nil),                             // 39: postern.state.v1.Place
-	(*RRset)(nil),                             // 40: postern.state.v1.RRset
-	(*RecordChange)(nil),                      // 41: postern.state.v1.RecordChange
-	(*DnsChange)(nil),                         // 42: postern.state.v1.DnsChange
-	(*DnsHistory)(nil),                        // 43: postern.state.v1.DnsHistory
-	(*ZoneRef)(nil),                           // 44: postern.state.v1.ZoneRef
-	(*HostedZone)(nil),                        // 45: postern.state.v1.HostedZone
-	(*ZoneVpc)(nil),                           // 46: postern.state.v1.ZoneVpc
-	(*ResourceRecordSet)(nil),                 // 47: postern.state.v1.ResourceRecordSet
-	(*ZoneAlias)(nil),                         // 48: postern.state.v1.ZoneAlias
-	(*DnsFault)(nil),                          // 49: postern.state.v1.DnsFault
-	(*DnsProfile)(nil),                        // 50: postern.state.v1.DnsProfile
-	(*DelayDistribution)(nil),                 // 51: postern.state.v1.DelayDistribution
-	(*AuditEvent)(nil),                        // 52: postern.state.v1.AuditEvent
-	(*AuditChange)(nil),                       // 53: postern.state.v1.AuditChange
-	(*Server)(nil),                            // 54: postern.state.v1.Server
-	(*ServerPort)(nil),                        // 55: postern.state.v1.ServerPort
-	(*Parameter)(nil),                         // 56: postern.state.v1.Parameter
-	nil,                                       // 57: postern.state.v1.Function.TagsEntry
-	nil,                                       // 58: postern.state.v1.Settings.FunctionsEntry
-	nil,                                       // 59: postern.state.v1.Settings.IssuersEntry
-	nil,                                       // 60: postern.state.v1.Settings.LoadBalancersEntry
-	nil,                                       // 61: postern.state.v1.Settings.RevokedEntry
-	nil,                                       // 62: postern.state.v1.HostedZone.TagsEntry
-	(*v1.RestApi)(nil),                        // 63: postern.apigateway.v1.RestApi
-	(*v1.Resource)(nil),                       // 64: postern.apigateway.v1.Resource
-	(*v1.Stage)(nil),                          // 65: postern.apigateway.v1.Stage
-	(*v1.Account)(nil),                        // 66: postern.apigateway.v1.Account
-	(*v1.Model)(nil),                          // 67: postern.apigateway.v1.Model
-	(*v1.RequestValidator)(nil),               // 68: postern.apigateway.v1.RequestValidator
-	(*v1.Authorizer)(nil),                     // 69: postern.apigateway.v1.Authorizer
-	(*v1.GatewayResponse)(nil),                // 70: postern.apigateway.v1.GatewayResponse
-	(*v1.UsagePlan)(nil),                      // 71: postern.apigateway.v1.UsagePlan
-	(*v11.Subnet)(nil),                        // 72: postern.ec2.v1.Subnet
-	(*v11.NetworkInterface)(nil),              // 73: postern.ec2.v1.NetworkInterface
-	(*v11.NetworkAcl)(nil),                    // 74: postern.ec2.v1.NetworkAcl
-	(*v11.DhcpOptions)(nil),                   // 75: postern.ec2.v1.DhcpOptions
-	(*v11.RouteTable)(nil),                    // 76: postern.ec2.v1.RouteTable
-	(*v11.InternetGateway)(nil),               // 77: postern.ec2.v1.InternetGateway
-	(*v11.Address)(nil),                       // 78: postern.ec2.v1.Address
-	(*v11.NatGateway)(nil),                    // 79: postern.ec2.v1.NatGateway
-	(*v11.VpcPeeringConnection)(nil),          // 80: postern.ec2.v1.VpcPeeringConnection
-	(*v1.BasePathMapping)(nil),                // 81: postern.apigateway.v1.BasePathMapping
-	(*v1.DocumentationPart)(nil),              // 82: postern.apigateway.v1.DocumentationPart
-	(*v1.VpcLink)(nil),                        // 83: postern.apigateway.v1.VpcLink
-	(*IamAccount)(nil),                        // 84: postern.state.v1.IamAccount
-	(*AccountAlias)(nil),                      // 85: postern.state.v1.AccountAlias
-	(*User)(nil),                              // 86: postern.state.v1.User
-	(*Role)(nil),                              // 87: postern.state.v1.Role
-	(*ManagedPolicy)(nil),                     // 88: postern.state.v1.ManagedPolicy
-	(*AccessKey)(nil),                         // 89: postern.state.v1.AccessKey
-	(*Session)(nil),                           // 90: postern.state.v1.Session
-	(*SigningDay)(nil),                        // 91: postern.state.v1.SigningDay
-	(*Group)(nil),                             // 92: postern.state.v1.Group
-	(*MfaDevice)(nil),                         // 93: postern.state.v1.MfaDevice
-	(*SessionCount)(nil),                      // 94: postern.state.v1.SessionCount
-	(*InstanceProfile)(nil),                   // 95: postern.state.v1.InstanceProfile
-	(*OidcProvider)(nil),                      // 96: postern.state.v1.OidcProvider
-	(*v11.FlowLog)(nil),                       // 97: postern.ec2.v1.FlowLog
-	(*v11.VpnGateway)(nil),                    // 98: postern.ec2.v1.VpnGateway
-	(*v11.CustomerGateway)(nil),               // 99: postern.ec2.v1.CustomerGateway
-	(*SamlProvider)(nil),                      // 100: postern.state.v1.SamlProvider
-	(*v11.VpcBlockPublicAccessOptions)(nil),   // 101: postern.ec2.v1.VpcBlockPublicAccessOptions
-	(*v11.VpcBlockPublicAccessExclusion)(nil), // 102: postern.ec2.v1.VpcBlockPublicAccessExclusion
-	(*v12.Bucket)(nil),                        // 103: postern.s3.v1.Bucket
-	(*v12.Object)(nil),                        // 104: postern.s3.v1.Object
-	(*v12.Upload)(nil),                        // 105: postern.s3.v1.Upload
-	(*v13.LogGroup)(nil),                      // 106: postern.logs.v1.LogGroup
-	(*v14.Repository)(nil),                    // 107: postern.ecr.v1.Repository
-	(*Stack)(nil),                             // 108: postern.state.v1.Stack
-	(*StackResource)(nil),                     // 109: postern.state.v1.StackResource
-	(*v15.StackEvent)(nil),                    // 110: postern.cloudformation.v1.StackEvent
-	(*ChangeSet)(nil),                         // 111: postern.state.v1.ChangeSet
-	(*StackUndo)(nil),                         // 112: postern.state.v1.StackUndo
-	(*v16.LayerVersion)(nil),                  // 113: postern.lambda.v1.LayerVersion
-	(*v16.FunctionConfiguration)(nil),         // 114: postern.lambda.v1.FunctionConfiguration
-	(*Sealed)(nil),                            // 115: postern.state.v1.Sealed
-	(*v16.AliasConfiguration)(nil),            // 116: postern.lambda.v1.AliasConfiguration
-	(*v16.FunctionUrlConfig)(nil),             // 117: postern.lambda.v1.FunctionUrlConfig
-	(*v16.FunctionEventInvokeConfig)(nil),     // 118: postern.lambda.v1.FunctionEventInvokeConfig
-	(*v16.ProvisionedConcurrencyConfig)(nil),  // 119: postern.lambda.v1.ProvisionedConcurrencyConfig
-	(*v1.Deployment)(nil),                     // 120: postern.apigateway.v1.Deployment
-	(*v1.DocumentationVersion)(nil),           // 121: postern.apigateway.v1.DocumentationVersion
-	(*v1.ClientCertificate)(nil),              // 122: postern.apigateway.v1.ClientCertificate
-	(*v1.ApiKey)(nil),                         // 123: postern.apigateway.v1.ApiKey
-	(*v1.DomainName)(nil),                     // 124: postern.apigateway.v1.DomainName
-	(*v1.DomainNameAccessAssociation)(nil),    // 125: postern.apigateway.v1.DomainNameAccessAssociation
-	(*v11.Vpc)(nil),                           // 126: postern.ec2.v1.Vpc
-	(*v11.SecurityGroup)(nil),                 // 127: postern.ec2.v1.SecurityGroup
-	(*v11.SecurityGroupRule)(nil),             // 128: postern.ec2.v1.SecurityGroupRule
-	(*v11.ManagedPrefixList)(nil),             // 129: postern.ec2.v1.ManagedPrefixList
-	(*v11.PrefixListEntry)(nil),               // 130: postern.ec2.v1.PrefixListEntry
-	(*v11.VpcEndpoint)(nil),                   // 131: postern.ec2.v1.VpcEndpoint
-	(*v17.ResolverEndpoint)(nil),              // 132: postern.route53resolver.v1.ResolverEndpoint
-	(*v17.IpAddressResponse)(nil),             // 133: postern.route53resolver.v1.IpAddressResponse
-	(*v17.Tag)(nil),                           // 134: postern.route53resolver.v1.Tag
-	(*v17.ResolverRule)(nil),                  // 135: postern.route53resolver.v1.ResolverRule
-	(*v17.ResolverRuleAssociation)(nil),       // 136: postern.route53resolver.v1.ResolverRuleAssociation
-	(*v18.ParameterHistory)(nil),              // 137: postern.ssm.v1.ParameterHistory
-	(*v18.Tag)(nil),                           // 138: postern.ssm.v1.Tag
+	(*Sealing)(nil),                           // 3: postern.state.v1.Sealing
+	(*Guard)(nil),                             // 4: postern.state.v1.Guard
+	(*Txn)(nil),                               // 5: postern.state.v1.Txn
+	(*Receipt)(nil),                           // 6: postern.state.v1.Receipt
+	(*Entry)(nil),                             // 7: postern.state.v1.Entry
+	(*RaftSnapshotFrame)(nil),                 // 8: postern.state.v1.RaftSnapshotFrame
+	(*RaftSnapshotHeader)(nil),                // 9: postern.state.v1.RaftSnapshotHeader
+	(*RaftSnapshotRecords)(nil),               // 10: postern.state.v1.RaftSnapshotRecords
+	(*RaftSnapshotTrailer)(nil),               // 11: postern.state.v1.RaftSnapshotTrailer
+	(*EncodedFrame)(nil),                      // 12: postern.state.v1.EncodedFrame
+	(*EncodedRecords)(nil),                    // 13: postern.state.v1.EncodedRecords
+	(*Function)(nil),                          // 14: postern.state.v1.Function
+	(*QualifierSettings)(nil),                 // 15: postern.state.v1.QualifierSettings
+	(*Permission)(nil),                        // 16: postern.state.v1.Permission
+	(*Deployment)(nil),                        // 17: postern.state.v1.Deployment
+	(*DocumentationVersion)(nil),              // 18: postern.state.v1.DocumentationVersion
+	(*ClientCertificate)(nil),                 // 19: postern.state.v1.ClientCertificate
+	(*ApiKey)(nil),                            // 20: postern.state.v1.ApiKey
+	(*ApiKeyValue)(nil),                       // 21: postern.state.v1.ApiKeyValue
+	(*UsagePlanKey)(nil),                      // 22: postern.state.v1.UsagePlanKey
+	(*Usage)(nil),                             // 23: postern.state.v1.Usage
+	(*UsageReport)(nil),                       // 24: postern.state.v1.UsageReport
+	(*UsageDay)(nil),                          // 25: postern.state.v1.UsageDay
+	(*DomainName)(nil),                        // 26: postern.state.v1.DomainName
+	(*DomainNameAccessAssociation)(nil),       // 27: postern.state.v1.DomainNameAccessAssociation
+	(*Certificate)(nil),                       // 28: postern.state.v1.Certificate
+	(*Vpc)(nil),                               // 29: postern.state.v1.Vpc
+	(*SecurityGroup)(nil),                     // 30: postern.state.v1.SecurityGroup
+	(*PrefixList)(nil),                        // 31: postern.state.v1.PrefixList
+	(*VpcEndpoint)(nil),                       // 32: postern.state.v1.VpcEndpoint
+	(*LateInterface)(nil),                     // 33: postern.state.v1.LateInterface
+	(*ResolverEndpoint)(nil),                  // 34: postern.state.v1.ResolverEndpoint
+	(*ResolverRule)(nil),                      // 35: postern.state.v1.ResolverRule
+	(*ResolverRuleAssociation)(nil),           // 36: postern.state.v1.ResolverRuleAssociation
+	(*Token)(nil),                             // 37: postern.state.v1.Token
+	(*DnsClock)(nil),                          // 38: postern.state.v1.DnsClock
+	(*Settings)(nil),                          // 39: postern.state.v1.Settings
+	(*Place)(nil),                             // 40: postern.state.v1.Place
+	(*RRset)(nil),                             // 41: postern.state.v1.RRset
+	(*RecordChange)(nil),                      // 42: postern.state.v1.RecordChange
+	(*DnsChange)(nil),                         // 43: postern.state.v1.DnsChange
+	(*DnsHistory)(nil),                        // 44: postern.state.v1.DnsHistory
+	(*ZoneRef)(nil),                           // 45: postern.state.v1.ZoneRef
+	(*HostedZone)(nil),                        // 46: postern.state.v1.HostedZone
+	(*ZoneVpc)(nil),                           // 47: postern.state.v1.ZoneVpc
+	(*ResourceRecordSet)(nil),                 // 48: postern.state.v1.ResourceRecordSet
+	(*ZoneAlias)(nil),                         // 49: postern.state.v1.ZoneAlias
+	(*DnsFault)(nil),                          // 50: postern.state.v1.DnsFault
+	(*DnsProfile)(nil),                        // 51: postern.state.v1.DnsProfile
+	(*DelayDistribution)(nil),                 // 52: postern.state.v1.DelayDistribution
+	(*AuditEvent)(nil),                        // 53: postern.state.v1.AuditEvent
+	(*AuditChange)(nil),                       // 54: postern.state.v1.AuditChange
+	(*Server)(nil),                            // 55: postern.state.v1.Server
+	(*ServerPort)(nil),                        // 56: postern.state.v1.ServerPort
+	(*Parameter)(nil),                         // 57: postern.state.v1.Parameter
+	nil,                                       // 58: postern.state.v1.Function.TagsEntry
+	nil,                                       // 59: postern.state.v1.Settings.FunctionsEntry
+	nil,                                       // 60: postern.state.v1.Settings.IssuersEntry
+	nil,                                       // 61: postern.state.v1.Settings.LoadBalancersEntry
+	nil,                                       // 62: postern.state.v1.Settings.RevokedEntry
+	nil,                                       // 63: postern.state.v1.HostedZone.TagsEntry
+	(*Sealed)(nil),                            // 64: postern.state.v1.Sealed
+	(*v1.RestApi)(nil),                        // 65: postern.apigateway.v1.RestApi
+	(*v1.Resource)(nil),                       // 66: postern.apigateway.v1.Resource
+	(*v1.Stage)(nil),                          // 67: postern.apigateway.v1.Stage
+	(*v1.Account)(nil),                        // 68: postern.apigateway.v1.Account
+	(*v1.Model)(nil),                          // 69: postern.apigateway.v1.Model
+	(*v1.RequestValidator)(nil),               // 70: postern.apigateway.v1.RequestValidator
+	(*v1.Authorizer)(nil),                     // 71: postern.apigateway.v1.Authorizer
+	(*v1.GatewayResponse)(nil),                // 72: postern.apigateway.v1.GatewayResponse
+	(*v1.UsagePlan)(nil),                      // 73: postern.apigateway.v1.UsagePlan
+	(*v11.Subnet)(nil),                        // 74: postern.ec2.v1.Subnet
+	(*v11.NetworkInterface)(nil),              // 75: postern.ec2.v1.NetworkInterface
+	(*v11.NetworkAcl)(nil),                    // 76: postern.ec2.v1.NetworkAcl
+	(*v11.DhcpOptions)(nil),                   // 77: postern.ec2.v1.DhcpOptions
+	(*v11.RouteTable)(nil),                    // 78: postern.ec2.v1.RouteTable
+	(*v11.InternetGateway)(nil),               // 79: postern.ec2.v1.InternetGateway
+	(*v11.Address)(nil),                       // 80: postern.ec2.v1.Address
+	(*v11.NatGateway)(nil),                    // 81: postern.ec2.v1.NatGateway
+	(*v11.VpcPeeringConnection)(nil),          // 82: postern.ec2.v1.VpcPeeringConnection
+	(*v1.BasePathMapping)(nil),                // 83: postern.apigateway.v1.BasePathMapping
+	(*v1.DocumentationPart)(nil),              // 84: postern.apigateway.v1.DocumentationPart
+	(*v1.VpcLink)(nil),                        // 85: postern.apigateway.v1.VpcLink
+	(*IamAccount)(nil),                        // 86: postern.state.v1.IamAccount
+	(*AccountAlias)(nil),                      // 87: postern.state.v1.AccountAlias
+	(*User)(nil),                              // 88: postern.state.v1.User
+	(*Role)(nil),                              // 89: postern.state.v1.Role
+	(*ManagedPolicy)(nil),                     // 90: postern.state.v1.ManagedPolicy
+	(*AccessKey)(nil),                         // 91: postern.state.v1.AccessKey
+	(*Session)(nil),                           // 92: postern.state.v1.Session
+	(*SigningDay)(nil),                        // 93: postern.state.v1.SigningDay
+	(*Group)(nil),                             // 94: postern.state.v1.Group
+	(*MfaDevice)(nil),                         // 95: postern.state.v1.MfaDevice
+	(*SessionCount)(nil),                      // 96: postern.state.v1.SessionCount
+	(*InstanceProfile)(nil),                   // 97: postern.state.v1.InstanceProfile
+	(*OidcProvider)(nil),                      // 98: postern.state.v1.OidcProvider
+	(*v11.FlowLog)(nil),                       // 99: postern.ec2.v1.FlowLog
+	(*v11.VpnGateway)(nil),                    // 100: postern.ec2.v1.VpnGateway
+	(*v11.CustomerGateway)(nil),               // 101: postern.ec2.v1.CustomerGateway
+	(*SamlProvider)(nil),                      // 102: postern.state.v1.SamlProvider
+	(*v11.VpcBlockPublicAccessOptions)(nil),   // 103: postern.ec2.v1.VpcBlockPublicAccessOptions
+	(*v11.VpcBlockPublicAccessExclusion)(nil), // 104: postern.ec2.v1.VpcBlockPublicAccessExclusion
+	(*v12.Bucket)(nil),                        // 105: postern.s3.v1.Bucket
+	(*v12.Object)(nil),                        // 106: postern.s3.v1.Object
+	(*v12.Upload)(nil),                        // 107: postern.s3.v1.Upload
+	(*v13.LogGroup)(nil),                      // 108: postern.logs.v1.LogGroup
+	(*v14.Repository)(nil),                    // 109: postern.ecr.v1.Repository
+	(*Stack)(nil),                             // 110: postern.state.v1.Stack
+	(*StackResource)(nil),                     // 111: postern.state.v1.StackResource
+	(*v15.StackEvent)(nil),                    // 112: postern.cloudformation.v1.StackEvent
+	(*ChangeSet)(nil),                         // 113: postern.state.v1.ChangeSet
+	(*StackUndo)(nil),                         // 114: postern.state.v1.StackUndo
+	(*v16.LayerVersion)(nil),                  // 115: postern.lambda.v1.LayerVersion
+	(*v16.FunctionConfiguration)(nil),         // 116: postern.lambda.v1.FunctionConfiguration
+	(*v16.AliasConfiguration)(nil),            // 117: postern.lambda.v1.AliasConfiguration
+	(*v16.FunctionUrlConfig)(nil),             // 118: postern.lambda.v1.FunctionUrlConfig
+	(*v16.FunctionEventInvokeConfig)(nil),     // 119: postern.lambda.v1.FunctionEventInvokeConfig
+	(*v16.ProvisionedConcurrencyConfig)(nil),  // 120: postern.lambda.v1.ProvisionedConcurrencyConfig
+	(*v1.Deployment)(nil),                     // 121: postern.apigateway.v1.Deployment
+	(*v1.DocumentationVersion)(nil),           // 122: postern.apigateway.v1.DocumentationVersion
+	(*v1.ClientCertificate)(nil),              // 123: postern.apigateway.v1.ClientCertificate
+	(*v1.ApiKey)(nil),                         // 124: postern.apigateway.v1.ApiKey
+	(*v1.DomainName)(nil),                     // 125: postern.apigateway.v1.DomainName
+	(*v1.DomainNameAccessAssociation)(nil),    // 126: postern.apigateway.v1.DomainNameAccessAssociation
+	(*v11.Vpc)(nil),                           // 127: postern.ec2.v1.Vpc
+	(*v11.SecurityGroup)(nil),                 // 128: postern.ec2.v1.SecurityGroup
+	(*v11.SecurityGroupRule)(nil),             // 129: postern.ec2.v1.SecurityGroupRule
+	(*v11.ManagedPrefixList)(nil),             // 130: postern.ec2.v1.ManagedPrefixList
+	(*v11.PrefixListEntry)(nil),               // 131: postern.ec2.v1.PrefixListEntry
+	(*v11.VpcEndpoint)(nil),                   // 132: postern.ec2.v1.VpcEndpoint
+	(*v17.ResolverEndpoint)(nil),              // 133: postern.route53resolver.v1.ResolverEndpoint
+	(*v17.IpAddressResponse)(nil),             // 134: postern.route53resolver.v1.IpAddressResponse
+	(*v17.Tag)(nil),                           // 135: postern.route53resolver.v1.Tag
+	(*v17.ResolverRule)(nil),                  // 136: postern.route53resolver.v1.ResolverRule
+	(*v17.ResolverRuleAssociation)(nil),       // 137: postern.route53resolver.v1.ResolverRuleAssociation
+	(*v18.ParameterHistory)(nil),              // 138: postern.ssm.v1.ParameterHistory
+	(*v18.Tag)(nil),                           // 139: postern.ssm.v1.Tag
 }
 var file_postern_state_v1_state_proto_depIdxs = []int32{
 	0,   // 0: postern.state.v1.Key.type:type_name -> postern.state.v1.Type
 	1,   // 1: postern.state.v1.Record.key:type_name -> postern.state.v1.Key
-	63,  // 2: postern.state.v1.Record.rest_api:type_name -> postern.apigateway.v1.RestApi
-	64,  // 3: postern.state.v1.Record.resource:type_name -> postern.apigateway.v1.Resource
-	16,  // 4: postern.state.v1.Record.deployment:type_name -> postern.state.v1.Deployment
-	65,  // 5: postern.state.v1.Record.stage:type_name -> postern.apigateway.v1.Stage
-	66,  // 6: postern.state.v1.Record.account:type_name -> postern.apigateway.v1.Account
-	67,  // 7: postern.state.v1.Record.model:type_name -> postern.apigateway.v1.Model
-	68,  // 8: postern.state.v1.Record.request_validator:type_name -> postern.apigateway.v1.RequestValidator
-	69,  // 9: postern.state.v1.Record.authorizer:type_name -> postern.apigateway.v1.Authorizer
-	70,  // 10: postern.state.v1.Record.gateway_response:type_name -> postern.apigateway.v1.GatewayResponse
-	19,  // 11: postern.state.v1.Record.api_key:type_name -> postern.state.v1.ApiKey
-	20,  // 12: postern.state.v1.Record.api_key_value:type_name -> postern.state.v1.ApiKeyValue
-	71,  // 13: postern.state.v1.Record.usage_plan:type_name -> postern.apigateway.v1.UsagePlan
-	21,  // 14: postern.state.v1.Record.usage_plan_key:type_name -> postern.state.v1.UsagePlanKey
-	22,  // 15: postern.state.v1.Record.usage:type_name -> postern.state.v1.Usage
-	28,  // 16: postern.state.v1.Record.vpc:type_name -> postern.state.v1.Vpc
-	72,  // 17: postern.state.v1.Record.subnet:type_name -> postern.ec2.v1.Subnet
-	29,  // 18: postern.state.v1.Record.security_group:type_name -> postern.state.v1.SecurityGroup
-	31,  // 19: postern.state.v1.Record.vpc_endpoint:type_name -> postern.state.v1.VpcEndpoint
-	73,  // 20: postern.state.v1.Record.network_interface:type_name -> postern.ec2.v1.NetworkInterface
-	54,  // 21: postern.state.v1.Record.server:type_name -> postern.state.v1.Server
-	74,  // 22: postern.state.v1.Record.network_acl:type_name -> postern.ec2.v1.NetworkAcl
-	75,  // 23: postern.state.v1.Record.dhcp_options:type_name -> postern.ec2.v1.DhcpOptions
-	30,  // 24: postern.state.v1.Record.prefix_list:type_name -> postern.state.v1.PrefixList
-	76,  // 25: postern.state.v1.Record.route_table:type_name -> postern.ec2.v1.RouteTable
-	77,  // 26: postern.state.v1.Record.internet_gateway:type_name -> postern.ec2.v1.InternetGateway
-	78,  // 27: postern.state.v1.Record.address:type_name -> postern.ec2.v1.Address
-	79,  // 28: postern.state.v1.Record.nat_gateway:type_name -> postern.ec2.v1.NatGateway
-	80,  // 29: postern.state.v1.Record.vpc_peering_connection:type_name -> postern.ec2.v1.VpcPeeringConnection
-	36,  // 30: postern.state.v1.Record.token:type_name -> postern.state.v1.Token
-	38,  // 31: postern.state.v1.Record.settings:type_name -> postern.state.v1.Settings
-	39,  // 32: postern.state.v1.Record.place:type_name -> postern.state.v1.Place
-	42,  // 33: postern.state.v1.Record.dns_change:type_name -> postern.state.v1.DnsChange
-	45,  // 34: postern.state.v1.Record.hosted_zone:type_name -> postern.state.v1.HostedZone
-	47,  // 35: postern.state.v1.Record.rrset:type_name -> postern.state.v1.ResourceRecordSet
-	25,  // 36: postern.state.v1.Record.domain_name:type_name -> postern.state.v1.DomainName
-	81,  // 37: postern.state.v1.Record.base_path_mapping:type_name -> postern.apigateway.v1.BasePathMapping
-	26,  // 38: postern.state.v1.Record.domain_name_access_association:type_name -> postern.state.v1.DomainNameAccessAssociation
-	49,  // 39: postern.state.v1.Record.dns_fault:type_name -> postern.state.v1.DnsFault
-	82,  // 40: postern.state.v1.Record.documentation_part:type_name -> postern.apigateway.v1.DocumentationPart
-	17,  // 41: postern.state.v1.Record.documentation_version:type_name -> postern.state.v1.DocumentationVersion
-	18,  // 42: postern.state.v1.Record.client_certificate:type_name -> postern.state.v1.ClientCertificate
-	83,  // 43: postern.state.v1.Record.vpc_link:type_name -> postern.apigateway.v1.VpcLink
-	33,  // 44: postern.state.v1.Record.resolver_endpoint:type_name -> postern.state.v1.ResolverEndpoint
-	34,  // 45: postern.state.v1.Record.resolver_rule:type_name -> postern.state.v1.ResolverRule
-	35,  // 46: postern.state.v1.Record.resolver_rule_association:type_name -> postern.state.v1.ResolverRuleAssociation
-	52,  // 47: postern.state.v1.Record.audit_event:type_name -> postern.state.v1.AuditEvent
-	84,  // 48: postern.state.v1.Record.iam_account:type_name -> postern.state.v1.IamAccount
-	85,  // 49: postern.state.v1.Record.account_alias:type_name -> postern.state.v1.AccountAlias
-	86,  // 50: postern.state.v1.Record.user:type_name -> postern.state.v1.User
-	87,  // 51: postern.state.v1.Record.role:type_name -> postern.state.v1.Role
-	88,  // 52: postern.state.v1.Record.managed_policy:type_name -> postern.state.v1.ManagedPolicy
-	89,  // 53: postern.state.v1.Record.access_key:type_name -> postern.state.v1.AccessKey
-	90,  // 54: postern.state.v1.Record.session:type_name -> postern.state.v1.Session
-	91,  // 55: postern.state.v1.Record.signing_day:type_name -> postern.state.v1.SigningDay
-	92,  // 56: postern.state.v1.Record.group:type_name -> postern.state.v1.Group
-	93,  // 57: postern.state.v1.Record.mfa_device:type_name -> postern.state.v1.MfaDevice
-	94,  // 58: postern.state.v1.Record.session_count:type_name -> postern.state.v1.SessionCount
-	43,  // 59: postern.state.v1.Record.dns_history:type_name -> postern.state.v1.DnsHistory
-	95,  // 60: postern.state.v1.Record.instance_profile:type_name -> postern.state.v1.InstanceProfile
-	96,  // 61: postern.state.v1.Record.oidc_provider:type_name -> postern.state.v1.OidcProvider
-	97,  // 62: postern.state.v1.Record.flow_log:type_name -> postern.ec2.v1.FlowLog
-	98,  // 63: postern.state.v1.Record.vpn_gateway:type_name -> postern.ec2.v1.VpnGateway
-	99,  // 64: postern.state.v1.Record.customer_gateway:type_name -> postern.ec2.v1.CustomerGateway
-	100, // 65: postern.state.v1.Record.saml_provider:type_name -> postern.state.v1.SamlProvider
-	101, // 66: postern.state.v1.Record.vpc_block_public_access_options:type_name -> postern.ec2.v1.VpcBlockPublicAccessOptions
-	102, // 67: postern.state.v1.Record.vpc_block_public_access_exclusion:type_name -> postern.ec2.v1.VpcBlockPublicAccessExclusion
-	56,  // 68: postern.state.v1.Record.parameter:type_name -> postern.state.v1.Parameter
-	103, // 69: postern.state.v1.Record.bucket:type_name -> postern.s3.v1.Bucket
-	104, // 70: postern.state.v1.Record.object:type_name -> postern.s3.v1.Object
-	105, // 71: postern.state.v1.Record.upload:type_name -> postern.s3.v1.Upload
-	106, // 72: postern.state.v1.Record.log_group:type_name -> postern.logs.v1.LogGroup
-	107, // 73: postern.state.v1.Record.image_repository:type_name -> postern.ecr.v1.Repository
-	108, // 74: postern.state.v1.Record.stack:type_name -> postern.state.v1.Stack
-	109, // 75: postern.state.v1.Record.stack_resource:type_name -> postern.state.v1.StackResource
-	110, // 76: postern.state.v1.Record.stack_event:type_name -> postern.cloudformation.v1.StackEvent
-	111, // 77: postern.state.v1.Record.change_set:type_name -> postern.state.v1.ChangeSet
-	112, // 78: postern.state.v1.Record.stack_undo:type_name -> postern.state.v1.StackUndo
-	13,  // 79: postern.state.v1.Record.function:type_name -> postern.state.v1.Function
-	113, // 80: postern.state.v1.Record.layer_version:type_name -> postern.lambda.v1.LayerVersion
-	1,   // 81: postern.state.v1.Guard.key:type_name -> postern.state.v1.Key
-	3,   // 82: postern.state.v1.Txn.guards:type_name -> postern.state.v1.Guard
-	2,   // 83: postern.state.v1.Txn.puts:type_name -> postern.state.v1.Record
-	1,   // 84: postern.state.v1.Txn.deletes:type_name -> postern.state.v1.Key
-	0,   // 85: postern.state.v1.Txn.wipe_keeps:type_name -> postern.state.v1.Type
-	52,  // 86: postern.state.v1.Txn.audit:type_name -> postern.state.v1.AuditEvent
-	5,   // 87: postern.state.v1.Txn.receipt:type_name -> postern.state.v1.Receipt
-	36,  // 88: postern.state.v1.Receipt.answer:type_name -> postern.state.v1.Token
-	4,   // 89: postern.state.v1.Entry.txns:type_name -> postern.state.v1.Txn
-	8,   // 90: postern.state.v1.RaftSnapshotFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
-	9,   // 91: postern.state.v1.RaftSnapshotFrame.records:type_name -> postern.state.v1.RaftSnapshotRecords
-	10,  // 92: postern.state.v1.RaftSnapshotFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
-	2,   // 93: postern.state.v1.RaftSnapshotRecords.records:type_name -> postern.state.v1.Record
-	8,   // 94: postern.state.v1.EncodedFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
-	12,  // 95: postern.state.v1.EncodedFrame.records:type_name -> postern.state.v1.EncodedRecords
-	10,  // 96: postern.state.v1.EncodedFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
-	114, // 97: postern.state.v1.Function.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
-	115, // 98: postern.state.v1.Function.environment:type_name -> postern.state.v1.Sealed
-	57,  // 99: postern.state.v1.Function.tags:type_name -> postern.state.v1.Function.TagsEntry
-	116, // 100: postern.state.v1.Function.aliases:type_name -> postern.lambda.v1.AliasConfiguration
-	15,  // 101: postern.state.v1.Function.permissions:type_name -> postern.state.v1.Permission
-	14,  // 102: postern.state.v1.Function.settings:type_name -> postern.state.v1.QualifierSettings
-	117, // 103: postern.state.v1.QualifierSettings.url:type_name -> postern.lambda.v1.FunctionUrlConfig
-	118, // 104: postern.state.v1.QualifierSettings.events:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
-	119, // 105: postern.state.v1.QualifierSettings.provisioned:type_name -> postern.lambda.v1.ProvisionedConcurrencyConfig
-	120, // 106: postern.state.v1.Deployment.deployment:type_name -> postern.apigateway.v1.Deployment
-	63,  // 107: postern.state.v1.Deployment.rest_api:type_name -> postern.apigateway.v1.RestApi
-	64,  // 108: postern.state.v1.Deployment.resources:type_name -> postern.apigateway.v1.Resource
-	67,  // 109: postern.state.v1.Deployment.models:type_name -> postern.apigateway.v1.Model
-	68,  // 110: postern.state.v1.Deployment.request_validators:type_name -> postern.apigateway.v1.RequestValidator
-	69,  // 111: postern.state.v1.Deployment.authorizers:type_name -> postern.apigateway.v1.Authorizer
-	70,  // 112: postern.state.v1.Deployment.gateway_responses:type_name -> postern.apigateway.v1.GatewayResponse
-	121, // 113: postern.state.v1.DocumentationVersion.version:type_name -> postern.apigateway.v1.DocumentationVersion
-	82,  // 114: postern.state.v1.DocumentationVersion.parts:type_name -> postern.apigateway.v1.DocumentationPart
-	122, // 115: postern.state.v1.ClientCertificate.certificate:type_name -> postern.apigateway.v1.ClientCertificate
-	115, // 116: postern.state.v1.ClientCertificate.private_key:type_name -> postern.state.v1.Sealed
-	123, // 117: postern.state.v1.ApiKey.key:type_name -> postern.apigateway.v1.ApiKey
-	115, // 118: postern.state.v1.ApiKey.sealed:type_name -> postern.state.v1.Sealed
-	24,  // 119: postern.state.v1.Usage.days:type_name -> postern.state.v1.UsageDay
-	23,  // 120: postern.state.v1.Usage.last_report:type_name -> postern.state.v1.UsageReport
-	124, // 121: postern.state.v1.DomainName.domain:type_name -> postern.apigateway.v1.DomainName
-	27,  // 122: postern.state.v1.DomainName.certificate:type_name -> postern.state.v1.Certificate
-	125, // 123: postern.state.v1.DomainNameAccessAssociation.association:type_name -> postern.apigateway.v1.DomainNameAccessAssociation
-	115, // 124: postern.state.v1.Certificate.private_key:type_name -> postern.state.v1.Sealed
-	126, // 125: postern.state.v1.Vpc.vpc:type_name -> postern.ec2.v1.Vpc
-	127, // 126: postern.state.v1.SecurityGroup.group:type_name -> postern.ec2.v1.SecurityGroup
-	128, // 127: postern.state.v1.SecurityGroup.rules:type_name -> postern.ec2.v1.SecurityGroupRule
-	129, // 128: postern.state.v1.PrefixList.list:type_name -> postern.ec2.v1.ManagedPrefixList
-	130, // 129: postern.state.v1.PrefixList.entries:type_name -> postern.ec2.v1.PrefixListEntry
-	131, // 130: postern.state.v1.VpcEndpoint.endpoint:type_name -> postern.ec2.v1.VpcEndpoint
-	32,  // 131: postern.state.v1.VpcEndpoint.late:type_name -> postern.state.v1.LateInterface
-	132, // 132: postern.state.v1.ResolverEndpoint.endpoint:type_name -> postern.route53resolver.v1.ResolverEndpoint
-	133, // 133: postern.state.v1.ResolverEndpoint.addresses:type_name -> postern.route53resolver.v1.IpAddressResponse
-	134, // 134: postern.state.v1.ResolverEndpoint.tags:type_name -> postern.route53resolver.v1.Tag
-	135, // 135: postern.state.v1.ResolverRule.rule:type_name -> postern.route53resolver.v1.ResolverRule
-	134, // 136: postern.state.v1.ResolverRule.tags:type_name -> postern.route53resolver.v1.Tag
-	136, // 137: postern.state.v1.ResolverRuleAssociation.association:type_name -> postern.route53resolver.v1.ResolverRuleAssociation
-	37,  // 138: postern.state.v1.Settings.dns_clock:type_name -> postern.state.v1.DnsClock
-	50,  // 139: postern.state.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	58,  // 140: postern.state.v1.Settings.functions:type_name -> postern.state.v1.Settings.FunctionsEntry
-	59,  // 141: postern.state.v1.Settings.issuers:type_name -> postern.state.v1.Settings.IssuersEntry
-	60,  // 142: postern.state.v1.Settings.load_balancers:type_name -> postern.state.v1.Settings.LoadBalancersEntry
-	61,  // 143: postern.state.v1.Settings.revoked:type_name -> postern.state.v1.Settings.RevokedEntry
-	40,  // 144: postern.state.v1.RecordChange.before:type_name -> postern.state.v1.RRset
-	40,  // 145: postern.state.v1.RecordChange.after:type_name -> postern.state.v1.RRset
-	41,  // 146: postern.state.v1.DnsChange.records:type_name -> postern.state.v1.RecordChange
-	50,  // 147: postern.state.v1.DnsChange.custom_profile:type_name -> postern.state.v1.DnsProfile
-	44,  // 148: postern.state.v1.DnsChange.zone:type_name -> postern.state.v1.ZoneRef
-	46,  // 149: postern.state.v1.HostedZone.vpcs:type_name -> postern.state.v1.ZoneVpc
-	62,  // 150: postern.state.v1.HostedZone.tags:type_name -> postern.state.v1.HostedZone.TagsEntry
-	48,  // 151: postern.state.v1.ResourceRecordSet.alias:type_name -> postern.state.v1.ZoneAlias
-	51,  // 152: postern.state.v1.DnsProfile.enqueue:type_name -> postern.state.v1.DelayDistribution
-	51,  // 153: postern.state.v1.DnsProfile.sync:type_name -> postern.state.v1.DelayDistribution
-	51,  // 154: postern.state.v1.DnsProfile.endpoint:type_name -> postern.state.v1.DelayDistribution
-	51,  // 155: postern.state.v1.DnsProfile.principal:type_name -> postern.state.v1.DelayDistribution
-	53,  // 156: postern.state.v1.AuditEvent.changes:type_name -> postern.state.v1.AuditChange
-	1,   // 157: postern.state.v1.AuditChange.key:type_name -> postern.state.v1.Key
-	55,  // 158: postern.state.v1.Server.ports:type_name -> postern.state.v1.ServerPort
-	137, // 159: postern.state.v1.Parameter.version:type_name -> postern.ssm.v1.ParameterHistory
-	115, // 160: postern.state.v1.Parameter.secret:type_name -> postern.state.v1.Sealed
-	138, // 161: postern.state.v1.Parameter.tags:type_name -> postern.ssm.v1.Tag
-	162, // [162:162] is the sub-list for method output_type
-	162, // [162:162] is the sub-list for method input_type
-	162, // [162:162] is the sub-list for extension type_name
-	162, // [162:162] is the sub-list for extension extendee
-	0,   // [0:162] is the sub-list for field type_name
+	64,  // 2: postern.state.v1.Record.sealed:type_name -> postern.state.v1.Sealed
+	65,  // 3: postern.state.v1.Record.rest_api:type_name -> postern.apigateway.v1.RestApi
+	66,  // 4: postern.state.v1.Record.resource:type_name -> postern.apigateway.v1.Resource
+	17,  // 5: postern.state.v1.Record.deployment:type_name -> postern.state.v1.Deployment
+	67,  // 6: postern.state.v1.Record.stage:type_name -> postern.apigateway.v1.Stage
+	68,  // 7: postern.state.v1.Record.account:type_name -> postern.apigateway.v1.Account
+	69,  // 8: postern.state.v1.Record.model:type_name -> postern.apigateway.v1.Model
+	70,  // 9: postern.state.v1.Record.request_validator:type_name -> postern.apigateway.v1.RequestValidator
+	71,  // 10: postern.state.v1.Record.authorizer:type_name -> postern.apigateway.v1.Authorizer
+	72,  // 11: postern.state.v1.Record.gateway_response:type_name -> postern.apigateway.v1.GatewayResponse
+	20,  // 12: postern.state.v1.Record.api_key:type_name -> postern.state.v1.ApiKey
+	21,  // 13: postern.state.v1.Record.api_key_value:type_name -> postern.state.v1.ApiKeyValue
+	73,  // 14: postern.state.v1.Record.usage_plan:type_name -> postern.apigateway.v1.UsagePlan
+	22,  // 15: postern.state.v1.Record.usage_plan_key:type_name -> postern.state.v1.UsagePlanKey
+	23,  // 16: postern.state.v1.Record.usage:type_name -> postern.state.v1.Usage
+	29,  // 17: postern.state.v1.Record.vpc:type_name -> postern.state.v1.Vpc
+	74,  // 18: postern.state.v1.Record.subnet:type_name -> postern.ec2.v1.Subnet
+	30,  // 19: postern.state.v1.Record.security_group:type_name -> postern.state.v1.SecurityGroup
+	32,  // 20: postern.state.v1.Record.vpc_endpoint:type_name -> postern.state.v1.VpcEndpoint
+	75,  // 21: postern.state.v1.Record.network_interface:type_name -> postern.ec2.v1.NetworkInterface
+	55,  // 22: postern.state.v1.Record.server:type_name -> postern.state.v1.Server
+	76,  // 23: postern.state.v1.Record.network_acl:type_name -> postern.ec2.v1.NetworkAcl
+	77,  // 24: postern.state.v1.Record.dhcp_options:type_name -> postern.ec2.v1.DhcpOptions
+	31,  // 25: postern.state.v1.Record.prefix_list:type_name -> postern.state.v1.PrefixList
+	78,  // 26: postern.state.v1.Record.route_table:type_name -> postern.ec2.v1.RouteTable
+	79,  // 27: postern.state.v1.Record.internet_gateway:type_name -> postern.ec2.v1.InternetGateway
+	80,  // 28: postern.state.v1.Record.address:type_name -> postern.ec2.v1.Address
+	81,  // 29: postern.state.v1.Record.nat_gateway:type_name -> postern.ec2.v1.NatGateway
+	82,  // 30: postern.state.v1.Record.vpc_peering_connection:type_name -> postern.ec2.v1.VpcPeeringConnection
+	37,  // 31: postern.state.v1.Record.token:type_name -> postern.state.v1.Token
+	39,  // 32: postern.state.v1.Record.settings:type_name -> postern.state.v1.Settings
+	40,  // 33: postern.state.v1.Record.place:type_name -> postern.state.v1.Place
+	43,  // 34: postern.state.v1.Record.dns_change:type_name -> postern.state.v1.DnsChange
+	46,  // 35: postern.state.v1.Record.hosted_zone:type_name -> postern.state.v1.HostedZone
+	48,  // 36: postern.state.v1.Record.rrset:type_name -> postern.state.v1.ResourceRecordSet
+	26,  // 37: postern.state.v1.Record.domain_name:type_name -> postern.state.v1.DomainName
+	83,  // 38: postern.state.v1.Record.base_path_mapping:type_name -> postern.apigateway.v1.BasePathMapping
+	27,  // 39: postern.state.v1.Record.domain_name_access_association:type_name -> postern.state.v1.DomainNameAccessAssociation
+	50,  // 40: postern.state.v1.Record.dns_fault:type_name -> postern.state.v1.DnsFault
+	84,  // 41: postern.state.v1.Record.documentation_part:type_name -> postern.apigateway.v1.DocumentationPart
+	18,  // 42: postern.state.v1.Record.documentation_version:type_name -> postern.state.v1.DocumentationVersion
+	19,  // 43: postern.state.v1.Record.client_certificate:type_name -> postern.state.v1.ClientCertificate
+	85,  // 44: postern.state.v1.Record.vpc_link:type_name -> postern.apigateway.v1.VpcLink
+	34,  // 45: postern.state.v1.Record.resolver_endpoint:type_name -> postern.state.v1.ResolverEndpoint
+	35,  // 46: postern.state.v1.Record.resolver_rule:type_name -> postern.state.v1.ResolverRule
+	36,  // 47: postern.state.v1.Record.resolver_rule_association:type_name -> postern.state.v1.ResolverRuleAssociation
+	53,  // 48: postern.state.v1.Record.audit_event:type_name -> postern.state.v1.AuditEvent
+	86,  // 49: postern.state.v1.Record.iam_account:type_name -> postern.state.v1.IamAccount
+	87,  // 50: postern.state.v1.Record.account_alias:type_name -> postern.state.v1.AccountAlias
+	88,  // 51: postern.state.v1.Record.user:type_name -> postern.state.v1.User
+	89,  // 52: postern.state.v1.Record.role:type_name -> postern.state.v1.Role
+	90,  // 53: postern.state.v1.Record.managed_policy:type_name -> postern.state.v1.ManagedPolicy
+	91,  // 54: postern.state.v1.Record.access_key:type_name -> postern.state.v1.AccessKey
+	92,  // 55: postern.state.v1.Record.session:type_name -> postern.state.v1.Session
+	93,  // 56: postern.state.v1.Record.signing_day:type_name -> postern.state.v1.SigningDay
+	94,  // 57: postern.state.v1.Record.group:type_name -> postern.state.v1.Group
+	95,  // 58: postern.state.v1.Record.mfa_device:type_name -> postern.state.v1.MfaDevice
+	96,  // 59: postern.state.v1.Record.session_count:type_name -> postern.state.v1.SessionCount
+	44,  // 60: postern.state.v1.Record.dns_history:type_name -> postern.state.v1.DnsHistory
+	97,  // 61: postern.state.v1.Record.instance_profile:type_name -> postern.state.v1.InstanceProfile
+	98,  // 62: postern.state.v1.Record.oidc_provider:type_name -> postern.state.v1.OidcProvider
+	99,  // 63: postern.state.v1.Record.flow_log:type_name -> postern.ec2.v1.FlowLog
+	100, // 64: postern.state.v1.Record.vpn_gateway:type_name -> postern.ec2.v1.VpnGateway
+	101, // 65: postern.state.v1.Record.customer_gateway:type_name -> postern.ec2.v1.CustomerGateway
+	102, // 66: postern.state.v1.Record.saml_provider:type_name -> postern.state.v1.SamlProvider
+	103, // 67: postern.state.v1.Record.vpc_block_public_access_options:type_name -> postern.ec2.v1.VpcBlockPublicAccessOptions
+	104, // 68: postern.state.v1.Record.vpc_block_public_access_exclusion:type_name -> postern.ec2.v1.VpcBlockPublicAccessExclusion
+	57,  // 69: postern.state.v1.Record.parameter:type_name -> postern.state.v1.Parameter
+	105, // 70: postern.state.v1.Record.bucket:type_name -> postern.s3.v1.Bucket
+	106, // 71: postern.state.v1.Record.object:type_name -> postern.s3.v1.Object
+	107, // 72: postern.state.v1.Record.upload:type_name -> postern.s3.v1.Upload
+	108, // 73: postern.state.v1.Record.log_group:type_name -> postern.logs.v1.LogGroup
+	109, // 74: postern.state.v1.Record.image_repository:type_name -> postern.ecr.v1.Repository
+	110, // 75: postern.state.v1.Record.stack:type_name -> postern.state.v1.Stack
+	111, // 76: postern.state.v1.Record.stack_resource:type_name -> postern.state.v1.StackResource
+	112, // 77: postern.state.v1.Record.stack_event:type_name -> postern.cloudformation.v1.StackEvent
+	113, // 78: postern.state.v1.Record.change_set:type_name -> postern.state.v1.ChangeSet
+	114, // 79: postern.state.v1.Record.stack_undo:type_name -> postern.state.v1.StackUndo
+	14,  // 80: postern.state.v1.Record.function:type_name -> postern.state.v1.Function
+	115, // 81: postern.state.v1.Record.layer_version:type_name -> postern.lambda.v1.LayerVersion
+	3,   // 82: postern.state.v1.Record.sealing:type_name -> postern.state.v1.Sealing
+	1,   // 83: postern.state.v1.Guard.key:type_name -> postern.state.v1.Key
+	4,   // 84: postern.state.v1.Txn.guards:type_name -> postern.state.v1.Guard
+	2,   // 85: postern.state.v1.Txn.puts:type_name -> postern.state.v1.Record
+	1,   // 86: postern.state.v1.Txn.deletes:type_name -> postern.state.v1.Key
+	0,   // 87: postern.state.v1.Txn.wipe_keeps:type_name -> postern.state.v1.Type
+	53,  // 88: postern.state.v1.Txn.audit:type_name -> postern.state.v1.AuditEvent
+	6,   // 89: postern.state.v1.Txn.receipt:type_name -> postern.state.v1.Receipt
+	37,  // 90: postern.state.v1.Receipt.answer:type_name -> postern.state.v1.Token
+	5,   // 91: postern.state.v1.Entry.txns:type_name -> postern.state.v1.Txn
+	9,   // 92: postern.state.v1.RaftSnapshotFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
+	10,  // 93: postern.state.v1.RaftSnapshotFrame.records:type_name -> postern.state.v1.RaftSnapshotRecords
+	11,  // 94: postern.state.v1.RaftSnapshotFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
+	2,   // 95: postern.state.v1.RaftSnapshotRecords.records:type_name -> postern.state.v1.Record
+	9,   // 96: postern.state.v1.EncodedFrame.header:type_name -> postern.state.v1.RaftSnapshotHeader
+	13,  // 97: postern.state.v1.EncodedFrame.records:type_name -> postern.state.v1.EncodedRecords
+	11,  // 98: postern.state.v1.EncodedFrame.trailer:type_name -> postern.state.v1.RaftSnapshotTrailer
+	116, // 99: postern.state.v1.Function.configuration:type_name -> postern.lambda.v1.FunctionConfiguration
+	64,  // 100: postern.state.v1.Function.environment:type_name -> postern.state.v1.Sealed
+	58,  // 101: postern.state.v1.Function.tags:type_name -> postern.state.v1.Function.TagsEntry
+	117, // 102: postern.state.v1.Function.aliases:type_name -> postern.lambda.v1.AliasConfiguration
+	16,  // 103: postern.state.v1.Function.permissions:type_name -> postern.state.v1.Permission
+	15,  // 104: postern.state.v1.Function.settings:type_name -> postern.state.v1.QualifierSettings
+	118, // 105: postern.state.v1.QualifierSettings.url:type_name -> postern.lambda.v1.FunctionUrlConfig
+	119, // 106: postern.state.v1.QualifierSettings.events:type_name -> postern.lambda.v1.FunctionEventInvokeConfig
+	120, // 107: postern.state.v1.QualifierSettings.provisioned:type_name -> postern.lambda.v1.ProvisionedConcurrencyConfig
+	121, // 108: postern.state.v1.Deployment.deployment:type_name -> postern.apigateway.v1.Deployment
+	65,  // 109: postern.state.v1.Deployment.rest_api:type_name -> postern.apigateway.v1.RestApi
+	66,  // 110: postern.state.v1.Deployment.resources:type_name -> postern.apigateway.v1.Resource
+	69,  // 111: postern.state.v1.Deployment.models:type_name -> postern.apigateway.v1.Model
+	70,  // 112: postern.state.v1.Deployment.request_validators:type_name -> postern.apigateway.v1.RequestValidator
+	71,  // 113: postern.state.v1.Deployment.authorizers:type_name -> postern.apigateway.v1.Authorizer
+	72,  // 114: postern.state.v1.Deployment.gateway_responses:type_name -> postern.apigateway.v1.GatewayResponse
+	122, // 115: postern.state.v1.DocumentationVersion.version:type_name -> postern.apigateway.v1.DocumentationVersion
+	84,  // 116: postern.state.v1.DocumentationVersion.parts:type_name -> postern.apigateway.v1.DocumentationPart
+	123, // 117: postern.state.v1.ClientCertificate.certificate:type_name -> postern.apigateway.v1.ClientCertificate
+	64,  // 118: postern.state.v1.ClientCertificate.private_key:type_name -> postern.state.v1.Sealed
+	124, // 119: postern.state.v1.ApiKey.key:type_name -> postern.apigateway.v1.ApiKey
+	64,  // 120: postern.state.v1.ApiKey.sealed:type_name -> postern.state.v1.Sealed
+	25,  // 121: postern.state.v1.Usage.days:type_name -> postern.state.v1.UsageDay
+	24,  // 122: postern.state.v1.Usage.last_report:type_name -> postern.state.v1.UsageReport
+	125, // 123: postern.state.v1.DomainName.domain:type_name -> postern.apigateway.v1.DomainName
+	28,  // 124: postern.state.v1.DomainName.certificate:type_name -> postern.state.v1.Certificate
+	126, // 125: postern.state.v1.DomainNameAccessAssociation.association:type_name -> postern.apigateway.v1.DomainNameAccessAssociation
+	64,  // 126: postern.state.v1.Certificate.private_key:type_name -> postern.state.v1.Sealed
+	127, // 127: postern.state.v1.Vpc.vpc:type_name -> postern.ec2.v1.Vpc
+	128, // 128: postern.state.v1.SecurityGroup.group:type_name -> postern.ec2.v1.SecurityGroup
+	129, // 129: postern.state.v1.SecurityGroup.rules:type_name -> postern.ec2.v1.SecurityGroupRule
+	130, // 130: postern.state.v1.PrefixList.list:type_name -> postern.ec2.v1.ManagedPrefixList
+	131, // 131: postern.state.v1.PrefixList.entries:type_name -> postern.ec2.v1.PrefixListEntry
+	132, // 132: postern.state.v1.VpcEndpoint.endpoint:type_name -> postern.ec2.v1.VpcEndpoint
+	33,  // 133: postern.state.v1.VpcEndpoint.late:type_name -> postern.state.v1.LateInterface
+	133, // 134: postern.state.v1.ResolverEndpoint.endpoint:type_name -> postern.route53resolver.v1.ResolverEndpoint
+	134, // 135: postern.state.v1.ResolverEndpoint.addresses:type_name -> postern.route53resolver.v1.IpAddressResponse
+	135, // 136: postern.state.v1.ResolverEndpoint.tags:type_name -> postern.route53resolver.v1.Tag
+	136, // 137: postern.state.v1.ResolverRule.rule:type_name -> postern.route53resolver.v1.ResolverRule
+	135, // 138: postern.state.v1.ResolverRule.tags:type_name -> postern.route53resolver.v1.Tag
+	137, // 139: postern.state.v1.ResolverRuleAssociation.association:type_name -> postern.route53resolver.v1.ResolverRuleAssociation
+	38,  // 140: postern.state.v1.Settings.dns_clock:type_name -> postern.state.v1.DnsClock
+	51,  // 141: postern.state.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	59,  // 142: postern.state.v1.Settings.functions:type_name -> postern.state.v1.Settings.FunctionsEntry
+	60,  // 143: postern.state.v1.Settings.issuers:type_name -> postern.state.v1.Settings.IssuersEntry
+	61,  // 144: postern.state.v1.Settings.load_balancers:type_name -> postern.state.v1.Settings.LoadBalancersEntry
+	62,  // 145: postern.state.v1.Settings.revoked:type_name -> postern.state.v1.Settings.RevokedEntry
+	41,  // 146: postern.state.v1.RecordChange.before:type_name -> postern.state.v1.RRset
+	41,  // 147: postern.state.v1.RecordChange.after:type_name -> postern.state.v1.RRset
+	42,  // 148: postern.state.v1.DnsChange.records:type_name -> postern.state.v1.RecordChange
+	51,  // 149: postern.state.v1.DnsChange.custom_profile:type_name -> postern.state.v1.DnsProfile
+	45,  // 150: postern.state.v1.DnsChange.zone:type_name -> postern.state.v1.ZoneRef
+	47,  // 151: postern.state.v1.HostedZone.vpcs:type_name -> postern.state.v1.ZoneVpc
+	63,  // 152: postern.state.v1.HostedZone.tags:type_name -> postern.state.v1.HostedZone.TagsEntry
+	49,  // 153: postern.state.v1.ResourceRecordSet.alias:type_name -> postern.state.v1.ZoneAlias
+	52,  // 154: postern.state.v1.DnsProfile.enqueue:type_name -> postern.state.v1.DelayDistribution
+	52,  // 155: postern.state.v1.DnsProfile.sync:type_name -> postern.state.v1.DelayDistribution
+	52,  // 156: postern.state.v1.DnsProfile.endpoint:type_name -> postern.state.v1.DelayDistribution
+	52,  // 157: postern.state.v1.DnsProfile.principal:type_name -> postern.state.v1.DelayDistribution
+	54,  // 158: postern.state.v1.AuditEvent.changes:type_name -> postern.state.v1.AuditChange
+	1,   // 159: postern.state.v1.AuditChange.key:type_name -> postern.state.v1.Key
+	56,  // 160: postern.state.v1.Server.ports:type_name -> postern.state.v1.ServerPort
+	138, // 161: postern.state.v1.Parameter.version:type_name -> postern.ssm.v1.ParameterHistory
+	64,  // 162: postern.state.v1.Parameter.secret:type_name -> postern.state.v1.Sealed
+	139, // 163: postern.state.v1.Parameter.tags:type_name -> postern.ssm.v1.Tag
+	164, // [164:164] is the sub-list for method output_type
+	164, // [164:164] is the sub-list for method input_type
+	164, // [164:164] is the sub-list for extension type_name
+	164, // [164:164] is the sub-list for extension extendee
+	0,   // [0:164] is the sub-list for field type_name
 }
 
 func init() { file_postern_state_v1_state_proto_init() }
@@ -6738,26 +6834,27 @@ func file_postern_state_v1_state_proto_init() {
 		(*Record_StackUndo)(nil),
 		(*Record_Function)(nil),
 		(*Record_LayerVersion)(nil),
+		(*Record_Sealing)(nil),
 	}
-	file_postern_state_v1_state_proto_msgTypes[6].OneofWrappers = []any{
+	file_postern_state_v1_state_proto_msgTypes[7].OneofWrappers = []any{
 		(*RaftSnapshotFrame_Header)(nil),
 		(*RaftSnapshotFrame_Records)(nil),
 		(*RaftSnapshotFrame_Trailer)(nil),
 	}
-	file_postern_state_v1_state_proto_msgTypes[10].OneofWrappers = []any{
+	file_postern_state_v1_state_proto_msgTypes[11].OneofWrappers = []any{
 		(*EncodedFrame_Header)(nil),
 		(*EncodedFrame_Records)(nil),
 		(*EncodedFrame_Trailer)(nil),
 	}
-	file_postern_state_v1_state_proto_msgTypes[12].OneofWrappers = []any{}
-	file_postern_state_v1_state_proto_msgTypes[23].OneofWrappers = []any{}
+	file_postern_state_v1_state_proto_msgTypes[13].OneofWrappers = []any{}
+	file_postern_state_v1_state_proto_msgTypes[24].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_state_v1_state_proto_rawDesc), len(file_postern_state_v1_state_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   62,
+			NumMessages:   63,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
