@@ -29,8 +29,8 @@ var knownActions = []serviceActions{
 	{"execute-api", true, strings.Fields(`
 		InvalidateCache Invoke ManageConnections`)},
 	{"postern", true, strings.Fields(`
-		AddPeer AdvanceDns ClearDnsFaults CreateAccount CreateConsoleLink EnsureClient ExplainConnection ExplainDecision ExplainName
-		FollowDnsChanges GetSettings HashState KeepServer ListAccounts ListAuditEvents ListCertificates ListDecisions ListDnsChanges ListDnsFaults
+		AddPeer AdvanceDns ClearDnsFaults CreateAccount CreateConsoleLink EnsureClient EnsureFunctionSession ExplainConnection
+		ExplainDecision ExplainName FollowDnsChanges GetSettings HashState KeepServer ListAccounts ListAuditEvents ListCertificates ListDecisions ListDnsChanges ListDnsFaults
 		ListPeers ListServers ReadLogs RegisterPlaces RemovePeer RemovePlace RemoveServer Reset RevokeCertificate SaveSnapshot SetDnsFault Status
 		TransferLeader TryPolicy UpdateSettings UseConsoleLink Wait`)},
 	{"ec2", false, strings.Fields(`

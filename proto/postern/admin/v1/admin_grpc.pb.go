@@ -21,42 +21,43 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Admin_Status_FullMethodName            = "/postern.admin.v1.Admin/Status"
-	Admin_Wait_FullMethodName              = "/postern.admin.v1.Admin/Wait"
-	Admin_ListPeers_FullMethodName         = "/postern.admin.v1.Admin/ListPeers"
-	Admin_AddPeer_FullMethodName           = "/postern.admin.v1.Admin/AddPeer"
-	Admin_RemovePeer_FullMethodName        = "/postern.admin.v1.Admin/RemovePeer"
-	Admin_TransferLeader_FullMethodName    = "/postern.admin.v1.Admin/TransferLeader"
-	Admin_RegisterPlaces_FullMethodName    = "/postern.admin.v1.Admin/RegisterPlaces"
-	Admin_RemovePlace_FullMethodName       = "/postern.admin.v1.Admin/RemovePlace"
-	Admin_RevokeCertificate_FullMethodName = "/postern.admin.v1.Admin/RevokeCertificate"
-	Admin_ListCertificates_FullMethodName  = "/postern.admin.v1.Admin/ListCertificates"
-	Admin_GetSettings_FullMethodName       = "/postern.admin.v1.Admin/GetSettings"
-	Admin_UpdateSettings_FullMethodName    = "/postern.admin.v1.Admin/UpdateSettings"
-	Admin_AdvanceDns_FullMethodName        = "/postern.admin.v1.Admin/AdvanceDns"
-	Admin_ListDnsChanges_FullMethodName    = "/postern.admin.v1.Admin/ListDnsChanges"
-	Admin_SetDnsFault_FullMethodName       = "/postern.admin.v1.Admin/SetDnsFault"
-	Admin_ListDnsFaults_FullMethodName     = "/postern.admin.v1.Admin/ListDnsFaults"
-	Admin_ClearDnsFaults_FullMethodName    = "/postern.admin.v1.Admin/ClearDnsFaults"
-	Admin_EnsureClient_FullMethodName      = "/postern.admin.v1.Admin/EnsureClient"
-	Admin_KeepServer_FullMethodName        = "/postern.admin.v1.Admin/KeepServer"
-	Admin_RemoveServer_FullMethodName      = "/postern.admin.v1.Admin/RemoveServer"
-	Admin_ListServers_FullMethodName       = "/postern.admin.v1.Admin/ListServers"
-	Admin_ExplainDecision_FullMethodName   = "/postern.admin.v1.Admin/ExplainDecision"
-	Admin_ListDecisions_FullMethodName     = "/postern.admin.v1.Admin/ListDecisions"
-	Admin_TryPolicy_FullMethodName         = "/postern.admin.v1.Admin/TryPolicy"
-	Admin_ReadLogs_FullMethodName          = "/postern.admin.v1.Admin/ReadLogs"
-	Admin_ExplainName_FullMethodName       = "/postern.admin.v1.Admin/ExplainName"
-	Admin_ExplainConnection_FullMethodName = "/postern.admin.v1.Admin/ExplainConnection"
-	Admin_FollowDnsChanges_FullMethodName  = "/postern.admin.v1.Admin/FollowDnsChanges"
-	Admin_ListAuditEvents_FullMethodName   = "/postern.admin.v1.Admin/ListAuditEvents"
-	Admin_CreateAccount_FullMethodName     = "/postern.admin.v1.Admin/CreateAccount"
-	Admin_ListAccounts_FullMethodName      = "/postern.admin.v1.Admin/ListAccounts"
-	Admin_CreateConsoleLink_FullMethodName = "/postern.admin.v1.Admin/CreateConsoleLink"
-	Admin_UseConsoleLink_FullMethodName    = "/postern.admin.v1.Admin/UseConsoleLink"
-	Admin_SaveSnapshot_FullMethodName      = "/postern.admin.v1.Admin/SaveSnapshot"
-	Admin_HashState_FullMethodName         = "/postern.admin.v1.Admin/HashState"
-	Admin_Reset_FullMethodName             = "/postern.admin.v1.Admin/Reset"
+	Admin_Status_FullMethodName                = "/postern.admin.v1.Admin/Status"
+	Admin_Wait_FullMethodName                  = "/postern.admin.v1.Admin/Wait"
+	Admin_ListPeers_FullMethodName             = "/postern.admin.v1.Admin/ListPeers"
+	Admin_AddPeer_FullMethodName               = "/postern.admin.v1.Admin/AddPeer"
+	Admin_RemovePeer_FullMethodName            = "/postern.admin.v1.Admin/RemovePeer"
+	Admin_TransferLeader_FullMethodName        = "/postern.admin.v1.Admin/TransferLeader"
+	Admin_RegisterPlaces_FullMethodName        = "/postern.admin.v1.Admin/RegisterPlaces"
+	Admin_RemovePlace_FullMethodName           = "/postern.admin.v1.Admin/RemovePlace"
+	Admin_RevokeCertificate_FullMethodName     = "/postern.admin.v1.Admin/RevokeCertificate"
+	Admin_ListCertificates_FullMethodName      = "/postern.admin.v1.Admin/ListCertificates"
+	Admin_GetSettings_FullMethodName           = "/postern.admin.v1.Admin/GetSettings"
+	Admin_UpdateSettings_FullMethodName        = "/postern.admin.v1.Admin/UpdateSettings"
+	Admin_AdvanceDns_FullMethodName            = "/postern.admin.v1.Admin/AdvanceDns"
+	Admin_ListDnsChanges_FullMethodName        = "/postern.admin.v1.Admin/ListDnsChanges"
+	Admin_SetDnsFault_FullMethodName           = "/postern.admin.v1.Admin/SetDnsFault"
+	Admin_ListDnsFaults_FullMethodName         = "/postern.admin.v1.Admin/ListDnsFaults"
+	Admin_ClearDnsFaults_FullMethodName        = "/postern.admin.v1.Admin/ClearDnsFaults"
+	Admin_EnsureClient_FullMethodName          = "/postern.admin.v1.Admin/EnsureClient"
+	Admin_EnsureFunctionSession_FullMethodName = "/postern.admin.v1.Admin/EnsureFunctionSession"
+	Admin_KeepServer_FullMethodName            = "/postern.admin.v1.Admin/KeepServer"
+	Admin_RemoveServer_FullMethodName          = "/postern.admin.v1.Admin/RemoveServer"
+	Admin_ListServers_FullMethodName           = "/postern.admin.v1.Admin/ListServers"
+	Admin_ExplainDecision_FullMethodName       = "/postern.admin.v1.Admin/ExplainDecision"
+	Admin_ListDecisions_FullMethodName         = "/postern.admin.v1.Admin/ListDecisions"
+	Admin_TryPolicy_FullMethodName             = "/postern.admin.v1.Admin/TryPolicy"
+	Admin_ReadLogs_FullMethodName              = "/postern.admin.v1.Admin/ReadLogs"
+	Admin_ExplainName_FullMethodName           = "/postern.admin.v1.Admin/ExplainName"
+	Admin_ExplainConnection_FullMethodName     = "/postern.admin.v1.Admin/ExplainConnection"
+	Admin_FollowDnsChanges_FullMethodName      = "/postern.admin.v1.Admin/FollowDnsChanges"
+	Admin_ListAuditEvents_FullMethodName       = "/postern.admin.v1.Admin/ListAuditEvents"
+	Admin_CreateAccount_FullMethodName         = "/postern.admin.v1.Admin/CreateAccount"
+	Admin_ListAccounts_FullMethodName          = "/postern.admin.v1.Admin/ListAccounts"
+	Admin_CreateConsoleLink_FullMethodName     = "/postern.admin.v1.Admin/CreateConsoleLink"
+	Admin_UseConsoleLink_FullMethodName        = "/postern.admin.v1.Admin/UseConsoleLink"
+	Admin_SaveSnapshot_FullMethodName          = "/postern.admin.v1.Admin/SaveSnapshot"
+	Admin_HashState_FullMethodName             = "/postern.admin.v1.Admin/HashState"
+	Admin_Reset_FullMethodName                 = "/postern.admin.v1.Admin/Reset"
 )
 
 // AdminClient is the client API for Admin service.
@@ -93,6 +94,9 @@ type AdminClient interface {
 	// EnsureClient returns the interface of a client in a VPC, creating it if necessary.
 	// With authentication, the VPC must be the caller's.
 	EnsureClient(ctx context.Context, in *EnsureClientRequest, opts ...grpc.CallOption) (*EnsureClientResponse, error)
+	// EnsureFunctionSession returns session credentials for the execution role of a function in
+	// the caller's account. It is for the programs that run deployed functions.
+	EnsureFunctionSession(ctx context.Context, in *EnsureFunctionSessionRequest, opts ...grpc.CallOption) (*EnsureFunctionSessionResponse, error)
 	// KeepServer makes a program of this host a server in a VPC, with an address in a
 	// subnet and a private name, or changes its ports. A server that is not kept again
 	// within the time in the response is removed. With authentication, the VPC must be
@@ -342,6 +346,16 @@ func (c *adminClient) EnsureClient(ctx context.Context, in *EnsureClientRequest,
 	return out, nil
 }
 
+func (c *adminClient) EnsureFunctionSession(ctx context.Context, in *EnsureFunctionSessionRequest, opts ...grpc.CallOption) (*EnsureFunctionSessionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(EnsureFunctionSessionResponse)
+	err := c.cc.Invoke(ctx, Admin_EnsureFunctionSession_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *adminClient) KeepServer(ctx context.Context, in *KeepServerRequest, opts ...grpc.CallOption) (*KeepServerResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(KeepServerResponse)
@@ -565,6 +579,9 @@ type AdminServer interface {
 	// EnsureClient returns the interface of a client in a VPC, creating it if necessary.
 	// With authentication, the VPC must be the caller's.
 	EnsureClient(context.Context, *EnsureClientRequest) (*EnsureClientResponse, error)
+	// EnsureFunctionSession returns session credentials for the execution role of a function in
+	// the caller's account. It is for the programs that run deployed functions.
+	EnsureFunctionSession(context.Context, *EnsureFunctionSessionRequest) (*EnsureFunctionSessionResponse, error)
 	// KeepServer makes a program of this host a server in a VPC, with an address in a
 	// subnet and a private name, or changes its ports. A server that is not kept again
 	// within the time in the response is removed. With authentication, the VPC must be
@@ -678,6 +695,9 @@ func (UnimplementedAdminServer) ClearDnsFaults(context.Context, *ClearDnsFaultsR
 }
 func (UnimplementedAdminServer) EnsureClient(context.Context, *EnsureClientRequest) (*EnsureClientResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method EnsureClient not implemented")
+}
+func (UnimplementedAdminServer) EnsureFunctionSession(context.Context, *EnsureFunctionSessionRequest) (*EnsureFunctionSessionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method EnsureFunctionSession not implemented")
 }
 func (UnimplementedAdminServer) KeepServer(context.Context, *KeepServerRequest) (*KeepServerResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method KeepServer not implemented")
@@ -1067,6 +1087,24 @@ func _Admin_EnsureClient_Handler(srv interface{}, ctx context.Context, dec func(
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(AdminServer).EnsureClient(ctx, req.(*EnsureClientRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Admin_EnsureFunctionSession_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EnsureFunctionSessionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServer).EnsureFunctionSession(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Admin_EnsureFunctionSession_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServer).EnsureFunctionSession(ctx, req.(*EnsureFunctionSessionRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1462,6 +1500,10 @@ var Admin_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "EnsureClient",
 			Handler:    _Admin_EnsureClient_Handler,
+		},
+		{
+			MethodName: "EnsureFunctionSession",
+			Handler:    _Admin_EnsureFunctionSession_Handler,
 		},
 		{
 			MethodName: "KeepServer",

@@ -300,7 +300,10 @@ type ForwardTarget struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Address string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"` // IP:port
 	// The VPC whose inbound endpoint has the address, if any.
-	Vpc           string `protobuf:"bytes,2,opt,name=vpc,proto3" json:"vpc,omitempty"`
+	Vpc string `protobuf:"bytes,2,opt,name=vpc,proto3" json:"vpc,omitempty"`
+	// The cluster has assigned the address to something other than such an endpoint, so no
+	// query may be sent to it on a real network.
+	Assigned      bool `protobuf:"varint,3,opt,name=assigned,proto3" json:"assigned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -347,6 +350,13 @@ func (x *ForwardTarget) GetVpc() string {
 		return x.Vpc
 	}
 	return ""
+}
+
+func (x *ForwardTarget) GetAssigned() bool {
+	if x != nil {
+		return x.Assigned
+	}
+	return false
 }
 
 // HostedZone is an association with a user's private zone. The content of the
@@ -695,10 +705,11 @@ const file_postern_dns_v1_dns_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x12\n" +
 	"\x04from\x18\x03 \x01(\x03R\x04from\x127\n" +
-	"\atargets\x18\x04 \x03(\v2\x1d.postern.dns.v1.ForwardTargetR\atargets\";\n" +
+	"\atargets\x18\x04 \x03(\v2\x1d.postern.dns.v1.ForwardTargetR\atargets\"W\n" +
 	"\rForwardTarget\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x10\n" +
-	"\x03vpc\x18\x02 \x01(\tR\x03vpc\"D\n" +
+	"\x03vpc\x18\x02 \x01(\tR\x03vpc\x12\x1a\n" +
+	"\bassigned\x18\x03 \x01(\bR\bassigned\"D\n" +
 	"\n" +
 	"HostedZone\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +

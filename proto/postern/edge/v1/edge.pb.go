@@ -1142,8 +1142,10 @@ type Settings struct {
 	AccountLimit string            `protobuf:"bytes,6,opt,name=account_limit,json=accountLimit,proto3" json:"account_limit,omitempty"` // RATE:BURST, none
 	// Where load balancers are: addresses, by the balancer's name, ARN or a pattern of it.
 	LoadBalancers map[string]string `protobuf:"bytes,7,rep,name=load_balancers,json=loadBalancers,proto3" json:"load_balancers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The addresses that the cluster has assigned. Edges never connect to them on a real network.
+	AssignedAddresses []string `protobuf:"bytes,8,rep,name=assigned_addresses,json=assignedAddresses,proto3" json:"assigned_addresses,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Settings) Reset() {
@@ -1221,6 +1223,13 @@ func (x *Settings) GetAccountLimit() string {
 func (x *Settings) GetLoadBalancers() map[string]string {
 	if x != nil {
 		return x.LoadBalancers
+	}
+	return nil
+}
+
+func (x *Settings) GetAssignedAddresses() []string {
+	if x != nil {
+		return x.AssignedAddresses
 	}
 	return nil
 }
@@ -2147,7 +2156,7 @@ const file_postern_edge_v1_edge_proto_rawDesc = "" +
 	"\rSecurityGroup\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x15\n" +
 	"\x06vpc_id\x18\x02 \x01(\tR\x05vpcId\x12)\n" +
-	"\x10member_addresses\x18\x03 \x03(\tR\x0fmemberAddresses\"\xb5\x04\n" +
+	"\x10member_addresses\x18\x03 \x03(\tR\x0fmemberAddresses\"\xe4\x04\n" +
 	"\bSettings\x12\x17\n" +
 	"\atls_max\x18\x01 \x01(\tR\x06tlsMax\x12\x1f\n" +
 	"\vdeny_detail\x18\x02 \x01(\tR\n" +
@@ -2156,7 +2165,8 @@ const file_postern_edge_v1_edge_proto_rawDesc = "" +
 	"\tfunctions\x18\x04 \x03(\v2(.postern.edge.v1.Settings.FunctionsEntryR\tfunctions\x12@\n" +
 	"\aissuers\x18\x05 \x03(\v2&.postern.edge.v1.Settings.IssuersEntryR\aissuers\x12#\n" +
 	"\raccount_limit\x18\x06 \x01(\tR\faccountLimit\x12S\n" +
-	"\x0eload_balancers\x18\a \x03(\v2,.postern.edge.v1.Settings.LoadBalancersEntryR\rloadBalancers\x1a<\n" +
+	"\x0eload_balancers\x18\a \x03(\v2,.postern.edge.v1.Settings.LoadBalancersEntryR\rloadBalancers\x12-\n" +
+	"\x12assigned_addresses\x18\b \x03(\tR\x11assignedAddresses\x1a<\n" +
 	"\x0eFunctionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
