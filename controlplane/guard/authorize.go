@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/internal/partition"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // Caller is the authenticated caller of a request, with the policies that applied
@@ -61,19 +63,68 @@ func (g *Guard) allow(ctx context.Context, c *Caller, method protoreflect.Method
 			return apierr.New(apierr.KindAccessDenied, "", "%s affects all accounts: only identities of the account that runs the cluster can have this permission", action.Name)
 		}
 		for _, resource := range action.Resources {
-			resource = partition.Of(where.Region).Local(resource)
-			r := &policy.Request{Action: action.Name, Resource: []byte(resource), Time: g.cfg.Now()}
-			envelope.Describe(ctx, r)
-			where.Caller.Describe(r)
+			r := g.request(ctx, where, action.Name, resource)
 			where.describe(r, req)
-			all := c.held.Ask(r)
-			all.SameAccount = true // control-plane resources have no resource-based policies
-			if o := all.Outcome(); !o.Allowed() {
-				return denial(protocolOf(method), where.Caller.ARN(), action.Name, resource, o)
+			if refused := c.permit(r, method); refused != nil {
+				return refused
 			}
 		}
 	}
+	roles, service := where.passedRoles(req)
+	for _, given := range roles {
+		arn, role := where.storedRole(given)
+		if owner := accountIn(arn); envelope.IsAccount(owner) && owner != c.Account {
+			return apierr.New(apierr.KindAccessDenied, "", "Cross-account pass role is not allowed.")
+		}
+		r := g.request(ctx, where, passRole, arn)
+		describePassing(r, role, service)
+		if refused := c.permit(r, method); refused != nil {
+			return refused
+		}
+	}
 	return nil
+}
+
+// request returns an action on a resource as policies see it, with the condition keys that all services have.
+func (g *Guard) request(ctx context.Context, where lookup, action, resource string) *policy.Request {
+	r := &policy.Request{Action: action, Resource: []byte(partition.Of(where.Region).Local(resource)), Time: g.cfg.Now()}
+	envelope.Describe(ctx, r)
+	where.Caller.Describe(r)
+	r.SetContext("aws:ResourceAccount", where.owner(resource))
+	return r
+}
+
+// owner returns the account that a resource belongs to. That is the caller's, unless the ARN names another account
+// or another account's bucket.
+func (w lookup) owner(resource string) string {
+	if path, ok := strings.CutPrefix(resource, bucketPrefix); ok {
+		name, _, _ := strings.Cut(path, "/")
+		bucket := w.View.Get(state.Key{Type: statev1.Type_TYPE_BUCKET, ID: name}).GetBucket()
+		return cmp.Or(bucket.GetAccount(), w.Account)
+	}
+	return cmp.Or(accountIn(resource), w.Account)
+}
+
+// accountIn returns the account of an ARN, or "" if the ARN has none.
+func accountIn(arn string) string {
+	if parts := strings.SplitN(arn, ":", 6); len(parts) == 6 {
+		return parts[4]
+	}
+	return ""
+}
+
+// permit evaluates the caller's policies for one action on one resource, and returns the refusal if there is one.
+func (c *Caller) permit(r *policy.Request, method protoreflect.MethodDescriptor) *apierr.Error {
+	if o := c.outcome(r); !o.Allowed() {
+		return denial(protocolOf(method), r.Principal.ARN, r.Action, string(r.Resource), o)
+	}
+	return nil
+}
+
+func (c *Caller) outcome(r *policy.Request) policy.Outcome {
+	all := c.held.Ask(r)
+	all.SameAccount = true // The control plane evaluates no resource-based policies.
+	return all.Outcome()
 }
 
 // unproven reports whether the credentials are temporary ones that a user, or the

@@ -13,7 +13,7 @@ import (
 )
 
 // definition returns what the OpenAPI definition in a request says. It returns nil for a request
-// without one, and for a definition that the service will refuse.
+// without one, and for a definition that cannot be parsed, which the service will refuse.
 func (w lookup) definition(req proto.Message) *openapi.API {
 	var text []byte
 	switch r := req.(type) {
@@ -28,10 +28,8 @@ func (w lookup) definition(req proto.Message) *openapi.API {
 	if err != nil {
 		return nil
 	}
-	if said := d.API(openapi.Options{NoDocumentation: true}); len(said.Errors) == 0 {
-		return said
-	}
-	return nil
+	// Errors do not make the result nil: the service reads the definition with other options, and may accept it.
+	return d.API(openapi.Options{NoDocumentation: true})
 }
 
 // describeImport sets the condition keys of single calls that could have made what an import does.

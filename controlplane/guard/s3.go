@@ -7,6 +7,9 @@ import (
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
 
+// bucketPrefix begins the ARNs of buckets and objects.
+const bucketPrefix = "arn:aws:s3:::"
+
 // s3Names are the operations whose actions have other names.
 var s3Names = map[protoreflect.Name]string{
 	"ListBuckets":             "ListAllMyBuckets",
@@ -26,7 +29,7 @@ func s3Actions(_ lookup, name string, method protoreflect.MethodDescriptor, req 
 		name = "s3:" + other
 	}
 	m := req.ProtoReflect()
-	bucket := "arn:aws:s3:::" + text(m, "bucket")
+	bucket := bucketPrefix + text(m, "bucket")
 	switch r := req.(type) {
 	case *s3v1.ListBucketsRequest:
 		return []action{{name, []string{"*"}}}

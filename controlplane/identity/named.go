@@ -24,11 +24,11 @@ import (
 func Unnameable(v *state.View, region, account string, document []byte, now time.Time) []string {
 	var wrong []string
 	for _, arn := range principals(document, "AWS") {
-		if local := partition.Of(region).Local(globalARN(arn)); region != "" && local != arn {
+		if local := partition.Of(region).Local(GlobalARN(arn)); region != "" && local != arn {
 			wrong = append(wrong, fmt.Sprintf("%s: %s is in another partition; write %s", arn, region, local))
 			continue
 		}
-		global := globalARN(arn)
+		global := GlobalARN(arn)
 		for _, kind := range []string{"user", "role"} {
 			owner, path, name, ok := SplitARN(global, kind)
 			if global == Anyone(owner).ARN() {
@@ -59,7 +59,7 @@ func Unnameable(v *state.View, region, account string, document []byte, now time
 // Trusts reports whether the role with an ARN exists, in the partition of a region, and
 // names an AWS service, such as apigateway, in its trust policy.
 func Trusts(v *state.View, region, arn, service string) bool {
-	global := globalARN(arn)
+	global := GlobalARN(arn)
 	account, path, name, ok := SplitARN(global, "role")
 	r, _ := Role(v, account, name)
 	return ok && r != nil && r.GetPath() == path && partition.Of(region).Local(global) == arn &&
@@ -68,8 +68,8 @@ func Trusts(v *state.View, region, arn, service string) bool {
 		})
 }
 
-// globalARN returns the ARN by which a user or role of any partition is known here.
-func globalARN(arn string) string {
+// GlobalARN returns the ARN by which a user or role of any partition is known here.
+func GlobalARN(arn string) string {
 	if parts := strings.SplitN(arn, ":", 3); len(parts) == 3 && parts[0] == "arn" {
 		return partition.Partition{ID: parts[1]}.Global(arn)
 	}
