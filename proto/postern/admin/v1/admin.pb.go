@@ -65,13 +65,18 @@ func (*StatusRequest) Descriptor() ([]byte, []int) {
 }
 
 type Node struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
-	Role          string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"` // leader, follower, candidate, nonvoter
-	Applied       uint64                 `protobuf:"varint,4,opt,name=applied,proto3" json:"applied,omitempty"`
-	Reachable     bool                   `protobuf:"varint,5,opt,name=reachable,proto3" json:"reachable,omitempty"`
-	Problem       string                 `protobuf:"bytes,6,opt,name=problem,proto3" json:"problem,omitempty"` // why the node accepts no writes, such as a full disk
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Id        string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Address   string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	Role      string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"` // leader, follower, candidate, nonvoter
+	Applied   uint64                 `protobuf:"varint,4,opt,name=applied,proto3" json:"applied,omitempty"`
+	Reachable bool                   `protobuf:"varint,5,opt,name=reachable,proto3" json:"reachable,omitempty"`
+	Problem   string                 `protobuf:"bytes,6,opt,name=problem,proto3" json:"problem,omitempty"` // why the node accepts no writes, such as a full disk
+	// The number of content files (objects, parts, code) of which the node has no intact copy.
+	MissingContent uint32 `protobuf:"varint,7,opt,name=missing_content,json=missingContent,proto3" json:"missing_content,omitempty"`
+	// Describes how the node's state differed from the leader's at the last comparison. It is
+	// empty if they were equal.
+	Divergence    string `protobuf:"bytes,8,opt,name=divergence,proto3" json:"divergence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -144,6 +149,20 @@ func (x *Node) GetReachable() bool {
 func (x *Node) GetProblem() string {
 	if x != nil {
 		return x.Problem
+	}
+	return ""
+}
+
+func (x *Node) GetMissingContent() uint32 {
+	if x != nil {
+		return x.MissingContent
+	}
+	return 0
+}
+
+func (x *Node) GetDivergence() string {
+	if x != nil {
+		return x.Divergence
 	}
 	return ""
 }
@@ -5725,14 +5744,18 @@ var File_postern_admin_v1_admin_proto protoreflect.FileDescriptor
 const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\x1cpostern/admin/v1/admin.proto\x12\x10postern.admin.v1\x1a\x1cpostern/aws/v1/options.proto\x1a\x1cpostern/dns/v1/explain.proto\x1a\x1epostern/edge/v1/decision.proto\x1a\x19postern/edge/v1/log.proto\x1a\x1cpostern/state/v1/state.proto\x1a\x1apostern/sync/v1/sync.proto\"\x0f\n" +
-	"\rStatusRequest\"\x96\x01\n" +
+	"\rStatusRequest\"\xdf\x01\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04role\x18\x03 \x01(\tR\x04role\x12\x18\n" +
 	"\aapplied\x18\x04 \x01(\x04R\aapplied\x12\x1c\n" +
 	"\treachable\x18\x05 \x01(\bR\treachable\x12\x18\n" +
-	"\aproblem\x18\x06 \x01(\tR\aproblem\"\xb1\x02\n" +
+	"\aproblem\x18\x06 \x01(\tR\aproblem\x12'\n" +
+	"\x0fmissing_content\x18\a \x01(\rR\x0emissingContent\x12\x1e\n" +
+	"\n" +
+	"divergence\x18\b \x01(\tR\n" +
+	"divergence\"\xb1\x02\n" +
 	"\x05Place\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +

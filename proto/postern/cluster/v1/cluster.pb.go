@@ -25,6 +25,211 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type HoldContentRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Sha256 [][]byte               `protobuf:"bytes,1,rep,name=sha256,proto3" json:"sha256,omitempty"`
+	// Whether to read and hash the files again, even if they have not changed since they were verified.
+	Verify        bool `protobuf:"varint,2,opt,name=verify,proto3" json:"verify,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HoldContentRequest) Reset() {
+	*x = HoldContentRequest{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HoldContentRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HoldContentRequest) ProtoMessage() {}
+
+func (x *HoldContentRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HoldContentRequest.ProtoReflect.Descriptor instead.
+func (*HoldContentRequest) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *HoldContentRequest) GetSha256() [][]byte {
+	if x != nil {
+		return x.Sha256
+	}
+	return nil
+}
+
+func (x *HoldContentRequest) GetVerify() bool {
+	if x != nil {
+		return x.Verify
+	}
+	return false
+}
+
+type HoldContentResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The SHA-256 of each listed content of which the node has no intact copy.
+	Missing [][]byte `protobuf:"bytes,1,rep,name=missing,proto3" json:"missing,omitempty"`
+	// The SHA-256 of each recent upload, whose record may not be committed yet. It is set only if
+	// the request lists no content.
+	Uploaded      [][]byte `protobuf:"bytes,2,rep,name=uploaded,proto3" json:"uploaded,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HoldContentResponse) Reset() {
+	*x = HoldContentResponse{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HoldContentResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HoldContentResponse) ProtoMessage() {}
+
+func (x *HoldContentResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HoldContentResponse.ProtoReflect.Descriptor instead.
+func (*HoldContentResponse) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *HoldContentResponse) GetMissing() [][]byte {
+	if x != nil {
+		return x.Missing
+	}
+	return nil
+}
+
+func (x *HoldContentResponse) GetUploaded() [][]byte {
+	if x != nil {
+		return x.Uploaded
+	}
+	return nil
+}
+
+type StateHashRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StateHashRequest) Reset() {
+	*x = StateHashRequest{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StateHashRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StateHashRequest) ProtoMessage() {}
+
+func (x *StateHashRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StateHashRequest.ProtoReflect.Descriptor instead.
+func (*StateHashRequest) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{2}
+}
+
+type StateHashResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Index uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	Hash  []byte                 `protobuf:"bytes,2,opt,name=hash,proto3" json:"hash,omitempty"`
+	// Identifies the build of the node. Other builds may encode the same records differently.
+	Build         string `protobuf:"bytes,3,opt,name=build,proto3" json:"build,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StateHashResponse) Reset() {
+	*x = StateHashResponse{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StateHashResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StateHashResponse) ProtoMessage() {}
+
+func (x *StateHashResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StateHashResponse.ProtoReflect.Descriptor instead.
+func (*StateHashResponse) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *StateHashResponse) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *StateHashResponse) GetHash() []byte {
+	if x != nil {
+		return x.Hash
+	}
+	return nil
+}
+
+func (x *StateHashResponse) GetBuild() string {
+	if x != nil {
+		return x.Build
+	}
+	return ""
+}
+
 type SaveContentRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
@@ -34,7 +239,7 @@ type SaveContentRequest struct {
 
 func (x *SaveContentRequest) Reset() {
 	*x = SaveContentRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[0]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -46,7 +251,7 @@ func (x *SaveContentRequest) String() string {
 func (*SaveContentRequest) ProtoMessage() {}
 
 func (x *SaveContentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[0]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -59,7 +264,7 @@ func (x *SaveContentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveContentRequest.ProtoReflect.Descriptor instead.
 func (*SaveContentRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{0}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SaveContentRequest) GetData() []byte {
@@ -78,7 +283,7 @@ type SaveContentResponse struct {
 
 func (x *SaveContentResponse) Reset() {
 	*x = SaveContentResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[1]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -90,7 +295,7 @@ func (x *SaveContentResponse) String() string {
 func (*SaveContentResponse) ProtoMessage() {}
 
 func (x *SaveContentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[1]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -103,7 +308,7 @@ func (x *SaveContentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveContentResponse.ProtoReflect.Descriptor instead.
 func (*SaveContentResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{1}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SaveContentResponse) GetSha256() []byte {
@@ -122,7 +327,7 @@ type ReadContentRequest struct {
 
 func (x *ReadContentRequest) Reset() {
 	*x = ReadContentRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[2]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -134,7 +339,7 @@ func (x *ReadContentRequest) String() string {
 func (*ReadContentRequest) ProtoMessage() {}
 
 func (x *ReadContentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[2]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -147,7 +352,7 @@ func (x *ReadContentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadContentRequest.ProtoReflect.Descriptor instead.
 func (*ReadContentRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{2}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ReadContentRequest) GetSha256() []byte {
@@ -166,7 +371,7 @@ type ReadContentResponse struct {
 
 func (x *ReadContentResponse) Reset() {
 	*x = ReadContentResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[3]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -178,7 +383,7 @@ func (x *ReadContentResponse) String() string {
 func (*ReadContentResponse) ProtoMessage() {}
 
 func (x *ReadContentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[3]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -191,7 +396,7 @@ func (x *ReadContentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadContentResponse.ProtoReflect.Descriptor instead.
 func (*ReadContentResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{3}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ReadContentResponse) GetData() []byte {
@@ -215,7 +420,7 @@ type ForwardRequest struct {
 
 func (x *ForwardRequest) Reset() {
 	*x = ForwardRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[4]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -227,7 +432,7 @@ func (x *ForwardRequest) String() string {
 func (*ForwardRequest) ProtoMessage() {}
 
 func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[4]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -240,7 +445,7 @@ func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardRequest.ProtoReflect.Descriptor instead.
 func (*ForwardRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{4}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ForwardRequest) GetSession() string {
@@ -283,7 +488,7 @@ type ForwardedCall struct {
 
 func (x *ForwardedCall) Reset() {
 	*x = ForwardedCall{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[5]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -295,7 +500,7 @@ func (x *ForwardedCall) String() string {
 func (*ForwardedCall) ProtoMessage() {}
 
 func (x *ForwardedCall) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[5]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -308,7 +513,7 @@ func (x *ForwardedCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardedCall.ProtoReflect.Descriptor instead.
 func (*ForwardedCall) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{5}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ForwardedCall) GetId() uint64 {
@@ -349,7 +554,7 @@ type Header struct {
 
 func (x *Header) Reset() {
 	*x = Header{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[6]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -361,7 +566,7 @@ func (x *Header) String() string {
 func (*Header) ProtoMessage() {}
 
 func (x *Header) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[6]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -374,7 +579,7 @@ func (x *Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Header.ProtoReflect.Descriptor instead.
 func (*Header) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{6}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Header) GetKey() string {
@@ -400,7 +605,7 @@ type ForwardResponse struct {
 
 func (x *ForwardResponse) Reset() {
 	*x = ForwardResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[7]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -412,7 +617,7 @@ func (x *ForwardResponse) String() string {
 func (*ForwardResponse) ProtoMessage() {}
 
 func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[7]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -425,7 +630,7 @@ func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardResponse.ProtoReflect.Descriptor instead.
 func (*ForwardResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{7}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ForwardResponse) GetAnswers() []*ForwardedAnswer {
@@ -447,7 +652,7 @@ type ForwardedAnswer struct {
 
 func (x *ForwardedAnswer) Reset() {
 	*x = ForwardedAnswer{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[8]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -459,7 +664,7 @@ func (x *ForwardedAnswer) String() string {
 func (*ForwardedAnswer) ProtoMessage() {}
 
 func (x *ForwardedAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[8]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -472,7 +677,7 @@ func (x *ForwardedAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardedAnswer.ProtoReflect.Descriptor instead.
 func (*ForwardedAnswer) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{8}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ForwardedAnswer) GetId() uint64 {
@@ -512,7 +717,7 @@ type SettleRequest struct {
 
 func (x *SettleRequest) Reset() {
 	*x = SettleRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[9]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -524,7 +729,7 @@ func (x *SettleRequest) String() string {
 func (*SettleRequest) ProtoMessage() {}
 
 func (x *SettleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[9]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -537,7 +742,7 @@ func (x *SettleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleRequest.ProtoReflect.Descriptor instead.
 func (*SettleRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{9}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SettleRequest) GetSession() string {
@@ -556,7 +761,7 @@ type SettleResponse struct {
 
 func (x *SettleResponse) Reset() {
 	*x = SettleResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[10]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -568,7 +773,7 @@ func (x *SettleResponse) String() string {
 func (*SettleResponse) ProtoMessage() {}
 
 func (x *SettleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[10]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -581,7 +786,7 @@ func (x *SettleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleResponse.ProtoReflect.Descriptor instead.
 func (*SettleResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{10}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SettleResponse) GetIndex() uint64 {
@@ -599,7 +804,7 @@ type ReadIndexRequest struct {
 
 func (x *ReadIndexRequest) Reset() {
 	*x = ReadIndexRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[11]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -611,7 +816,7 @@ func (x *ReadIndexRequest) String() string {
 func (*ReadIndexRequest) ProtoMessage() {}
 
 func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[11]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -624,7 +829,7 @@ func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexRequest.ProtoReflect.Descriptor instead.
 func (*ReadIndexRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{11}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 type ReadIndexResponse struct {
@@ -636,7 +841,7 @@ type ReadIndexResponse struct {
 
 func (x *ReadIndexResponse) Reset() {
 	*x = ReadIndexResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[12]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -648,7 +853,7 @@ func (x *ReadIndexResponse) String() string {
 func (*ReadIndexResponse) ProtoMessage() {}
 
 func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[12]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -661,7 +866,7 @@ func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexResponse.ProtoReflect.Descriptor instead.
 func (*ReadIndexResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{12}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReadIndexResponse) GetIndex() uint64 {
@@ -681,7 +886,7 @@ type ReportPlacesRequest struct {
 
 func (x *ReportPlacesRequest) Reset() {
 	*x = ReportPlacesRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[13]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -693,7 +898,7 @@ func (x *ReportPlacesRequest) String() string {
 func (*ReportPlacesRequest) ProtoMessage() {}
 
 func (x *ReportPlacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[13]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -706,7 +911,7 @@ func (x *ReportPlacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportPlacesRequest.ProtoReflect.Descriptor instead.
 func (*ReportPlacesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{13}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReportPlacesRequest) GetNode() string {
@@ -741,7 +946,7 @@ type PlaceReport struct {
 
 func (x *PlaceReport) Reset() {
 	*x = PlaceReport{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[14]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -753,7 +958,7 @@ func (x *PlaceReport) String() string {
 func (*PlaceReport) ProtoMessage() {}
 
 func (x *PlaceReport) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[14]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -766,7 +971,7 @@ func (x *PlaceReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceReport.ProtoReflect.Descriptor instead.
 func (*PlaceReport) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PlaceReport) GetPlace() string {
@@ -837,7 +1042,7 @@ type ReportPlacesResponse struct {
 
 func (x *ReportPlacesResponse) Reset() {
 	*x = ReportPlacesResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[15]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -849,7 +1054,7 @@ func (x *ReportPlacesResponse) String() string {
 func (*ReportPlacesResponse) ProtoMessage() {}
 
 func (x *ReportPlacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[15]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -862,7 +1067,7 @@ func (x *ReportPlacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportPlacesResponse.ProtoReflect.Descriptor instead.
 func (*ReportPlacesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReportPlacesResponse) GetIndex() uint64 {
@@ -888,7 +1093,7 @@ type RecordUsageRequest struct {
 
 func (x *RecordUsageRequest) Reset() {
 	*x = RecordUsageRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[16]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -900,7 +1105,7 @@ func (x *RecordUsageRequest) String() string {
 func (*RecordUsageRequest) ProtoMessage() {}
 
 func (x *RecordUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[16]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -913,7 +1118,7 @@ func (x *RecordUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordUsageRequest.ProtoReflect.Descriptor instead.
 func (*RecordUsageRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RecordUsageRequest) GetReports() []*EdgeUsage {
@@ -933,7 +1138,7 @@ type EdgeUsage struct {
 
 func (x *EdgeUsage) Reset() {
 	*x = EdgeUsage{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[17]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -945,7 +1150,7 @@ func (x *EdgeUsage) String() string {
 func (*EdgeUsage) ProtoMessage() {}
 
 func (x *EdgeUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[17]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -958,7 +1163,7 @@ func (x *EdgeUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeUsage.ProtoReflect.Descriptor instead.
 func (*EdgeUsage) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *EdgeUsage) GetEdge() string {
@@ -983,7 +1188,7 @@ type RecordUsageResponse struct {
 
 func (x *RecordUsageResponse) Reset() {
 	*x = RecordUsageResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[18]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -995,7 +1200,7 @@ func (x *RecordUsageResponse) String() string {
 func (*RecordUsageResponse) ProtoMessage() {}
 
 func (x *RecordUsageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[18]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1008,7 +1213,7 @@ func (x *RecordUsageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordUsageResponse.ProtoReflect.Descriptor instead.
 func (*RecordUsageResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 type AskRequest struct {
@@ -1021,7 +1226,7 @@ type AskRequest struct {
 
 func (x *AskRequest) Reset() {
 	*x = AskRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[19]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1033,7 +1238,7 @@ func (x *AskRequest) String() string {
 func (*AskRequest) ProtoMessage() {}
 
 func (x *AskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[19]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1046,7 +1251,7 @@ func (x *AskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskRequest.ProtoReflect.Descriptor instead.
 func (*AskRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AskRequest) GetDomain() v1.Domain {
@@ -1073,7 +1278,7 @@ type AskResponse struct {
 
 func (x *AskResponse) Reset() {
 	*x = AskResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[20]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1085,7 +1290,7 @@ func (x *AskResponse) String() string {
 func (*AskResponse) ProtoMessage() {}
 
 func (x *AskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[20]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1098,7 +1303,7 @@ func (x *AskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskResponse.ProtoReflect.Descriptor instead.
 func (*AskResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AskResponse) GetReplies() []*Reply {
@@ -1121,7 +1326,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[21]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1133,7 +1338,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[21]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1146,7 +1351,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Reply) GetCarrier() string {
@@ -1185,7 +1390,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[22]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1197,7 +1402,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[22]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1210,7 +1415,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *JoinRequest) GetId() string {
@@ -1256,7 +1461,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[23]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1268,7 +1473,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[23]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1281,7 +1486,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 type IntroduceRequest struct {
@@ -1296,7 +1501,7 @@ type IntroduceRequest struct {
 
 func (x *IntroduceRequest) Reset() {
 	*x = IntroduceRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[24]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1308,7 +1513,7 @@ func (x *IntroduceRequest) String() string {
 func (*IntroduceRequest) ProtoMessage() {}
 
 func (x *IntroduceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[24]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1321,7 +1526,7 @@ func (x *IntroduceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntroduceRequest.ProtoReflect.Descriptor instead.
 func (*IntroduceRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *IntroduceRequest) GetId() string {
@@ -1359,7 +1564,7 @@ type IntroduceResponse struct {
 
 func (x *IntroduceResponse) Reset() {
 	*x = IntroduceResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[25]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1371,7 +1576,7 @@ func (x *IntroduceResponse) String() string {
 func (*IntroduceResponse) ProtoMessage() {}
 
 func (x *IntroduceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[25]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1384,7 +1589,7 @@ func (x *IntroduceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntroduceResponse.ProtoReflect.Descriptor instead.
 func (*IntroduceResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *IntroduceResponse) GetId() string {
@@ -1424,7 +1629,7 @@ type IsMemberRequest struct {
 
 func (x *IsMemberRequest) Reset() {
 	*x = IsMemberRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[26]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1436,7 +1641,7 @@ func (x *IsMemberRequest) String() string {
 func (*IsMemberRequest) ProtoMessage() {}
 
 func (x *IsMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[26]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1449,7 +1654,7 @@ func (x *IsMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IsMemberRequest.ProtoReflect.Descriptor instead.
 func (*IsMemberRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{26}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *IsMemberRequest) GetId() string {
@@ -1468,7 +1673,7 @@ type IsMemberResponse struct {
 
 func (x *IsMemberResponse) Reset() {
 	*x = IsMemberResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[27]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1480,7 +1685,7 @@ func (x *IsMemberResponse) String() string {
 func (*IsMemberResponse) ProtoMessage() {}
 
 func (x *IsMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[27]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1493,7 +1698,7 @@ func (x *IsMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IsMemberResponse.ProtoReflect.Descriptor instead.
 func (*IsMemberResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{27}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *IsMemberResponse) GetMember() bool {
@@ -1512,7 +1717,7 @@ type WitnessRequest struct {
 
 func (x *WitnessRequest) Reset() {
 	*x = WitnessRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[28]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1524,7 +1729,7 @@ func (x *WitnessRequest) String() string {
 func (*WitnessRequest) ProtoMessage() {}
 
 func (x *WitnessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[28]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1537,7 +1742,7 @@ func (x *WitnessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessRequest.ProtoReflect.Descriptor instead.
 func (*WitnessRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{28}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *WitnessRequest) GetLeader() string {
@@ -1562,7 +1767,7 @@ type WitnessResponse struct {
 
 func (x *WitnessResponse) Reset() {
 	*x = WitnessResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[29]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1574,7 +1779,7 @@ func (x *WitnessResponse) String() string {
 func (*WitnessResponse) ProtoMessage() {}
 
 func (x *WitnessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[29]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1587,7 +1792,7 @@ func (x *WitnessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessResponse.ProtoReflect.Descriptor instead.
 func (*WitnessResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{29}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *WitnessResponse) GetGone() bool {
@@ -1626,7 +1831,7 @@ type ProgressRequest struct {
 
 func (x *ProgressRequest) Reset() {
 	*x = ProgressRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1638,7 +1843,7 @@ func (x *ProgressRequest) String() string {
 func (*ProgressRequest) ProtoMessage() {}
 
 func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1651,7 +1856,7 @@ func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressRequest.ProtoReflect.Descriptor instead.
 func (*ProgressRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 type ProgressResponse struct {
@@ -1664,13 +1869,16 @@ type ProgressResponse struct {
 	Certificates []*v1.Certificate `protobuf:"bytes,4,rep,name=certificates,proto3" json:"certificates,omitempty"`
 	// This node's version can open sealed records (postern.state.v1.Sealing).
 	OpensSealedRecords bool `protobuf:"varint,10,opt,name=opens_sealed_records,json=opensSealedRecords,proto3" json:"opens_sealed_records,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// As in postern.admin.v1.Node.
+	MissingContent uint32 `protobuf:"varint,5,opt,name=missing_content,json=missingContent,proto3" json:"missing_content,omitempty"`
+	Divergence     string `protobuf:"bytes,6,opt,name=divergence,proto3" json:"divergence,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ProgressResponse) Reset() {
 	*x = ProgressResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1682,7 +1890,7 @@ func (x *ProgressResponse) String() string {
 func (*ProgressResponse) ProtoMessage() {}
 
 func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1695,7 +1903,7 @@ func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressResponse.ProtoReflect.Descriptor instead.
 func (*ProgressResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{31}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ProgressResponse) GetApplied() uint64 {
@@ -1733,11 +1941,36 @@ func (x *ProgressResponse) GetOpensSealedRecords() bool {
 	return false
 }
 
+func (x *ProgressResponse) GetMissingContent() uint32 {
+	if x != nil {
+		return x.MissingContent
+	}
+	return 0
+}
+
+func (x *ProgressResponse) GetDivergence() string {
+	if x != nil {
+		return x.Divergence
+	}
+	return ""
+}
+
 var File_postern_cluster_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	" postern/cluster/v1/cluster.proto\x12\x12postern.cluster.v1\x1a\x1bpostern/edge/v1/usage.proto\x1a\x1apostern/sync/v1/sync.proto\"(\n" +
+	" postern/cluster/v1/cluster.proto\x12\x12postern.cluster.v1\x1a\x1bpostern/edge/v1/usage.proto\x1a\x1apostern/sync/v1/sync.proto\"D\n" +
+	"\x12HoldContentRequest\x12\x16\n" +
+	"\x06sha256\x18\x01 \x03(\fR\x06sha256\x12\x16\n" +
+	"\x06verify\x18\x02 \x01(\bR\x06verify\"K\n" +
+	"\x13HoldContentResponse\x12\x18\n" +
+	"\amissing\x18\x01 \x03(\fR\amissing\x12\x1a\n" +
+	"\buploaded\x18\x02 \x03(\fR\buploaded\"\x12\n" +
+	"\x10StateHashRequest\"S\n" +
+	"\x11StateHashResponse\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
+	"\x04hash\x18\x02 \x01(\fR\x04hash\x12\x14\n" +
+	"\x05build\x18\x03 \x01(\tR\x05build\"(\n" +
 	"\x12SaveContentRequest\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"-\n" +
 	"\x13SaveContentResponse\x12\x16\n" +
@@ -1837,14 +2070,19 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"last_index\x18\x03 \x01(\x04R\tlastIndex\x12\x12\n" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\"\x11\n" +
-	"\x0fProgressRequest\"\xdd\x01\n" +
+	"\x0fProgressRequest\"\xa6\x02\n" +
 	"\x10ProgressResponse\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x18\n" +
 	"\aproblem\x18\x02 \x01(\tR\aproblem\x12!\n" +
 	"\fsealing_keys\x18\x03 \x03(\tR\vsealingKeys\x12@\n" +
 	"\fcertificates\x18\x04 \x03(\v2\x1c.postern.sync.v1.CertificateR\fcertificates\x120\n" +
 	"\x14opens_sealed_records\x18\n" +
-	" \x01(\bR\x12opensSealedRecords2\x83\t\n" +
+	" \x01(\bR\x12opensSealedRecords\x12'\n" +
+	"\x0fmissing_content\x18\x05 \x01(\rR\x0emissingContent\x12\x1e\n" +
+	"\n" +
+	"divergence\x18\x06 \x01(\tR\n" +
+	"divergence2\xbd\n" +
+	"\n" +
 	"\x04Peer\x12U\n" +
 	"\bProgress\x12#.postern.cluster.v1.ProgressRequest\x1a$.postern.cluster.v1.ProgressResponse\x12X\n" +
 	"\tReadIndex\x12$.postern.cluster.v1.ReadIndexRequest\x1a%.postern.cluster.v1.ReadIndexResponse\x12e\n" +
@@ -1858,7 +2096,9 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x06Settle\x12!.postern.cluster.v1.SettleRequest\x1a\".postern.cluster.v1.SettleResponse\x12^\n" +
 	"\vRecordUsage\x12&.postern.cluster.v1.RecordUsageRequest\x1a'.postern.cluster.v1.RecordUsageResponse\x12`\n" +
 	"\vSaveContent\x12&.postern.cluster.v1.SaveContentRequest\x1a'.postern.cluster.v1.SaveContentResponse(\x01\x12`\n" +
-	"\vReadContent\x12&.postern.cluster.v1.ReadContentRequest\x1a'.postern.cluster.v1.ReadContentResponse0\x01BAZ?github.com/posternhq/postern/proto/postern/cluster/v1;clusterv1b\x06proto3"
+	"\vReadContent\x12&.postern.cluster.v1.ReadContentRequest\x1a'.postern.cluster.v1.ReadContentResponse0\x01\x12^\n" +
+	"\vHoldContent\x12&.postern.cluster.v1.HoldContentRequest\x1a'.postern.cluster.v1.HoldContentResponse\x12X\n" +
+	"\tStateHash\x12$.postern.cluster.v1.StateHashRequest\x1a%.postern.cluster.v1.StateHashResponseBAZ?github.com/posternhq/postern/proto/postern/cluster/v1;clusterv1b\x06proto3"
 
 var (
 	file_postern_cluster_v1_cluster_proto_rawDescOnce sync.Once
@@ -1872,89 +2112,97 @@ func file_postern_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 	return file_postern_cluster_v1_cluster_proto_rawDescData
 }
 
-var file_postern_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_postern_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_postern_cluster_v1_cluster_proto_goTypes = []any{
-	(*SaveContentRequest)(nil),   // 0: postern.cluster.v1.SaveContentRequest
-	(*SaveContentResponse)(nil),  // 1: postern.cluster.v1.SaveContentResponse
-	(*ReadContentRequest)(nil),   // 2: postern.cluster.v1.ReadContentRequest
-	(*ReadContentResponse)(nil),  // 3: postern.cluster.v1.ReadContentResponse
-	(*ForwardRequest)(nil),       // 4: postern.cluster.v1.ForwardRequest
-	(*ForwardedCall)(nil),        // 5: postern.cluster.v1.ForwardedCall
-	(*Header)(nil),               // 6: postern.cluster.v1.Header
-	(*ForwardResponse)(nil),      // 7: postern.cluster.v1.ForwardResponse
-	(*ForwardedAnswer)(nil),      // 8: postern.cluster.v1.ForwardedAnswer
-	(*SettleRequest)(nil),        // 9: postern.cluster.v1.SettleRequest
-	(*SettleResponse)(nil),       // 10: postern.cluster.v1.SettleResponse
-	(*ReadIndexRequest)(nil),     // 11: postern.cluster.v1.ReadIndexRequest
-	(*ReadIndexResponse)(nil),    // 12: postern.cluster.v1.ReadIndexResponse
-	(*ReportPlacesRequest)(nil),  // 13: postern.cluster.v1.ReportPlacesRequest
-	(*PlaceReport)(nil),          // 14: postern.cluster.v1.PlaceReport
-	(*ReportPlacesResponse)(nil), // 15: postern.cluster.v1.ReportPlacesResponse
-	(*RecordUsageRequest)(nil),   // 16: postern.cluster.v1.RecordUsageRequest
-	(*EdgeUsage)(nil),            // 17: postern.cluster.v1.EdgeUsage
-	(*RecordUsageResponse)(nil),  // 18: postern.cluster.v1.RecordUsageResponse
-	(*AskRequest)(nil),           // 19: postern.cluster.v1.AskRequest
-	(*AskResponse)(nil),          // 20: postern.cluster.v1.AskResponse
-	(*Reply)(nil),                // 21: postern.cluster.v1.Reply
-	(*JoinRequest)(nil),          // 22: postern.cluster.v1.JoinRequest
-	(*JoinResponse)(nil),         // 23: postern.cluster.v1.JoinResponse
-	(*IntroduceRequest)(nil),     // 24: postern.cluster.v1.IntroduceRequest
-	(*IntroduceResponse)(nil),    // 25: postern.cluster.v1.IntroduceResponse
-	(*IsMemberRequest)(nil),      // 26: postern.cluster.v1.IsMemberRequest
-	(*IsMemberResponse)(nil),     // 27: postern.cluster.v1.IsMemberResponse
-	(*WitnessRequest)(nil),       // 28: postern.cluster.v1.WitnessRequest
-	(*WitnessResponse)(nil),      // 29: postern.cluster.v1.WitnessResponse
-	(*ProgressRequest)(nil),      // 30: postern.cluster.v1.ProgressRequest
-	(*ProgressResponse)(nil),     // 31: postern.cluster.v1.ProgressResponse
-	(*v1.Rejection)(nil),         // 32: postern.sync.v1.Rejection
-	(*v11.Usage)(nil),            // 33: postern.edge.v1.Usage
-	(v1.Domain)(0),               // 34: postern.sync.v1.Domain
-	(*v1.Query)(nil),             // 35: postern.sync.v1.Query
-	(*v1.Answer)(nil),            // 36: postern.sync.v1.Answer
-	(*v1.Certificate)(nil),       // 37: postern.sync.v1.Certificate
+	(*HoldContentRequest)(nil),   // 0: postern.cluster.v1.HoldContentRequest
+	(*HoldContentResponse)(nil),  // 1: postern.cluster.v1.HoldContentResponse
+	(*StateHashRequest)(nil),     // 2: postern.cluster.v1.StateHashRequest
+	(*StateHashResponse)(nil),    // 3: postern.cluster.v1.StateHashResponse
+	(*SaveContentRequest)(nil),   // 4: postern.cluster.v1.SaveContentRequest
+	(*SaveContentResponse)(nil),  // 5: postern.cluster.v1.SaveContentResponse
+	(*ReadContentRequest)(nil),   // 6: postern.cluster.v1.ReadContentRequest
+	(*ReadContentResponse)(nil),  // 7: postern.cluster.v1.ReadContentResponse
+	(*ForwardRequest)(nil),       // 8: postern.cluster.v1.ForwardRequest
+	(*ForwardedCall)(nil),        // 9: postern.cluster.v1.ForwardedCall
+	(*Header)(nil),               // 10: postern.cluster.v1.Header
+	(*ForwardResponse)(nil),      // 11: postern.cluster.v1.ForwardResponse
+	(*ForwardedAnswer)(nil),      // 12: postern.cluster.v1.ForwardedAnswer
+	(*SettleRequest)(nil),        // 13: postern.cluster.v1.SettleRequest
+	(*SettleResponse)(nil),       // 14: postern.cluster.v1.SettleResponse
+	(*ReadIndexRequest)(nil),     // 15: postern.cluster.v1.ReadIndexRequest
+	(*ReadIndexResponse)(nil),    // 16: postern.cluster.v1.ReadIndexResponse
+	(*ReportPlacesRequest)(nil),  // 17: postern.cluster.v1.ReportPlacesRequest
+	(*PlaceReport)(nil),          // 18: postern.cluster.v1.PlaceReport
+	(*ReportPlacesResponse)(nil), // 19: postern.cluster.v1.ReportPlacesResponse
+	(*RecordUsageRequest)(nil),   // 20: postern.cluster.v1.RecordUsageRequest
+	(*EdgeUsage)(nil),            // 21: postern.cluster.v1.EdgeUsage
+	(*RecordUsageResponse)(nil),  // 22: postern.cluster.v1.RecordUsageResponse
+	(*AskRequest)(nil),           // 23: postern.cluster.v1.AskRequest
+	(*AskResponse)(nil),          // 24: postern.cluster.v1.AskResponse
+	(*Reply)(nil),                // 25: postern.cluster.v1.Reply
+	(*JoinRequest)(nil),          // 26: postern.cluster.v1.JoinRequest
+	(*JoinResponse)(nil),         // 27: postern.cluster.v1.JoinResponse
+	(*IntroduceRequest)(nil),     // 28: postern.cluster.v1.IntroduceRequest
+	(*IntroduceResponse)(nil),    // 29: postern.cluster.v1.IntroduceResponse
+	(*IsMemberRequest)(nil),      // 30: postern.cluster.v1.IsMemberRequest
+	(*IsMemberResponse)(nil),     // 31: postern.cluster.v1.IsMemberResponse
+	(*WitnessRequest)(nil),       // 32: postern.cluster.v1.WitnessRequest
+	(*WitnessResponse)(nil),      // 33: postern.cluster.v1.WitnessResponse
+	(*ProgressRequest)(nil),      // 34: postern.cluster.v1.ProgressRequest
+	(*ProgressResponse)(nil),     // 35: postern.cluster.v1.ProgressResponse
+	(*v1.Rejection)(nil),         // 36: postern.sync.v1.Rejection
+	(*v11.Usage)(nil),            // 37: postern.edge.v1.Usage
+	(v1.Domain)(0),               // 38: postern.sync.v1.Domain
+	(*v1.Query)(nil),             // 39: postern.sync.v1.Query
+	(*v1.Answer)(nil),            // 40: postern.sync.v1.Answer
+	(*v1.Certificate)(nil),       // 41: postern.sync.v1.Certificate
 }
 var file_postern_cluster_v1_cluster_proto_depIdxs = []int32{
-	5,  // 0: postern.cluster.v1.ForwardRequest.calls:type_name -> postern.cluster.v1.ForwardedCall
-	6,  // 1: postern.cluster.v1.ForwardedCall.metadata:type_name -> postern.cluster.v1.Header
-	8,  // 2: postern.cluster.v1.ForwardResponse.answers:type_name -> postern.cluster.v1.ForwardedAnswer
-	6,  // 3: postern.cluster.v1.ForwardedAnswer.metadata:type_name -> postern.cluster.v1.Header
-	14, // 4: postern.cluster.v1.ReportPlacesRequest.reports:type_name -> postern.cluster.v1.PlaceReport
-	32, // 5: postern.cluster.v1.PlaceReport.rejections:type_name -> postern.sync.v1.Rejection
-	17, // 6: postern.cluster.v1.RecordUsageRequest.reports:type_name -> postern.cluster.v1.EdgeUsage
-	33, // 7: postern.cluster.v1.EdgeUsage.usage:type_name -> postern.edge.v1.Usage
-	34, // 8: postern.cluster.v1.AskRequest.domain:type_name -> postern.sync.v1.Domain
-	35, // 9: postern.cluster.v1.AskRequest.query:type_name -> postern.sync.v1.Query
-	21, // 10: postern.cluster.v1.AskResponse.replies:type_name -> postern.cluster.v1.Reply
-	36, // 11: postern.cluster.v1.Reply.answer:type_name -> postern.sync.v1.Answer
-	37, // 12: postern.cluster.v1.ProgressResponse.certificates:type_name -> postern.sync.v1.Certificate
-	30, // 13: postern.cluster.v1.Peer.Progress:input_type -> postern.cluster.v1.ProgressRequest
-	11, // 14: postern.cluster.v1.Peer.ReadIndex:input_type -> postern.cluster.v1.ReadIndexRequest
-	13, // 15: postern.cluster.v1.Peer.ReportPlaces:input_type -> postern.cluster.v1.ReportPlacesRequest
-	19, // 16: postern.cluster.v1.Peer.Ask:input_type -> postern.cluster.v1.AskRequest
-	22, // 17: postern.cluster.v1.Peer.Join:input_type -> postern.cluster.v1.JoinRequest
-	24, // 18: postern.cluster.v1.Peer.Introduce:input_type -> postern.cluster.v1.IntroduceRequest
-	26, // 19: postern.cluster.v1.Peer.IsMember:input_type -> postern.cluster.v1.IsMemberRequest
-	28, // 20: postern.cluster.v1.Peer.Witness:input_type -> postern.cluster.v1.WitnessRequest
-	4,  // 21: postern.cluster.v1.Peer.Forward:input_type -> postern.cluster.v1.ForwardRequest
-	9,  // 22: postern.cluster.v1.Peer.Settle:input_type -> postern.cluster.v1.SettleRequest
-	16, // 23: postern.cluster.v1.Peer.RecordUsage:input_type -> postern.cluster.v1.RecordUsageRequest
-	0,  // 24: postern.cluster.v1.Peer.SaveContent:input_type -> postern.cluster.v1.SaveContentRequest
-	2,  // 25: postern.cluster.v1.Peer.ReadContent:input_type -> postern.cluster.v1.ReadContentRequest
-	31, // 26: postern.cluster.v1.Peer.Progress:output_type -> postern.cluster.v1.ProgressResponse
-	12, // 27: postern.cluster.v1.Peer.ReadIndex:output_type -> postern.cluster.v1.ReadIndexResponse
-	15, // 28: postern.cluster.v1.Peer.ReportPlaces:output_type -> postern.cluster.v1.ReportPlacesResponse
-	20, // 29: postern.cluster.v1.Peer.Ask:output_type -> postern.cluster.v1.AskResponse
-	23, // 30: postern.cluster.v1.Peer.Join:output_type -> postern.cluster.v1.JoinResponse
-	25, // 31: postern.cluster.v1.Peer.Introduce:output_type -> postern.cluster.v1.IntroduceResponse
-	27, // 32: postern.cluster.v1.Peer.IsMember:output_type -> postern.cluster.v1.IsMemberResponse
-	29, // 33: postern.cluster.v1.Peer.Witness:output_type -> postern.cluster.v1.WitnessResponse
-	7,  // 34: postern.cluster.v1.Peer.Forward:output_type -> postern.cluster.v1.ForwardResponse
-	10, // 35: postern.cluster.v1.Peer.Settle:output_type -> postern.cluster.v1.SettleResponse
-	18, // 36: postern.cluster.v1.Peer.RecordUsage:output_type -> postern.cluster.v1.RecordUsageResponse
-	1,  // 37: postern.cluster.v1.Peer.SaveContent:output_type -> postern.cluster.v1.SaveContentResponse
-	3,  // 38: postern.cluster.v1.Peer.ReadContent:output_type -> postern.cluster.v1.ReadContentResponse
-	26, // [26:39] is the sub-list for method output_type
-	13, // [13:26] is the sub-list for method input_type
+	9,  // 0: postern.cluster.v1.ForwardRequest.calls:type_name -> postern.cluster.v1.ForwardedCall
+	10, // 1: postern.cluster.v1.ForwardedCall.metadata:type_name -> postern.cluster.v1.Header
+	12, // 2: postern.cluster.v1.ForwardResponse.answers:type_name -> postern.cluster.v1.ForwardedAnswer
+	10, // 3: postern.cluster.v1.ForwardedAnswer.metadata:type_name -> postern.cluster.v1.Header
+	18, // 4: postern.cluster.v1.ReportPlacesRequest.reports:type_name -> postern.cluster.v1.PlaceReport
+	36, // 5: postern.cluster.v1.PlaceReport.rejections:type_name -> postern.sync.v1.Rejection
+	21, // 6: postern.cluster.v1.RecordUsageRequest.reports:type_name -> postern.cluster.v1.EdgeUsage
+	37, // 7: postern.cluster.v1.EdgeUsage.usage:type_name -> postern.edge.v1.Usage
+	38, // 8: postern.cluster.v1.AskRequest.domain:type_name -> postern.sync.v1.Domain
+	39, // 9: postern.cluster.v1.AskRequest.query:type_name -> postern.sync.v1.Query
+	25, // 10: postern.cluster.v1.AskResponse.replies:type_name -> postern.cluster.v1.Reply
+	40, // 11: postern.cluster.v1.Reply.answer:type_name -> postern.sync.v1.Answer
+	41, // 12: postern.cluster.v1.ProgressResponse.certificates:type_name -> postern.sync.v1.Certificate
+	34, // 13: postern.cluster.v1.Peer.Progress:input_type -> postern.cluster.v1.ProgressRequest
+	15, // 14: postern.cluster.v1.Peer.ReadIndex:input_type -> postern.cluster.v1.ReadIndexRequest
+	17, // 15: postern.cluster.v1.Peer.ReportPlaces:input_type -> postern.cluster.v1.ReportPlacesRequest
+	23, // 16: postern.cluster.v1.Peer.Ask:input_type -> postern.cluster.v1.AskRequest
+	26, // 17: postern.cluster.v1.Peer.Join:input_type -> postern.cluster.v1.JoinRequest
+	28, // 18: postern.cluster.v1.Peer.Introduce:input_type -> postern.cluster.v1.IntroduceRequest
+	30, // 19: postern.cluster.v1.Peer.IsMember:input_type -> postern.cluster.v1.IsMemberRequest
+	32, // 20: postern.cluster.v1.Peer.Witness:input_type -> postern.cluster.v1.WitnessRequest
+	8,  // 21: postern.cluster.v1.Peer.Forward:input_type -> postern.cluster.v1.ForwardRequest
+	13, // 22: postern.cluster.v1.Peer.Settle:input_type -> postern.cluster.v1.SettleRequest
+	20, // 23: postern.cluster.v1.Peer.RecordUsage:input_type -> postern.cluster.v1.RecordUsageRequest
+	4,  // 24: postern.cluster.v1.Peer.SaveContent:input_type -> postern.cluster.v1.SaveContentRequest
+	6,  // 25: postern.cluster.v1.Peer.ReadContent:input_type -> postern.cluster.v1.ReadContentRequest
+	0,  // 26: postern.cluster.v1.Peer.HoldContent:input_type -> postern.cluster.v1.HoldContentRequest
+	2,  // 27: postern.cluster.v1.Peer.StateHash:input_type -> postern.cluster.v1.StateHashRequest
+	35, // 28: postern.cluster.v1.Peer.Progress:output_type -> postern.cluster.v1.ProgressResponse
+	16, // 29: postern.cluster.v1.Peer.ReadIndex:output_type -> postern.cluster.v1.ReadIndexResponse
+	19, // 30: postern.cluster.v1.Peer.ReportPlaces:output_type -> postern.cluster.v1.ReportPlacesResponse
+	24, // 31: postern.cluster.v1.Peer.Ask:output_type -> postern.cluster.v1.AskResponse
+	27, // 32: postern.cluster.v1.Peer.Join:output_type -> postern.cluster.v1.JoinResponse
+	29, // 33: postern.cluster.v1.Peer.Introduce:output_type -> postern.cluster.v1.IntroduceResponse
+	31, // 34: postern.cluster.v1.Peer.IsMember:output_type -> postern.cluster.v1.IsMemberResponse
+	33, // 35: postern.cluster.v1.Peer.Witness:output_type -> postern.cluster.v1.WitnessResponse
+	11, // 36: postern.cluster.v1.Peer.Forward:output_type -> postern.cluster.v1.ForwardResponse
+	14, // 37: postern.cluster.v1.Peer.Settle:output_type -> postern.cluster.v1.SettleResponse
+	22, // 38: postern.cluster.v1.Peer.RecordUsage:output_type -> postern.cluster.v1.RecordUsageResponse
+	5,  // 39: postern.cluster.v1.Peer.SaveContent:output_type -> postern.cluster.v1.SaveContentResponse
+	7,  // 40: postern.cluster.v1.Peer.ReadContent:output_type -> postern.cluster.v1.ReadContentResponse
+	1,  // 41: postern.cluster.v1.Peer.HoldContent:output_type -> postern.cluster.v1.HoldContentResponse
+	3,  // 42: postern.cluster.v1.Peer.StateHash:output_type -> postern.cluster.v1.StateHashResponse
+	28, // [28:43] is the sub-list for method output_type
+	13, // [13:28] is the sub-list for method input_type
 	13, // [13:13] is the sub-list for extension type_name
 	13, // [13:13] is the sub-list for extension extendee
 	0,  // [0:13] is the sub-list for field type_name
@@ -1971,7 +2219,7 @@ func file_postern_cluster_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_cluster_v1_cluster_proto_rawDesc), len(file_postern_cluster_v1_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   32,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

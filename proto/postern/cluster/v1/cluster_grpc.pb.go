@@ -34,6 +34,8 @@ const (
 	Peer_RecordUsage_FullMethodName  = "/postern.cluster.v1.Peer/RecordUsage"
 	Peer_SaveContent_FullMethodName  = "/postern.cluster.v1.Peer/SaveContent"
 	Peer_ReadContent_FullMethodName  = "/postern.cluster.v1.Peer/ReadContent"
+	Peer_HoldContent_FullMethodName  = "/postern.cluster.v1.Peer/HoldContent"
+	Peer_StateHash_FullMethodName    = "/postern.cluster.v1.Peer/StateHash"
 )
 
 // PeerClient is the client API for Peer service.
@@ -75,6 +77,11 @@ type PeerClient interface {
 	SaveContent(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[SaveContentRequest, SaveContentResponse], error)
 	// ReadContent returns content from this node's disk, or fails with NOT_FOUND.
 	ReadContent(ctx context.Context, in *ReadContentRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReadContentResponse], error)
+	// HoldContent makes this node fetch the listed content that it lacks, and returns what it
+	// could not get. The leader calls it before it changes the membership.
+	HoldContent(ctx context.Context, in *HoldContentRequest, opts ...grpc.CallOption) (*HoldContentResponse, error)
+	// StateHash returns the hash of this node's newest state.
+	StateHash(ctx context.Context, in *StateHashRequest, opts ...grpc.CallOption) (*StateHashResponse, error)
 }
 
 type peerClient struct {
@@ -233,6 +240,26 @@ func (c *peerClient) ReadContent(ctx context.Context, in *ReadContentRequest, op
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Peer_ReadContentClient = grpc.ServerStreamingClient[ReadContentResponse]
 
+func (c *peerClient) HoldContent(ctx context.Context, in *HoldContentRequest, opts ...grpc.CallOption) (*HoldContentResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(HoldContentResponse)
+	err := c.cc.Invoke(ctx, Peer_HoldContent_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *peerClient) StateHash(ctx context.Context, in *StateHashRequest, opts ...grpc.CallOption) (*StateHashResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StateHashResponse)
+	err := c.cc.Invoke(ctx, Peer_StateHash_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // PeerServer is the server API for Peer service.
 // All implementations must embed UnimplementedPeerServer
 // for forward compatibility.
@@ -272,6 +299,11 @@ type PeerServer interface {
 	SaveContent(grpc.ClientStreamingServer[SaveContentRequest, SaveContentResponse]) error
 	// ReadContent returns content from this node's disk, or fails with NOT_FOUND.
 	ReadContent(*ReadContentRequest, grpc.ServerStreamingServer[ReadContentResponse]) error
+	// HoldContent makes this node fetch the listed content that it lacks, and returns what it
+	// could not get. The leader calls it before it changes the membership.
+	HoldContent(context.Context, *HoldContentRequest) (*HoldContentResponse, error)
+	// StateHash returns the hash of this node's newest state.
+	StateHash(context.Context, *StateHashRequest) (*StateHashResponse, error)
 	mustEmbedUnimplementedPeerServer()
 }
 
@@ -320,6 +352,12 @@ func (UnimplementedPeerServer) SaveContent(grpc.ClientStreamingServer[SaveConten
 }
 func (UnimplementedPeerServer) ReadContent(*ReadContentRequest, grpc.ServerStreamingServer[ReadContentResponse]) error {
 	return status.Error(codes.Unimplemented, "method ReadContent not implemented")
+}
+func (UnimplementedPeerServer) HoldContent(context.Context, *HoldContentRequest) (*HoldContentResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method HoldContent not implemented")
+}
+func (UnimplementedPeerServer) StateHash(context.Context, *StateHashRequest) (*StateHashResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method StateHash not implemented")
 }
 func (UnimplementedPeerServer) mustEmbedUnimplementedPeerServer() {}
 func (UnimplementedPeerServer) testEmbeddedByValue()              {}
@@ -536,6 +574,42 @@ func _Peer_ReadContent_Handler(srv interface{}, stream grpc.ServerStream) error 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Peer_ReadContentServer = grpc.ServerStreamingServer[ReadContentResponse]
 
+func _Peer_HoldContent_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(HoldContentRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).HoldContent(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_HoldContent_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).HoldContent(ctx, req.(*HoldContentRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Peer_StateHash_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StateHashRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).StateHash(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_StateHash_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).StateHash(ctx, req.(*StateHashRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Peer_ServiceDesc is the grpc.ServiceDesc for Peer service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -578,6 +652,14 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RecordUsage",
 			Handler:    _Peer_RecordUsage_Handler,
+		},
+		{
+			MethodName: "HoldContent",
+			Handler:    _Peer_HoldContent_Handler,
+		},
+		{
+			MethodName: "StateHash",
+			Handler:    _Peer_StateHash_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{
