@@ -1,16 +1,19 @@
 package cluster
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/fnv"
 	"io/fs"
 	"os"
+	"slices"
 	"time"
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/lockfile"
@@ -32,21 +35,21 @@ func openBolt(path string, disk *fault.Set) (LogStore, error) {
 			FreelistType:   bbolt.FreelistMapType,
 		},
 	})
-	if errors.Is(err, bbolt.ErrTimeout) {
+	if errors.Is(err, bolterrors.ErrTimeout) {
 		err = lockfile.ErrLocked
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
 	if disk != nil {
-		return faultyLog{store, disk}, nil
+		return faultyLog{sealedValues{store}, disk}, nil
 	}
-	return store, nil
+	return sealedValues{store}, nil
 }
 
-// checkBolt finds damage that would crash the process: bbolt maps the file into
-// memory, and follows references between its pages without checking them. It reads
-// the tree, not the values.
+// checkBolt finds damage that would crash the process or silently hide data. bbolt maps the file
+// into memory, follows references between its pages without checking them, and panics at keys that
+// are out of order. checkBolt reads the tree, the keys, and the term and vote, but no log entries.
 func checkBolt(path string) error {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -77,7 +80,7 @@ func readBolt(path string) error {
 		return fmt.Errorf("%w: the file has %d bytes, but had %d", ErrDamaged, info.Size(), need)
 	}
 	b.seen = make([]bool, b.pages)
-	if err := b.tree(b.root); err != nil {
+	if err := b.tree(b.root, keyRange{}); err != nil {
 		return fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	return nil
@@ -110,6 +113,7 @@ var native = binary.NativeEndian
 // readMeta reads the newer of the two pages that describe the file.
 func (b *boltFile) readMeta() error {
 	newest, found := uint64(0), false
+	var invalid []byte
 	size := int64(os.Getpagesize())
 	for i := range 2 {
 		page := make([]byte, boltHeader+boltMeta)
@@ -117,9 +121,8 @@ func (b *boltFile) readMeta() error {
 			return fmt.Errorf("read page %d: %w", i, err)
 		}
 		m := page[boltHeader:]
-		sum := fnv.New64a()
-		_, _ = sum.Write(m[:56])
-		if native.Uint32(m) != boltMagic || native.Uint32(m[4:]) != boltVersion || native.Uint64(m[56:]) != sum.Sum64() {
+		if !validMeta(m) {
+			invalid = m
 			continue
 		}
 		size = int64(native.Uint32(m[8:]))
@@ -134,14 +137,45 @@ func (b *boltFile) readMeta() error {
 	if !found {
 		return errors.New("it is not a database of bbolt, or its first pages are damaged")
 	}
+	if invalid != nil && !olderMeta(invalid, newest) {
+		// bbolt would use the other page, and so undo the last write, which may be acknowledged.
+		return errors.New("the page that describes its last write is damaged")
+	}
 	if b.pages > 1<<40/uint64(b.pageSize) {
 		return fmt.Errorf("%d pages", b.pages)
 	}
 	return nil
 }
 
-// tree checks a page and those below it.
-func (b *boltFile) tree(id uint64) error {
+func validMeta(m []byte) bool {
+	sum := fnv.New64a()
+	_, _ = sum.Write(m[:56]) // Writing to a hash cannot fail.
+	return native.Uint32(m) == boltMagic && native.Uint32(m[4:]) == boltVersion && native.Uint64(m[56:]) == sum.Sum64()
+}
+
+// olderMeta reports whether a damaged meta page describes the transaction before the given one.
+func olderMeta(m []byte, txn uint64) bool {
+	// The damage may be in the transaction number itself.
+	next := bytes.Clone(m)
+	native.PutUint64(next[48:], txn+1)
+	return native.Uint64(m[48:]) == txn-1 && !validMeta(next)
+}
+
+// The buckets of raft-boltdb.
+const (
+	entriesBucket = "logs"
+	valuesBucket  = "conf"
+)
+
+// keyRange is the part of a bucket that a page covers: from low up to, but excluding, high. A nil
+// bound is open. The bucket is empty for the root of the file.
+type keyRange struct {
+	bucket    string
+	low, high []byte
+}
+
+// tree checks a page and the pages below it.
+func (b *boltFile) tree(id uint64, within keyRange) error {
 	if id < 2 || id >= b.pages {
 		return fmt.Errorf("a reference to page %d of %d", id, b.pages)
 	}
@@ -169,62 +203,132 @@ func (b *boltFile) tree(id uint64) error {
 			return fmt.Errorf("read page %d: %w", id, err)
 		}
 	}
-	return b.elements(id, page, size, func(from, n int64) ([]byte, error) {
+	return b.elements(id, page, size, within, func(from, n int64) ([]byte, error) {
+		if from+n <= int64(len(page)) {
+			return page[from : from+n], nil
+		}
 		value := make([]byte, n)
 		_, err := b.f.ReadAt(value, at+from)
 		return value, err
 	})
 }
 
+// readFunc reads n bytes at an offset in a page.
+type readFunc func(from, n int64) ([]byte, error)
+
+// element is an entry in the table of a page.
+type element struct {
+	key    []byte
+	child  uint64 // The page that an element of a branch refers to.
+	flags  uint32
+	value  int64 // The offset of the value in the page.
+	length int64
+}
+
+// readElements reads the table of a page, and checks that the keys ascend within their range.
+func readElements(page []byte, size int64, within keyRange, read readFunc) ([]element, error) {
+	all := make([]element, native.Uint16(page[10:]))
+	// bbolt writes keys and values without gaps, right after the table. So a changed count,
+	// which would drop the last entries of the log, shows in their positions.
+	next := boltHeader + int64(len(all))*boltElement
+	for i := range all {
+		at := boltHeader + int64(i)*boltElement
+		raw := page[at:]
+		e := &all[i]
+		if native.Uint16(page[8:]) == boltBranch {
+			e.child = native.Uint64(raw[8:])
+		} else {
+			e.flags = native.Uint32(raw)
+			e.length = int64(native.Uint32(raw[12:]))
+			raw = raw[4:]
+		}
+		keyLength := int64(native.Uint32(raw[4:]))
+		e.value = next + keyLength
+		if at+int64(native.Uint32(raw)) != next || keyLength == 0 || e.value+e.length > size {
+			return nil, errors.New("an element is out of place")
+		}
+		var err error
+		if e.key, err = read(next, keyLength); err != nil {
+			return nil, err
+		}
+		ascends := i == 0 || bytes.Compare(all[i-1].key, e.key) < 0
+		if !ascends || bytes.Compare(e.key, within.low) < 0 || within.high != nil && bytes.Compare(e.key, within.high) >= 0 {
+			return nil, errors.New("the keys are out of order")
+		}
+		next = e.value + e.length
+	}
+	// Only the root of a bucket can be empty, and then nothing follows its header.
+	if len(all) == 0 && slices.ContainsFunc(page[boltHeader:], func(b byte) bool { return b != 0 }) {
+		return nil, errors.New("its elements are not counted")
+	}
+	return all, nil
+}
+
 // elements checks the elements of a page of the given size, whose beginning is in
 // memory. Pages inside a value have the id of the page around them.
-func (b *boltFile) elements(id uint64, page []byte, size int64, read func(from, n int64) ([]byte, error)) error {
-	flags, count := native.Uint16(page[8:]), int64(native.Uint16(page[10:]))
-	if flags != boltBranch && flags != boltLeaf || flags == boltBranch && count == 0 {
+func (b *boltFile) elements(id uint64, page []byte, size int64, within keyRange, read readFunc) error {
+	flags := native.Uint16(page[8:])
+	if flags != boltBranch && flags != boltLeaf || flags == boltBranch && native.Uint16(page[10:]) == 0 {
 		return fmt.Errorf("page %d is of no known kind", id)
 	}
-	for i := range count {
-		from := boltHeader + i*boltElement
-		e := page[from:]
-		if flags == boltBranch {
-			if from+int64(native.Uint32(e))+int64(native.Uint32(e[4:])) > size {
-				return fmt.Errorf("page %d has a key outside", id)
+	all, err := readElements(page, size, within, read)
+	if err != nil {
+		return fmt.Errorf("page %d: %w", id, err)
+	}
+	for i, e := range all {
+		if flags == boltLeaf {
+			err = b.leaf(id, e, within.bucket, read)
+		} else {
+			below := keyRange{bucket: within.bucket, low: e.key, high: within.high}
+			if i+1 < len(all) {
+				below.high = all[i+1].key
 			}
-			if err := b.tree(native.Uint64(e[8:])); err != nil {
-				return err
-			}
-			continue
+			err = b.tree(e.child, below)
 		}
-		from += int64(native.Uint32(e[4:])) + int64(native.Uint32(e[8:]))
-		length := int64(native.Uint32(e[12:]))
-		if from+length > size {
-			return fmt.Errorf("page %d has a value outside", id)
-		}
-		if native.Uint32(e) != boltBucket {
-			continue
-		}
-		if length < boltBucketBytes {
-			return fmt.Errorf("page %d has a damaged bucket", id)
-		}
-		value, err := read(from, length)
 		if err != nil {
-			return fmt.Errorf("read page %d: %w", id, err)
-		}
-		if err := b.bucket(id, value); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// leaf checks an element of a leaf page.
+func (b *boltFile) leaf(id uint64, e element, bucket string, read readFunc) error {
+	// The root contains only buckets, and those contain none.
+	if (e.flags&boltBucket != 0) != (bucket == "") {
+		return fmt.Errorf("page %d has an element of the wrong kind", id)
+	}
+	if bucket == entriesBucket {
+		if len(e.key) != 8 {
+			return fmt.Errorf("page %d has a key that is no index", id)
+		}
+		return nil
+	}
+	value, err := read(e.value, e.length)
+	if err != nil {
+		return fmt.Errorf("read page %d: %w", id, err)
+	}
+	if bucket == valuesBucket {
+		_, err := unsealValue(e.key, value)
+		return err
+	}
+	return b.bucket(id, string(e.key), value)
+}
+
 // bucket checks a bucket, whose only page may be in the value itself.
-func (b *boltFile) bucket(id uint64, value []byte) error {
+func (b *boltFile) bucket(id uint64, name string, value []byte) error {
+	// If a name has changed, raft-boltdb would create an empty bucket in its place.
+	if name != entriesBucket && name != valuesBucket || len(value) < boltBucketBytes {
+		return fmt.Errorf("page %d has a damaged bucket", id)
+	}
+	within := keyRange{bucket: name}
 	if root := native.Uint64(value); root != 0 {
-		return b.tree(root)
+		return b.tree(root, within)
 	}
 	page := value[boltBucketBytes:]
 	if len(page) < boltHeader || boltHeader+boltElement*int(native.Uint16(page[10:])) > len(page) {
 		return fmt.Errorf("page %d has a damaged bucket", id)
 	}
-	return b.elements(id, page, int64(len(page)), func(from, n int64) ([]byte, error) { return page[from : from+n], nil })
+	read := func(from, n int64) ([]byte, error) { return page[from : from+n], nil }
+	return b.elements(id, page, int64(len(page)), within, read)
 }

@@ -1,0 +1,72 @@
+package cluster
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"slices"
+)
+
+// sealedValues adds a checksum to the term and the vote in a stable store. A node that misread
+// either could vote twice in one term.
+//
+// The checksum follows the value, so both are written atomically, and an older version can still
+// use the file: raft-boltdb reads only the first eight bytes of a number, and a candidate with a
+// suffix matches no node, which at worst denies a repeated vote. Values without a checksum are accepted.
+type sealedValues struct{ LogStore }
+
+// valueMark separates a value from its checksum.
+const valueMark = "\x00crc"
+
+func sealValue(key, value []byte) []byte {
+	sum := crc32.Checksum(slices.Concat(key, value), castagnoli)
+	return binary.BigEndian.AppendUint32(slices.Concat(value, []byte(valueMark)), sum)
+}
+
+func unsealValue(key, stored []byte) ([]byte, error) {
+	value := stored
+	end := len(stored) - len(valueMark) - crc32.Size
+	marked := end >= 0 && bytes.HasPrefix(stored[end:], []byte(valueMark))
+	if marked {
+		value = stored[:end]
+	}
+	number := string(key) == currentTerm || string(key) == lastVoteTerm
+	if marked && !bytes.Equal(sealValue(key, value), stored) || number && len(value) != 8 {
+		return nil, fmt.Errorf("the value of %q has changed since it was written", key)
+	}
+	return value, nil
+}
+
+// Set implements raft.StableStore.
+func (s sealedValues) Set(key, value []byte) error { return s.LogStore.Set(key, sealValue(key, value)) }
+
+// Get implements raft.StableStore.
+func (s sealedValues) Get(key []byte) ([]byte, error) {
+	stored, err := s.LogStore.Get(key)
+	if err != nil {
+		return nil, err // Raft compares the text of this error.
+	}
+	value, err := unsealValue(key, stored)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return value, nil
+}
+
+// SetUint64 implements raft.StableStore.
+func (s sealedValues) SetUint64(key []byte, value uint64) error {
+	return s.Set(key, binary.BigEndian.AppendUint64(nil, value))
+}
+
+// GetUint64 implements raft.StableStore.
+func (s sealedValues) GetUint64(key []byte) (uint64, error) {
+	value, err := s.Get(key)
+	if err != nil {
+		return 0, err
+	}
+	if len(value) != 8 {
+		return 0, fmt.Errorf("%w: the value of %q is not a number", ErrDamaged, key)
+	}
+	return binary.BigEndian.Uint64(value), nil
+}
