@@ -7,7 +7,7 @@ import (
 // principalMasks finds the rules that apply to an authenticated caller.
 type principalMasks struct {
 	everyone uint64 // rules without a principal test
-	excepts  uint64 // rules with NotPrincipal, tested one by one
+	excepts  uint64 // rules with NotPrincipal or {"Federated": "*"}, tested one by one
 	// named are the rules with a Principal element. If there is only one, sole is
 	// its set; otherwise exact, roles and accounts hold the names of all, as in
 	// principalSet.
@@ -26,7 +26,7 @@ func newPrincipalMasks(rules []rule) *principalMasks {
 		switch {
 		case ru.principals == nil || ru.principals.anyone && !ru.notPerson:
 			m.everyone |= bit
-		case ru.notPerson:
+		case ru.notPerson || ru.principals.anyFederated:
 			m.excepts |= bit
 		default:
 			m.named |= bit
@@ -79,8 +79,11 @@ func (m *principalMasks) find(p *Principal, rules []rule) (speaking, delegated u
 	}
 	for rest := m.excepts; rest != 0; rest &= rest - 1 {
 		i := bits.TrailingZeros64(rest)
-		if rules[i].speaksFor(p) != grantNone {
+		switch rules[i].speaksFor(p) {
+		case grantDirect:
 			direct |= 1 << i
+		case grantDelegate:
+			delegated |= 1 << i
 		}
 	}
 	return direct | delegated, delegated

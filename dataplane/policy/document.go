@@ -9,6 +9,7 @@ type Document struct {
 	id         *entry
 	statements []statement
 	single     bool // Statement was an object, not a list
+	trust      bool // The statements have no Resource, and apply to the role that has the policy.
 }
 
 // entry is a string of a document with its position.
@@ -79,6 +80,9 @@ const (
 func (d *Document) variables() bool {
 	return d.version != nil && d.version.text == version2012
 }
+
+// IsTrust reports whether the document is the trust policy of a role.
+func (d *Document) IsTrust() bool { return d.trust }
 
 // Statements returns the number of statements.
 func (d *Document) Statements() int { return len(d.statements) }

@@ -283,13 +283,13 @@ func principalText(s *statement, g grant, p *Principal) string {
 	case g == grantNone:
 		if len(entries) == 0 {
 			want = "nobody"
-		} else if set.exact.size()+set.accounts.size() == 0 {
+		} else if !set.namesIdentities() && (p == nil || !p.external()) {
 			want += ", which never calls an API"
 		}
 		return who + "; the policy requires " + want
 	case g == grantDelegate:
 		return who + "; the policy names its account " + plain(p.Account) + ", so the caller's own policies must also allow the call"
-	case set.namesSelf(p):
+	case set.namesSelf(p) || p.external():
 		return who + "; the policy names it"
 	}
 	return who + "; the policy names its role " + plain(p.RoleARN)
@@ -300,6 +300,8 @@ func (s *principalSet) unlisted(p *Principal) string {
 	switch {
 	case p == nil:
 		return "NotPrincipal never exempts anonymous callers"
+	case p.external():
+		return "NotPrincipal does not list it"
 	case !s.accounts.has(p.Account):
 		return "NotPrincipal does not list its account " + plain(p.Account)
 	case p.Type == TypeAssumedRole && !s.namesRole(p):

@@ -196,10 +196,10 @@ func newCabinet(rules []rule) *cabinet {
 // values.
 func (c *condition) filable() bool { return c.exactStrings() && !c.op.negated && !c.op.ifExists }
 
-// names yields the names in a Principal element; none for NotPrincipal or "*".
+// names yields the names in a Principal element; none for NotPrincipal or a wildcard.
 func (ru *rule) names() func(yield func(string) bool) {
 	return func(yield func(string) bool) {
-		if ru.principals == nil || ru.notPerson || ru.principals.anyone {
+		if ru.principals == nil || ru.notPerson || ru.principals.anyone || ru.principals.anyFederated {
 			return
 		}
 		for _, set := range [...]*stringSet{&ru.principals.exact, &ru.principals.roles, &ru.principals.accounts} {

@@ -30,6 +30,22 @@ func ParseTrust(doc []byte) (*Document, error) {
 	return d, nil
 }
 
+// ParseGeneral parses a policy of any kind for analysis. It accepts everything that Parse and
+// ParseTrust accept. It also accepts what the reference policies of IAM Access Analyzer use:
+// {"Federated": "*"}, and NotAction and NotPrincipal in a trust policy. A document is a trust
+// policy if its statements have a Principal, no Resource, and no action of another service than STS.
+func ParseGeneral(doc []byte) (*Document, error) {
+	d, err := parseAs(doc, parser{general: true})
+	if err == nil {
+		return d, nil
+	}
+	d, trustErr := parseAs(doc, parser{general: true, trust: true})
+	if trustErr != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
 // ParseAnswer parses the policy that an authorizer's function answers. Unlike one that is
 // stored, it may have an empty list of actions or resources, which matches nothing: such is
 // the answer about a caller that may call nothing.
@@ -49,7 +65,7 @@ func parseAs(text []byte, p parser) (*Document, *Error) {
 	if err != nil {
 		return nil, err
 	}
-	p.src, p.doc = src, &Document{src: src}
+	p.src, p.doc = src, &Document{src: src, trust: p.trust}
 	if err := p.document(root); err != nil {
 		return nil, err
 	}
@@ -57,10 +73,11 @@ func parseAs(text []byte, p parser) (*Document, *Error) {
 }
 
 type parser struct {
-	src    *source
-	doc    *Document
-	trust  bool // the document is a trust policy
-	answer bool // an authorizer's function has answered it
+	src     *source
+	doc     *Document
+	trust   bool // the document is a trust policy
+	answer  bool // an authorizer's function has answered it
+	general bool // The document is only analysed, so the rules for saving it do not apply.
 }
 
 func (p *parser) document(root node) *Error {
@@ -190,9 +207,9 @@ func (p *parser) trusting(s *statement, effect bool) *Error {
 		return p.src.errorf(s.path, s.offset, missingEffect)
 	case s.resource != nil:
 		return p.src.errorf(s.path+"."+s.resource.name, s.resource.offset, "a trust policy applies to its role; leave %s out", s.resource.name)
-	case s.principal == nil || s.principal.negated:
+	case s.principal == nil || s.principal.negated && !p.general:
 		return p.src.errorf(s.path, s.offset, `Principal is missing; write "Principal": {"AWS": "111122223333"} to trust an account`)
-	case s.action == nil || s.action.negated:
+	case s.action == nil || s.action.negated && !p.general:
 		return p.src.errorf(s.path, s.offset, `Action is missing; write "Action": "sts:AssumeRole"`)
 	}
 	for _, t := range s.principal.byType {
@@ -203,7 +220,7 @@ func (p *parser) trusting(s *statement, effect bool) *Error {
 		}
 	}
 	for i, e := range s.action.values {
-		if !strings.HasPrefix(strings.ToLower(e.text), "sts:") {
+		if !strings.HasPrefix(strings.ToLower(e.text), "sts:") && !(p.general && e.text == "*") {
 			return p.src.errorf(indexed(s.path+"."+s.action.name, s.action.values, i), e.offset, "%q: a trust policy can contain only STS actions", e.text)
 		}
 	}

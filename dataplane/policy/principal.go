@@ -14,14 +14,37 @@ const (
 	TypeUser          PrincipalType = "User"
 	TypeFederatedUser PrincipalType = "FederatedUser"
 	TypeAssumedRole   PrincipalType = "AssumedRole"
+
+	// TypeService is an AWS service, and TypeFederated is an identity provider. These callers are
+	// external: they belong to no account, have no ARN and never call an API, but trust policies
+	// and the resource policies of other services name them.
+	TypeService   PrincipalType = "Service"
+	TypeFederated PrincipalType = "Federated"
 )
+
+// external reports whether the caller is a service or an identity provider.
+func (p *Principal) external() bool { return p.Type == TypeService || p.Type == TypeFederated }
+
+// externalName returns the string that stands for an external caller in place of an ARN.
+func externalName(t PrincipalType, name string) string { return string(t) + ":" + name }
+
+// parseExternal is the inverse of externalName. It returns nil for any other string.
+func parseExternal(s string) *Principal {
+	kind, name, _ := strings.Cut(s, ":")
+	p := &Principal{Type: PrincipalType(kind), ARN: s}
+	if !p.external() || name == "" || strings.ContainsAny(name, "*?") {
+		return nil
+	}
+	return p
+}
 
 // Principal is an authenticated caller. A nil *Principal is an anonymous one.
 // Evaluation only reads it, so requests may share it.
 type Principal struct {
 	Type PrincipalType
 	// ARN is the caller's own ARN: that of the user, the role session, the
-	// federated user session, or the account root.
+	// federated user session, or the account root. For an external caller it is the type and
+	// the name, as in "Service:lambda.amazonaws.com".
 	ARN string
 	// Account is the caller's account id.
 	Account string
@@ -43,8 +66,12 @@ type Principal struct {
 }
 
 // ParsePrincipal returns the Principal for the ARN of a user, role, role session,
-// federated user or account root, with all fields that follow from the ARN.
+// federated user or account root, with all fields that follow from the ARN. It also accepts
+// "Service:NAME" and "Federated:NAME", where NAME is written as in a Principal element.
 func ParsePrincipal(arn string) (*Principal, error) {
+	if p := parseExternal(arn); p != nil {
+		return p, nil
+	}
 	id, problem := parseIdentity(arn)
 	if problem != "" {
 		return nil, fmt.Errorf("principal %q: %s", arn, problem)
@@ -156,9 +183,12 @@ func uniqueID(s string) bool {
 
 // principalSet is a compiled Principal or NotPrincipal element.
 type principalSet struct {
-	anyone   bool
-	accounts stringSet
-	// exact holds ARNs as written: users, roles, sessions, federated users.
+	anyone bool
+	// anyFederated is true if the element names every identity provider.
+	anyFederated bool
+	accounts     stringSet
+	// exact holds the ARNs of users, roles, sessions and federated users as written, and the
+	// names of external callers.
 	exact    stringSet
 	sessions bool // exact includes role sessions
 	// roles holds the ARN of each role without its path, for sessions with
@@ -199,7 +229,7 @@ func (s *principalSet) match(p *Principal) grant {
 		return grantDirect
 	case p == nil:
 		return grantNone
-	case s.namesSelf(p) || s.namesRole(p):
+	case s.namesSelf(p) || s.namesRole(p) || s.anyFederated && p.Type == TypeFederated:
 		return grantDirect
 	case s.accounts.has(p.Account):
 		return grantDelegate
@@ -211,6 +241,16 @@ func (s *principalSet) match(p *Principal) grant {
 // it skips the lookup if the set names no sessions, as most policies name roles.
 func (s *principalSet) namesSelf(p *Principal) bool {
 	return (s.sessions || !p.isSession()) && s.exact.has(p.ARN)
+}
+
+// namesIdentities reports whether the set names an account or an identity in an account.
+func (s *principalSet) namesIdentities() bool {
+	for name := range s.exact.all() {
+		if parseExternal(name) == nil {
+			return true
+		}
+	}
+	return s.accounts.size() > 0
 }
 
 // isSession reports whether the caller is a session of a role, not the role itself.
@@ -233,6 +273,8 @@ func (s *principalSet) exempts(p *Principal) bool {
 	switch {
 	case s.anyone:
 		return true
+	case p != nil && p.external():
+		return s.match(p) != grantNone
 	case p == nil || !s.accounts.has(p.Account):
 		return false
 	case p.Type == TypeAccount:
@@ -275,10 +317,15 @@ func (p *parser) principals(path string, m *member) (*principals, *Error) {
 				}
 				out.compiled.add(v.text, id)
 			}
-		case "Service", "Federated": // never callers of execute-api, so there is nothing to match
+		case "Service", "Federated":
 			for j, v := range values {
-				if v.text == "" || strings.ContainsAny(v.text, "*?") {
+				switch {
+				case p.general && tm.name == "Federated" && v.text == "*":
+					out.compiled.anyFederated = true
+				case v.text == "" || strings.ContainsAny(v.text, "*?"):
 					return nil, p.src.errorf(indexed(at, values, j), v.offset, "%q: a %s principal must be a name without wildcards", v.text, tm.name)
+				default:
+					out.compiled.exact.add(externalName(PrincipalType(tm.name), v.text))
 				}
 			}
 		case "CanonicalUser":

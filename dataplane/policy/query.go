@@ -15,11 +15,13 @@ import (
 //	 "resource": "arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/GET/pets",
 //	 "context": {"aws:SourceVpce": "vpce-01d622316a7df47f9"}}
 type Query struct {
-	// Principal is the ARN of the caller; empty means an anonymous caller.
+	// Principal is the ARN of the caller; empty means an anonymous caller. A service or an
+	// identity provider is written as Service:NAME or Federated:NAME.
 	Principal string `json:"principal,omitempty"`
 	// Action is service:Name; empty means execute-api:Invoke.
 	Action string `json:"action,omitempty"`
-	// Resource is the ARN of the requested resource.
+	// Resource is the ARN of the requested resource, or "*" for an action that has no resource,
+	// such as ec2:DescribeVpcs.
 	Resource string `json:"resource"`
 	// Account owns the resource; it matters only if Resource does not name one.
 	Account string `json:"account,omitempty"`
@@ -131,10 +133,12 @@ func isInvoke(action string) bool {
 func (q *Query) Request() (*Request, error) {
 	r := &Request{Action: q.Action}
 	r.Action = cmp.Or(r.Action, DefaultAction)
-	if !r.SetResource(q.Resource) {
+	if q.Resource == "*" {
+		r.Resource = []byte(q.Resource)
+	} else if !r.SetResource(q.Resource) {
 		return nil, fmt.Errorf("resource %q: not an ARN; write arn:aws:execute-api:region:account:api/stage/METHOD/path", q.Resource)
 	}
-	if parts, _ := splitARN(q.Resource); parts[accountPart] == "" && q.Account != "" {
+	if parts, n := splitARN(q.Resource); n == arnParts && parts[accountPart] == "" && q.Account != "" {
 		parts[accountPart] = q.Account
 		r.Resource = []byte(strings.Join(parts[:], ":"))
 	}

@@ -145,11 +145,11 @@ func (r *Request) setContext(lower string, k Key, known bool, values []string) {
 }
 
 // SetPrincipal makes p the caller and sets the condition keys that follow from
-// it. For a nil p, the anonymous caller, all of them are absent.
+// it. For the anonymous caller, a nil p, and for external callers, all of them are absent.
 func (r *Request) SetPrincipal(p *Principal) {
 	r.Principal = p
 	var arn, account, org, kind, id, name string
-	if p != nil {
+	if p != nil && !p.external() {
 		arn, account, org, kind, id, name = p.ARN, p.Account, p.OrgID, string(p.Type), p.UserID, p.UserName
 		if p.RoleARN != "" {
 			arn = p.RoleARN // for a session, the key holds the role

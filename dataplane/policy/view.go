@@ -23,14 +23,17 @@ type StatementView struct {
 }
 
 // PrincipalView is a Principal or NotPrincipal element, with its entries
-// grouped by how they name a caller. Services, federated providers, and deleted
-// users and roles are left out, since they never call an API.
+// grouped by how they name a caller. Deleted users and roles are left out, since they match nobody.
 type PrincipalView struct {
 	Negated  bool
 	Anyone   bool
 	Accounts []string // ids of whole accounts
 	Exact    []string // ARNs of users, roles, sessions and federated users
 	Roles    []string // ARNs of the roles in Exact, without their paths
+	// External lists services and identity providers in the form that ParsePrincipal accepts.
+	External []string
+	// AnyFederated is true if the element contains {"Federated": "*"}.
+	AnyFederated bool
 }
 
 // ElementView is an Action, NotAction, Resource or NotResource.
@@ -64,11 +67,18 @@ func (d *Document) View(i int) StatementView {
 	}
 	if p := s.principal; p != nil {
 		v.Principal = &PrincipalView{
-			Negated:  p.negated,
-			Anyone:   p.compiled.anyone,
-			Accounts: slices.Sorted(p.compiled.accounts.all()),
-			Exact:    slices.Sorted(p.compiled.exact.all()),
-			Roles:    slices.Sorted(p.compiled.roles.all()),
+			Negated:      p.negated,
+			Anyone:       p.compiled.anyone,
+			Accounts:     slices.Sorted(p.compiled.accounts.all()),
+			AnyFederated: p.compiled.anyFederated,
+			Roles:        slices.Sorted(p.compiled.roles.all()),
+		}
+		for _, name := range slices.Sorted(p.compiled.exact.all()) {
+			if parseExternal(name) != nil {
+				v.Principal.External = append(v.Principal.External, name)
+			} else {
+				v.Principal.Exact = append(v.Principal.Exact, name)
+			}
 		}
 	}
 	for i := range s.conditions {

@@ -34,7 +34,7 @@ func TestView(t *testing.T) {
 	date.Name = "aws:CurrentTime"
 	want := policy.StatementView{Sid: "One", Effect: policy.ExplicitDeny,
 		Principal: &policy.PrincipalView{Negated: true, Accounts: []string{"111122223333", "9"},
-			Exact: []string{"arn:aws:iam::9:role/x/dev"}, Roles: []string{"arn:aws:iam::9:role/dev"}},
+			Exact: []string{"arn:aws:iam::9:role/x/dev"}, Roles: []string{"arn:aws:iam::9:role/dev"}, External: []string{"Service:s.amazonaws.com"}},
 		Action:     policy.ElementView{Negated: true, Values: []string{"execute-api:Invoke"}},
 		Resource:   policy.ElementView{Values: []string{"execute-api:/a"}},
 		Conditions: []policy.ConditionView{like, address, date, condition("NumericEquals", "x", "1.50", "one"), condition("Bool", "x", "TRUE", "maybe"), condition("BinaryEquals", "x", "eA==", "!")}}

@@ -16,6 +16,8 @@ type caller struct {
 	name    string // the part after the account in the ARN
 	root    string // ARN of the account itself
 	role    string // ARN of a session's role, without its path
+	// external is "Service" or "Federated" for a caller outside IAM. Its name is in name.
+	external string
 }
 
 var callerARN = lazily(`^arn:([^:]+):(?:iam|sts)::([0-9]+):(root|user/.+|role/.+|assumed-role/[^/]+/.+|federated-user/.+)$`)
@@ -23,6 +25,9 @@ var callerARN = lazily(`^arn:([^:]+):(?:iam|sts)::([0-9]+):(root|user/.+|role/.+
 func readCaller(arn string) (caller, error) {
 	if arn == "" {
 		return caller{}, nil
+	}
+	if kind, name, _ := strings.Cut(arn, ":"); kind == "Service" || kind == "Federated" {
+		return caller{external: kind, name: name}, nil
 	}
 	m := callerARN().FindStringSubmatch(arn)
 	if m == nil {
@@ -107,6 +112,9 @@ func (e *evaluation) principal(s statement) string {
 		}
 		return ""
 	}
+	if e.caller.namedExternally(s.NotPrincipal) {
+		return ""
+	}
 	// A Deny applies if any level of the caller is not listed.
 	if slices.ContainsFunc(e.caller.levels(), func(level string) bool { return !e.caller.listed(s.NotPrincipal, level) }) {
 		return direct
@@ -116,6 +124,9 @@ func (e *evaluation) principal(s statement) string {
 
 // named returns how a Principal element names the caller.
 func (c caller) named(element any) string {
+	if c.namedExternally(element) {
+		return direct
+	}
 	best := ""
 	for _, entry := range awsEntries(element) {
 		switch {
@@ -132,6 +143,14 @@ func (c caller) named(element any) string {
 		}
 	}
 	return best
+}
+
+// namedExternally reports whether the caller is a service or an identity provider that a Principal
+// element names.
+func (c caller) namedExternally(element any) bool {
+	byType, _ := element.(map[string]any)
+	entries, ok := byType[c.external]
+	return ok && slices.ContainsFunc(texts(entries), func(entry string) bool { return entry == c.name || entry == "*" })
 }
 
 // levels returns the identities of a caller that NotPrincipal checks: for a session
@@ -165,8 +184,7 @@ func (c caller) listed(element any, level string) bool {
 	})
 }
 
-// awsEntries returns the entries of an element that can name a caller of an
-// API; services and federated principals never call one.
+// awsEntries returns the entries of an element that name accounts and their identities.
 func awsEntries(element any) []string {
 	if element == "*" {
 		return []string{"*"}

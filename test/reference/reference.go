@@ -175,10 +175,12 @@ func (d *Document) ask(q *policy.Query) (*evaluation, error) {
 	if e.action == "" {
 		e.action = "execute-api:Invoke"
 	}
-	if len(e.arn) != 6 || e.arn[0] != "arn" {
+	switch {
+	case q.Resource == "*":
+		e.arn = nil
+	case len(e.arn) != 6 || e.arn[0] != "arn":
 		return nil, errors.New("the resource of the query is not an ARN")
-	}
-	if e.arn[4] == "" {
+	case e.arn[4] == "":
 		e.arn[4] = q.Account
 	}
 	var err error
@@ -244,6 +246,9 @@ func (e *evaluation) resourceMatches(s statement) bool {
 func (e *evaluation) resource(text string) bool {
 	if text == "*" {
 		return true
+	}
+	if e.arn == nil { // The request has no resource, so only "*" matches.
+		return false
 	}
 	// The short form, which means the API that the policy is attached to.
 	if rest, ok := strings.CutPrefix(text, "execute-api:"); ok && strings.ContainsAny(rest, "/*") {

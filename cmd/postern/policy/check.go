@@ -85,7 +85,7 @@ func (c *checkCmd) check(name string, text []byte) checkJSON {
 		}
 		answer.OK = answer.OK && (len(problems) == 0 || severity == "warning" && !c.Strict)
 	}
-	doc, err := parsePolicy(text)
+	doc, err := parsePolicy(text, policy.Parse)
 	if answer.Kind == "auto" {
 		answer.Kind = "resource" // a policy of an API may lack the Principal by mistake
 		if err == nil && (kindFlag{}).of(doc) == policy.PrivateResourcePolicy {

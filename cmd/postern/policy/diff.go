@@ -27,6 +27,8 @@ func (diffCmd) Help() string {
 can't decide; equal is proven. For different policies it prints the smallest requests found that are newly allowed and newly
 denied. Exit code 0 for every result; with --exit-code 1 unless the policies are equal.
 
+The policies may be resource, endpoint, identity or trust policies, of any service.
+
 With --live it tells how many real requests would be newly allowed and denied. An edge remembers 32 allowed and 32 denied ones of
 each stage.
 

@@ -105,7 +105,7 @@ func loadDocument(g *cli.Globals, name string) (*policy.Document, error) {
 	if err != nil || len(bytes.TrimSpace(text)) == 0 {
 		return nil, err
 	}
-	doc, err := parsePolicy(text)
+	doc, err := parsePolicy(text, policy.ParseGeneral)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}

@@ -139,8 +139,8 @@ func once(names ...string) error {
 // parsePolicy parses a policy, which may be quoted or escaped as in the
 // responses of API Gateway. Positions then refer to the inner text. If the text
 // cannot be unquoted, the error is that of the text as it is.
-func parsePolicy(text []byte) (*policy.Document, error) {
-	doc, err := policy.Parse(text)
+func parsePolicy(text []byte, parse func([]byte) (*policy.Document, error)) (*policy.Document, error) {
+	doc, err := parse(text)
 	if err == nil {
 		return doc, nil
 	}
@@ -148,7 +148,7 @@ func parsePolicy(text []byte) (*policy.Document, error) {
 	if unwrapErr != nil || plain == string(bytes.TrimSpace(text)) {
 		return nil, err
 	}
-	return policy.Parse([]byte(plain))
+	return parse([]byte(plain))
 }
 
 // loadQueries reads all requests of a file.

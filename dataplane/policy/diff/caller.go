@@ -22,8 +22,9 @@ type callerKind struct {
 	// condition keys, each as a template in which {i} is piece i.
 	facts map[string]string
 	// fixed are keys that have the same value for all callers of the kind.
-	fixed map[string]string
-	edges bool // such callers occur at edges
+	fixed    map[string]string
+	edges    bool // such callers occur at edges
+	external bool // Such callers are services or identity providers, and have a name instead of an ARN.
 }
 
 // exampleAccount owns the callers and APIs of witnesses if no policy says otherwise.
@@ -85,6 +86,8 @@ var callerKinds = []callerKind{
 			"arn": "arn:{0}:iam::{1}:role/{2}{3}", "aws:principalarn": "arn:{0}:iam::{1}:role/{2}{3}",
 			"aws:principalaccount": "{1}"},
 		fixed: map[string]string{"aws:principaltype": "AssumedRole"}},
+	{name: "service", stated: []string{"{u+}"}, facts: map[string]string{"arn": "Service:{0}"}, external: true},
+	{name: "identity provider", stated: []string{"{u+}"}, facts: map[string]string{"arn": "Federated:{0}"}, external: true},
 }
 
 // callerKeys follow from the caller.
@@ -149,6 +152,13 @@ func encode(arn string) (kind int, text string, ok bool) {
 	if err != nil {
 		return 0, "", false
 	}
+	_, external, _ := strings.Cut(arn, ":")
+	switch p.Type {
+	case policy.TypeService:
+		return kindNamed("service"), external, true
+	case policy.TypeFederated:
+		return kindNamed("identity provider"), external, true
+	}
 	parts := strings.SplitN(arn, ":", 6)
 	_, rest, _ := strings.Cut(parts[5], "/")
 	pieces := []string{parts[1], parts[4]}
@@ -167,6 +177,10 @@ func encode(arn string) (kind int, text string, ok bool) {
 		role, session, _ := strings.Cut(rest, "/")
 		want, pieces = "session", append(pieces, role, session)
 	}
-	kind = slices.IndexFunc(callerKinds, func(k callerKind) bool { return k.name == want })
-	return kind, strings.Join(pieces, string(separator)), true
+	return kindNamed(want), strings.Join(pieces, string(separator)), true
+}
+
+// kindNamed returns the index of a kind in callerKinds.
+func kindNamed(name string) int {
+	return slices.IndexFunc(callerKinds, func(k callerKind) bool { return k.name == name })
 }

@@ -44,6 +44,9 @@ func Compare(old, new *policy.Document, o Options) (Result, error) {
 	if g.attached && g.anonymous {
 		return Result{}, errors.New("anonymous: the policies are attached to a caller, who is not anonymous")
 	}
+	if g.scope, err = scopeOf(old, new, g.attached, &o); err != nil {
+		return Result{}, err
+	}
 	o.Budget = cmp.Or(o.Budget, DefaultBudget)
 	if text(old) != nil && bytes.Equal(text(old), text(new)) {
 		return Result{Verdict: Equal}, nil
@@ -68,8 +71,6 @@ func Compare(old, new *policy.Document, o Options) (Result, error) {
 		r.Verdict = Different
 	case slices.Contains(r.Undecided, newlyAllowed) || slices.Contains(r.Undecided, newlyDenied):
 		r.Verdict = Unknown
-	case (g.attached || ofOthers(old, new)) && !o.onlyAPIs() && !sameOutside(old, new):
-		r.Verdict, r.Undecided, r.Reason = Unknown, []string{newlyAllowed, newlyDenied}, reasonOutside
 	default:
 		r.Verdict = Equal
 	}
@@ -249,6 +250,9 @@ func (c *comparison) findIn(p *problem, d *direction) (*Witness, string) {
 		return nil, ""
 	}
 	for _, m := range []mode{private, public} {
+		if c.given.scope == roleAssumptions {
+			break
+		}
 		if model, _ := c.search(p, m, d); model != nil {
 			if w := c.witness(p, m, model, d); w != nil {
 				return w, ""

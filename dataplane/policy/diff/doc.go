@@ -8,10 +8,14 @@
 // Each witness is verified by package policy, as an edge would decide it.
 // Equal is proven for all requests of this universe:
 //
-//   - The action is any of execute-api, the resource any ARN of execute-api
-//     with account and partition. Policies of callers are Unknown if their
-//     statements about other services differ.
-//   - The caller is anonymous, an account's root user, a user, a role or its
+//   - For the resource policy of an API, the action is any action of execute-api, and the resource
+//     is any ARN of execute-api with an account and a partition.
+//   - For identity policies, and for resource policies that name another service, the action is
+//     any service:name, and the resource is any ARN or "*".
+//   - For trust policies, the action is any action of STS, and the resource is the role.
+//   - Services and identity providers are callers for trust policies and for the resource policies
+//     of other services. They have none of the keys that follow from a caller.
+//   - Any other caller is anonymous, an account's root user, a user, a role or its
 //     session, or a federated user, of any name without * and ?. The keys
 //     aws:PrincipalArn, aws:PrincipalAccount, aws:PrincipalType, aws:username,
 //     and aws:userid where it is known, have the values that follow from its ARN.
@@ -24,7 +28,7 @@
 // Options restrict this universe. If possible, a witness is a request that can
 // occur at an edge: execute-api:Invoke on api/stage/VERB/path, only keys that
 // edges set, a VPC only with an endpoint, tags only for authenticated callers.
-// Other witnesses are marked hypothetical.
+// Other calls of APIs are marked hypothetical.
 //
 // Equal means that both policies allow the same requests. A denial that becomes
 // explicit, or no longer is, is reported separately, since it matters only if

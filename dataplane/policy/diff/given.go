@@ -1,6 +1,7 @@
 package diff
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,7 +16,8 @@ type given struct {
 	under     string
 	anonymous bool
 	attached  bool // the policies belong to the caller, who is never anonymous
-	kind      int  // of the caller, if one is given
+	scope     scope
+	kind      int // of the caller, if one is given
 	caller    string
 	context   map[string][]string // by lower-cased key; an empty list is absence
 	// languages caches the languages of shapes and globs by name, so that the
@@ -62,7 +64,7 @@ func newGiven(o *Options) (*given, error) {
 		return g, nil
 	}
 	g.query = *o.Given
-	if g.query.Resource != "" && !(&policy.Request{}).SetResource(g.query.Resource) {
+	if g.query.Resource != "" && g.query.Resource != "*" && !(&policy.Request{}).SetResource(g.query.Resource) {
 		return nil, fmt.Errorf("given resource %q: not an ARN", g.query.Resource)
 	}
 	for name, values := range g.query.Context {
@@ -141,9 +143,34 @@ func (g *given) actions() *dimension {
 		return one("action", &space{stated: exact(strings.ToLower(a))})
 	}
 	invoke := strings.ToLower(policy.DefaultAction)
-	return one("action", &space{edge: exact(invoke), stated: &base{languages: []language{g.shape("execute-api:{l+}")}, first: []string{invoke,
-		"execute-api:invalidatecache", "execute-api:manageconnections"}}})
+	stated := &base{
+		languages: []language{g.shape("execute-api:{l+}")},
+		first:     []string{invoke, "execute-api:invalidatecache", "execute-api:manageconnections"},
+	}
+	switch g.scope {
+	case allServices:
+		stated = &base{languages: []language{g.shape("{a+}:{a+}")}, first: []string{strings.ToLower(exampleAction)}}
+	case roleAssumptions:
+		stated = &base{languages: []language{g.shape("sts:{a+}")}, first: []string{"sts:assumerole"}}
+	}
+	return one("action", &space{edge: exact(invoke), stated: stated})
 }
+
+// admits reports whether a request with this action and resource is among those to compare.
+func (g *given) admits(action, resource string) bool {
+	switch {
+	case g.query.Action != "" && action != g.query.Action:
+		return false
+	case g.query.Resource != "" && resource != g.query.Resource:
+		return false
+	case g.scope == roleAssumptions:
+		return serviceOfAction(action) == "sts" && resource == cmp.Or(g.query.Resource, exampleRole)
+	}
+	return isAPIAction(action) == isAPIResource(resource) && strings.HasPrefix(resource, g.under)
+}
+
+// signed reports whether all callers are authenticated.
+func (g *given) signed() bool { return g.attached || g.scope == roleAssumptions }
 
 // exampleRest is the resource part of the ARN in witnesses for which it does
 // not matter.
@@ -153,6 +180,9 @@ func (g *given) resources() *dimension {
 	if r := g.query.Resource; r != "" {
 		return one("resource", &space{stated: exact(r)})
 	}
+	if g.scope == roleAssumptions {
+		return one("resource", &space{stated: exact(exampleRole)})
+	}
 	var forms []string
 	for _, partition := range []string{"aws", "aws-cn", "aws-us-gov"} {
 		for _, verb := range []string{"GET", "POST", "PUT", "DELETE", "PATCH", "HEAD", "OPTIONS"} {
@@ -161,7 +191,11 @@ func (g *given) resources() *dimension {
 	}
 	s := &space{
 		edge:   &base{languages: []language{g.shape(forms...)}, first: []string{"arn:aws:execute-api:us-east-1:" + exampleAccount + ":" + exampleRest}},
-		stated: &base{languages: []language{g.shape("arn:{n+}:execute-api:{n*}:{n+}:{t*}")}},
+		stated: &base{languages: []language{g.shape(apiARN)}},
+	}
+	if g.scope == allServices {
+		// Actions such as ec2:DescribeVpcs have the resource "*", which only the pattern "*" matches.
+		s.stated.languages = []language{g.shape("arn:{n+}:{n+}:{n*}:{n*}:{t*}", "*")}
 	}
 	if g.under != "" {
 		prefix := newGlobs([][]item{append(exactly(g.under), item{kind: itemStar, class: anyClass, any: true})})
@@ -174,13 +208,22 @@ func (g *given) resources() *dimension {
 		}
 	}
 	s.stated.first = s.edge.first
+	if g.scope == allServices {
+		s.stated.first = []string{"arn:aws:s3:::example"}
+	}
 	return one("resource", s)
 }
 
 func (g *given) callers(ids bool) *dimension {
 	d := newCallers(ids, g.shape)
-	if g.attached {
+	if g.signed() {
 		d.spaces[0].in = [numModes]bool{}
+	}
+	for i, k := range callerKinds {
+		// External callers never call an API, and no policy is attached to them.
+		if k.external && (g.scope == apiCalls || g.attached) {
+			d.spaces[i+1].in = [numModes]bool{}
+		}
 	}
 	switch {
 	case g.query.Principal != "":

@@ -64,6 +64,9 @@ func newProblem(old, new *policy.Document, g *given, variables map[string]*strin
 	p.old, p.new = p.ruling(old), p.ruling(new)
 	p.old.changedAllow, p.new.changedAllow = unlike(p.old.allow, p.new.allow), unlike(p.new.allow, p.old.allow)
 	p.old.changedDeny, p.new.changedDeny = unlike(p.old.deny, p.new.deny), unlike(p.new.deny, p.old.deny)
+	if g.scope == allServices {
+		p.links = append(p.links, p.apiCallsStayApart())
+	}
 	for _, key := range slices.Sorted(maps.Keys(variables)) {
 		v := variables[key]
 		if _, known := g.fixed(key); known {
@@ -407,14 +410,20 @@ func (p *problem) principal(v *policy.PrincipalView, deny bool) *formula {
 	}
 	account := p.fact("aws:principalaccount", v.Accounts)
 	self, role := p.fact("arn", v.Exact), p.fact("role", v.Roles)
+	external := p.fact("arn", v.External)
+	if v.AnyFederated {
+		external = some(external, p.kind("identity provider"))
+	}
 	switch {
 	case !v.Negated:
-		return some(account, self, role)
+		return some(account, self, role, external)
 	case !deny:
-		return not(some(account, self, role))
+		return not(some(account, self, role, external))
 	}
-	// A Deny exempts only callers that are listed at every level.
-	return not(all(account, some(p.kind("root"), all(self, some(role, not(some(p.kind("session"), p.kind("session with id"))))))))
+	// A Deny exempts only callers that are listed at every level. An external caller has one level.
+	session := some(p.kind("session"), p.kind("session with id"))
+	everyLevel := all(account, some(p.kind("root"), all(self, some(role, not(session)))))
+	return not(some(everyLevel, external))
 }
 
 // kind returns the formula that the caller is of a kind.

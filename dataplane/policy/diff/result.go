@@ -46,8 +46,8 @@ type Witness struct {
 	Request policy.Query `json:"request"`
 	Old     Outcome      `json:"old"`
 	New     Outcome      `json:"new"`
-	// Hypothetical is true if the difference was not found for any request that
-	// can occur at an edge, so it may not matter in practice.
+	// Hypothetical is true if the request is a call of an API, and the difference was not found
+	// for any call that can occur at an edge, so it may not matter in practice.
 	Hypothetical bool `json:"hypothetical,omitempty"`
 }
 
@@ -144,7 +144,7 @@ func (r Result) String() string {
 		case w != nil:
 			fmt.Fprintf(&b, "\n%s:%s\n", title, hypothetical(w))
 			w.write(&b)
-		case r.Verdict == Different && slices.Contains(r.Undecided, d.name):
+		case r.Verdict != Unknown && slices.Contains(r.Undecided, d.name):
 			fmt.Fprintf(&b, "\n%s: unknown: %s\n", title, r.Reason)
 		}
 	}

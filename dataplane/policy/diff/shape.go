@@ -29,6 +29,10 @@ var classes = map[byte]class{
 	'O': func(r rune) bool { return r != '/' && r != separator && r != '*' && r != '?' },
 	'u': func(r rune) bool { return r != separator && r != '*' && r != '?' },
 	'l': func(r rune) bool { return strings.ToLower(string(r)) == string(r) },
+	// Characters of the two parts of an action, in lower case.
+	'a': func(r rune) bool {
+		return r != ':' && r != separator && r != '*' && r != '?' && strings.ToLower(string(r)) == string(r)
+	},
 	// Characters that are in no number, date or address.
 	'q': func(r rune) bool { return r != separator && !strings.ContainsRune("0123456789abcdefABCDEF.:+-TZ", r) },
 	'v': func(r rune) bool { return r > ' ' && r < 0x7f }, // visible

@@ -60,9 +60,15 @@ func (c *comparison) witness(p *problem, m mode, values []*value, d *direction) 
 		return ok
 	}}
 	s.caller(q)
-	s.resource(q)
+	if m == loose && c.given.scope != apiCalls {
+		s.otherService(q, examplesOf(c.new, c.old))
+	}
+	if isAPIResource(q.Resource) {
+		s.resource(q)
+	}
 	s.context(q)
-	w := &Witness{Request: *q, Hypothetical: m == loose}
+	// What an edge can receive says nothing about the requests of other services.
+	w := &Witness{Request: *q, Hypothetical: m == loose && (c.given.scope == apiCalls || isAPIAction(q.Action))}
 	var ok bool
 	if w.Old, w.New, ok = c.judge.shows(q, d); !ok {
 		return nil
@@ -124,7 +130,7 @@ type shortening struct {
 
 // caller makes the caller anonymous if possible.
 func (s *shortening) caller(q *policy.Query) {
-	if _, id := q.Context["aws:userid"]; id || q.Principal == "" || s.given.query.Principal != "" || s.given.attached {
+	if _, id := q.Context["aws:userid"]; id || q.Principal == "" || s.given.query.Principal != "" || s.given.signed() {
 		return
 	}
 	if s.mode != loose && slices.ContainsFunc(slices.Collect(maps.Keys(q.Context)), func(k string) bool { return shapeOf(strings.ToLower(k)).authenticated }) {
@@ -149,7 +155,7 @@ func (s *shortening) resource(q *policy.Query) {
 			*q = other
 		}
 	}
-	for i, part := range []string{1: "aws", 3: "us-east-1", 4: exampleAccount} {
+	for i, part := range []string{1: "aws", 3: exampleRegion, 4: exampleAccount} {
 		if arn := strings.SplitN(q.Resource, ":", 6); part != "" && arn[i] != part {
 			arn[i] = part
 			try(strings.Join(arn, ":"))
