@@ -67,6 +67,8 @@ func Find(v *state.View, accessKeyID string, now time.Time) (*Holder, Status) {
 		return findKey(v, accessKeyID)
 	case strings.HasPrefix(accessKeyID, "ASIA"):
 		return findSession(v, accessKeyID, now)
+	case IsServiceRole(accessKeyID):
+		return findServiceRole(v, accessKeyID, now)
 	}
 	return nil, Unknown
 }

@@ -129,9 +129,16 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 	if r != nil {
 		key, stack = state.KeyOf(r.GetKey()), r.GetStack()
 	}
+	actor, err := s.actorOf(ctx, v, req.GetRoleArn(), stack)
+	if err != nil {
+		return nil, err
+	}
+	if r == nil {
+		stack.Stack.RoleArn = actor.role
+	}
 	existing, hasDrifted := resourcesOf(v, key), false
 	if req.GetDeploymentMode() == revertDrift && !fresh {
-		_, found, err := s.detect(ctx, req.GetStackName(), nil)
+		_, found, err := s.detect(ctx, req.GetStackName(), req.GetRoleArn(), nil)
 		if err != nil {
 			return nil, err
 		}
@@ -142,14 +149,14 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 		}
 		hasDrifted = len(asFound(existing)) > 0
 	}
-	version, scope, err := s.version(ctx, stack, req)
+	version, scope, err := s.version(ctx, actor, stack, req)
 	var changes []*cfnv1.Change
 	var none bool
 	var failure error // which clients learn from the change set
 	if late, ok := errors.AsType[*transformError](err); ok {
 		failure, err = late.error, nil
 	} else if err == nil {
-		changes, none, err = s.changes(ctx, stack, existing, scope, version)
+		changes, none, err = s.changes(actor.context(ctx), stack, existing, scope, version)
 		if failure = s.exported(ctx, scope); none && !hasDrifted {
 			failure = invalid(noChanges)
 		}
@@ -181,7 +188,7 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 		}
 		made := set.GetChangeSetId()
 		of := c.Key(statev1.Type_TYPE_CHANGE_SET, idOf(key)+"/"+req.GetChangeSetName()+"/"+made[strings.LastIndex(made, "/")+1:])
-		record := state.NewRecord(of, &statev1.ChangeSet{Described: set, Version: version, Type: kind, Imported: imported})
+		record := state.NewRecord(of, &statev1.ChangeSet{Described: set, Version: version, Type: kind, Imported: imported, RoleArn: req.GetRoleArn()})
 		answer := &cfnv1.CreateChangeSetResponse{Id: set.ChangeSetId, StackId: set.StackId}
 		if v.Get(key) == nil {
 			if find(v, c, req.GetStackName()) != nil {
@@ -213,7 +220,7 @@ func (s *Server) DescribeChangeSet(ctx context.Context, req *cfnv1.DescribeChang
 
 // ExecuteChangeSet implements the service.
 func (s *Server) ExecuteChangeSet(ctx context.Context, req *cfnv1.ExecuteChangeSetRequest) (*cfnv1.ExecuteChangeSetResponse, error) {
-	operation := s.operation(ctx, req.GetClientRequestToken())
+	operation := s.operation(req.GetClientRequestToken())
 	operation.RetainExceptOnCreate = req.GetRetainExceptOnCreate()
 	defer s.wake()
 	return service.Change(ctx, s.cfg.Config, req, service.On(changeSetOf(req.GetStackName()), req.GetChangeSetName(), func(v *state.View, c service.Caller, r *statev1.Record) (*service.Decision[*cfnv1.ExecuteChangeSetResponse], error) {
@@ -237,6 +244,11 @@ func (s *Server) ExecuteChangeSet(ctx context.Context, req *cfnv1.ExecuteChangeS
 		operation.DeleteOnFailure = failure == "DELETE" && status == createInProgress
 		stack.Stack.ChangeSetId, stack.Stack.DisableRollback = set.GetDescribed().ChangeSetId, new(operation.DisableRollback)
 		stack.Stack.LastUpdatedTime = new(s.now())
+		actor, err := s.actorOf(ctx, v, set.GetRoleArn(), stack)
+		if err != nil {
+			return nil, err
+		}
+		actor.assign(stack, operation)
 		key := state.KeyOf(of.GetKey())
 		txn, err := s.deploy(v, key, stack, set.GetVersion(), operation, status)
 		if err == nil && set.GetDescribed().GetDeploymentMode() == revertDrift {

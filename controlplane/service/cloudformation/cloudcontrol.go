@@ -64,9 +64,23 @@ func noSuchResource(kind, id string) error {
 	return apierr.New(apierr.KindNotFound, "ResourceNotFoundException", "No stack has a resource of type %s with identifier %s", kind, id)
 }
 
+// as returns the context in which a request acts as the role that it passes, or else as its caller. The role of
+// the resource's stack is not used: Cloud Control knows nothing of stacks.
+func (c Control) as(ctx context.Context, v *state.View, role string) (context.Context, error) {
+	actor, err := c.actorOf(ctx, v, role, nil)
+	if err != nil {
+		return nil, apierr.New(apierr.KindInvalid, "InvalidCredentialsException", "%s", apierr.FromGRPC(err).Message)
+	}
+	return actor.context(ctx), nil
+}
+
 // GetResource implements the service.
 func (c Control) GetResource(ctx context.Context, req *ccv1.GetResourceRequest) (*ccv1.GetResourceResponse, error) {
-	_, _, found, err := service.Read(ctx, c.cfg.Config, resourceOf(req.GetTypeName()), req.GetIdentifier())
+	v, _, found, err := service.Read(ctx, c.cfg.Config, resourceOf(req.GetTypeName()), req.GetIdentifier())
+	if err != nil {
+		return nil, err
+	}
+	ctx, err = c.as(ctx, v, req.GetRoleArn())
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +94,11 @@ func (c Control) GetResource(ctx context.Context, req *ccv1.GetResourceRequest) 
 
 // UpdateResource implements the service.
 func (c Control) UpdateResource(ctx context.Context, req *ccv1.UpdateResourceRequest) (*ccv1.UpdateResourceResponse, error) {
-	_, _, found, err := service.Read(ctx, c.cfg.Config, resourceOf(req.GetTypeName()), req.GetIdentifier())
+	v, _, found, err := service.Read(ctx, c.cfg.Config, resourceOf(req.GetTypeName()), req.GetIdentifier())
+	if err != nil {
+		return nil, err
+	}
+	ctx, err = c.as(ctx, v, req.GetRoleArn())
 	if err != nil {
 		return nil, err
 	}

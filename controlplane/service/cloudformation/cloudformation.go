@@ -4,6 +4,7 @@
 // The package template has the language, and resource the calls for each type. This one has stacks:
 //
 //   - version.go: a template with its parameters, ready to be deployed
+//   - role.go: whose permissions an operation has
 //   - plan.go: what a deployment would change
 //   - run.go: operations. They run on the leader, write down each step, and go on where they were
 //     if another node leads. apply.go has the way forward, rollback.go and undo.go the way back, and delete.go

@@ -17,7 +17,8 @@ import (
 )
 
 // detect detects the drift of some resources of a stack, all if none are named, and keeps what it finds.
-func (s *Server) detect(ctx context.Context, name string, ids []string) (id string, found []*cfnv1.StackResourceDrift, err error) {
+// It reads the resources as the given role, if there is one.
+func (s *Server) detect(ctx context.Context, name, role string, ids []string) (id string, found []*cfnv1.StackResourceDrift, err error) {
 	v, r, err := s.stackOf(ctx, name, 0, existing)
 	if err != nil {
 		return "", nil, err
@@ -33,6 +34,10 @@ func (s *Server) detect(ctx context.Context, name string, ids []string) (id stri
 	if err != nil {
 		return "", nil, err
 	}
+	actor, err := s.actorOf(ctx, v, role, r.GetStack())
+	if err != nil {
+		return "", nil, err
+	}
 	key := state.KeyOf(r.GetKey())
 	all := resourcesOf(v, key)
 	if len(ids) == 0 {
@@ -43,7 +48,7 @@ func (s *Server) detect(ctx context.Context, name string, ids []string) (id stri
 		if all[id] == nil || t.Resources[id] == nil {
 			return "", nil, noResource(id, stack.GetStackName())
 		}
-		one, err := s.step(ctx, all[id]).Drift(all[id].GetState(), t.Resources[id].Properties)
+		one, err := s.step(actor.context(ctx), all[id]).Drift(all[id].GetState(), t.Resources[id].Properties)
 		if err != nil {
 			return "", nil, err
 		}
@@ -114,13 +119,13 @@ func asFound(resources map[string]*statev1.StackResource) (changed []*statev1.St
 
 // DetectStackDrift implements the service. It answers when the detection has ended.
 func (s *Server) DetectStackDrift(ctx context.Context, req *cfnv1.DetectStackDriftRequest) (*cfnv1.DetectStackDriftResponse, error) {
-	id, _, err := s.detect(ctx, req.GetStackName(), req.GetLogicalResourceIds())
+	id, _, err := s.detect(ctx, req.GetStackName(), "", req.GetLogicalResourceIds())
 	return &cfnv1.DetectStackDriftResponse{StackDriftDetectionId: &id}, err
 }
 
 // DetectStackResourceDrift implements the service.
 func (s *Server) DetectStackResourceDrift(ctx context.Context, req *cfnv1.DetectStackResourceDriftRequest) (*cfnv1.DetectStackResourceDriftResponse, error) {
-	_, found, err := s.detect(ctx, req.GetStackName(), []string{req.GetLogicalResourceId()})
+	_, found, err := s.detect(ctx, req.GetStackName(), "", []string{req.GetLogicalResourceId()})
 	if err != nil {
 		return nil, err
 	}

@@ -63,7 +63,12 @@ func (s *Server) resumePaused(ctx context.Context, id, status, token string, ski
 	_, err := service.Commit(ctx, s.cfg.Config, func(v *state.View) (*statev1.Txn, error) {
 		r := find(v, service.CallerOf(ctx), id)
 		stack := proto.CloneOf(r.GetStack())
-		stack.Operation = s.operation(ctx, token)
+		actor, err := s.actorOf(ctx, v, "", stack)
+		if err != nil {
+			return nil, err
+		}
+		stack.Operation = s.operation(token)
+		actor.assign(stack, stack.Operation)
 		stack.Operation.Retained = skipped
 		return s.begin(v, state.KeyOf(r.GetKey()), stack, status), nil
 	})

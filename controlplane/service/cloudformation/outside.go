@@ -47,14 +47,14 @@ func (s *Server) lookUp(ctx context.Context) template.LookUp {
 			zones, err := s.resources.OfAccount(in(argument), "AWS::EC2::AvailabilityZone::Name", "")
 			return tree.Words(tree.Keys(zones)), err
 		case "ssm", "ssm-secure":
-			found, err := s.resources.Call(ctx, "ssm.GetParameter", values{"Name": argument, "WithDecryption": function != "ssm"})
+			found, err := s.ssmParameter(ctx, tree.String(argument), function != "ssm")
 			if resource.IsNotFound(err) {
 				return nil, invalid("Parameters: [%s:%v] cannot be found.", function, argument)
 			}
-			if function == "ssm" && found.Get("parameter.type") == "SecureString" {
+			if function == "ssm" && found.Get("type") == "SecureString" {
 				return nil, invalid("Non-secure ssm prefix was used for secure parameter %v", argument)
 			}
-			return found.Get("parameter.value"), err
+			return found.Get("value"), err
 		case "secretsmanager":
 			return nil, invalid("Postern has no Secrets Manager: keep %v as a SecureString of SSM, and write {{resolve:ssm-secure:NAME}}", argument)
 		}

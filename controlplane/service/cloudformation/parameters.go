@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/service/cloudformation/resource"
 	"github.com/posternhq/postern/controlplane/service/cloudformation/template"
@@ -55,17 +56,17 @@ func (s *Server) parameters(ctx context.Context, t *template.Template, given []*
 		}
 		p := &cfnv1.Parameter{ParameterKey: new(name), ParameterValue: new(value)}
 		if kind := t.ParameterType(name); strings.HasPrefix(kind, "AWS::SSM::") {
-			found, err := s.resources.Call(envelope.ForCaller(ctx), "ssm.GetParameter", values{"Name": value})
+			found, err := s.ssmParameter(envelope.ForCaller(ctx), value, false)
 			switch {
 			case resource.IsNotFound(err):
 				return nil, invalid("Unable to fetch parameters [%s] from parameter store for this account.", value)
 			case err != nil:
 				return nil, err
 			case kind == "AWS::SSM::Parameter::Name":
-			case found.Get("parameter.type") == "SecureString":
+			case found.Get("type") == "SecureString":
 				return nil, invalid("Parameters [%s] referenced by template have types not supported by CloudFormation.", value)
 			default:
-				p.ResolvedValue = new(found.Get("parameter.value"))
+				p.ResolvedValue = new(found.Get("value"))
 			}
 		}
 		out = append(out, p)
@@ -74,4 +75,17 @@ func (s *Server) parameters(ctx context.Context, t *template.Template, given []*
 		return nil, invalid("Parameters: [%s] must have values", strings.Join(missing, ", "))
 	}
 	return out, nil
+}
+
+// ssmParameter returns a parameter of Systems Manager. Like AWS, it requires the permission ssm:GetParameters.
+func (s *Server) ssmParameter(ctx context.Context, name string, decrypt bool) (resource.Answer, error) {
+	found, err := s.resources.Call(ctx, "ssm.GetParameters", values{"Names": []string{name}, "WithDecryption": decrypt})
+	if err != nil {
+		return nil, err
+	}
+	parameters := found.List("parameters")
+	if len(parameters) == 0 {
+		return nil, apierr.NotFound("Parameter %s not found.", name)
+	}
+	return parameters[0], nil
 }

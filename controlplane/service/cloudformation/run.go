@@ -72,7 +72,8 @@ func (s *Server) resume(ctx context.Context, leads func() bool) {
 // operationRun is an operation that this node carries out.
 type operationRun struct {
 	server    *Server
-	ctx       context.Context
+	ctx       context.Context // for the calls of the actor
+	own       context.Context // for writing the records of the stack
 	key       state.Key
 	leads     func() bool
 	id        string // of the operation
@@ -97,6 +98,7 @@ func (o *operationRun) run(ctx context.Context) error {
 		return err
 	}
 	o.ctx = envelope.As(ctx, o.stack.GetOperation().GetCaller())
+	o.own = bookkeeping(ctx, o.stack.GetOperation())
 	for o.err == nil && o.stack.GetOperation() != nil {
 		o.phase(o.stack.GetStack().GetStackStatus())
 	}
@@ -188,7 +190,7 @@ func (o *operationRun) commit(events []*cfnv1.StackEvent, change func(*state.Vie
 		}
 		records = append(records, event(o.key, o.last, e))
 	}
-	_, o.err = service.Commit(o.ctx, o.server.cfg.Config, func(v *state.View) (*statev1.Txn, error) {
+	_, o.err = service.Commit(o.own, o.server.cfg.Config, func(v *state.View) (*statev1.Txn, error) {
 		txn, err := change(v)
 		if err == nil {
 			txn.Puts = slices.Concat(txn.Puts, records)

@@ -29,8 +29,13 @@ func (s *Server) new(c service.Caller, name string) (state.Key, *statev1.Stack) 
 	}}
 }
 
-// operation begins an operation for the caller of a request.
-func (s *Server) operation(ctx context.Context, token string) *statev1.StackOperation {
+// operation returns a new operation, which has yet to be assigned to an actor.
+func (s *Server) operation(token string) *statev1.StackOperation {
+	return &statev1.StackOperation{Id: s.cfg.UUID(), Token: token}
+}
+
+// callerOf returns the metadata with which an operation makes calls for the caller of a request.
+func callerOf(ctx context.Context) map[string]string {
 	caller := map[string]string{}
 	for key, values := range envelope.Metadata(ctx) {
 		own := key == envelope.Invocation || key == envelope.RequestID || key == envelope.Forwarded // of this call alone
@@ -38,7 +43,7 @@ func (s *Server) operation(ctx context.Context, token string) *statev1.StackOper
 			caller[key] = values[len(values)-1]
 		}
 	}
-	return &statev1.StackOperation{Id: s.cfg.UUID(), Caller: caller, Token: token}
+	return caller
 }
 
 // begin returns the transaction that gives a stack an operation.
@@ -113,8 +118,16 @@ func (s *Server) CreateStack(ctx context.Context, req *cfnv1.CreateStackRequest)
 	if req.DisableRollback != nil && req.OnFailure != nil {
 		return nil, invalid("Either DisableRollback or OnFailure can be specified, not both.")
 	}
+	v, err := service.View(ctx, s.cfg.Config)
+	if err != nil {
+		return nil, err
+	}
+	actor, err := s.actorOf(ctx, v, req.GetRoleArn(), nil)
+	if err != nil {
+		return nil, err
+	}
 	key, stack := s.new(service.CallerOf(ctx), req.GetStackName())
-	version, _, err := s.version(ctx, stack, req)
+	version, _, err := s.version(ctx, actor, stack, req)
 	if err != nil {
 		return nil, apierr.FromGRPC(err)
 	}
@@ -122,7 +135,7 @@ func (s *Server) CreateStack(ctx context.Context, req *cfnv1.CreateStackRequest)
 	if err != nil {
 		return nil, err
 	}
-	operation := s.operation(ctx, req.GetClientRequestToken())
+	operation := s.operation(req.GetClientRequestToken())
 	operation.DisableRollback = req.GetDisableRollback() || req.GetDeploymentConfig().GetDisableRollback() || req.GetOnFailure() == "DO_NOTHING"
 	operation.DeleteOnFailure, operation.RetainExceptOnCreate = req.GetOnFailure() == "DELETE", req.GetRetainExceptOnCreate()
 	defer s.wake()
@@ -139,6 +152,7 @@ func (s *Server) CreateStack(ctx context.Context, req *cfnv1.CreateStackRequest)
 		if err := nest(v, c, stack.Stack, req.ParentId); err != nil {
 			return nil, err
 		}
+		actor.assign(stack, operation)
 		txn, err := s.deploy(v, key, stack, version, operation, createInProgress)
 		return service.Decided(txn, &cfnv1.CreateStackResponse{StackId: stack.Stack.StackId}), err
 	})
@@ -165,18 +179,22 @@ func (s *Server) UpdateStack(ctx context.Context, req *cfnv1.UpdateStackRequest)
 		return nil, err
 	}
 	old := r.GetStack()
-	version, scope, err := s.version(ctx, old, req)
+	actor, err := s.actorOf(ctx, v, req.GetRoleArn(), old)
+	if err != nil {
+		return nil, err
+	}
+	version, scope, err := s.version(ctx, actor, old, req)
 	if err != nil {
 		return nil, apierr.FromGRPC(err)
 	}
-	_, none, err := s.changes(ctx, old, resourcesOf(v, state.KeyOf(r.GetKey())), scope, version)
-	if none {
+	_, none, err := s.changes(actor.context(ctx), old, resourcesOf(v, state.KeyOf(r.GetKey())), scope, version)
+	if none && (actor.role == nil || *actor.role == old.GetStack().GetRoleArn()) {
 		err = invalid(resource.NoUpdates)
 	}
 	if err != nil {
 		return nil, err
 	}
-	operation := s.operation(ctx, req.GetClientRequestToken())
+	operation := s.operation(req.GetClientRequestToken())
 	operation.DisableRollback = req.GetDisableRollback() || req.GetDeploymentConfig().GetDisableRollback()
 	if operation.Policy, err = s.policyText(ctx, req.GetStackPolicyDuringUpdateBody(), req.GetStackPolicyDuringUpdateUrl(), ""); err != nil {
 		return nil, err
@@ -187,6 +205,12 @@ func (s *Server) UpdateStack(ctx context.Context, req *cfnv1.UpdateStackRequest)
 	defer s.wake()
 	return service.Change(ctx, s.cfg.Config, req, service.On(updatable, req.GetStackName(), func(v *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*cfnv1.UpdateStackResponse], error) {
 		stack := proto.CloneOf(r.GetStack())
+		// Another update may have given the stack another role meanwhile.
+		actor, err := s.actorOf(ctx, v, req.GetRoleArn(), stack)
+		if err != nil {
+			return nil, err
+		}
+		actor.assign(stack, operation)
 		txn, err := s.deploy(v, state.KeyOf(r.GetKey()), stack, version, operation, updateInProgress)
 		return service.Decided(txn, &cfnv1.UpdateStackResponse{StackId: stack.Stack.StackId}), err
 	}))
@@ -197,7 +221,7 @@ func (s *Server) DeleteStack(ctx context.Context, req *cfnv1.DeleteStackRequest)
 	if _, err := s.awaitEnd(ctx, req.GetStackName(), patience); err != nil {
 		return nil, err
 	}
-	operation := s.operation(ctx, req.GetClientRequestToken())
+	operation := s.operation(req.GetClientRequestToken())
 	operation.Retained = req.GetRetainResources()
 	defer s.wake()
 	return service.Write(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller, req *cfnv1.DeleteStackRequest) (*service.Decision[*cfnv1.EmptyResponse], error) {
@@ -220,6 +244,10 @@ func (s *Server) DeleteStack(ctx context.Context, req *cfnv1.DeleteStackRequest)
 		case stack.GetOperation() != nil && status != createInProgress:
 			return nil, invalid("Stack [%s] cannot be deleted while in status %s", stack.Stack.GetStackId(), status)
 		}
+		actor, err := s.actorOf(ctx, v, req.GetRoleArn(), stack)
+		if err != nil {
+			return nil, err
+		}
 		if why := s.inUse(v, c, stack.Stack.GetOutputs(), nil); why != "" {
 			status := stack.Stack.StackStatus
 			txn := s.begin(v, key, stack, deleteInProgress) // and no more than that, as on AWS
@@ -234,6 +262,7 @@ func (s *Server) DeleteStack(ctx context.Context, req *cfnv1.DeleteStackRequest)
 				}
 			}
 		}
+		actor.assign(stack, operation)
 		stack.Operation = operation
 		return service.Decided(s.begin(v, key, stack, deleteInProgress), answer), nil
 	})
@@ -275,28 +304,40 @@ func (s *Server) CancelUpdateStack(ctx context.Context, req *cfnv1.CancelUpdateS
 
 // ContinueUpdateRollback implements the service.
 func (s *Server) ContinueUpdateRollback(ctx context.Context, req *cfnv1.ContinueUpdateRollbackRequest) (*cfnv1.ContinueUpdateRollbackResponse, error) {
-	operation := s.operation(ctx, req.GetClientRequestToken())
+	operation := s.operation(req.GetClientRequestToken())
 	operation.Retained = req.GetResourcesToSkip()
-	_, err := s.rollBack(ctx, req, req.GetStackName(), operation, updateRollbackFailed)
+	_, err := s.rollBack(ctx, req, operation, updateRollbackFailed)
 	return &cfnv1.ContinueUpdateRollbackResponse{}, err
 }
 
 // RollbackStack implements the service.
 func (s *Server) RollbackStack(ctx context.Context, req *cfnv1.RollbackStackRequest) (*cfnv1.RollbackStackResponse, error) {
-	operation := s.operation(ctx, req.GetClientRequestToken())
+	operation := s.operation(req.GetClientRequestToken())
 	operation.RetainExceptOnCreate = req.GetRetainExceptOnCreate()
-	return s.rollBack(ctx, req, req.GetStackName(), operation, "CREATE_FAILED UPDATE_FAILED UPDATE_ROLLBACK_FAILED")
+	return s.rollBack(ctx, req, operation, "CREATE_FAILED UPDATE_FAILED UPDATE_ROLLBACK_FAILED")
+}
+
+// rollBackRequest is a request of ContinueUpdateRollback or RollbackStack.
+type rollBackRequest interface {
+	proto.Message
+	GetStackName() string
+	GetRoleArn() string
 }
 
 // rollBack rolls back a stack whose operation has failed, with one of some statuses.
-func (s *Server) rollBack(ctx context.Context, req proto.Message, name string, operation *statev1.StackOperation, from string) (*cfnv1.RollbackStackResponse, error) {
+func (s *Server) rollBack(ctx context.Context, req rollBackRequest, operation *statev1.StackOperation, from string) (*cfnv1.RollbackStackResponse, error) {
 	defer s.wake()
-	return service.Change(ctx, s.cfg.Config, req, service.On(stackNamed, name, func(v *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*cfnv1.RollbackStackResponse], error) {
+	return service.Change(ctx, s.cfg.Config, req, service.On(stackNamed, req.GetStackName(), func(v *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*cfnv1.RollbackStackResponse], error) {
 		stack := proto.CloneOf(r.GetStack())
 		status := stack.Stack.GetStackStatus()
 		if !tree.HasWord(from, status) {
 			return nil, invalid("Stack:%s is in %s state and can not be rolled back.", stack.Stack.GetStackId(), status)
 		}
+		actor, err := s.actorOf(ctx, v, req.GetRoleArn(), stack)
+		if err != nil {
+			return nil, err
+		}
+		actor.assign(stack, operation)
 		stack.Operation = operation
 		next := "UPDATE_ROLLBACK_IN_PROGRESS"
 		if stack.GetCurrent() == nil {

@@ -93,8 +93,9 @@ func objectOf(address string) (bucket, key string, ok bool) {
 	return bucket, key, ok && key != ""
 }
 
-// version prepares what a request makes of a stack.
-func (s *Server) version(ctx context.Context, stack *statev1.Stack, in asked) (*statev1.StackVersion, *template.Scope, error) {
+// version prepares what a request makes of a stack. The caller reads the template, and the actor looks up
+// the values that the template refers to.
+func (s *Server) version(ctx context.Context, actor actor, stack *statev1.Stack, in asked) (*statev1.StackVersion, *template.Scope, error) {
 	previous := cmp.Or(stack.GetNext(), stack.GetCurrent()) // as the stack is described, also after a failure without a rollback
 	text, err := s.templateOfRequest(ctx, in, previous)
 	if err != nil {
@@ -111,7 +112,7 @@ func (s *Server) version(ctx context.Context, stack *statev1.Stack, in asked) (*
 	if in.GetTags() == nil {
 		version.Tags = previous.GetTags()
 	}
-	if version.Parameters, err = s.parameters(ctx, t, in.GetParameters(), previous); err != nil {
+	if version.Parameters, err = s.parameters(actor.context(ctx), t, in.GetParameters(), previous); err != nil {
 		return nil, nil, err
 	}
 	scope := scopeOf(service.CallerOf(ctx), stack.GetStack(), t, version)
@@ -130,7 +131,7 @@ func (s *Server) version(ctx context.Context, stack *statev1.Stack, in asked) (*
 		},
 		func() error {
 			return scope.CheckRules(func(kind, attribute string) (values, error) {
-				return s.resources.OfAccount(envelope.ForCaller(ctx), kind, attribute)
+				return s.resources.OfAccount(envelope.ForCaller(actor.context(ctx)), kind, attribute)
 			})
 		},
 	} {
