@@ -22,13 +22,14 @@ type cdkLab struct {
 	node string
 }
 
-func startCDK(t testing.TB) cdkLab {
+// nodeWithCDK returns the path of Node.js, and skips the test if that or the CDK is missing.
+func nodeWithCDK(t testing.TB) string {
 	t.Helper()
 	node := optional.Tool(t, "node")
 	if _, err := os.Stat(filepath.Join(clients, "aws-cdk")); err != nil {
 		optional.Missing(t, "the CDK is not installed: run npm ci in test/conformance/clients")
 	}
-	return cdkLab{start(t), node}
+	return node
 }
 
 // synth returns the folder with what app.js makes when its APIs say something.
@@ -39,9 +40,16 @@ func (l cdkLab) synth(says string) string {
 	return out
 }
 
+// cdk runs a command of CDK with no permission but that to assume the roles of the bootstrap stack.
 func (l cdkLab) cdk(app string, args ...string) string {
 	l.Helper()
-	return l.run(nil, l.node, append([]string{filepath.Join(clients, "aws-cdk", "bin", "cdk"), "--no-notices", "--app", app}, args...)...)
+	return l.cdkAs(l.pipeline, app, args...)
+}
+
+// cdkAs runs a command of CDK with the credentials in an environment, or else with those of the lab.
+func (l cdkLab) cdkAs(user []string, app string, args ...string) string {
+	l.Helper()
+	return l.run(user, l.node, append([]string{filepath.Join(clients, "aws-cdk", "bin", "cdk"), "--no-notices", "--app", app}, args...)...)
 }
 
 func (l cdkLab) deploy(app string, args ...string) string {
@@ -52,9 +60,13 @@ func (l cdkLab) deploy(app string, args ...string) string {
 // TestCDK deploys, changes and destroys the stacks of app.js as their author would.
 func TestCDK(t *testing.T) {
 	optional.Tool(t, "curl")
-	l := startCDK(t)
+	node := nodeWithCDK(t)
+	onEachCluster(t, func(t *testing.T, l *lab) { deployCDK(t, cdkLab{l, node}) })
+}
+
+func deployCDK(t *testing.T, l cdkLab) {
 	app := l.synth("hello")
-	l.cdk(app, "bootstrap", "aws://123456789012/us-west-2")
+	l.cdkAs(nil, app, "bootstrap", "aws://123456789012/us-west-2")
 	said := l.deploy(app, "--all")
 	shop, vpc, admin := l.output(said, "Shop.Url"), l.output(said, "Shop.VpcId"), l.output(said, "Admin.Url")
 	orders, platform := l.output(said, "Orders.Url"), l.output(said, "Platform.VpcId")
@@ -82,10 +94,14 @@ func TestCDK(t *testing.T) {
 	}
 	l.deploy(app, "Shop", "Admin", "Orders")
 	answer("moin", "moin")
-	l.deploy(l.synth("swapped"), "Shop", "Admin", "Orders", "--hotswap")
+	// A hotswap changes resources with the caller's own permissions.
+	l.cdkAs(nil, l.synth("swapped"), "deploy", "--require-approval", "never", "Shop", "Admin", "Orders", "--hotswap")
 	answer("swapped", "moin") // a hotswap changes a method, but deploys no API
 	id, _, _ := strings.Cut(strings.TrimPrefix(orders, "https://"), ".")
-	methods := func() string { return l.run(nil, "curl", "-sS", l.api+"/restapis/"+id+"/resources?embed=methods") }
+	methods := func() string {
+		const get = `curl -sS --aws-sigv4 aws:amz:us-west-2:apigateway -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" "$0"`
+		return l.run(nil, "sh", "-c", get, l.api+"/restapis/"+id+"/resources?embed=methods")
+	}
 	if now := methods(); !strings.Contains(now, "swapped") {
 		t.Errorf("after a hotswap, Orders has %s", now)
 	}
@@ -139,7 +155,8 @@ func (s *stopwatch) lap() (busy, pause time.Duration) {
 // which a request to Postern is under way. The rest is the tool's: its start, which a deployment without a change has
 // too, and for a change set the loading of its database of resource types, which is its longest pause between two requests.
 func BenchmarkCDK(b *testing.B) {
-	l := startCDK(b)
+	node := nodeWithCDK(b)
+	l := cdkLab{start(b), node}
 	apps := []string{l.synth("hello"), l.synth("moin")}
 	l.cdk(apps[0], "bootstrap", "aws://123456789012/us-west-2")
 	l.deploy(apps[0], "Orders")

@@ -27,9 +27,12 @@ type lab struct {
 	binary string
 	api    string // URL
 	env    []string
+	// pipeline is the environment of a user who may only assume the roles of CDK. It is empty if callers
+	// are not authenticated.
+	pipeline []string
 }
 
-func start(t testing.TB) *lab {
+func build(t testing.TB) string {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("whole applications are not for -short")
@@ -38,13 +41,26 @@ func start(t testing.TB) *lab {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ready := filepath.Join(t.TempDir(), "ready.json")
+	return binary
+}
+
+// nodePath returns the variable by which functions find the AWS SDK.
+func nodePath(t testing.TB) string {
+	t.Helper()
 	modules, err := filepath.Abs(clients)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return "NODE_PATH=" + modules
+}
+
+// start starts `postern dev`.
+func start(t testing.TB) *lab {
+	t.Helper()
+	binary := build(t)
+	ready := filepath.Join(t.TempDir(), "ready.json")
 	dev := exec.CommandContext(context.WithoutCancel(t.Context()), binary, "dev", "--nodes", "1", "--edges", "1", "--dns-profile", "instant", "--ports", "auto", "--ready-file", ready)
-	dev.Env = append(os.Environ(), "NODE_PATH="+modules) // where functions find the AWS SDK
+	dev.Env = append(os.Environ(), nodePath(t))
 	var said strings.Builder
 	dev.Stdout, dev.Stderr = &said, &said
 	if err := dev.Start(); err != nil {
@@ -60,10 +76,13 @@ func start(t testing.TB) *lab {
 		text, err := os.ReadFile(ready)
 		return err == nil && json.Unmarshal(text, &addresses) == nil
 	})
-	url := "http://" + addresses.API
+	return newLab(t, binary, "http://"+addresses.API)
+}
+
+func newLab(t testing.TB, binary, url string) *lab {
 	env := append(os.Environ(), "AWS_ENDPOINT_URL="+url, "POSTERN_API="+url, "AWS_ACCESS_KEY_ID=123456789012", "AWS_SECRET_ACCESS_KEY=x", "AWS_REGION=us-west-2", "AWS_DEFAULT_REGION=us-west-2",
 		"AWS_EC2_METADATA_DISABLED=true", "AWS_CONFIG_FILE="+os.DevNull, "AWS_SHARED_CREDENTIALS_FILE="+os.DevNull, "CI=true", "CDK_DISABLE_VERSION_CHECK=1", "HOME="+t.TempDir())
-	return &lab{t, binary, url, env}
+	return &lab{TB: t, binary: binary, api: url, env: env}
 }
 
 // run runs a command, and returns what it printed. It must succeed.
@@ -100,7 +119,10 @@ func TestSAM(t *testing.T) {
 	aws := optional.Tool(t, "aws")
 	optional.Tool(t, "node")
 	optional.Tool(t, "curl")
-	l := start(t)
+	onEachCluster(t, func(t *testing.T, l *lab) { deploySAM(t, l, aws) })
+}
+
+func deploySAM(t *testing.T, l *lab, aws string) {
 	l.run(nil, aws, "s3", "mb", "s3://artefacts")
 	packaged := filepath.Join(t.TempDir(), "packaged.yaml")
 	l.run(nil, aws, "cloudformation", "package", "--template-file", "sam/template.yaml", "--s3-bucket", "artefacts", "--output-template-file", packaged)
@@ -119,7 +141,10 @@ func TestServerless(t *testing.T) {
 	if _, missing := os.Stat(command); err != nil || missing != nil {
 		optional.Missing(t, "osls is not installed: run npm ci in test/conformance/clients")
 	}
-	l := start(t)
+	onEachCluster(t, func(t *testing.T, l *lab) { deployServerless(t, l, node, command) })
+}
+
+func deployServerless(t *testing.T, l *lab, node, command string) {
 	folder := t.TempDir() // it keeps its packages beside the service
 	if err := os.CopyFS(folder, os.DirFS("osls")); err != nil {
 		t.Fatal(err)

@@ -1,0 +1,108 @@
+package stacks
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/iam"
+
+	"github.com/posternhq/postern/test/clusters"
+	"github.com/posternhq/postern/test/poll"
+)
+
+// onEachCluster runs a test on `postern dev`, and as an IAM user on three nodes that verify signatures.
+func onEachCluster(t *testing.T, test func(t *testing.T, l *lab)) {
+	t.Run("dev", func(t *testing.T) { test(t, start(t)) })
+	t.Run("authenticated", func(t *testing.T) { test(t, startAuthenticated(t)) })
+}
+
+// startAuthenticated starts three nodes that verify signatures, an edge, a DNS server and a runner of
+// functions. Tools call a follower as a user with all permissions.
+func startAuthenticated(t *testing.T) *lab {
+	t.Helper()
+	binary := build(t)
+	c, err := clusters.New(clusters.Config{Binary: binary, Dir: t.TempDir(), Nodes: 3, Edges: 1, Auth: "sigv4"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := c.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	if err := clusters.StartAll(t.Context(), c.All()...); err != nil {
+		t.Fatal(err)
+	}
+	// The first leader prints the root user's key.
+	printed := regexp.MustCompile(`AWS_ACCESS_KEY_ID=(\S+) AWS_SECRET_ACCESS_KEY=(\S+)`)
+	var root []string
+	var url string
+	poll.Until(t, "a node has printed the root user's key", func() bool {
+		for i, node := range c.Nodes {
+			log, err := os.ReadFile(node.Log)
+			if root = printed.FindStringSubmatch(string(log)); err == nil && root != nil {
+				url = "http://" + c.Nodes[(i+1)%len(c.Nodes)].API
+				return true
+			}
+		}
+		return false
+	})
+	users := iam.New(iam.Options{
+		Region:       "us-west-2",
+		BaseEndpoint: &url,
+		Credentials:  credentials.NewStaticCredentialsProvider(root[1], root[2], ""),
+	})
+	l := newLab(t, binary, url)
+	l.env = append(l.env, "POSTERN_CA="+filepath.Join(c.Dir, "ca.pem"))
+	l.env = append(l.env, createUser(t, users, "developer", "*", "*")...)
+	l.pipeline = createUser(t, users, "pipeline", "sts:AssumeRole", "arn:aws:iam::*:role/cdk-*")
+	l.serveFunctions()
+	return l
+}
+
+// createUser creates a user with one permission, and returns the environment with the user's access key.
+func createUser(t *testing.T, client *iam.Client, name, action, resource string) []string {
+	t.Helper()
+	_, userErr := client.CreateUser(t.Context(), &iam.CreateUserInput{UserName: &name})
+	document := `{"Statement": {"Effect": "Allow", "Action": "` + action + `", "Resource": "` + resource + `"}}`
+	_, policyErr := client.PutUserPolicy(t.Context(), &iam.PutUserPolicyInput{UserName: &name, PolicyName: &name, PolicyDocument: &document})
+	key, keyErr := client.CreateAccessKey(t.Context(), &iam.CreateAccessKeyInput{UserName: &name})
+	if err := errors.Join(userErr, policyErr, keyErr); err != nil {
+		t.Fatal(err)
+	}
+	return []string{
+		"AWS_ACCESS_KEY_ID=" + aws.ToString(key.AccessKey.AccessKeyId),
+		"AWS_SECRET_ACCESS_KEY=" + aws.ToString(key.AccessKey.SecretAccessKey),
+	}
+}
+
+// serveFunctions runs the deployed functions until the test ends. `postern server` runs none itself.
+func (l *lab) serveFunctions() {
+	l.Helper()
+	ready := filepath.Join(l.TempDir(), "ready.json")
+	serve := exec.CommandContext(context.WithoutCancel(l.Context()), l.binary, "function", "serve", "--ready-file", ready)
+	serve.Env = append([]string{nodePath(l)}, l.env...)
+	var output strings.Builder
+	serve.Stdout = &output
+	serve.Stderr = &output
+	if err := serve.Start(); err != nil {
+		l.Fatal(err)
+	}
+	l.Cleanup(func() {
+		if err := errors.Join(serve.Process.Signal(os.Interrupt), serve.Wait()); err != nil || l.Failed() {
+			l.Logf("postern function serve: %v\n%s", err, output.String())
+		}
+	})
+	poll.Until(l, "the functions are served", func() bool {
+		_, err := os.Stat(ready)
+		return err == nil
+	})
+}
