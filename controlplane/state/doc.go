@@ -20,6 +20,9 @@
 // Not guaranteed: that a watcher sees every View (it skips to the newest), or
 // that Changed reaches back further than a bounded log.
 //
+// Records may be sealed (see Seal). A Store that can't open one stops, so sealing
+// does not make replicas differ.
+//
 // The package depends on neither raft, gRPC, a clock nor randomness. Package
 // controlplane/service decides which records a write changes.
 package state

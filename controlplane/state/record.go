@@ -20,9 +20,10 @@ import (
 type record struct {
 	created, modified uint64
 	decoded           atomic.Pointer[statev1.Record] // nil for a large one
+	seal              *seal                          // nil unless the record is sealed and the store has a keyring
 
 	mu      sync.Mutex
-	encoded []byte // of a small one until it is decoded
+	encoded []byte // A small record in clear text drops it when it is decoded.
 	inUse   weak.Pointer[statev1.Record]
 }
 
@@ -30,7 +31,7 @@ type record struct {
 const large = 8 << 10
 
 // restored returns an encoded record with its slot.
-func restored(encoded []byte) (slot, *record, error) {
+func restored(keys Keyring, encoded []byte) (slot, *record, error) {
 	var k keyParts
 	r := &record{encoded: bytes.Clone(encoded)} // which may be a part of something larger
 	for data := r.encoded; len(data) > 0; {
@@ -48,7 +49,10 @@ func restored(encoded []byte) (slot, *record, error) {
 	if !known(k.of) || len(k.parts[2]) == 0 {
 		return slot{}, nil, fmt.Errorf("%w: unknown record type %d, or no id", ErrMalformed, k.of)
 	}
-	return slot{k.of, string(k.encode(nil))}, r, nil
+	at := slot{k.of, string(k.encode(nil))}
+	var err error
+	r.seal, err = sealOf(keys, at, r.encoded)
+	return at, r, err
 }
 
 // modifyIndex is 0 for nil, as guards expect it.
@@ -83,21 +87,29 @@ func (r *record) decode() *statev1.Record {
 	if err := proto.Unmarshal(r.encoded, decoded); err != nil {
 		panic(fmt.Sprintf("state: decode a record of entry %d: %v", r.modified, err)) // DecodeEntry has checked it
 	}
+	if r.seal != nil {
+		if err := r.seal.open(decoded); err != nil {
+			panic(fmt.Sprintf("state: open a record of entry %d: %v", r.modified, err)) // sealOf has opened it before.
+		}
+	}
 	decoded.CreateIndex, decoded.ModifyIndex = r.created, r.modified
 	if len(r.encoded) >= large {
 		r.inUse = weak.Make(decoded)
 		return decoded
 	}
 	r.decoded.Store(decoded)
-	r.encoded = nil
+	if r.seal == nil {
+		r.encoded = nil
+	}
 	return decoded
 }
 
-// marshal returns the encoded record, without decoding one that nobody has read.
+// marshal returns the encoded record, without decoding one that nobody has read. A sealed record
+// stays sealed.
 func (r *record) marshal() []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if decoded := r.decoded.Load(); decoded != nil {
+	if decoded := r.decoded.Load(); decoded != nil && r.seal == nil {
 		return mustMarshal(decoded)
 	}
 	b := protowire.AppendTag(slices.Clip(r.encoded), recordCreateIndex, protowire.VarintType)

@@ -15,6 +15,7 @@ import (
 // Store holds the newest state and applies entries to it.
 type Store struct {
 	current atomic.Pointer[published]
+	keys    Keyring // nil if sealed records are not opened
 }
 
 // published is a View with the channel that is closed when its successor is
@@ -129,7 +130,7 @@ func (s *Store) ApplyEntry(index uint64, e *Entry) []Result {
 	if index <= old.index {
 		panic(fmt.Sprintf("state: entry %d applied after entry %d", index, old.index))
 	}
-	w := writer{index: index, tables: slices.Clone(old.tables), before: old.tables, audits: old.audits}
+	w := writer{index: index, tables: slices.Clone(old.tables), before: old.tables, audits: old.audits, keys: s.keys}
 	w.changes = make([]change, 0, len(e.txns))
 	results := make([]Result, len(e.txns))
 	var t txn
@@ -163,7 +164,7 @@ func (s *Store) Restore(index uint64, records iter.Seq2[[]byte, error]) error {
 		if err != nil {
 			return fmt.Errorf("restore record %d: %w", n, err)
 		}
-		at, r, err := restored(encoded)
+		at, r, err := restored(s.keys, encoded)
 		if err != nil {
 			return fmt.Errorf("restore record %d: %w", n, err)
 		}

@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -16,6 +17,7 @@ type writer struct {
 	again   bool // a record was written more than once
 	audits  auditLog
 	events  int // audit events written by this entry
+	keys    Keyring
 }
 
 // records and names return a table to write to.
@@ -53,7 +55,11 @@ func (w *writer) apply(t *txn) {
 		w.remove(s)
 	}
 	for _, p := range t.puts {
-		w.put(p)
+		if t.others.GetReseals() {
+			w.reseal(p)
+		} else {
+			w.put(p)
+		}
 	}
 	if t.event != nil {
 		w.audit(t.event)
@@ -91,10 +97,26 @@ func (w *writer) remove(s slot) {
 	w.changed(s, true)
 }
 
+// record returns the record of a put. It panics if the record is sealed and can't be opened.
+func (w *writer) record(p put, created, modified uint64) *record {
+	seal, err := sealOf(w.keys, p.slot, p.encoded)
+	if err != nil {
+		panic(fmt.Sprintf("state: entry %d: %v", w.index, err))
+	}
+	// The record outlives its entry, which may be much larger.
+	return &record{created: created, modified: modified, seal: seal, encoded: bytes.Clone(p.encoded)}
+}
+
+// reseal replaces the stored form of a record whose value stays the same. Readers see no change.
+func (w *writer) reseal(p put) {
+	if before := w.tables.lookup(p.slot); before != nil {
+		w.records(p.of).records.Set(p.key, w.record(p, before.created, before.modified))
+	}
+}
+
 // put stores a record with the entry's index.
 func (w *writer) put(p put) {
-	// The record outlives its entry, which may be much larger.
-	r := &record{created: w.index, modified: w.index, encoded: bytes.Clone(p.encoded)}
+	r := w.record(p, w.index, w.index)
 	before, _ := w.records(p.of).records.Set(p.key, r)
 	if before != nil {
 		r.created = before.created

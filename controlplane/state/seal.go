@@ -1,0 +1,165 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
+	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// A sealed record has an encrypted value. The proposer seals it, so all replicas store the same bytes
+// in their logs, raft snapshots and backups. A Store with a Keyring opens the value for its readers,
+// who can't tell a sealed record from any other.
+
+// Keyring encrypts and decrypts the values of records. A box opens only for the place that it was
+// sealed for.
+type Keyring interface {
+	Seal(plain []byte, place string) (keyID string, box []byte)
+	Open(keyID string, box []byte, place string) ([]byte, error)
+}
+
+// ErrUnopened is wrapped in the error for a sealed record that the keyring of a store cannot open.
+var ErrUnopened = errors.New("a record is sealed with a key that this node lacks; copy pki/sealing.key from the cluster that wrote it")
+
+// recordSealed is the number of the field statev1.Record.Sealed.
+const recordSealed protowire.Number = 4
+
+// NewWithKeyring returns an empty store that opens sealed records. Restore returns an error, and Apply
+// panics, if the keyring can't open one. A store from New passes sealed records on as they are.
+func NewWithKeyring(keys Keyring) *Store {
+	s := New()
+	s.keys = keys
+	return s
+}
+
+// SealingKey is the key of the record that exists in a cluster that seals its records.
+func SealingKey() Key { return Key{Type: statev1.Type_TYPE_SEALING, ID: "sealing"} }
+
+// sealable reports whether records of a type are sealed. The exceptions describe the cluster itself
+// and contain no values of resources.
+func sealable(t statev1.Type) bool {
+	switch t {
+	case statev1.Type_TYPE_SEALING, statev1.Type_TYPE_SETTINGS, statev1.Type_TYPE_PLACE, statev1.Type_TYPE_AUDIT_EVENT:
+		return false
+	}
+	return true
+}
+
+// place binds a sealed value to its record. The format must never change.
+func (s slot) place() string {
+	k := s.Key()
+	return fmt.Sprintf("record/%d/%q/%q/%q", k.Type, k.Account, k.Region, k.ID)
+}
+
+// Seal returns a transaction with the effect of txn whose records are sealed. It does not modify txn.
+func Seal(keys Keyring, txn *statev1.Txn) (*statev1.Txn, error) {
+	sealed := &statev1.Txn{
+		Guards:    txn.GetGuards(),
+		Deletes:   txn.GetDeletes(),
+		Wipe:      txn.GetWipe(),
+		WipeKeeps: txn.GetWipeKeeps(),
+		Audit:     txn.GetAudit(),
+		Reseals:   txn.GetReseals(),
+	}
+	for _, r := range txn.GetPuts() {
+		key := KeyOf(r.GetKey())
+		if !sealable(key.Type) {
+			sealed.Puts = append(sealed.Puts, r)
+			continue
+		}
+		plain, err := proto.Marshal(&statev1.Record{Value: r.GetValue()})
+		if err != nil {
+			return nil, fmt.Errorf("%w: %v: %w", ErrMalformed, key, err)
+		}
+		keyID, box := keys.Seal(plain, slotOf(key).place())
+		stored := contentHashes(r)
+		stored.Key = r.GetKey()
+		stored.Sealed = &statev1.Sealed{KeyId: keyID, Box: box}
+		sealed.Puts = append(sealed.Puts, stored)
+	}
+	return sealed, nil
+}
+
+// contentHashes returns the part of a record's value that stays in clear text: the hashes of the files
+// that it refers to. Saving, checking and restoring a backup therefore needs no key.
+func contentHashes(r *statev1.Record) *statev1.Record {
+	part := &statev1.Record{}
+	switch v := r.GetValue().(type) {
+	case *statev1.Record_Object:
+		part.Value = &statev1.Record_Object{Object: &s3v1.Object{Contents: v.Object.GetContents()}}
+	case *statev1.Record_Upload:
+		upload := &s3v1.Upload{}
+		for _, p := range v.Upload.GetParts() {
+			upload.Parts = append(upload.Parts, &s3v1.Part{Object: &s3v1.Object{Contents: p.GetObject().GetContents()}})
+		}
+		part.Value = &statev1.Record_Upload{Upload: upload}
+	case *statev1.Record_Function:
+		part.Value = &statev1.Record_Function{Function: &statev1.Function{Code: v.Function.GetCode()}}
+	case *statev1.Record_LayerVersion:
+		part.Value = &statev1.Record_LayerVersion{LayerVersion: &lambdav1.LayerVersion{Content: v.LayerVersion.GetContent()}}
+	}
+	return part
+}
+
+// seal says how to open a sealed record.
+type seal struct {
+	keys  Keyring
+	keyID string
+}
+
+// sealOf returns the seal of an encoded record, or nil if the record is in clear text or keys is nil.
+// It opens the record once, so that a missing key stops the node here and not at a later read.
+func sealOf(keys Keyring, at slot, encoded []byte) (*seal, error) {
+	for keys != nil && len(encoded) > 0 {
+		var f field
+		f, encoded = next(encoded)
+		if f.number != recordSealed || f.kind != protowire.BytesType {
+			continue
+		}
+		sealed := &statev1.Sealed{}
+		if err := proto.Unmarshal(f.bytes, sealed); err != nil {
+			return nil, err
+		}
+		if _, err := keys.Open(sealed.GetKeyId(), sealed.GetBox(), at.place()); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrUnopened, err)
+		}
+		return &seal{keys: keys, keyID: sealed.GetKeyId()}, nil
+	}
+	return nil, nil
+}
+
+// open replaces the sealed value of a decoded record with the value in clear text.
+func (s *seal) open(r *statev1.Record) error {
+	plain, err := s.keys.Open(s.keyID, r.GetSealed().GetBox(), slotOf(KeyOf(r.GetKey())).place())
+	if err != nil {
+		return err
+	}
+	r.Sealed = nil
+	r.Value = nil
+	return proto.UnmarshalOptions{Merge: true}.Unmarshal(plain, r)
+}
+
+// NotSealedWith returns the records that Seal would seal and that are stored in clear text, or sealed
+// with another key than the given one.
+func (v *View) NotSealedWith(keyID string) iter.Seq[*statev1.Record] {
+	return func(yield func(*statev1.Record) bool) {
+		more := true
+		for _, t := range types {
+			if !more || !sealable(t) {
+				continue
+			}
+			v.tables[t].records.Scan(func(_ string, r *record) bool {
+				if r.seal == nil || r.seal.keyID != keyID {
+					more = yield(r.read())
+				}
+				return more
+			})
+		}
+	}
+}
