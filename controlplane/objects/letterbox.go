@@ -1,7 +1,11 @@
 package objects
 
 import (
+	"crypto/sha256"
 	"crypto/subtle"
+	"encoding/base64"
+	"fmt"
+	"io"
 	"net/http"
 	"strings"
 
@@ -12,9 +16,6 @@ import (
 	"github.com/posternhq/postern/controlplane/service"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
-
-// maxLetter is the size of an answer to a stack.
-const maxLetter = 1 << 20
 
 // ServeLetterbox takes answers to a stack from those who have no credentials, but a URL: the functions
 // of custom resources, and whoever signals a wait condition. The URL has the secret of a letterbox, which
@@ -33,9 +34,12 @@ func (o *Objects) ServeLetterbox(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "Access Denied", http.StatusForbidden)
 		return
 	}
-	letter, err := o.store(ctx, http.MaxBytesReader(w, r.Body, maxLetter), nil)
+	// One byte beyond the limit is enough for the stack to report that the answer is too long.
+	text, err := io.ReadAll(io.LimitReader(r.Body, service.MaxLetter+1))
+	letter := &s3v1.Object{Headers: map[string]string{service.Letter: base64.StdEncoding.EncodeToString(text)}}
 	if strings.HasSuffix(key, service.Signals) {
-		key += "/" + letter.GetEtag()
+		// A repeated signal gets the same key. The secret keeps the key from revealing the signal.
+		key += fmt.Sprintf("/%x", sha256.Sum256(append([]byte(secret), text...)))
 	}
 	if err == nil {
 		_, err = o.s3.PutObject(ctx, &s3v1.PutObjectRequest{Bucket: service.Letterboxes, Key: key, Object: letter})

@@ -3,6 +3,7 @@ package resource
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"strconv"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/cloudformation/tree"
+	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
 
 const customResource = "AWS::CloudFormation::CustomResource"
@@ -62,14 +64,25 @@ func (s *Step) letterbox(name string) (key, address string) {
 	return key, s.client.URL() + service.LetterboxPath + key + "/" + secret
 }
 
-// maxAnswer is as long as on AWS.
-const maxAnswer = 4096
+// readLetter returns the answer in a letterbox, which is empty until one has arrived.
+func (s *Step) readLetter(key string) ([]byte, error) {
+	ctx := ownContext(s.ctx)
+	found, err := s3v1.NewS3Client(s.client.Conn).GetObject(ctx, &s3v1.GetObjectRequest{Bucket: service.Letterboxes, Key: key})
+	if err != nil {
+		return nil, err
+	}
+	if text := found.GetObject().GetHeaders()[service.Letter]; text != "" {
+		return base64.StdEncoding.DecodeString(text)
+	}
+	// A node of an earlier version stores the answer as the content of the object.
+	return s.client.Read(ctx, service.Letterboxes, key, "", 1<<20)
+}
 
 // letter reads an answer, if there is one.
 func (s *Step) letter(key string, into any) bool {
-	content, err := s.client.Read(ownContext(s.ctx), service.Letterboxes, key, "", 1<<20)
+	content, err := s.readLetter(key)
 	switch {
-	case len(content) > maxAnswer:
+	case len(content) > service.MaxLetter:
 		err = apierr.BadRequest("Response object is too long.")
 	case len(content) > 0 && json.Unmarshal(content, into) != nil:
 		err = apierr.BadRequest("Invalid Response object: %.200q", content)
