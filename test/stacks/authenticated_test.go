@@ -61,7 +61,6 @@ func startAuthenticated(t *testing.T) *lab {
 		Credentials:  credentials.NewStaticCredentialsProvider(root[1], root[2], ""),
 	})
 	l := newLab(t, binary, url)
-	l.env = append(l.env, "POSTERN_CA="+filepath.Join(c.Dir, "ca.pem"))
 	l.env = append(l.env, createUser(t, users, "developer", "*", "*")...)
 	l.pipeline = createUser(t, users, "pipeline", "sts:AssumeRole", "arn:aws:iam::*:role/cdk-*")
 	l.serveFunctions()
