@@ -36,6 +36,8 @@ type TestInvocation struct {
 	Settings  *statev1.Settings
 	// Targets are the load balancers of the integration's VPC link, nil if there is no such link.
 	Targets []string
+	// Permission is the policy for calls of a function of another account, as in edgev1.Route.
+	Permission string
 	// Certificate is for backends that ask for one; nil: there is none.
 	Certificate *edgev1.ClientCertificate
 }

@@ -37,6 +37,7 @@ func (b *Builder) stage(v *state.View, k state.Key, r *statev1.Record) {
 	apiID, name, _ := strings.Cut(k.ID, "/")
 	resource := apiName(apiID) + "/stage/" + name
 	m := stageMessage(v, k, apiID, r.GetStage())
+	delete(b.foreign, k)
 	if m == nil || v.Get(state.Key{Type: statev1.Type_TYPE_REST_API, Account: k.Account, Region: k.Region, ID: apiID}) == nil {
 		b.Offer(resource, "", nil)
 		return
@@ -46,6 +47,9 @@ func (b *Builder) stage(v *state.View, k state.Key, r *statev1.Record) {
 		if canary := m.GetCanary().GetStage(); canary != nil {
 			canary.ClientCertificate = m.ClientCertificate
 		}
+	}
+	if permitFunctions(v, m) {
+		b.foreign[k] = true
 	}
 	b.Offer(resource, "", m)
 }

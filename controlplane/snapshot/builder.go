@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"log/slog"
+	"maps"
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/state"
@@ -26,6 +27,8 @@ type Builder struct {
 	clock   propagation.Clock
 	network map[string]bool // the names of resources that networks has offered
 	callers *callers
+	// foreign holds the stages that name a function of another account.
+	foreign map[state.Key]bool
 	// otherRegions is set when the set of regions with APIs has changed.
 	otherRegions bool
 }
@@ -45,6 +48,7 @@ func (b *Builder) Update(v *state.View) (changed []*Resource, removed []string, 
 
 func (b *Builder) all(v *state.View) {
 	b.callers = newCallers()
+	b.foreign = map[state.Key]bool{}
 	b.settings(v)
 	for r := range v.All(statev1.Type_TYPE_REST_API) {
 		b.api(state.KeyOf(r.GetKey()), r)
@@ -78,6 +82,7 @@ func (b *Builder) all(v *state.View) {
 func (b *Builder) some(v *state.View, changes []state.Change) {
 	stages := map[state.Key]bool{}
 	networks := false
+	permissions := false
 	callers := &touchedCallers{principals: map[state.Key]bool{}, keys: map[string]bool{}}
 	stagesOf := func(k state.Key, apiID string) {
 		for r := range v.List(statev1.Type_TYPE_STAGE, k.Account, k.Region, apiID+"/") {
@@ -89,6 +94,7 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 		if c.Deleted {
 			r = nil
 		}
+		permissions = permissions || affectsPermissions(c.Key.Type)
 		switch c.Key.Type {
 		case statev1.Type_TYPE_SETTINGS:
 			b.settings(v)
@@ -129,6 +135,9 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 		default:
 			callers.changed(b.callers, c.Key)
 		}
+	}
+	if permissions {
+		maps.Copy(stages, b.foreign)
 	}
 	for k := range stages {
 		b.stage(v, k, v.Get(k))

@@ -20,6 +20,7 @@ import (
 	"github.com/posternhq/postern/dataplane/authorizer"
 	"github.com/posternhq/postern/dataplane/integration"
 	"github.com/posternhq/postern/dataplane/mapping"
+	"github.com/posternhq/postern/dataplane/permission"
 	"github.com/posternhq/postern/dataplane/stagelog"
 	"github.com/posternhq/postern/internal/issuer"
 	"github.com/posternhq/postern/internal/lambda"
@@ -130,8 +131,9 @@ func request(ctx context.Context, in *mapping.Input) *http.Request {
 
 func function(invocation service.TestInvocation, trace *integration.Trace) integration.Function {
 	return integration.Function{
-		Endpoints: lambda.CompileEndpoints(state.Functions(invocation.Settings)),
-		SourceARN: invocation.SourceARN, RequestID: invocation.ID, APIID: invocation.APIID, TraceID: invocation.TraceID, Time: invocation.Time, Trace: trace,
+		Endpoints:  lambda.CompileEndpoints(state.Functions(invocation.Settings)),
+		Permission: permission.Compile(invocation.Permission),
+		SourceARN:  invocation.SourceARN, RequestID: invocation.ID, APIID: invocation.APIID, TraceID: invocation.TraceID, Time: invocation.Time, Trace: trace,
 	}
 }
 
@@ -237,7 +239,10 @@ func (t *Invoker) ask(ctx context.Context, invocation service.TestInvocation, pl
 	if err != nil {
 		return nil, "", err
 	}
-	said, fault, err := t.configured.Invoke(ctx, authorizer.Timeout, function(invocation, trace), lambda.Call{ARN: plan.Function, Payload: event})
+	f := function(invocation, trace)
+	api, _, _ := strings.Cut(invocation.SourceARN, "/")
+	f.SourceARN = api + "/authorizers/" + plan.ID
+	said, fault, err := t.configured.Invoke(ctx, authorizer.Timeout, f, lambda.Call{ARN: plan.Function, Payload: event})
 	if fault != integration.None {
 		return nil, "", cmp.Or(err, errors.New("the function can't be invoked"))
 	}

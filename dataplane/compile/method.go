@@ -7,6 +7,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/authorizer"
 	"github.com/posternhq/postern/dataplane/mapping"
+	"github.com/posternhq/postern/dataplane/permission"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/stagelog"
 	"github.com/posternhq/postern/dataplane/usage"
@@ -43,6 +44,9 @@ type Method struct {
 	// Bodies are the models that the body has to match, nil for none.
 	Bodies      Bodies
 	Integration *mapping.Integration
+	// IntegrationPermission and AuthorizerPermission are nil unless the function belongs to
+	// another account.
+	IntegrationPermission, AuthorizerPermission *permission.Function
 	// Cache is nil if the method does not use the stage's cache.
 	Cache *Cache
 	// LogLevel says what the method writes to the execution log, LogsData whether headers
@@ -83,6 +87,8 @@ func compileMethod(m *edgev1.Stage, r *edgev1.Route, limits limits, models *mode
 			Variables:   m.GetVariables().GetEntries(),
 			BinaryTypes: m.GetBinaryMediaTypes(),
 		}),
+		IntegrationPermission: permission.Compile(r.GetIntegrationPermission()),
+		AuthorizerPermission:  permission.Compile(r.GetAuthorizerPermission()),
 	}
 }
 

@@ -39,13 +39,14 @@ func (e *Edge) answer(q *request, r *http.Request) verdict {
 	}
 	if q.method.Integration.Function() {
 		q.outgoing.Function = integration.Function{
-			Endpoints: q.in.Settings().Functions,
-			SourceARN: q.methodARN(),
-			RequestID: q.requestID,
-			APIID:     q.stage.APIID,
-			TraceID:   q.outgoing.TraceID,
-			Time:      q.time,
-			Trace:     q.outgoing.Trace,
+			Endpoints:  q.in.Settings().Functions,
+			SourceARN:  q.methodARN(),
+			Permission: q.method.IntegrationPermission,
+			RequestID:  q.requestID,
+			APIID:      q.stage.APIID,
+			TraceID:    q.outgoing.TraceID,
+			Time:       q.time,
+			Trace:      q.outgoing.Trace,
 		}
 	}
 	if id := q.method.Integration.Link; id != "" {

@@ -135,6 +135,12 @@ func (q *request) complain(err error) verdict {
 const mismatch = "The request signature we calculated does not match the signature you provided. " +
 	"Check your AWS Secret Access Key and signing method. Consult the service documentation for details."
 
+// hasSignature reports whether the Authorization header claims to be a signature of version 4 or 4a.
+func hasSignature(r *http.Request) bool {
+	values := r.Header["Authorization"]
+	return len(values) > 0 && strings.HasPrefix(values[0], "AWS4-")
+}
+
 // hideSignature removes a signature, so that mappings and backends don't see it (API
 // Gateway Developer Guide, "Amazon API Gateway important notes").
 func hideSignature(r *http.Request) {

@@ -16,11 +16,11 @@ func authorize(e *Edge, q *request, r *http.Request) verdict {
 	c.Private, c.Resource = q.arrival.Private(), by.Resource.Verdict(&q.policy)
 	q.evaluated = true
 	if _, open := c.Gate(); open && by.Endpoint != nil {
-		// An endpoint with a policy of its own also authenticates callers of methods
-		// without authorization if there is an Authorization header, which must hold a
-		// signature (API Gateway Developer Guide, "Use VPC endpoint policies for private
-		// APIs in API Gateway"). For the API these callers stay anonymous.
-		if q.method.Auth == policy.AuthNone && len(r.Header["Authorization"]) > 0 {
+		// An endpoint with a policy of its own verifies a signature whatever the method's
+		// authorization is. Any other Authorization header, such as a bearer token, leaves
+		// the caller anonymous (API Gateway Developer Guide, "Use VPC endpoint policies for
+		// private APIs in API Gateway"). For the API's policy these callers stay anonymous.
+		if !signed && hasSignature(r) {
 			if v := q.identify(r); v != allowed {
 				q.evaluated = false
 				return v

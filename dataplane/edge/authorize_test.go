@@ -265,8 +265,8 @@ func TestCallerConditions(t *testing.T) {
 
 // An endpoint with a policy reads the Authorization header of methods without
 // authorization (API Gateway Developer Guide, "Use VPC endpoint policies for private
-// APIs in API Gateway"): it must contain a valid signature. The endpoint policy sees
-// the caller; for the API it stays anonymous.
+// APIs in API Gateway"): a signature in it must be valid. The endpoint policy
+// sees the caller; for the API it stays anonymous.
 func TestEndpointPolicyOfSignedCaller(t *testing.T) {
 	const bobOnly = `{"AWS":"arn:aws:iam::` + account + `:user/bob"}`
 	w := newWorld()

@@ -55,13 +55,14 @@ func (e *Edge) askAuthorizer(q *request, r *http.Request, c *policy.Combination)
 		client := context.WithoutCancel(r.Context())
 		asked := time.Now()
 		said, fault, err := e.cfg.Backends.Invoke(client, authorizer.Timeout, integration.Function{
-			Endpoints: q.in.Settings().Functions,
-			SourceARN: q.api.ARN + "/authorizers/" + plan.ID,
-			RequestID: q.requestID,
-			APIID:     q.stage.APIID,
-			TraceID:   traceID(r, q.time),
-			Time:      q.time,
-			Trace:     q.asking(),
+			Endpoints:  q.in.Settings().Functions,
+			SourceARN:  q.api.ARN + "/authorizers/" + plan.ID,
+			Permission: q.method.AuthorizerPermission,
+			RequestID:  q.requestID,
+			APIID:      q.stage.APIID,
+			TraceID:    traceID(r, q.time),
+			Time:       q.time,
+			Trace:      q.asking(),
 		}, lambda.Call{ARN: plan.Function, Payload: event})
 		q.askedFor = time.Since(asked)
 		if fault != integration.None {

@@ -83,7 +83,7 @@ func TestDenials(t *testing.T) {
 		{name: "endpoint policy silent", world: func(w *world) { w.vpces[0].Policy = silent }},
 		{name: "endpoint policy silent, classic", world: func(w *world) { w.vpces[0].Policy = silent; classic(w) }},
 		{name: "endpoint policy denies", world: func(w *world) { w.vpces[0].Policy = deny(`{"StringEquals":{"aws:SourceVpce":"` + vpceA + `"}}`) }},
-		{name: "endpoint policy, bearer token", world: func(w *world) { w.vpces[0].Policy = allowAll }, call: func(c *call) {
+		{name: "endpoint policy, bearer token", world: func(w *world) { w.vpces[0].Policy = silent }, call: func(c *call) {
 			c.header = http.Header{"Authorization": {"Bearer abc\"<x>"}}
 		}},
 		{name: "public API, policy silent", world: func(w *world) { w.stages[1].Policy = silent }, call: public},

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/dataplane/mapping"
+	"github.com/posternhq/postern/dataplane/permission"
 	"github.com/posternhq/postern/internal/lambda"
 	"github.com/posternhq/postern/internal/tracing"
 )
@@ -18,11 +19,13 @@ type Function struct {
 	Endpoints *lambda.Endpoints
 	// SourceARN names the method, as permissions of functions do.
 	SourceARN string
-	RequestID string
-	APIID     string
-	TraceID   string
-	Time      time.Time
-	Trace     *Trace // as in Call
+	// Permission decides by SourceARN whether the function may be called. Nil allows the call.
+	Permission *permission.Function
+	RequestID  string
+	APIID      string
+	TraceID    string
+	Time       time.Time
+	Trace      *Trace // as in Call
 }
 
 func (p *Pool) serveFunction(w http.ResponseWriter, c *Call) (Fault, error) {
@@ -69,6 +72,9 @@ func (f *Function) introduce(header map[string][]string) {
 
 // Invoke calls a function for a client, whose context ends when it is gone.
 func (p *Pool) Invoke(client context.Context, timeout time.Duration, f Function, call lambda.Call) (lambda.Answer, Fault, error) {
+	if err := f.Permission.Check(call.ARN, f.SourceARN); err != nil {
+		return lambda.Answer{}, Misconfigured, err
+	}
 	at, ok := f.Endpoints.Find(call.ARN)
 	if !ok {
 		return lambda.Answer{}, Misconfigured, fmt.Errorf("nobody has said where %s runs: start it with postern function serve, or name its server with postern function set", call.ARN)

@@ -51,7 +51,7 @@ var gaps = service.NewGaps(service.GapRows{
 		}
 		return ""
 	}),
-	"postern.apigateway.v1.Integration.credentials": service.GapAlways("credentials are not used: functions need no permission"),
+	"postern.apigateway.v1.Integration.credentials": service.GapAlways("credentials are used only for functions of other accounts: those of this account need no permission"),
 
 	"postern.apigateway.v1.Stage.tracing_enabled": service.GapIf((*apigatewayv1.Stage).GetTracingEnabled,
 		"tracingEnabled: no traces are sent to X-Ray"),

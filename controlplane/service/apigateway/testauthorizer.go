@@ -35,7 +35,9 @@ func (s *server) TestInvokeAuthorizer(ctx context.Context, req *apigatewayv1.Tes
 	}
 	t.additional = req.GetAdditionalContext().GetEntries()
 	t.logf("Starting authorizer: %s for request: %s", m.GetId(), t.id)
-	r := s.cfg.TestInvoker.Authorizer(ctx, t.invocation(authorizerStage+"/GET/"), m)
+	invocation := t.invocation(authorizerStage + "/GET/")
+	invocation.Permission = t.access().Authorizer(m)
+	r := s.cfg.TestInvoker.Authorizer(ctx, invocation, m)
 	t.logf("Incoming identity: %s", hidden(r.Identity))
 	t.called(r.Call)
 	if r.Failure != "" {

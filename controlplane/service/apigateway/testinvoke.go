@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/functionaccess"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/dataplane/route"
@@ -177,7 +178,13 @@ func (t *testInvocation) answer(ctx context.Context, invocation service.TestInvo
 	if link := t.integration.Link; link != "" {
 		invocation.Targets = t.api.view.Get(t.api.who.Key(statev1.Type_TYPE_VPC_LINK, link)).GetVpcLink().GetTargetArns()
 	}
+	invocation.Permission = t.access().Integration(t.stage.GetRoutes()[0].GetMethod().GetMethodIntegration())
 	return t.cfg.TestInvoker.Method(ctx, invocation, t.integration)
+}
+
+// access finds out what functions of other accounts allow the invocation.
+func (t *testInvocation) access() *functionaccess.Stage {
+	return &functionaccess.Stage{View: t.api.view, Account: t.api.who.Account, Region: t.api.who.Region, Variables: t.variables}
 }
 
 // testStageOf returns a stage with one method, as it would be deployed.

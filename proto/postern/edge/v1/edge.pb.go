@@ -439,10 +439,14 @@ type Route struct {
 	ResourceId string                 `protobuf:"bytes,1,opt,name=resource_id,json=resourceId,proto3" json:"resource_id,omitempty"`
 	Path       string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	// A verb or ANY.
-	HttpMethod    string      `protobuf:"bytes,3,opt,name=http_method,json=httpMethod,proto3" json:"http_method,omitempty"`
-	Method        *v11.Method `protobuf:"bytes,4,opt,name=method,proto3" json:"method,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	HttpMethod string      `protobuf:"bytes,3,opt,name=http_method,json=httpMethod,proto3" json:"http_method,omitempty"`
+	Method     *v11.Method `protobuf:"bytes,4,opt,name=method,proto3" json:"method,omitempty"`
+	// The policies that decide whether a call may invoke the function of the integration and
+	// of the authorizer. They are empty unless the function belongs to another account.
+	IntegrationPermission string `protobuf:"bytes,5,opt,name=integration_permission,json=integrationPermission,proto3" json:"integration_permission,omitempty"`
+	AuthorizerPermission  string `protobuf:"bytes,6,opt,name=authorizer_permission,json=authorizerPermission,proto3" json:"authorizer_permission,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *Route) Reset() {
@@ -501,6 +505,20 @@ func (x *Route) GetMethod() *v11.Method {
 		return x.Method
 	}
 	return nil
+}
+
+func (x *Route) GetIntegrationPermission() string {
+	if x != nil {
+		return x.IntegrationPermission
+	}
+	return ""
+}
+
+func (x *Route) GetAuthorizerPermission() string {
+	if x != nil {
+		return x.AuthorizerPermission
+	}
+	return ""
 }
 
 // VpcEndpoint (vpce/{id}).
@@ -2102,14 +2120,16 @@ const file_postern_edge_v1_edge_proto_rawDesc = "" +
 	"privateKey\"_\n" +
 	"\x06Canary\x12'\n" +
 	"\x0fpercent_traffic\x18\x01 \x01(\x01R\x0epercentTraffic\x12,\n" +
-	"\x05stage\x18\x02 \x01(\v2\x16.postern.edge.v1.StageR\x05stage\"\x94\x01\n" +
+	"\x05stage\x18\x02 \x01(\v2\x16.postern.edge.v1.StageR\x05stage\"\x80\x02\n" +
 	"\x05Route\x12\x1f\n" +
 	"\vresource_id\x18\x01 \x01(\tR\n" +
 	"resourceId\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1f\n" +
 	"\vhttp_method\x18\x03 \x01(\tR\n" +
 	"httpMethod\x125\n" +
-	"\x06method\x18\x04 \x01(\v2\x1d.postern.apigateway.v1.MethodR\x06method\"\xf4\x01\n" +
+	"\x06method\x18\x04 \x01(\v2\x1d.postern.apigateway.v1.MethodR\x06method\x125\n" +
+	"\x16integration_permission\x18\x05 \x01(\tR\x15integrationPermission\x123\n" +
+	"\x15authorizer_permission\x18\x06 \x01(\tR\x14authorizerPermission\"\xf4\x01\n" +
 	"\vVpcEndpoint\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x16\n" +
