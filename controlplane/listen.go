@@ -21,6 +21,7 @@ import (
 	"github.com/posternhq/postern/controlplane/forward"
 	"github.com/posternhq/postern/controlplane/gateway"
 	"github.com/posternhq/postern/controlplane/guard"
+	"github.com/posternhq/postern/controlplane/identity"
 	"github.com/posternhq/postern/controlplane/rpc"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/internal/channel"
@@ -116,6 +117,7 @@ func (s *Server) listenHTTP() error {
 		Extra: map[string]http.Handler{
 			"/readyz/":            debughttp.Readiness(s.Ready),
 			service.LetterboxPath: http.HandlerFunc(s.objects.ServeLetterbox),
+			identity.CodePath:     http.HandlerFunc(s.serveCode),
 		},
 	}
 	if s.cfg.Ready != nil {

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/internal/lambda"
 	"github.com/posternhq/postern/internal/partition"
@@ -83,8 +84,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	var payload []byte
 	failed := false
-	if signed { // the policies of the caller and the function decide
-		answer, refused := h.lambda.Invoke(r.Context(), &lambdav1.InvokeRequest{FunctionName: s.GetUrl().FunctionArn, Payload: event})
+	if signed { // The caller's policies decide.
+		answer, refused := h.lambda.Invoke(envelope.ForFunctionURL(r.Context()), &lambdav1.InvokeRequest{FunctionName: s.GetUrl().FunctionArn, Payload: event})
 		if refused != nil {
 			say(w, http.StatusForbidden, forbidden)
 			return

@@ -39,6 +39,8 @@ type lookup struct {
 	Caller *identity.Holder
 
 	imports *openapi.API // what the request imports; nil for others
+	// functionURL is set for an invocation that a signed request to the URL of a function makes.
+	functionURL bool
 }
 
 // actionsOf returns the actions that a request performs. The caller needs permission
@@ -64,6 +66,13 @@ func apiGatewayActions(w lookup, _ string, method protoreflect.MethodDescriptor,
 	}
 	if strings.HasPrefix(path, "/domainname") || strings.Contains(path, url.QueryEscape("/domainname")) {
 		return w.domainActions("apigateway:"+rule.Method, path, req)
+	}
+	if r, ok := req.(*apigatewayv1.TestInvokeMethodRequest); ok {
+		// The method ANY answers for a verb that has no method of its own.
+		methods := w.View.Get(w.key(statev1.Type_TYPE_RESOURCE, r.GetRestApiId()+"/"+r.GetResourceId())).GetResource().GetResourceMethods()
+		if methods[r.GetHttpMethod()] == nil && methods["ANY"] != nil {
+			path = strings.TrimSuffix(path, r.GetHttpMethod()) + "ANY"
+		}
 	}
 	all := []action{{"apigateway:" + rule.Method, []string{arn + path}}}
 	switch r := req.(type) {
@@ -144,11 +153,13 @@ func route53Resources(req proto.Message) []string {
 	if strings.HasPrefix(string(m.Descriptor().Name()), "GetChange") {
 		kind = "change"
 	}
-	bare := strings.TrimPrefix(strings.TrimPrefix(m.Get(id).String(), "/"), kind+"/")
-	return []string{route53ARN(kind, bare)}
+	return []string{route53ARN(kind, m.Get(id).String())}
 }
 
-func route53ARN(kind, id string) string { return "arn:aws:route53:::" + kind + "/" + id }
+// route53ARN returns the ARN for an id, which may have the form /hostedzone/ID.
+func route53ARN(kind, id string) string {
+	return "arn:aws:route53:::" + kind + "/" + strings.TrimPrefix(strings.TrimPrefix(id, "/"), kind+"/")
+}
 
 // eachMessage calls visit for a message and all messages nested in it, in field
 // order.

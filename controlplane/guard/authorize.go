@@ -52,6 +52,7 @@ func (g *Guard) judge(ctx context.Context, c *Caller, method protoreflect.Method
 func (g *Guard) allow(ctx context.Context, c *Caller, method protoreflect.MethodDescriptor, req proto.Message) *apierr.Error {
 	where := lookup{Account: c.Account, Region: envelope.Get(ctx, envelope.Region), View: c.view, Caller: c.Holder.In(envelope.Get(ctx, envelope.Region))}
 	where.imports = where.definition(req)
+	where.functionURL = envelope.IsFunctionURL(ctx)
 	for _, action := range actionsOf(method, req, where) {
 		if free[action.Name] {
 			continue
@@ -117,6 +118,9 @@ func accountIn(arn string) string {
 func (c *Caller) permit(r *policy.Request, method protoreflect.MethodDescriptor) *apierr.Error {
 	if o := c.outcome(r); !o.Allowed() {
 		return denial(protocolOf(method), r.Principal.ARN, r.Action, string(r.Resource), o)
+	}
+	if arn, o := c.deniedSynonym(r); arn != "" {
+		return denial(protocolOf(method), r.Principal.ARN, r.Action, arn, o)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/internal/partition"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -97,8 +98,9 @@ func tagged(records func(w lookup, resource string) []state.Key) func(lookup, *p
 }
 
 func (w lookup) describeIAM(r *policy.Request, m protoreflect.Message) {
+	local := partition.Of(w.Region)
 	if strings.HasPrefix(r.Action, "iam:Attach") || strings.HasPrefix(r.Action, "iam:Detach") {
-		r.SetContext("iam:PolicyARN", text(m, "policy_arn"))
+		r.SetContext("iam:PolicyARN", local.Local(text(m, "policy_arn")))
 	}
 	boundary := text(m, "permissions_boundary")
 	if e := w.entity(m); e != nil {
@@ -109,7 +111,7 @@ func (w lookup) describeIAM(r *policy.Request, m protoreflect.Message) {
 		boundary = cmp.Or(boundary, e.boundary)
 	}
 	if boundary != "" {
-		r.SetContext("iam:PermissionsBoundary", boundary)
+		r.SetContext("iam:PermissionsBoundary", local.Local(boundary))
 	}
 }
 

@@ -81,6 +81,9 @@ func (g *Guard) enter(ctx context.Context, fullMethod string, req any) (context.
 	if g.cfg.Open || certified(ctx) {
 		return ctx, nil
 	}
+	if err := refuseContent(fullMethod, req); err != nil {
+		return nil, err
+	}
 	return g.authenticate(ctx, fullMethod)
 }
 

@@ -54,18 +54,19 @@ func (w lookup) entity(m protoreflect.Message) *entity {
 		return &entity{arn: identity.InstanceProfileARN(w.Account, cmp.Or(p.GetPath(), path), cmp.Or(p.GetName(), name)), tags: p.GetTags()}
 	case text(m, "open_id_connect_provider_arn") != "":
 		e := &entity{arn: text(m, "open_id_connect_provider_arn")}
-		issuer := strings.TrimPrefix(e.arn, identity.OIDCProviderARN(w.Account, ""))
+		issuer := strings.TrimPrefix(identity.GlobalARN(e.arn), identity.OIDCProviderARN(w.Account, ""))
 		e.tags = w.View.Get(state.Key{Type: statev1.Type_TYPE_OIDC_PROVIDER, Account: w.Account, ID: issuer}).GetOidcProvider().GetTags()
 		return e
 	case text(m, "saml_provider_arn") != "":
 		e := &entity{arn: text(m, "saml_provider_arn")}
-		name := strings.TrimPrefix(e.arn, identity.SAMLProviderARN(w.Account, ""))
+		name := strings.TrimPrefix(identity.GlobalARN(e.arn), identity.SAMLProviderARN(w.Account, ""))
 		e.tags = w.View.Get(state.Key{Type: statev1.Type_TYPE_SAML_PROVIDER, Account: w.Account, ID: name}).GetSamlProvider().GetTags()
 		return e
 	case text(m, "saml_metadata_document") != "": // of a new one
 		return &entity{arn: identity.SAMLProviderARN(w.Account, text(m, "name"))}
 	case text(m, "url") != "": // of a new identity provider
-		return &entity{arn: identity.OIDCProviderARN(w.Account, strings.TrimPrefix(text(m, "url"), "https://"))}
+		issuer := strings.TrimSuffix(strings.TrimPrefix(text(m, "url"), "https://"), "/")
+		return &entity{arn: identity.OIDCProviderARN(w.Account, issuer)}
 	case text(m, "group_name") != "":
 		name := text(m, "group_name")
 		if g, _ := identity.Group(w.View, w.Account, name); g != nil {
@@ -96,13 +97,13 @@ func (w lookup) entity(m protoreflect.Message) *entity {
 	case text(m, "policy_name") != "":
 		return &entity{arn: identity.PolicyARN(w.Account, path, text(m, "policy_name"))}
 	case text(m, "policy_arn") != "":
-		return &entity{arn: text(m, "policy_arn"), tags: identity.ManagedPolicy(w.View, text(m, "policy_arn")).GetTags()}
+		return &entity{arn: text(m, "policy_arn"), tags: identity.ManagedPolicy(w.View, identity.GlobalARN(text(m, "policy_arn"))).GetTags()}
 	case text(m, "virtual_mfa_device_name") != "":
 		return &entity{arn: identity.MFADeviceARN(w.Account, path, text(m, "virtual_mfa_device_name"))}
 	case text(m, "role_arn") != "":
 		return &entity{arn: text(m, "role_arn")}
 	case text(m, "serial_number") != "":
-		d, _ := identity.MFADevice(w.View, text(m, "serial_number"))
+		d, _ := identity.MFADevice(w.View, identity.GlobalARN(text(m, "serial_number")))
 		return &entity{arn: text(m, "serial_number"), tags: d.GetTags()}
 	}
 	return nil
@@ -114,7 +115,7 @@ func (w lookup) mfaUser(serial string) string {
 	if serial == "" {
 		return ""
 	}
-	d, _ := identity.MFADevice(w.View, serial)
+	d, _ := identity.MFADevice(w.View, identity.GlobalARN(serial))
 	if d.GetUserId() == "" {
 		return ""
 	}

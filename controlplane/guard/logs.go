@@ -17,10 +17,17 @@ import (
 func logsActions(w lookup, name string, _ protoreflect.MethodDescriptor, req proto.Message) []action {
 	m := req.ProtoReflect()
 	group := cmp.Or(text(m, "log_group_name"), text(m, "log_group_identifier"), text(m, "resource_arn"))
-	if strings.HasPrefix(group, "arn:") {
-		group = strings.TrimSuffix(strings.TrimPrefix(pathOf(group), "log-group:"), ":*")
+	prefix := partition.ARN("logs", w.Region, w.Account, "log-group:")
+	group = strings.TrimSuffix(strings.TrimPrefix(group, prefix), ":*")
+	return []action{{name, []string{prefix + group + ":log-stream:" + text(m, "log_stream_name")}}}
+}
+
+// groupSynonyms returns the ARN of a group without the part for a stream, as DescribeLogGroups also has it.
+func groupSynonyms(_, arn string) []string {
+	if group, ok := strings.CutSuffix(arn, ":log-stream:"); ok {
+		return []string{group}
 	}
-	return []action{{name, []string{partition.ARN("logs", w.Region, w.Account, "log-group:"+group+":log-stream:"+text(m, "log_stream_name"))}}}
+	return nil
 }
 
 func groupOf(w lookup, resource string) []state.Key {

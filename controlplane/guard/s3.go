@@ -1,9 +1,12 @@
 package guard
 
 import (
+	"strings"
+
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/posternhq/postern/controlplane/apierr"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
 
@@ -40,6 +43,10 @@ func s3Actions(_ lookup, name string, method protoreflect.MethodDescriptor, req 
 		if r.GetSetting() == "BucketPolicy" && r.GetDocument() == "" {
 			name = "s3:DeleteBucketPolicy" // the only one whose deletion is an action
 		}
+	case *s3v1.PutObjectRequest:
+		if r.Tags != nil {
+			name = "s3:PutObjectTagging"
+		}
 	case *s3v1.DeleteObjectsRequest:
 		var all []string
 		for _, key := range r.GetKeys() {
@@ -54,4 +61,20 @@ func s3Actions(_ lookup, name string, method protoreflect.MethodDescriptor, req 
 		bucket += "/" + key
 	}
 	return []action{{name, []string{bucket}}}
+}
+
+// refuseContent refuses a client's gRPC call that names stored content by its hash. Only a node that has received the
+// content may do so. A client could otherwise put any object or function of any account into its own bucket.
+func refuseContent(fullMethod string, req any) error {
+	message, ok := req.(proto.Message)
+	if !ok || !strings.HasPrefix(fullMethod, "/postern.s3.") {
+		return nil
+	}
+	var refused error
+	eachMessage(message.ProtoReflect(), func(m protoreflect.Message) {
+		if _, ok := m.Interface().(*s3v1.Object); ok {
+			refused = apierr.New(apierr.KindAccessDenied, "", "Objects cannot be written over gRPC: use the HTTP protocol of S3")
+		}
+	})
+	return refused
 }

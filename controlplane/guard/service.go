@@ -1,13 +1,10 @@
 package guard
 
 import (
-	"strings"
-
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/posternhq/postern/dataplane/policy"
-	"github.com/posternhq/postern/internal/partition"
 )
 
 // terms is how policies speak of the operations of one service.
@@ -17,6 +14,8 @@ type terms struct {
 	actions func(w lookup, name string, method protoreflect.MethodDescriptor, req proto.Message) []action
 	// describe sets condition keys.
 	describe func(w lookup, r *policy.Request, req proto.Message)
+	// synonyms returns the other ARNs of an action's resource. It is nil if each resource has only one.
+	synonyms func(action, arn string) []string
 }
 
 // services has the terms of each service by its signing name. Services without a row,
@@ -29,7 +28,8 @@ var services = map[string]terms{
 			w.describeAPI(r, req)
 		},
 	},
-	"cloudformation": {actions: stackActions, describe: onlyTags},
+	"cloudcontrolapi": {actions: cloudControlActions, describe: onlyTags},
+	"cloudformation":  {actions: stackActions, describe: describeStack},
 	"ec2": {
 		actions:  ec2Actions,
 		describe: func(w lookup, r *policy.Request, req proto.Message) { w.describeEC2(r, req.ProtoReflect()) },
@@ -41,35 +41,25 @@ var services = map[string]terms{
 			requestTags(r, req.ProtoReflect())
 			w.describeIAM(r, req.ProtoReflect())
 		},
+		synonyms: inOtherPartitions,
 	},
-	"logs":   {actions: logsActions, describe: tagged(groupOf)},
-	"lambda": {actions: lambdaActions, describe: tagged(functionOf)},
+	"logs":   {actions: logsActions, describe: tagged(groupOf), synonyms: groupSynonyms},
+	"lambda": {actions: lambdaActions, describe: describeFunction, synonyms: functionSynonyms},
 	"route53": {
 		actions: func(_ lookup, name string, _ protoreflect.MethodDescriptor, req proto.Message) []action {
 			return []action{{name, route53Resources(req)}}
 		},
 		describe: func(lookup, *policy.Request, proto.Message) {}, // no policy can refer to its tags
+		synonyms: inOtherPartitions,
 	},
 	"route53resolver": {actions: resolverActions, describe: tagged(resolverKeys)},
-	"s3":              {actions: s3Actions, describe: onlyTags},
-	"ssm":             {actions: ssmActions, describe: tagged(parametersOf)},
+	"s3":              {actions: s3Actions, describe: onlyTags, synonyms: inOtherPartitions},
+	"ssm":             {actions: ssmActions, describe: describeParameters, synonyms: pathSynonyms},
 	"sts":             {actions: identityActions, describe: onlyTags},
 }
 
 func identityActions(w lookup, name string, _ protoreflect.MethodDescriptor, req proto.Message) []action {
 	return []action{{name, w.namedResources(req.ProtoReflect())}}
-}
-
-// stackActions returns the operation on the stack that a request names.
-func stackActions(w lookup, name string, _ protoreflect.MethodDescriptor, req proto.Message) []action {
-	stack := text(req.ProtoReflect(), "stack_name")
-	switch {
-	case stack == "":
-		stack = "*"
-	case !strings.HasPrefix(stack, "arn:"):
-		stack = partition.ARN("cloudformation", w.Region, w.Account, "stack/"+stack+"/*")
-	}
-	return []action{{name, []string{stack}}}
 }
 
 func onlyTags(_ lookup, r *policy.Request, req proto.Message) { requestTags(r, req.ProtoReflect()) }

@@ -7,7 +7,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/internal/partition"
+	ssmv1 "github.com/posternhq/postern/proto/postern/ssm/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -32,6 +34,28 @@ func ssmActions(w lookup, name string, _ protoreflect.MethodDescriptor, req prot
 		all = []string{"*"}
 	}
 	return []action{{name, all}}
+}
+
+// pathSynonyms returns the other spelling of a path: a slash at its end changes nothing.
+func pathSynonyms(action, arn string) []string {
+	if action != "ssm:GetParametersByPath" {
+		return nil
+	}
+	if bare, ok := strings.CutSuffix(arn, "/"); ok {
+		return []string{bare}
+	}
+	return []string{arn + "/"}
+}
+
+// describeParameters sets the tags of the request and of the parameter, ssm:Recursive and ssm:Overwrite.
+func describeParameters(w lookup, r *policy.Request, req proto.Message) {
+	tagged(parametersOf)(w, r, req)
+	switch m := req.(type) {
+	case *ssmv1.GetParametersByPathRequest:
+		r.SetContext("ssm:Recursive", boolean(m.GetRecursive()))
+	case *ssmv1.PutParameterRequest:
+		r.SetContext("ssm:Overwrite", boolean(m.GetOverwrite()))
+	}
 }
 
 // parametersOf returns two keys: an ARN lacks the slash that a name can begin with.

@@ -1,7 +1,6 @@
 package objects
 
 import (
-	"encoding/hex"
 	"encoding/xml"
 	"io"
 	"net/http"
@@ -157,21 +156,6 @@ func (c *call) getObject() error {
 	}
 	header.Set("ETag", quoted(object))
 	http.ServeContent(c.w, c.r, "", time.UnixMilli(object.GetModifiedMs()), io.NewSectionReader(content, 0, object.GetSize()))
-	return nil
-}
-
-// getCode answers with the archive of a function. Whoever knows its hash may have it.
-func (c *call) getCode() error {
-	sum, err := hex.DecodeString(c.key[strings.LastIndex(c.key, "/")+1:])
-	if err != nil {
-		return apierr.New(apierr.KindNotFound, "NoSuchKey", "The specified key does not exist.")
-	}
-	content, err := c.Kept(c.ctx, sum)
-	if err != nil {
-		return err
-	}
-	c.w.Header().Set("Content-Type", "application/zip")
-	c.write(http.StatusOK, content)
 	return nil
 }
 

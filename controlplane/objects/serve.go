@@ -14,7 +14,6 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/envelope"
-	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/internal/awsmodel"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
@@ -72,9 +71,6 @@ func (o *Objects) Serve(w http.ResponseWriter, r *http.Request) *apierr.Error {
 	}
 	if owner := r.Header.Get("X-Amz-Expected-Bucket-Owner"); owner != "" && owner != account(c.ctx) {
 		return apierr.New(apierr.KindAccessDenied, "", "Access Denied: the bucket does not belong to the account %s", owner)
-	}
-	if strings.HasPrefix(c.bucket, service.CodeBuckets) && strings.HasSuffix(c.bucket, "-tasks") && operation == "GetObject" { // a name that only AWS has
-		return apierr.FromGRPC(c.getCode())
 	}
 	if serve := operations[operation]; serve != nil {
 		return apierr.FromGRPC(serve(c))

@@ -33,6 +33,15 @@ var regions = []struct {
 
 var standard = Partition{"aws", "amazonaws.com", "com.amazonaws"}
 
+// IDs returns the ids of all partitions.
+func IDs() []string {
+	all := []string{standard.ID}
+	for _, r := range regions {
+		all = append(all, r.ID)
+	}
+	return all
+}
+
 // Of returns the partition of a region.
 func Of(region string) Partition {
 	for i := range regions {

@@ -4,12 +4,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
-	"encoding/hex"
 	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/identity"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/partition"
@@ -137,9 +137,8 @@ func (s *server) GetFunction(ctx context.Context, req *lambdav1.GetFunctionReque
 	if version == root { // versions have no tags
 		answer.Tags = root.GetFunction().GetTags()
 	}
-	if len(f.GetCode()) > 0 && s.cfg.URL != nil && !s.cfg.Guarded {
-		key := "snapshots/" + c.Account + "/" + cfg.GetFunctionName() + "/" + hex.EncodeToString(f.GetCode())
-		answer.Code.Location = new(service.SignedURL(s.cfg.URL(), c, service.CodeBuckets+c.Region+"-tasks", key, s.cfg.Now()))
+	if len(f.GetCode()) > 0 && s.cfg.URL != nil {
+		answer.Code.Location = new(s.cfg.URL() + identity.CodePath + identity.CodeToken(s.cfg.Keyring, f.GetCode(), s.cfg.Now()))
 	}
 	if f.GetImageUri() != "" {
 		answer.Code.RepositoryType, answer.Code.ImageUri = new("ECR"), &f.ImageUri

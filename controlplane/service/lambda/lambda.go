@@ -81,8 +81,10 @@ var nameOf = pattern.Lazy(`^[a-zA-Z0-9-_]{1,64}$`)
 // named returns the function that a request names, and its qualifier, which can be in either member.
 func named(c service.Caller, function, qualifier string) (name, q string, err error) {
 	name, q = lambda.Split(function)
+	owner, _, hasOwner := strings.Cut(function, ":function:")
+	isARN := strings.HasPrefix(function, "arn:")
 	switch {
-	case strings.HasPrefix(function, "arn:") && function != arnOf(c, name, q):
+	case isARN && function != arnOf(c, name, q), !isARN && hasOwner && owner != c.Account && owner != c.Region+":"+c.Account:
 		return "", "", notFound("Function not found: %s", function)
 	case !nameOf().MatchString(name):
 		return "", "", apierr.Validation("1 validation error detected: Value '%s' at 'functionName' failed to satisfy constraint: "+

@@ -1,0 +1,14 @@
+package envelope
+
+import "context"
+
+type functionURLKey struct{}
+
+// ForFunctionURL returns the context of an invocation that a request to the URL of a function makes. The mark is no
+// metadata, so clients cannot set it, and it stays on the node that authorizes the call.
+func ForFunctionURL(ctx context.Context) context.Context {
+	return context.WithValue(ctx, functionURLKey{}, true)
+}
+
+// IsFunctionURL reports whether ForFunctionURL made the context.
+func IsFunctionURL(ctx context.Context) bool { return ctx.Value(functionURLKey{}) != nil }
