@@ -148,7 +148,7 @@ func Describe(ctx context.Context, r *policy.Request) {
 	}
 	r.Set(policy.KeySecureTransport, secure)
 	r.Set(policy.KeyUserAgent, Get(ctx, UserAgent))
-	r.SetContext("aws:RequestedRegion", Get(ctx, Region))
+	r.Set(policy.KeyRequestedRegion, Get(ctx, Region))
 }
 
 // Stream returns s with another context.

@@ -91,7 +91,7 @@ func (g *Guard) request(ctx context.Context, where lookup, action, resource stri
 	r := &policy.Request{Action: action, Resource: []byte(partition.Of(where.Region).Local(resource)), Time: g.cfg.Now()}
 	envelope.Describe(ctx, r)
 	where.Caller.Describe(r)
-	r.SetContext("aws:ResourceAccount", where.owner(resource))
+	r.Set(policy.KeyResourceAccount, where.owner(resource))
 	return r
 }
 

@@ -58,6 +58,7 @@ type ways struct {
 func stageKnows(s *Stage) policy.Known {
 	k := edgeKnows(s.Region)
 	k.Resource += s.Account + ":" + s.APIID + "/" + s.Name + "/"
+	k.Set(policy.KeyResourceAccount, s.Account)
 	return k
 }
 
@@ -69,6 +70,7 @@ func edgeKnows(region string) policy.Known {
 		Anonymous: true,
 	}
 	k.Set(policy.KeySecureTransport, "true")
+	k.Set(policy.KeyRequestedRegion, region)
 	// These are unknown for callers that have not signed the request.
 	for _, key := range []policy.Key{
 		policy.KeySourceARN, policy.KeyTokenIssueTime, policy.KeyMultiFactorAuthPresent, policy.KeyMultiFactorAuthAge,

@@ -28,3 +28,29 @@ func TestEndpointPolicyOfOtherTokens(t *testing.T) {
 		}
 	}
 }
+
+// Calls have the account and region of their API, and signed calls say that no service makes them.
+func TestGlobalConditionKeys(t *testing.T) {
+	for _, c := range []struct {
+		key, value        string
+		anonymous, signed int
+	}{
+		{"aws:ResourceAccount", account, 201, 201},
+		{"aws:ResourceAccount", "444455556666", 403, 403},
+		{"aws:RequestedRegion", region, 201, 201},
+		{"aws:RequestedRegion", "eu-west-1", 403, 403},
+		{"aws:PrincipalIsAWSService", "false", 403, 201},
+		{"aws:ViaAWSService", "false", 403, 201},
+	} {
+		w := newWorld()
+		bob := w.user("444455556666", "bob")
+		w.vpces[0].Policy = `{"Statement":{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"*",` +
+			`"Condition":{"StringEquals":{"` + c.key + `":"` + c.value + `"}}}}`
+		e := w.edge(t)
+		anonymous := serveFrom(e, viaA, httptest.NewRequestWithContext(t.Context(), "POST", petsURL, nil)).Code
+		signed := serveFrom(e, viaA, bob.request(t, "POST", petsURL, "")).Code
+		if anonymous != c.anonymous || signed != c.signed {
+			t.Errorf("%+v: the anonymous call got %d, the signed one %d", c, anonymous, signed)
+		}
+	}
+}

@@ -154,6 +154,8 @@ func (q *request) describe(r *http.Request) verdict {
 	}
 	p.Time = q.time
 	p.Set(policy.KeySecureTransport, "true")
+	p.Set(policy.KeyResourceAccount, q.api.Account)
+	p.Set(policy.KeyRequestedRegion, q.api.Region)
 	p.Set(policy.KeyReferer, headerValue(r.Header["Referer"]))
 	p.Set(policy.KeyUserAgent, headerValue(r.Header["User-Agent"]))
 	if !q.arrival.Private() {

@@ -7,6 +7,7 @@ const (
 	arnColon = arnParts - 1
 
 	servicePart = 2
+	regionPart  = 3
 	accountPart = 4
 )
 

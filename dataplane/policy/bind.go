@@ -174,7 +174,8 @@ func (b *binder) knows(k *keyRef) bool {
 		return false
 	}
 	switch k.key {
-	case KeyPrincipalARN, KeyPrincipalAccount, KeyPrincipalOrgID, KeyPrincipalType, KeyUserID, KeyUsername, keyTag, keyOrgPaths:
+	case KeyPrincipalARN, KeyPrincipalAccount, KeyPrincipalOrgID, KeyPrincipalType, KeyUserID, KeyUsername,
+		KeyPrincipalIsAWSService, KeyViaAWSService, keyTag, keyOrgPaths:
 		return true
 	}
 	return false

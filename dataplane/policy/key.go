@@ -27,6 +27,10 @@ const (
 	KeyPrincipalType
 	KeyUserID
 	KeyUsername
+	KeyPrincipalIsAWSService
+	KeyViaAWSService
+	KeyResourceAccount
+	KeyRequestedRegion
 
 	numKeys
 )
@@ -60,6 +64,10 @@ var keyNames = [numKeys]string{
 	KeyPrincipalType:          "aws:PrincipalType",
 	KeyUserID:                 "aws:userid",
 	KeyUsername:               "aws:username",
+	KeyPrincipalIsAWSService:  "aws:PrincipalIsAWSService",
+	KeyViaAWSService:          "aws:ViaAWSService",
+	KeyResourceAccount:        "aws:ResourceAccount",
+	KeyRequestedRegion:        "aws:RequestedRegion",
 }
 
 // String returns the key's name as AWS spells it.

@@ -173,7 +173,7 @@ func signedAs(r *Request, p *Principal) {
 	r.Extra = maps.Clone(r.Extra)
 	maps.DeleteFunc(r.Extra, func(name string, _ []string) bool {
 		k := refKey(name)
-		return k.key == keyTag || k.key == keyOrgPaths || k.key >= KeyPrincipalARN && k.key < numKeys
+		return k.key == keyTag || k.key == keyOrgPaths || k.key >= KeyPrincipalARN && k.key <= KeyViaAWSService
 	})
 }
 

@@ -26,7 +26,8 @@ type Query struct {
 	// Account owns the resource; it matters only if Resource does not name one.
 	Account string `json:"account,omitempty"`
 	// Context holds condition keys by name, in any case. Keys that follow from
-	// Principal can be omitted; if given, they override it.
+	// Principal can be omitted, and so can aws:ResourceAccount and aws:RequestedRegion
+	// for the resource of an API. If they are given, they override these values.
 	Context map[string]Values `json:"context,omitempty"`
 }
 
@@ -142,6 +143,7 @@ func (q *Query) Request() (*Request, error) {
 		parts[accountPart] = q.Account
 		r.Resource = []byte(strings.Join(parts[:], ":"))
 	}
+	r.describeAPI()
 	if q.Principal != "" {
 		p, err := ParsePrincipal(q.Principal)
 		if err != nil {

@@ -145,12 +145,17 @@ func (r *Request) setContext(lower string, k Key, known bool, values []string) {
 }
 
 // SetPrincipal makes p the caller and sets the condition keys that follow from
-// it. For the anonymous caller, a nil p, and for external callers, all of them are absent.
+// it. For the anonymous caller, a nil p, and for external callers, all of them are absent,
+// except that aws:PrincipalIsAWSService is true for a service.
 func (r *Request) SetPrincipal(p *Principal) {
 	r.Principal = p
-	var arn, account, org, kind, id, name string
+	var arn, account, org, kind, id, name, isService, viaService string
+	if p != nil && p.Type == TypeService {
+		isService = "true"
+	}
 	if p != nil && !p.external() {
 		arn, account, org, kind, id, name = p.ARN, p.Account, p.OrgID, string(p.Type), p.UserID, p.UserName
+		isService, viaService = "false", "false"
 		if p.RoleARN != "" {
 			arn = p.RoleARN // for a session, the key holds the role
 		}
@@ -161,6 +166,7 @@ func (r *Request) SetPrincipal(p *Principal) {
 	}{
 		{KeyPrincipalARN, arn}, {KeyPrincipalAccount, account}, {KeyPrincipalOrgID, org},
 		{KeyPrincipalType, kind}, {KeyUserID, id}, {KeyUsername, name},
+		{KeyPrincipalIsAWSService, isService}, {KeyViaAWSService, viaService},
 	} {
 		if kv.v == "" {
 			r.Unset(kv.k)

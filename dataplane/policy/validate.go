@@ -120,7 +120,7 @@ func (v *validator) absent(k *keyRef) bool {
 	switch {
 	case v.kind == IdentityPolicy: // other services have other keys
 		return false
-	case k.key == keyExtra:
+	case k.inNoAPICall():
 		return true
 	case v.kind == ResourcePolicy:
 		return endpointKey(k.key)
@@ -430,7 +430,9 @@ func (v *validator) key(path string, b *block, kv *keyValues) {
 	switch {
 	case unseen(kv.name) && v.kind == IdentityPolicy && !strings.Contains(kv.name, "/"): // names of tags may have spaces
 		v.warn(path, kv.offset, "no request has the key %q: it contains %s", kv.name, oddCharacters)
-	case ref.key == keyExtra && v.kind != IdentityPolicy:
+	case ref.unsetByPostern() && v.kind != IdentityPolicy:
+		v.warn(path, kv.offset, "Postern does not set %s in calls of APIs, and AWS may lack it there, too", kv.name)
+	case ref.inNoAPICall() && v.kind != IdentityPolicy:
 		v.warn(path, kv.offset, "no request to an API has the key %s%s", kv.name, suggestKey(ref.name))
 	case endpointKey(ref.key):
 		v.namesSource = true

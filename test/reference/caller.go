@@ -43,10 +43,22 @@ func readCaller(arn string) (caller, error) {
 func (c caller) session() bool { return strings.HasPrefix(c.name, "assumed-role/") }
 
 // readContext returns the context of the request: the keys that follow from the
-// caller, overridden by those in the query.
-func readContext(c caller, given map[string]policy.Values) (map[string][]string, error) {
+// caller and from the ARN of an API, overridden by those in the query.
+func readContext(c caller, resource []string, given map[string]policy.Values) (map[string][]string, error) {
 	context := map[string][]string{}
+	if len(resource) == 6 && resource[2] == "execute-api" {
+		for key, value := range map[string]string{"aws:requestedregion": resource[3], "aws:resourceaccount": resource[4]} {
+			if value != "" {
+				context[key] = []string{value}
+			}
+		}
+	}
+	if c.external == "Service" {
+		context["aws:principalisawsservice"] = []string{"true"}
+	}
 	if c.arn != "" {
+		context["aws:principalisawsservice"] = []string{"false"}
+		context["aws:viaawsservice"] = []string{"false"}
 		context["aws:principalaccount"] = []string{c.account}
 		context["aws:principalarn"] = []string{c.arn}
 		kind, rest, _ := strings.Cut(c.name, "/")

@@ -187,7 +187,7 @@ func (d *Document) ask(q *policy.Query) (*evaluation, error) {
 	if e.caller, err = readCaller(q.Principal); err != nil {
 		return nil, err
 	}
-	e.context, err = readContext(e.caller, q.Context)
+	e.context, err = readContext(e.caller, e.arn, q.Context)
 	return e, err
 }
 

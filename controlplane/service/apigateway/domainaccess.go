@@ -56,6 +56,8 @@ func (d *domainName) admits(who service.Caller) bool {
 		caller = &policy.Principal{Type: policy.TypeAccount, ARN: partition.Of(who.Region).ARN("iam", "", who.Account, "root"), Account: who.Account}
 	}
 	r.SetPrincipal(caller)
+	r.Set(policy.KeyResourceAccount, d.record.GetKey().GetAccount())
+	r.Set(policy.KeyRequestedRegion, who.Region)
 	return program.Eval(r).Effect == policy.Allow
 }
 

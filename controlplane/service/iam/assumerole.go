@@ -236,7 +236,7 @@ func (a *assumption) request(ctx context.Context, cfg service.Config, action str
 	r := &policy.Request{Action: action, Resource: []byte(a.caller.Partition.Local(a.req.GetRoleArn())), Time: cfg.Now()}
 	envelope.Describe(ctx, r)
 	a.caller.Describe(r)
-	r.SetContext("aws:ResourceAccount", a.account)
+	r.Set(policy.KeyResourceAccount, a.account)
 	if a.mfa {
 		r.SetMultiFactorAuth(r.Time.Unix())
 	}

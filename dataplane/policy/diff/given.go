@@ -60,6 +60,7 @@ func newGiven(o *Options) (*given, error) {
 	if !beginsARN(o.Under) {
 		return nil, fmt.Errorf("under %q: not the beginning of an API's ARN; write arn:aws:execute-api:REGION:ACCOUNT:API/STAGE/", o.Under)
 	}
+	defer g.fixAPIKeys()
 	if o.Given == nil {
 		return g, nil
 	}
@@ -102,6 +103,20 @@ func newGiven(o *Options) (*given, error) {
 		}
 	}
 	return g, nil
+}
+
+// fixAPIKeys fixes the keys that follow from the API, if all requests go to one API and the context lacks them.
+func (g *given) fixAPIKeys() {
+	prefix, known := g.api()
+	if !known || !isAPIResource(prefix) {
+		return
+	}
+	parts := strings.Split(prefix, ":")
+	for key, value := range map[string]string{"aws:requestedregion": parts[3], "aws:resourceaccount": parts[4]} {
+		if _, stated := g.context[key]; !stated && value != "" {
+			g.context[key] = []string{value}
+		}
+	}
 }
 
 func (g *given) fixed(key string) ([]string, bool) {

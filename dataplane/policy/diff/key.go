@@ -19,7 +19,9 @@ type keyShape struct {
 	private, public byte
 	// authenticated: only requests of authenticated callers have the key.
 	authenticated bool
-	empty         bool // the empty text is possible
+	// signed: all requests of authenticated callers have the key.
+	signed bool
+	empty  bool // the empty text is possible
 }
 
 // keyShapes follows the API Gateway Developer Guide, "AWS condition keys that can be used
@@ -34,6 +36,10 @@ var keyShapes = sync.OnceValue(func() map[string]keyShape {
 		"aws:referer":                {forms: []string{"{v+}"}, private: '?', public: '?'},
 		"aws:useragent":              {forms: []string{"{v+}"}, private: '?', public: '?'},
 		"aws:securetransport":        {forms: []string{"true"}, private: '+', public: '+'},
+		"aws:resourceaccount":        {forms: []string{"{d12}"}, first: []string{exampleAccount}, private: '+', public: '+'},
+		"aws:requestedregion":        {forms: []string{"{r+}"}, first: []string{exampleRegion}, private: '+', public: '+'},
+		"aws:principalisawsservice":  {forms: []string{"false"}, private: '?', public: '?', authenticated: true, signed: true},
+		"aws:viaawsservice":          {forms: []string{"false"}, private: '?', public: '?', authenticated: true, signed: true},
 		"aws:tokenissuetime":         {forms: timesOfCentury(), test: isTime, private: '?', public: '?', authenticated: true},
 		"aws:multifactorauthpresent": {forms: []string{"true", "false"}, private: '?', public: '?', authenticated: true},
 		"aws:multifactorauthage":     {forms: []string{"{d}", "{1}{d+}"}, private: '?', public: '?', authenticated: true},
@@ -41,6 +47,13 @@ var keyShapes = sync.OnceValue(func() map[string]keyShape {
 		"aws:principalorgpaths":      {forms: []string{"o-{k+}/r-{k+}/", "o-{k+}/r-{k+}/ou-{r+}/"}, private: '?', public: '?', authenticated: true},
 	}
 })
+
+// implied reports whether policy.Query supplies a value of the key by itself, from its resource or its principal.
+// The comparison treats such a key as independent of them, so it may report a difference that needs an unusual
+// value, but misses none.
+func implied(key string) bool {
+	return key == "aws:resourceaccount" || key == "aws:requestedregion" || shapeOf(key).signed
+}
 
 var tagShape = keyShape{forms: []string{"{t+}"}, private: '?', public: '?', authenticated: true, empty: true}
 

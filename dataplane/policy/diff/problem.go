@@ -83,6 +83,9 @@ func newProblem(old, new *policy.Document, g *given, variables map[string]*strin
 		if shapeOf(name).authenticated {
 			p.edgeLinks = append(p.edgeLinks, some(holds(p.absent(name)), not(holds(p.anonymous()))))
 		}
+		if _, fixed := g.fixed(name); shapeOf(name).signed && !fixed {
+			p.edgeLinks = append(p.edgeLinks, some(not(holds(p.absent(name))), holds(p.anonymous())))
+		}
 	}
 	return p
 }

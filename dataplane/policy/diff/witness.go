@@ -98,7 +98,7 @@ func (c *comparison) query(p *problem, values []*value) *policy.Query {
 		}
 	}
 	for name, dim := range p.byName {
-		if _, fixed := c.given.fixed(name); !fixed && len(values[dim].texts) > 0 {
+		if _, fixed := c.given.fixed(name); !fixed && (len(values[dim].texts) > 0 || implied(name)) {
 			q.Context[p.keyName(name)] = slices.Clone(values[dim].texts)
 		}
 	}

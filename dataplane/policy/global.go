@@ -1,0 +1,57 @@
+package policy
+
+import "strings"
+
+// unsetKeys are global condition keys of AWS that Postern does not set in calls of APIs, by their names in lower case.
+// AWS may set them, so a warning must not claim that no request has them.
+var unsetKeys = map[string]bool{
+	"aws:vpceaccount":      true,
+	"aws:vpceorgid":        true,
+	"aws:vpceorgpaths":     true,
+	"aws:resourceorgid":    true,
+	"aws:resourceorgpaths": true,
+
+	"aws:calledvia":                    true,
+	"aws:calledviafirst":               true,
+	"aws:calledvialast":                true,
+	"aws:principalservicename":         true,
+	"aws:principalservicenameslist":    true,
+	"aws:sourceaccount":                true,
+	"aws:sourceorgid":                  true,
+	"aws:sourceorgpaths":               true,
+	"aws:federatedprovider":            true,
+	"aws:assumedroot":                  true,
+	"aws:ec2instancesourcevpc":         true,
+	"aws:ec2instancesourceprivateipv4": true,
+	"ec2:roledelivery":                 true,
+	"ec2:sourceinstancearn":            true,
+	"lambda:sourcefunctionarn":         true,
+}
+
+// unsetByPostern reports whether AWS may have a key in calls of APIs that Postern leaves absent.
+func (k *keyRef) unsetByPostern() bool {
+	return unsetKeys[k.name] || strings.HasPrefix(k.name, "aws:resourcetag/")
+}
+
+// inNoAPICall reports whether it is known that no call of an API has the key, here or on AWS.
+func (k *keyRef) inNoAPICall() bool {
+	if k.key != keyExtra || k.unsetByPostern() {
+		return false
+	}
+	// Edges put these two keys into Request.Extra.
+	return k.name != "aws:sourceidentity" && k.name != "execute-api:viadomainarn"
+}
+
+// describeAPI sets the keys that follow from the resource if the request is a call of an API, as an edge does.
+func (r *Request) describeAPI() {
+	parts, n := splitARN(string(r.Resource))
+	if n != arnParts || parts[servicePart] != invokeService {
+		return
+	}
+	if region := parts[regionPart]; region != "" {
+		r.Set(KeyRequestedRegion, region)
+	}
+	if account := parts[accountPart]; account != "" {
+		r.Set(KeyResourceAccount, account)
+	}
+}
