@@ -21,6 +21,9 @@ const (
 	// maxValues bounds a document after its aliases are replaced: a few lines of them
 	// can stand for billions of values.
 	maxValues = 4 << 20
+	// Aliases may add as many bytes as the document itself may have, within these bounds.
+	minAliasLimit = 1 << 20
+	maxAliasLimit = 16 << 20
 )
 
 // Kind is the type of a Value.
@@ -56,6 +59,7 @@ type Value struct {
 
 	scalar any // bool, int64, uint64 or float64
 	values int // that this one stands for, itself included
+	bytes  int // bytes is the length of all scalars and keys inside the value.
 }
 
 // Field is a key with its value. A key is always text: the number 200 is "200".
@@ -69,7 +73,14 @@ type Field struct {
 type Error struct {
 	Line, Column int
 	Message      string
+	cause        error
 }
+
+// Unwrap returns ErrAliasesTooLarge if that is the cause, and nil otherwise.
+func (e *Error) Unwrap() error { return e.cause }
+
+// ErrAliasesTooLarge is the cause of the Error for a document whose aliases repeat too much.
+var ErrAliasesTooLarge = errors.New("aliases repeat too much of the document")
 
 func (e *Error) Error() string { return fmt.Sprintf("%d:%d: %s", e.Line, e.Column, e.Message) }
 
@@ -103,18 +114,19 @@ func parse(text []byte, maxBytes int, lax bool) (*Value, error) {
 	if wrong, ok := errors.AsType[*textfile.ByteError](textfile.Check(text)); ok {
 		return nil, &Error{Line: wrong.Line, Column: wrong.Column, Message: wrong.Message()}
 	}
+	maxAliased := min(max(maxBytes, minAliasLimit), maxAliasLimit)
 	if trimmed := bytes.TrimLeft(text, " \t\r\n"); len(trimmed) > 0 && (trimmed[0] == '{' || trimmed[0] == '[') {
 		v, jsonErr := parseJSON(text, lax)
 		if jsonErr == nil {
 			return v, nil
 		}
 		// YAML has the same brackets, with fewer quotes.
-		if v, err := parseYAML(text, lax); err == nil {
+		if v, err := parseYAML(text, lax, maxAliased); err == nil {
 			return v, nil
 		}
 		return nil, jsonErr
 	}
-	return parseYAML(text, lax)
+	return parseYAML(text, lax, maxAliased)
 }
 
 // count sets how many values a list or map stands for.
@@ -122,15 +134,20 @@ func (v *Value) count() error {
 	v.values = 1
 	for _, item := range v.Items {
 		v.values += item.values
+		v.bytes += item.size()
 	}
 	for _, f := range v.Fields {
 		v.values += 1 + f.Value.values
+		v.bytes += len(f.Key) + f.Value.size()
 	}
 	if v.values > maxValues {
 		return v.Errorf("more than %d values", maxValues)
 	}
 	return nil
 }
+
+// size returns a lower bound of the bytes that the value needs when it is written without aliases.
+func (v *Value) size() int { return 2 + len(v.Text) + v.bytes }
 
 // Get returns the value of a key, nil if there is none.
 func (v *Value) Get(key string) *Value {

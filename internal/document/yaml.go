@@ -22,9 +22,12 @@ const mergeTag = "!!merge"
 type yamlReader struct {
 	anchors map[*yaml.Node]*Value
 	lax     bool
+	// aliased counts the bytes that aliases have repeated so far, and maxAliased is their limit.
+	aliased    int
+	maxAliased int
 }
 
-func parseYAML(text []byte, lax bool) (*Value, error) {
+func parseYAML(text []byte, lax bool, maxAliased int) (*Value, error) {
 	documents := yaml.NewDecoder(strings.NewReader(string(text)))
 	var first, second yaml.Node
 	if err := documents.Decode(&first); err != nil {
@@ -44,7 +47,7 @@ func parseYAML(text []byte, lax bool) (*Value, error) {
 	case !errors.Is(err, io.EOF):
 		return nil, syntaxError(text, err)
 	}
-	r := yamlReader{anchors: map[*yaml.Node]*Value{}, lax: lax}
+	r := yamlReader{anchors: map[*yaml.Node]*Value{}, lax: lax, maxAliased: maxAliased}
 	return r.value(first.Content[0], 0)
 }
 
@@ -91,7 +94,7 @@ func place(n *yaml.Node) *Value {
 	return &Value{Line: max(n.Line, 1), Column: max(n.Column, 1), values: 1}
 }
 
-func (r yamlReader) value(n *yaml.Node, depth int) (*Value, error) {
+func (r *yamlReader) value(n *yaml.Node, depth int) (*Value, error) {
 	v := place(n)
 	if depth > maxDepth {
 		return nil, v.Errorf("more than %d levels", maxDepth)
@@ -100,6 +103,12 @@ func (r yamlReader) value(n *yaml.Node, depth int) (*Value, error) {
 		value := r.anchors[n.Alias]
 		if value == nil {
 			return nil, v.Errorf("the alias *%s stands inside its own anchor", n.Value)
+		}
+		r.aliased += value.size()
+		if r.aliased > r.maxAliased {
+			err := v.Errorf("aliases repeat more than %d bytes", r.maxAliased)
+			err.cause = ErrAliasesTooLarge
+			return nil, err
 		}
 		return value, nil
 	}
@@ -163,7 +172,7 @@ func (v *Value) scan(n *yaml.Node) error {
 }
 
 // fields reads keys and values, which alternate.
-func (r yamlReader) fields(v *Value, content []*yaml.Node, depth int) error {
+func (r *yamlReader) fields(v *Value, content []*yaml.Node, depth int) error {
 	v.Kind = Map
 	seen := make(map[string]bool, len(content)/2)
 	var merged []*Value

@@ -49,7 +49,7 @@ var declarations = []struct {
 	{"Parameter", 200, "Parameter count %d is greater than max allowed %d",
 		"Type Default Description NoEcho AllowedValues AllowedPattern MinLength MaxLength MinValue MaxValue ConstraintDescription",
 		"Invalid template parameter property '%s'", (*Template).checkParameter},
-	{"Resource", 500, "Number of resources, %d, is greater than maximum allowed, %d",
+	{"Resource", maxResources, tooManyResources,
 		"Type Properties DependsOn Condition DeletionPolicy UpdateReplacePolicy CreationPolicy UpdatePolicy Metadata Description Version",
 		"Invalid template resource property '%s'", (*Template).checkResource},
 	{"Output", 200, "Outputs count %d is greater than max allowed %d",

@@ -10,6 +10,7 @@ import (
 // ApplyConditions makes the template what its conditions make it: whatever follows needn't know them.
 func (s *Scope) ApplyConditions() error {
 	s.err = nil
+	s.produced = 0
 	for _, name := range tree.Keys(s.Template.conditions) {
 		if s.holds(name); s.err != nil {
 			return s.err

@@ -25,6 +25,12 @@ type Scope struct {
 	visit            func(Reference)
 	resourcesVisited int
 
+	// beforeSAM is the template as the SAM transform received it. Transform sets it.
+	beforeSAM *Template
+
+	produced int // produced is the Weight of all results of functions in this evaluation.
+	depth    int // depth counts the functions and conditions that are being evaluated.
+
 	conditions map[string]string // "true" or "false"
 	err        error             // the first mistake of what is being evaluated
 }
@@ -39,7 +45,9 @@ func notMade(_, _ string) (any, error) { return tree.Unknown{}, nil }
 // Evaluate returns a value without functions.
 func (s *Scope) Evaluate(v any) (any, error) {
 	s.err = nil
-	return s.value(v), s.err
+	s.produced = 0
+	result := s.value(v)
+	return result, s.err
 }
 
 // fail keeps the first mistake of what is being evaluated.
@@ -62,6 +70,10 @@ func (s *Scope) holds(condition string) bool {
 	}
 	if s.visit != nil {
 		return true
+	}
+	defer s.leave()
+	if !s.enter() {
+		return false
 	}
 	s.conditions[condition] = "" // under way
 	word, _ := tree.Text(s.truth(declared))
@@ -96,7 +108,14 @@ func function(v any) (name string, argument any) {
 
 func (s *Scope) value(v any) any {
 	if name, argument := function(v); name != "" {
+		defer s.leave()
+		if !s.enter() {
+			return tree.Unknown{}
+		}
 		result := s.call(name, argument)
+		if !s.spend(Weight(result)) {
+			return tree.Unknown{}
+		}
 		if word, ok := result.(string); ok {
 			return s.dynamic(word)
 		}
@@ -280,7 +299,7 @@ func (s *Scope) substitute(argument any) any {
 		} else if !ok {
 			s.fail(templateError("variable %s in Fn::Sub expression does not resolve to a string", name))
 		}
-		if length += len(word); s.tooLong(length) {
+		if length += len(word); s.tooLong(length) || s.exhausted() {
 			return ""
 		}
 		return word

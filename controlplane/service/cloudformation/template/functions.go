@@ -65,12 +65,14 @@ var functions = map[string]struct {
 			delimiter, ok := tree.Text(list[0])
 			parts, isList := list[1].([]any)
 			words := make([]string, len(parts))
+			length := 0
 			for i := range parts {
 				var word bool
 				words[i], word = tree.Text(parts[i])
+				length += len(delimiter) + len(words[i])
 				ok = ok && word
 			}
-			if ok && isList && !s.tooLong(len(delimiter)*len(words)) {
+			if ok && isList && !s.tooLong(length) {
 				return strings.Join(words, delimiter)
 			}
 			return nil
@@ -110,8 +112,11 @@ func arguments(v any, n int) []any {
 	return make([]any, n)
 }
 
-func eachMemberIn(_ *Scope, v any) any {
+func eachMemberIn(s *Scope, v any) any {
 	list := arguments(v, 2)
+	if !s.spend(len(tree.List(list[0])) * len(tree.List(list[1]))) { // Each pair is compared.
+		return false
+	}
 	return len(tree.Lacking(tree.List(list[1]), tree.List(list[0]))) == 0
 }
 

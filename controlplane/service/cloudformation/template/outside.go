@@ -23,9 +23,13 @@ func (s *Scope) dynamic(text string) any {
 		return text
 	}
 	return dynamic().ReplaceAllStringFunc(text, func(found string) string {
+		if s.exhausted() {
+			return ""
+		}
 		parts := dynamic().FindStringSubmatch(found)
 		v, err := s.Outside(parts[1], parts[2])
 		s.fail(err)
+		s.spend(Weight(v))
 		return fmt.Sprint(v)
 	})
 }

@@ -20,9 +20,6 @@ import (
 // values are a map of decoded JSON.
 type values = map[string]any
 
-// MaxSize is the size of a template that comes from a bucket.
-const MaxSize = 1 << 20
-
 // Template is a parsed template. Its values are as encoding/json has them, with json.Number
 // for numbers.
 type Template struct {
@@ -55,6 +52,9 @@ func badFormat(format string, args ...any) error {
 // Parse reads a template and finds mistakes that need no values.
 func Parse(text string) (*Template, error) {
 	root, err := document.ParseLax([]byte(text), MaxSize)
+	if errors.Is(err, document.ErrAliasesTooLarge) {
+		return nil, errAliases()
+	}
 	if err != nil {
 		at, _ := errors.AsType[*document.Error](err)
 		if strings.HasPrefix(strings.TrimSpace(text), "{") {
@@ -63,7 +63,7 @@ func Parse(text string) (*Template, error) {
 		return nil, badFormat("YAML not well-formed. (line %d, column %d)", at.Line, at.Column)
 	}
 	if aliases(root, map[*document.Value]bool{}) {
-		return nil, templateError("YAML aliases are not allowed in CloudFormation templates")
+		return nil, errAliases()
 	}
 	body, ok := plain(root).(map[string]any)
 	if !ok {
@@ -74,6 +74,10 @@ func Parse(text string) (*Template, error) {
 		err = badFormat("At least one Resources member must be defined.")
 	}
 	return t, err
+}
+
+func errAliases() error {
+	return templateError("YAML aliases are not allowed in CloudFormation templates")
 }
 
 // aliases reports whether a value stands at more than one place, which only aliases do.

@@ -2,6 +2,7 @@ package template
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -39,13 +40,38 @@ func (s *Scope) Transform(object func(bucket, key string) (string, error)) (proc
 	}
 	s.Template = t
 	if x.sam {
+		if err := checkBeforeSAM(t); err != nil {
+			return "", err
+		}
 		if expanded, err = s.expandSAM(); err != nil {
 			return "", err
 		}
 	}
 	delete(expanded, "Transform")
+	if textSize(expanded) > MaxSize {
+		return "", tooLargeAfterTransforms()
+	}
+	s.beforeSAM = t
 	s.Template, err = Read(expanded)
 	return tree.String(expanded), err
+}
+
+// IsFromSAM reports whether the SAM transform created a resource, or changed its type.
+func (s *Scope) IsFromSAM(id string) bool {
+	if s.beforeSAM == nil {
+		return false
+	}
+	written := s.beforeSAM.Resources[id]
+	if written == nil {
+		return true
+	}
+	_, isServerless := serverlessKind(written.Type)
+	return isServerless && slices.Contains(s.beforeSAM.Transforms, "AWS::Serverless-2016-10-31")
+}
+
+// serverlessKind returns "Function" for AWS::Serverless::Function, and likewise for SAM's other types.
+func serverlessKind(resourceType string) (kind string, ok bool) {
+	return strings.CutPrefix(resourceType, "AWS::Serverless::")
 }
 
 // expansion resolves what only exists before a template is processed: loops and inclusions.
@@ -53,18 +79,26 @@ type expansion struct {
 	object func(bucket, key string) (string, error)
 	scope  *Scope
 
-	extended bool // by the transform AWS::LanguageExtensions
-	sam      bool // whose transform follows
-	changed  bool
-	includes int
-	turns    int // of all loops
-	err      error
+	extended  bool // by the transform AWS::LanguageExtensions
+	sam       bool // whose transform follows
+	changed   bool
+	includes  int
+	turns     int // of all loops
+	size      int // size counts the bytes that were read and written.
+	evaluated int // evaluated counts the bytes that functions have produced.
+	included  int // included counts the bytes of included files.
+	err       error
 }
 
 func (x *expansion) expand(v any, loop map[string]string) any {
+	if !x.spend(1) {
+		return values{}
+	}
 	switch v := v.(type) {
+	case json.Number:
+		x.spend(len(v))
 	case string:
-		return named(v, loop)
+		return x.named(v, loop)
 	case []any:
 		out := make([]any, len(v))
 		for i := range v {
@@ -76,9 +110,17 @@ func (x *expansion) expand(v any, loop map[string]string) any {
 		word, _ := argument.(string)
 		switch value, inLoop := loop[word]; {
 		case name == "Ref" && inLoop:
+			x.spend(len(value))
 			return value
-		case name == "Fn::Sub" && loop != nil && word != "" && !strings.Contains(named(word, loop), "${"):
-			return named(word, loop)
+		case name == "Fn::Sub" && loop != nil && word != "":
+			word = x.named(word, loop)
+			if !strings.Contains(word, "${") {
+				return word
+			}
+			if x.sam && !x.scope.Template.refersTo(v, x.scope.Template.IsSecret) {
+				return x.resolved(values{name: word})
+			}
+			return values{name: word}
 		case name == "Fn::Length" || name == "Fn::ToJsonString":
 			if !x.extended {
 				x.err = cmp.Or(x.err, unsupportedFunction(name))
@@ -96,7 +138,7 @@ func (x *expansion) expand(v any, loop map[string]string) any {
 				x.each(v[key], out, loop)
 			case key == "Fn::Transform": // follows below
 			default:
-				out[named(key, loop)] = x.expand(v[key], loop)
+				out[x.named(key, loop)] = x.expand(v[key], loop)
 			}
 		}
 		for _, argument := range tree.List(v["Fn::Transform"]) { // what is included wins
@@ -121,19 +163,42 @@ func (x *expansion) names(function string, argument any, loop map[string]string)
 
 // resolved returns a value without functions, or as it is if they need resources.
 func (x *expansion) resolved(v any) any {
-	if value, err := x.scope.Evaluate(v); err == nil && !tree.HasUnknown(value) && value != (noValue{}) {
-		return value
+	value, err := x.evaluate(v)
+	if err != nil || tree.HasUnknown(value) || value == (noValue{}) {
+		return v
 	}
-	return v
+	x.spend(textSize(value))
+	return value
+}
+
+// evaluate evaluates a value during the expansion. All such evaluations share one limit.
+func (x *expansion) evaluate(v any) (any, error) {
+	if x.evaluated > MaxEvaluated {
+		return nil, tooMuchEvaluated()
+	}
+	value, err := x.scope.Evaluate(v)
+	x.evaluated += x.scope.produced
+	if x.evaluated > MaxEvaluated {
+		x.err = cmp.Or(x.err, tooMuchEvaluated())
+	}
+	return value, err
 }
 
 var plainWords = pattern.Lazy(`[^A-Za-z0-9]`)
 
-// named puts the values of loops into a text.
-func named(text string, loop map[string]string) string {
+// named replaces the identifiers of loops in a string by their values.
+func (x *expansion) named(text string, loop map[string]string) string {
+	x.spend(len(text))
+	replace := func(identifier, value string) {
+		if x.spend(strings.Count(text, identifier) * len(value)) {
+			text = strings.ReplaceAll(text, identifier, value)
+		}
+	}
 	for name, value := range loop {
-		text = strings.ReplaceAll(text, "${"+name+"}", value)
-		text = strings.ReplaceAll(text, "&{"+name+"}", plainWords().ReplaceAllString(value, ""))
+		replace("${"+name+"}", value)
+		if identifier := "&{" + name + "}"; strings.Contains(text, identifier) {
+			replace(identifier, plainWords().ReplaceAllString(value, ""))
+		}
 	}
 	return text
 }
@@ -143,7 +208,7 @@ func (x *expansion) each(argument any, into map[string]any, loop map[string]stri
 	x.changed = true
 	list := arguments(argument, 3)
 	name, ok := list[0].(string)
-	collection, err := x.scope.Evaluate(x.expand(list[1], loop))
+	collection, err := x.evaluate(x.expand(list[1], loop))
 	if !ok {
 		err = invalid("Fn::ForEach requires an identifier, a collection and a body")
 	}
@@ -154,6 +219,9 @@ func (x *expansion) each(argument any, into map[string]any, loop map[string]stri
 		return
 	}
 	for _, item := range tree.List(collection) {
+		if x.err != nil {
+			return
+		}
 		inner := map[string]string{}
 		maps.Copy(inner, loop)
 		inner[name], _ = tree.Text(item)
@@ -164,6 +232,7 @@ func (x *expansion) each(argument any, into map[string]any, loop map[string]stri
 
 const (
 	maxIncludes = 100
+	maxIncluded = 8 << 20
 	maxTurns    = 10_000
 )
 
@@ -185,7 +254,7 @@ func (x *expansion) read(argument any) (*document.Value, error) {
 	if m["Name"] != "AWS::Include" {
 		return nil, invalid("No transform named %v found.", m["Name"])
 	}
-	parameters, err := x.scope.Evaluate(m["Parameters"])
+	parameters, err := x.evaluate(m["Parameters"])
 	if err != nil {
 		return nil, err
 	}
@@ -209,6 +278,11 @@ func (x *expansion) read(argument any) (*document.Value, error) {
 		return failed("S3 object [%s] does not exist.", location)
 	default:
 		return nil, err
+	}
+	// Comments and white space cost time, although they are not part of the result.
+	x.included += len(content)
+	if x.included > maxIncluded {
+		return failed("the included files have more than %d MiB in total", maxIncluded>>20)
 	}
 	root, err := document.ParseLax([]byte(content), MaxSize)
 	if err != nil {
