@@ -65,27 +65,65 @@ Resources:
   Queue: {Type: AWS::SQS::Queue}
   Cluster: {Type: MongoDB::Atlas::Cluster}
   Inner: {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: "https://templates.s3.amazonaws.com/inner", Parameters: {Kind: usual}}}
-  Api: {Type: AWS::ApiGateway::RestApi, Properties: {Name: shop, Description: !GetAtt Queue.Arn, Colour: red, EndpointConfiguration: {Types: [REGIONAL], Speed: high}}}`
+  Api: {Type: AWS::ApiGateway::RestApi, Properties: {Name: shop, Description: !GetAtt Queue.Arn, EndpointConfiguration: {Types: [REGIONAL]}}}`
 	s.refuses(s.create("shop", template), "Unrecognized resource types: [AWS::SNS::Topic, AWS::SQS::Queue, MongoDB::Atlas::Cluster]",
-		"Cluster (MongoDB::Atlas::Cluster), Inner.Topic (AWS::SNS::Topic), Queue (AWS::SQS::Queue).", "[Api.Colour, Api.EndpointConfiguration.Speed]")
+		"Cluster (MongoDB::Atlas::Cluster), Inner.Topic (AWS::SNS::Topic), Queue (AWS::SQS::Queue).")
 	_, err := s.ValidateTemplate(t.Context(), &cloudformationv1.ValidateTemplateRequest{TemplateBody: new(template)})
-	s.refuses(err, "Inner.Topic (AWS::SNS::Topic), Queue (AWS::SQS::Queue).", "Api.Colour")
+	s.refuses(err, "Inner.Topic (AWS::SNS::Topic), Queue (AWS::SQS::Queue).")
 	tags := &cloudformationv1.Tags{Items: []*cloudformationv1.Tag{{Key: new("postern:skip-unknown"), Value: new("true")}}}
 	if _, err := s.CreateStack(t.Context(), &cloudformationv1.CreateStackRequest{StackName: new("shop"), TemplateBody: new(template), Tags: tags}); err != nil {
 		t.Fatal(err)
 	}
 	s.ends("shop", "CREATE_COMPLETE")
 	events, err := s.DescribeStackEvents(t.Context(), &cloudformationv1.DescribeStackEventsRequest{StackName: new("shop")})
-	for _, want := range []string{"Left out: Postern has no AWS::SQS::Queue.", "Without effect in Postern: Colour, EndpointConfiguration.Speed."} {
-		if !strings.Contains(events.String(), want) {
-			t.Errorf("the events lack %q: %v, %v", want, events, err)
-		}
+	if want := "Left out: Postern has no AWS::SQS::Queue."; !strings.Contains(events.String(), want) {
+		t.Errorf("the events lack %q: %v, %v", want, events, err)
 	}
 	s.deploy("shop", template+aParameter, "UPDATE_COMPLETE") // which names no tags, and so keeps them
 	status, body := s.send(http.MethodPost, "/", "cloudformation", "Action=UpdateStack&Version=2010-05-15&StackName=shop&Tags=&TemplateBody="+url.QueryEscape(template))
 	if status != http.StatusBadRequest || !strings.Contains(body, "Unrecognized resource types") {
 		t.Errorf("an empty list of tags has not removed them: %d %s", status, body)
 	}
+}
+
+// Skipping what Postern lacks must not accept what AWS would refuse.
+func TestStackWithTypos(t *testing.T) {
+	s := stacksOn(t, startTrio(t, nil).nodes[0])
+	const (
+		misspelt = "Resources: {Api: {Type: AWS::ApiGateway::RestApi, Properties: {Name: a, EndpointConfiguraton: {Types: [PRIVATE]}}}}"
+		sam      = "Transform: AWS::Serverless-2016-10-31\n"
+		function = "Type: AWS::Serverless::Function, Properties: {Runtime: python3.12, Handler: a.b, InlineCode: pass"
+	)
+	s.put("/templates", "")
+	s.put("/templates/inner", misspelt)
+	create := func(template string) error {
+		_, err := s.CreateStack(t.Context(), &cloudformationv1.CreateStackRequest{
+			StackName:    new("shop"),
+			TemplateBody: &template,
+			Tags:         &cloudformationv1.Tags{Items: []*cloudformationv1.Tag{{Key: new("postern:skip-unknown"), Value: new("true")}}},
+			Capabilities: []string{"CAPABILITY_IAM", "CAPABILITY_AUTO_EXPAND"},
+		})
+		return err
+	}
+	for _, c := range []struct{ template, want string }{
+		{misspelt, "[Api.EndpointConfiguraton]"},
+		{strings.Replace(misspelt, "Configuraton: {Types", "Configuration: {Type", 1), "[Api.EndpointConfiguration.Type]"},
+		{"Resources: {In: {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: 'https://templates.s3.amazonaws.com/inner'}}}", "[In.Api.EndpointConfiguraton]"},
+		{"Resources: {Plan: {Type: AWS::ApiGateway::UsagePlann}}", "AWS does not have the types of Plan (AWS::ApiGateway::UsagePlann)"},
+		{"Resources: {Queue: {Type: AWS::SQS::Queue, Properties: {QueueNmae: q}}}", "[Queue.QueueNmae]"},
+		{sam + "Resources: {Queue: {Type: AWS::SQS::Queue, Properties: {QueueNmae: q}}}", "[Queue.QueueNmae]"},
+		{"Resources: {F: {" + function + "}}}", "AWS does not have the types of F (AWS::Serverless::Function)"},
+		{sam + "Resources: {A: {Type: AWS::Serverless::Apii}}", "AWS::Serverless::Apii"},
+		{sam + "Resources: {F: {" + function + ", Events: {E: {Type: API, Properties: {Path: /, Method: get}}}}}}", "Event Type is: API"},
+	} {
+		s.refuses(create(c.template), c.want)
+	}
+	err := create(sam + "Resources: {T: {Type: AWS::Serverless::SimpleTable, Properties: {PrimaryKey: {Name: id, Type: String}}}, " +
+		"F: {" + function + ", Events: {E: {Type: Schedule, Properties: {Schedule: rate(1 day)}}}}}}")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.ends("shop", "CREATE_COMPLETE")
 }
 
 // The references to what is left out have a form that Postern's own services take.

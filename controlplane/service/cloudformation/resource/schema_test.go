@@ -37,7 +37,7 @@ func TestTypes(t *testing.T) {
 	}
 }
 
-// writeTypes writes types.json, a type or structure a line.
+// writeTypes writes catalog.txt, and types.json with one type or structure on each line.
 func writeTypes(database string) error {
 	type entities struct {
 		Entities []struct {
@@ -79,10 +79,19 @@ func writeTypes(database string) error {
 			}
 		}
 	}
+	var catalog []string
 	for _, e := range db.Schema.Resource.Entities {
+		if !strings.HasPrefix(e.Name, "AWS::Serverless::") { // Only the SAM transform knows these types.
+			words := append([]string{e.Name}, slices.Sorted(maps.Keys(e.Properties))...)
+			catalog = append(catalog, strings.Join(words, " ")+"\n")
+		}
 		if _, wanted := rows[e.Name]; wanted {
 			use(e.Name, e.Schema)
 		}
+	}
+	slices.Sort(catalog)
+	if err := os.WriteFile("catalog.txt", []byte(strings.Join(catalog, "")), 0o644); err != nil {
+		return err
 	}
 	var lines []string
 	for _, name := range slices.Sorted(maps.Keys(used)) {
@@ -112,6 +121,31 @@ func TestTyped(t *testing.T) {
 	} {
 		if _, _, err := s.Typed(in); err == nil || apierr.FromGRPC(err).Message != want {
 			t.Errorf("%v, want %s", err, want)
+		}
+	}
+}
+
+func TestCanExistOnAWS(t *testing.T) {
+	for kind, want := range map[string]bool{
+		"AWS::CloudWatch::Alarm":      true,
+		"AWS::ApiGateway::RestApi":    true,
+		"Alexa::ASK::Skill":           true,
+		"Custom::Anything":            true,
+		"MongoDB::Atlas::Cluster":     true,
+		"Example::S3::Bucket::MODULE": true,
+		"AWS::ApiGateway::UsagePlann": false,
+		"AWS::APIGateway::RestApi":    false,
+		"Aws::ApiGateway::RestApi":    false,
+		"AWZ::ApiGateway::RestApi":    false,
+		"AWS:ApiGateway::RestApi":     false,
+		"AWS:::ApiGateway::RestApi":   false,
+		"ApiGateway::RestApi":         false,
+		"AWS::DynamoDb::Table":        false,
+		"AWS::Serverless::Function":   false,
+		"AWS::ApiGateway::RestApi ":   false,
+	} {
+		if got := CanExistOnAWS(kind); got != want {
+			t.Errorf("CanExistOnAWS(%q) = %v, want %v", kind, got, want)
 		}
 	}
 }

@@ -43,6 +43,10 @@ func (r *resource) addEvents(to callee) {
 		case "S3":
 			v.notify()
 		default:
+			if !slices.Contains(foreignEvents, kind) {
+				r.expansion.fail(v.id, "Resource dict has missing or invalid value for key Type. Event Type is: %s.", kind)
+				return
+			}
 			if kind == "HttpApi" && properties["ApiId"] == nil { // which outputs may name
 				r.made["ServerlessHttpApi"] = object{"Type": foreignType(kind)}
 			}
@@ -50,6 +54,17 @@ func (r *resource) addEvents(to callee) {
 		}
 	}
 }
+
+// foreignEvents and foreignResources are the types that SAM has and Postern lacks.
+var (
+	foreignEvents = []string{
+		"AlexaSkill", "CloudWatchEvent", "CloudWatchLogs", "Cognito", "DocumentDB", "DynamoDB", "EventBridgeRule", "HttpApi",
+		"IoTRule", "Kinesis", "MQ", "MSK", "SNS", "SQS", "Schedule", "ScheduleV2", "SelfManagedKafka",
+	}
+	foreignResources = []string{
+		"CapacityProvider", "Connector", "GraphQLApi", "HttpApi", "SimpleTable", "StateMachine", "WebSocketApi",
+	}
+)
 
 // foreignType returns the type of what AWS makes of an event or a resource of SAM that Postern lacks.
 func foreignType(kind string) string {

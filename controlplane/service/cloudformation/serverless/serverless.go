@@ -123,6 +123,9 @@ func (e *expansion) expandResources() {
 			do(&resource{expansion: e, id: id, attributes: r, properties: r["Properties"].(object)})
 		} else {
 			if name, ok := strings.CutPrefix(kind, typePrefix); ok {
+				if !slices.Contains(foreignResources, name) {
+					e.fail(id, "SAM has no resource type %s.", kind)
+				}
 				r["Type"] = foreignType(name)
 			}
 			e.made[id] = r
