@@ -41,6 +41,7 @@ import (
 	"github.com/posternhq/postern/controlplane/service/route53"
 	"github.com/posternhq/postern/controlplane/service/s3"
 	"github.com/posternhq/postern/controlplane/service/ssm"
+	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/controlplane/testinvoke"
 	"github.com/posternhq/postern/controlplane/vpcserver"
 	"github.com/posternhq/postern/internal/channel"
@@ -138,12 +139,15 @@ func New(cfg Config) (*Server, error) {
 		Registerer: cfg.Registerer,
 		Logger:     cfg.Logger.With("component", "guard", "node", cfg.ID),
 	})
-	backends := cfg.Network
+	fenced := netx.Fence(cfg.Network, func() (netx.Assigned, error) {
+		return netx.ParseAssigned(state.AssignedAddresses(s.node.StaleView()))
+	})
+	backends := fenced
 	if cfg.Auth == AuthSigV4 { // else edges are on this machine, too, and can reach all that it can
-		backends = testinvoke.Network{Network: cfg.Network}
+		backends = testinvoke.Network{Network: fenced}
 	}
 	s.invoker = testinvoke.New(testinvoke.Config{
-		Network:     cfg.Network,
+		Network:     fenced,
 		Backends:    backends,
 		Credentials: cfg.Credentials,
 		Logger:      cfg.Logger.With("component", "testinvoke", "node", cfg.ID),

@@ -113,7 +113,7 @@ func New(cfg Config) (*Node, error) {
 			return nil, err
 		}
 	}
-	backends := integration.New(integration.Config{Network: cfg.Network, Credentials: cfg.Credentials})
+	backends := integration.New(integration.Config{Network: netx.Fence(cfg.Network, n.assigned), Credentials: cfg.Credentials})
 	n.edge, err = edge.New(edge.Config{
 		ID: cfg.ID, AZs: cfg.AZs, Port: uint16(cfg.Port), PublicAddr: cfg.Public, Trusted: cfg.TrustedProxies,
 		Network: cfg.Network, Logger: cfg.Logger, Registerer: cfg.Registerer, Keeper: keeper, Backends: backends,
@@ -141,6 +141,9 @@ func New(cfg Config) (*Node, error) {
 	}
 	return n, nil
 }
+
+// assigned returns the addresses that integrations, authorizers and fetches of keys must not reach.
+func (n *Node) assigned() (netx.Assigned, error) { return n.edge.Table().Settings().Assigned, nil }
 
 // lacks returns the endpoints of which the edge can't serve all addresses.
 func (n *Node) lacks() (list []delivery.Rejection) {

@@ -85,9 +85,12 @@ func (s *Server) forwardTo(ctx context.Context, targets []message.Target, q *dns
 		}
 		var m *dns.Msg
 		var err error
-		if t.VPC != "" {
+		switch {
+		case t.VPC != "":
 			m, err = s.askVPC(share, t, q)
-		} else {
+		case t.Assigned:
+			err = fmt.Errorf("ask %s: %w", t.Address, netx.ErrAssigned)
+		default:
 			m, err = forwarder{network: s.cfg.Network, address: t.Address}.exchange(share, q)
 		}
 		if err == nil {

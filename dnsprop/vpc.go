@@ -211,7 +211,7 @@ func newRules(m *dnsv1.Vpc, octet uint32) (resolver.VPC, error) {
 			if _, err := netip.ParseAddrPort(t.GetAddress()); err != nil {
 				return rules, fmt.Errorf("rule %s: target: %w", f.GetId(), err)
 			}
-			rule.Targets = append(rule.Targets, message.Target{Address: t.GetAddress(), VPC: t.GetVpc()})
+			rule.Targets = append(rule.Targets, message.Target{Address: t.GetAddress(), VPC: t.GetVpc(), Assigned: t.GetAssigned()})
 		}
 		rules.Forward = append(rules.Forward, rule)
 	}

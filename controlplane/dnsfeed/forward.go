@@ -2,6 +2,7 @@ package dnsfeed
 
 import (
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,7 +13,7 @@ import (
 )
 
 // forwardRules returns the Resolver rules that are associated with a VPC.
-func forwardRules(v *state.View, vpc state.Key) (all []*dnsv1.ForwardRule) {
+func forwardRules(v *state.View, vpc state.Key, assigned []string) (all []*dnsv1.ForwardRule) {
 	for r := range v.List(statev1.Type_TYPE_RESOLVER_RULE_ASSOCIATION, vpc.Account, vpc.Region, vpc.ID+"/") {
 		a := r.GetResolverRuleAssociation()
 		rule := v.Get(state.Key{Type: statev1.Type_TYPE_RESOLVER_RULE, Account: vpc.Account, Region: vpc.Region, ID: a.GetAssociation().GetResolverRuleId()}).GetResolverRule().GetRule()
@@ -22,7 +23,11 @@ func forwardRules(v *state.View, vpc state.Key) (all []*dnsv1.ForwardRule) {
 		f := &dnsv1.ForwardRule{Id: rule.GetId(), Domain: rule.GetDomainName(), From: a.GetReadyAt()}
 		for _, t := range rule.GetTargetIps() {
 			ip := t.GetIp() + t.GetIpv6()
-			f.Targets = append(f.Targets, &dnsv1.ForwardTarget{Address: net.JoinHostPort(ip, strconv.Itoa(int(t.GetPort()))), Vpc: owner(v, vpc, ip)})
+			target := &dnsv1.ForwardTarget{Address: net.JoinHostPort(ip, strconv.Itoa(int(t.GetPort()))), Vpc: owner(v, vpc, ip)}
+			if address, err := netip.ParseAddr(ip); err == nil && target.GetVpc() == "" {
+				target.Assigned = slices.Contains(assigned, address.Unmap().WithZone("").String())
+			}
+			f.Targets = append(f.Targets, target)
 		}
 		all = append(all, f)
 	}

@@ -39,15 +39,16 @@ func (b *Builder) vpcs(v *state.View) {
 			zones[a.GetVpcId()] = append(zones[a.GetVpcId()], &dnsv1.HostedZone{Id: z.GetId(), Name: z.GetName(), From: a.GetFrom()})
 		}
 	}
+	assigned := state.AssignedAddresses(v)
 	b.resolvers = b.Remake(b.resolvers, func() {
 		for r := range v.All(statev1.Type_TYPE_VPC) {
 			id := r.GetKey().GetId()
-			b.Offer(vpcPrefix+id, id, b.vpc(v, r, endpoints[id], zones[id]))
+			b.Offer(vpcPrefix+id, id, b.vpc(v, r, endpoints[id], zones[id], assigned))
 		}
 	})
 }
 
-func (b *Builder) vpc(v *state.View, r *statev1.Record, endpoints []state.Key, zones []*dnsv1.HostedZone) *dnsv1.Vpc {
+func (b *Builder) vpc(v *state.View, r *statev1.Record, endpoints []state.Key, zones []*dnsv1.HostedZone, assigned []string) *dnsv1.Vpc {
 	k, id, vpc := state.KeyOf(r.GetKey()), r.GetKey().GetId(), r.GetVpc()
 	m := &dnsv1.Vpc{
 		Id: id, Account: k.Account, Region: k.Region,
@@ -78,7 +79,7 @@ func (b *Builder) vpc(v *state.View, r *statev1.Record, endpoints []state.Key, z
 	})
 	m.HostedZones = zones
 	slices.SortFunc(m.HostedZones, func(a, b *dnsv1.HostedZone) int { return strings.Compare(a.GetId(), b.GetId()) })
-	m.ForwardRules, m.InboundAddresses = forwardRules(v, k), inbound(v, k)
+	m.ForwardRules, m.InboundAddresses = forwardRules(v, k, assigned), inbound(v, k)
 	return m
 }
 

@@ -97,7 +97,6 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 		permissions = permissions || affectsPermissions(c.Key.Type)
 		switch c.Key.Type {
 		case statev1.Type_TYPE_SETTINGS:
-			b.settings(v)
 			networks = true // the DNS clock decides when late interfaces accept clients
 		case statev1.Type_TYPE_REST_API:
 			// Every change inside an API writes its record again, so check its stages only
@@ -114,7 +113,8 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 			stagesOf(c.Key, apiID)
 		case statev1.Type_TYPE_VPC, // written with each change inside it
 			statev1.Type_TYPE_NETWORK_INTERFACE, statev1.Type_TYPE_SERVER, statev1.Type_TYPE_VPC_PEERING_CONNECTION,
-			statev1.Type_TYPE_SECURITY_GROUP, statev1.Type_TYPE_PREFIX_LIST, statev1.Type_TYPE_VPC_ENDPOINT:
+			statev1.Type_TYPE_SECURITY_GROUP, statev1.Type_TYPE_PREFIX_LIST, statev1.Type_TYPE_VPC_ENDPOINT,
+			statev1.Type_TYPE_ADDRESS:
 			networks = true
 		case statev1.Type_TYPE_USAGE_PLAN:
 			b.usagePlan(v, c.Key, r)
@@ -143,6 +143,7 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 		b.stage(v, k, v.Get(k))
 	}
 	if networks {
+		b.settings(v) // The settings include the assigned addresses.
 		b.networks(v)
 	}
 	b.callersOf(v, callers)
@@ -163,6 +164,6 @@ func (b *Builder) settings(v *state.View) {
 	b.Offer("settings", "", &edgev1.Settings{
 		TlsMax: s.GetTlsMax(), DenyDetail: s.GetDenyDetail(), SourceIpOnPrivate: s.GetSourceIpOnPrivate(),
 		Functions: state.Functions(s), Issuers: s.GetIssuers(), AccountLimit: accountLimit(s),
-		LoadBalancers: s.GetLoadBalancers(),
+		LoadBalancers: s.GetLoadBalancers(), AssignedAddresses: state.AssignedAddresses(v),
 	})
 }

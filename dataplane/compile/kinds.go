@@ -12,6 +12,7 @@ import (
 	"github.com/posternhq/postern/internal/issuer"
 	"github.com/posternhq/postern/internal/lambda"
 	"github.com/posternhq/postern/internal/loadbalancer"
+	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/quota"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
@@ -204,7 +205,8 @@ func settingsOf(m *edgev1.Settings) (Settings, error) {
 	if limited {
 		s.AccountLimit = &usage.Limit{Rate: rate, Burst: burst}
 	}
-	return s, nil
+	s.Assigned, err = netx.ParseAssigned(m.GetAssignedAddresses())
+	return s, err
 }
 
 func compileAPI(m *edgev1.Api) (*API, error) {

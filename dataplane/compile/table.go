@@ -17,6 +17,7 @@ import (
 	"github.com/posternhq/postern/internal/issuer"
 	"github.com/posternhq/postern/internal/lambda"
 	"github.com/posternhq/postern/internal/loadbalancer"
+	"github.com/posternhq/postern/internal/netx"
 )
 
 // Table is everything that an edge serves at one version. It is immutable and
@@ -61,6 +62,8 @@ type Settings struct {
 	Issuers *issuer.Pools
 	// Balancers says where load balancers are.
 	Balancers *loadbalancer.Balancers
+	// Assigned holds the addresses that the edge must not connect to on a real network.
+	Assigned netx.Assigned
 }
 
 var defaultSettings = Settings{TLSMax: "1.2", DenyDetail: "detailed", SourceIPOnPrivate: "absent", Functions: &lambda.Endpoints{}, Issuers: &issuer.Pools{}, Balancers: &loadbalancer.Balancers{}}

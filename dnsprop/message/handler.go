@@ -54,6 +54,9 @@ type Target struct {
 	Address string // IP:port
 	// VPC is the VPC whose inbound endpoint has the address, "" if none has.
 	VPC string
+	// Assigned means that the address belongs to something else in the simulated network, so it must
+	// not be dialled.
+	Assigned bool
 }
 
 // Here returns the reply of a place that forwards nothing. The beginning of a chain of

@@ -24,20 +24,19 @@ const (
 	offsetArgs = 16 // 8 bytes each
 )
 
-// filter returns the program that the kernel runs for each system call. It announces
-// connect, and sendto as musl's resolver calls it: it uses no connected socket, but gives
-// an address and the flag MSG_NOSIGNAL. Other calls with an address pass, so that programs
-// that send many datagrams don't become slow.
+// filter returns the program that the kernel runs for each system call. It announces the calls
+// that can name a destination: connect, sendto with an address, sendmsg and sendmmsg. The last two
+// have the address in memory, which a filter can't read, so they are always announced.
 func filter(arch uint32) []bpf.Instruction {
 	return []bpf.Instruction{
 		bpf.LoadAbsolute{Off: offsetArch, Size: 4},
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: arch, SkipTrue: 7},
 		bpf.LoadAbsolute{Off: offsetCall, Size: 4},
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.SYS_CONNECT, SkipTrue: 6},
-		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.SYS_SENDTO, SkipTrue: 4},
-		bpf.LoadAbsolute{Off: offsetArgs + 8*sendtoFlags, Size: 4},
-		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.MSG_NOSIGNAL, SkipTrue: 2},
-		bpf.LoadAbsolute{Off: offsetArgs + 8*sendtoAddress, Size: 4},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.SYS_SENDMSG, SkipTrue: 5},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.SYS_SENDMMSG, SkipTrue: 4},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.SYS_SENDTO, SkipTrue: 2},
+		bpf.LoadAbsolute{Off: offsetArgs + 8*(sendtoAddress+1), Size: 4}, // the length of the address
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: 0, SkipTrue: 1},
 		bpf.RetConstant{Val: unix.SECCOMP_RET_ALLOW},
 		bpf.RetConstant{Val: unix.SECCOMP_RET_USER_NOTIF},

@@ -28,7 +28,9 @@ func TestFilter(t *testing.T) {
 		{"read", arch, unix.SYS_READ, [6]uint32{3, 0x1000, 16}, unix.SECCOMP_RET_ALLOW},
 		{"musl's query", arch, unix.SYS_SENDTO, [6]uint32{3, 0x1000, 40, unix.MSG_NOSIGNAL, 0x2000, 16}, unix.SECCOMP_RET_USER_NOTIF},
 		{"send", arch, unix.SYS_SENDTO, [6]uint32{3, 0x1000, 40, unix.MSG_NOSIGNAL, 0, 0}, unix.SECCOMP_RET_ALLOW},
-		{"another datagram", arch, unix.SYS_SENDTO, [6]uint32{3, 0x1000, 40, 0, 0x2000, 16}, unix.SECCOMP_RET_ALLOW},
+		{"another datagram", arch, unix.SYS_SENDTO, [6]uint32{3, 0x1000, 40, 0, 0x2000, 16}, unix.SECCOMP_RET_USER_NOTIF},
+		{"sendmsg", arch, unix.SYS_SENDMSG, [6]uint32{3, 0x1000}, unix.SECCOMP_RET_USER_NOTIF},
+		{"sendmmsg", arch, unix.SYS_SENDMMSG, [6]uint32{3, 0x1000, 2}, unix.SECCOMP_RET_USER_NOTIF},
 	} {
 		data := make([]byte, offsetArgs+8*len(test.args))
 		binary.BigEndian.PutUint32(data[offsetCall:], test.call)

@@ -13,11 +13,18 @@ type Config struct {
 	// Without ok, the connection is left alone. On an error, the program is told that the
 	// host can't be reached.
 	Route func(network string, to netip.AddrPort) (r Route, ok bool, err error)
+	// MaySend reports whether the program may send to an address without connecting first, as with a
+	// UDP datagram. If not, the program is told that the host can't be reached. Nil allows every address.
+	MaySend func(to netip.AddrPort) bool
 	// Hidden reports whether a Unix socket must not exist for the program.
 	Hidden func(path string) bool
 	// Failed, if set, is called when a connection with a Route failed at once.
 	Failed func(to netip.AddrPort, err error)
-	Logger *slog.Logger
+	// KeepParent keeps the thread that started the program until Run returns. A program that is started
+	// with Pdeathsig needs this, because the kernel sends that signal when the thread exits. Run then
+	// returns only when its context ends.
+	KeepParent bool
+	Logger     *slog.Logger
 }
 
 // Route is where a connection leads instead.

@@ -9,12 +9,17 @@ import (
 // read returns the bytes of the address in a call, from the caller's memory.
 func read(n *notification) ([]byte, error) {
 	at, length := n.address()
+	return readMemory(n.pid, at, length)
+}
+
+// readMemory returns up to length bytes from the memory of a thread.
+func readMemory(thread uint32, at uintptr, length int) ([]byte, error) {
 	if length == 0 {
 		return nil, nil
 	}
 	b := make([]byte, length)
 	ours, theirs := vectors(b, at)
-	got, err := unix.ProcessVMReadv(int(n.pid), ours, theirs, 0)
+	got, err := unix.ProcessVMReadv(int(thread), ours, theirs, 0)
 	if err != nil {
 		return nil, fmt.Errorf("read the address of a connection: %w", err)
 	}

@@ -19,11 +19,13 @@ type notification struct {
 	args  [6]uint64
 }
 
-// The positions of the arguments of the announced calls. Both have a socket first.
+// The positions of the arguments of the announced calls. All have a socket first.
 const (
-	connectAddress = 1
-	sendtoFlags    = 3
-	sendtoAddress  = 4
+	connectAddress  = 1
+	sendtoFlags     = 3
+	sendtoAddress   = 4
+	sendmsgMessages = 1
+	sendmmsgCount   = 2
 )
 
 // socket returns the descriptor of the socket in the program.

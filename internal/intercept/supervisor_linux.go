@@ -19,6 +19,8 @@ import (
 type Supervisor struct {
 	cfg      Config
 	listener listener
+	// release ends the thread that started the program.
+	release func()
 
 	mu sync.Mutex
 	// unheard has the cookies of sockets whose caller has not learned the result yet. If
@@ -33,45 +35,60 @@ type Supervisor struct {
 // can't be done here, Start returns an Unavailable error without calling start.
 func Start(cfg Config, start func() error) (*Supervisor, error) {
 	s := &Supervisor{cfg: cfg, unheard: map[uint64]bool{}, waiting: map[uint64]bool{}}
-	err := onThread(func() error {
-		fd, err := install()
-		if err != nil {
-			return &Unavailable{err}
+	released := make(chan struct{})
+	s.release = sync.OnceFunc(func() { close(released) })
+	started := make(chan error)
+	onThread(func() {
+		err := s.start(start)
+		started <- err
+		if err == nil && cfg.KeepParent {
+			<-released
 		}
-		s.listener = listener(fd)
-		if err = start(); err != nil {
-			_ = unix.Close(fd)
-		}
-		return err
 	})
-	if err != nil {
+	if err := <-started; err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
-// onThread calls f on a thread that ends with it. A filter applies to a thread and the
-// processes that it starts, and no other goroutine must run under it.
-func onThread(f func() error) error {
-	result := make(chan error)
+// start puts the calling thread under the filter and starts the program.
+func (s *Supervisor) start(program func() error) error {
+	fd, err := install()
+	if err != nil {
+		return &Unavailable{err}
+	}
+	s.listener = listener(fd)
+	if err = program(); err != nil {
+		_ = unix.Close(fd)
+	}
+	return err
+}
+
+// onThread calls f in the background, on a thread that ends with it. A filter applies to a thread
+// and the processes that it starts, and no other goroutine must run under it.
+func onThread(f func()) {
+	locked := make(chan struct{})
 	go func() {
 		runtime.LockOSThread()
 		if unix.Gettid() == unix.Getpid() {
 			// The first thread of a process can't end before the process. While it is
 			// locked here, other goroutines run on other threads.
-			defer runtime.UnlockOSThread()
-			result <- onThread(f)
+			onThread(f)
+			runtime.UnlockOSThread()
+			close(locked)
 			return
 		}
-		result <- f() // the thread ends because it is never unlocked
+		close(locked)
+		f() // the thread ends because it is never unlocked
 	}()
-	return <-result
+	<-locked
 }
 
 // Run serves the program's calls until the context ends, or until no process under the
 // filter is left. Calls that wait for a connection when the context ends fail. After an error,
 // all calls of the program fail, instead of waiting for an answer; Close must not follow.
 func (s *Supervisor) Run(ctx context.Context) (err error) {
+	defer s.release()
 	defer func() {
 		if err != nil {
 			_ = unix.Close(int(s.listener))
@@ -142,6 +159,10 @@ func Pass(calls *os.File) error {
 
 // serve decides what needs no waiting, and leaves the rest to a goroutine.
 func (s *Supervisor) serve(n *notification) {
+	if !n.isRouted() {
+		s.screen(n)
+		return
+	}
 	address, err := read(n)
 	if err != nil {
 		// A process can be protected from being read, such as one that holds keys.
@@ -156,8 +177,9 @@ func (s *Supervisor) serve(n *notification) {
 		go func() {
 			defer s.wait(call.id, false)
 			if err := s.redirect(&call, address, to.ip); err != nil {
-				s.cfg.Logger.Debug("call is not intercepted", "pid", call.pid, "to", to.ip, "error", err)
-				s.listener.pass(call.id)
+				// The call has a route, so it must not continue to the address that it names.
+				s.cfg.Logger.Warn("can't redirect a connection", "pid", call.pid, "to", to.ip, "error", err)
+				s.listener.answer(call.id, unix.EHOSTUNREACH)
 			}
 		}()
 	default:
@@ -196,7 +218,10 @@ func (s *Supervisor) redirect(n *notification, address []byte, to netip.AddrPort
 	}
 	// musl compares the source of an answer with the very address that it passed. So the
 	// call continues with another one.
-	if replaceIP(address, route.To) && s.listener.alive(n.id) {
+	if !replaceIP(address, route.To) {
+		return fmt.Errorf("an IPv4 socket can't send to %s", route.To)
+	}
+	if s.listener.alive(n.id) {
 		if err := write(n, address); err != nil {
 			return err
 		}

@@ -23,6 +23,8 @@ type Options struct {
 	ReusePort bool
 	// From is the local address of a connection. If it is zero, the system chooses one.
 	From netip.Addr
+	// Avoid holds addresses that Dial must not connect to, whatever name resolves to them. Fence sets it.
+	Avoid Assigned
 }
 
 // Option changes how a socket is opened.
@@ -94,6 +96,14 @@ func (host) Dial(ctx context.Context, network, address string, opts ...Option) (
 	o := options(opts)
 	d := net.Dialer{}
 	d.SetMultipathTCP(false)
+	if len(o.Avoid) > 0 {
+		d.Control = func(_, resolved string, _ syscall.RawConn) error {
+			if to, err := netip.ParseAddrPort(resolved); err == nil && o.Avoid.Contains(to.Addr()) {
+				return ErrAssigned
+			}
+			return nil
+		}
+	}
 	if o.From.IsValid() {
 		switch network {
 		case "tcp", "tcp4", "tcp6":

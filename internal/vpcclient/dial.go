@@ -113,6 +113,10 @@ func (p *Proxy) connect(ctx context.Context, d demand) (net.Conn, error) {
 			last = fail(failRefused, "connect to %s from %s: connection refused", d.host, where)
 			continue
 		}
+		if place.leadsOutside(to) {
+			last = keptInside(netip.AddrPortFrom(a.Unmap(), d.port), where)
+			continue
+		}
 		var opts []netx.Option
 		if from := place.source(to); from.IsValid() {
 			opts = append(opts, netx.From(from))

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -62,10 +63,8 @@ func (n *nameservers) route(network string, to netip.AddrPort) (intercept.Route,
 // represents reports whether queries to an address are for the place's resolver: this
 // machine's name servers, and the resolver's own address.
 func (n *nameservers) represents(a netip.Addr) (bool, error) {
-	for _, own := range systemNameservers("/etc/resolv.conf") {
-		if own == a {
-			return true, nil
-		}
+	if isSystemNameserver(a) {
+		return true, nil
 	}
 	if !a.IsPrivate() {
 		return false, nil
@@ -75,6 +74,11 @@ func (n *nameservers) represents(a netip.Addr) (bool, error) {
 		return false, err
 	}
 	return place.resolverInVPC() == a, nil
+}
+
+// isSystemNameserver reports whether this machine sends its DNS queries to an address.
+func isSystemNameserver(a netip.Addr) bool {
+	return slices.Contains(systemNameservers("/etc/resolv.conf"), a)
 }
 
 // systemNameservers returns the addresses in a resolv.conf(5).
@@ -174,28 +178,64 @@ func (n *nameservers) answer(network string, meant netip.AddrPort, query []byte)
 }
 
 func (n *nameservers) ask(network string, meant netip.AddrPort, query []byte) ([]byte, error) {
+	if n.proxy.cfg.Services != nil {
+		return n.askWithServices(network, meant, query)
+	}
 	place, err := n.proxy.place(n.ctx, n.where, time.Now().Add(-placementLife))
 	if err != nil {
 		return nil, fail(failGeneral, "place client %s: %w", n.where, err)
 	}
+	response, err := n.askResolver(network, place, query)
+	if err != nil || !isForeign(response) || meant.Addr() == place.resolverInVPC() {
+		return response, err
+	}
+	return n.askMachine(network, meant, query), nil
+}
+
+// askWithServices answers a program whose requests must not reach AWS (see Config.Services).
+func (n *nameservers) askWithServices(network string, meant netip.AddrPort, query []byte) ([]byte, error) {
+	name := questionName(query)
+	if isServiceName(name) {
+		return answerForService(query)
+	}
+	var response []byte
+	place, err := n.proxy.placeOrLast(n.ctx, n.where, time.Now().Add(-placementLife))
+	if err == nil {
+		response, err = n.askResolver(network, place, query)
+	}
+	switch {
+	case err == nil && !isForeign(response):
+		return response, nil
+	case !IsAWSName(name) && isSystemNameserver(meant.Addr()):
+		return n.askMachine(network, meant, query), nil
+	case err != nil:
+		return nil, err
+	}
+	return nil, fail(failNoName, "resolve %s: Postern has no such name, and does not ask the real DNS for it", name)
+}
+
+// askResolver sends a query to the resolver of the client's place.
+func (n *nameservers) askResolver(network string, place Placement, query []byte) ([]byte, error) {
 	response, err := n.proxy.ask(n.ctx, network, place, query)
 	if err != nil {
 		return nil, fail(failUnreachable, "query resolver %s: %w", place.Resolver, err)
 	}
-	if !isForeign(response) || meant.Addr() == place.resolverInVPC() {
-		if name := missingName(response); name != "" {
-			n.proxy.report(n.ctx, demand{host: name}, fail(failNoName, "resolve %s by %s: no such host", name, place.Resolver))
-		}
-		return response, nil
+	if name := missingName(response); name != "" {
+		n.proxy.report(n.ctx, demand{host: name}, fail(failNoName, "resolve %s by %s: no such host", name, place.Resolver))
 	}
-	other, err := exchange(n.ctx, query, func(ctx context.Context) (net.Conn, error) {
+	return response, nil
+}
+
+// askMachine sends a query to the name server that the program meant.
+func (n *nameservers) askMachine(network string, meant netip.AddrPort, query []byte) []byte {
+	response, err := exchange(n.ctx, query, func(ctx context.Context) (net.Conn, error) {
 		return n.proxy.cfg.Network.Dial(ctx, network, meant.String())
 	})
 	if err != nil {
 		n.proxy.log.Debug("name server of this machine does not answer", "address", meant, "error", err)
-		return withoutRecords(query, dnsmessage.RCodeServerFailure, false), nil
+		return withoutRecords(query, dnsmessage.RCodeServerFailure, false)
 	}
-	return other, nil
+	return response
 }
 
 // missingName returns the name in the question if the response says that it does not exist.

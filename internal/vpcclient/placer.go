@@ -32,6 +32,8 @@ type Placer struct {
 	// which is a server there, too.
 	Local    netip.Addr
 	LocalVPC string
+	// AllowIncomplete accepts a cluster without edges or DNS servers. The missing port is then 0.
+	AllowIncomplete bool
 }
 
 // edgePatience bounds the wait for the edges. If an edge is unreachable, the
@@ -83,6 +85,7 @@ func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 		place.LocalAddr = p.Local
 	}
 	switch {
+	case p.AllowIncomplete:
 	case place.Resolver.Port() == 0:
 		return Placement{}, errors.New("no DNS server has registered its port with the cluster")
 	case place.EdgePort == 0:
@@ -107,6 +110,9 @@ func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 		}
 	}
 	place.Mappings = append(place.Mappings, far...)
+	if place.Assigned, err = netx.ParseAssigned(answer.GetAssignedAddresses()); err != nil {
+		return Placement{}, err
+	}
 	place.Servers, err = serversOf(answer)
 	return place, err
 }

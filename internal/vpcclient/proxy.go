@@ -35,6 +35,9 @@ type Config struct {
 	Resolve func(ctx context.Context, where Where) (Placement, error)
 	// Cache is a client-side DNS cache. If it is nil, every lookup queries the resolver.
 	Cache *Cache
+	// Services, if set, receives what intercepted programs send to the host names of AWS's services, so
+	// that these names never lead to AWS. Other names then resolve even if the cluster's DNS is down.
+	Services *Services
 	// Default is the place of clients without a user name. If it is empty, they are refused.
 	Default string
 	// Failed, if set, is called with the reason why a client got no connection, once
@@ -93,7 +96,20 @@ func New(cfg Config) (*Proxy, error) {
 			return nil, err
 		}
 	}
-	return &Proxy{cfg: cfg, log: cfg.Logger.With("component", "vpcclient"), answers: answers{cache: cfg.Cache}, patience: resolverPatience, slots: make(chan struct{}, maxConns), placed: map[string]placed{}, failed: map[failureKey]bool{}, conns: map[net.Conn]struct{}{}}, nil
+	p := &Proxy{
+		cfg:      cfg,
+		log:      cfg.Logger.With("component", "vpcclient"),
+		answers:  answers{cache: cfg.Cache},
+		patience: resolverPatience,
+		slots:    make(chan struct{}, maxConns),
+		placed:   map[string]placed{},
+		failed:   map[failureKey]bool{},
+		conns:    map[net.Conn]struct{}{},
+	}
+	if cfg.Services != nil {
+		p.patience = 0 // The cluster may have no DNS server, and the machine's is asked next.
+	}
+	return p, nil
 }
 
 // Listen binds the address and returns it. Calling it is optional: it makes the

@@ -25,8 +25,8 @@ type standIns struct {
 	known map[netip.AddrPort]netip.AddrPort // by the address that the program meant
 }
 
-// needed reports whether a program's sockets can't reach the addresses of a placement.
-func (s *standIns) needed(place Placement) bool { return place.Via != nil || netx.Doors() != "" }
+// needsStandIn reports whether a program's sockets can't reach the addresses of a placement.
+func needsStandIn(place Placement) bool { return place.Via != nil || netx.Doors() != "" }
 
 func (s *standIns) route(to netip.AddrPort) (intercept.Route, error) {
 	s.mu.Lock()

@@ -123,6 +123,8 @@ type Placement struct {
 	Mappings []Mapping
 	// Servers are the programs of this host that are servers in the VPCs.
 	Servers Servers
+	// Assigned holds the addresses that the cluster has assigned, also in VPCs that Mappings lacks.
+	Assigned netx.Assigned
 	// Region is the client's region.
 	Region string
 	// VPC is the id of the client's VPC; empty if it is in none.

@@ -46,9 +46,10 @@ The command needs no root. Its exit code is the program's. As in shells, it is 1
 be run.
 
 On Linux, any program is a client, with all processes that it starts. The kernel hands their connections to this command, which
-redirects those to addresses of VPCs. All others are left alone: the program still reaches the databases and servers on this
-machine, and they reach the program. Unless you are root, programs inside can't gain privileges, so sudo and ping fail; use --proxy
-for them. 32-bit programs are not clients.
+redirects those to addresses of VPCs. A connection or datagram to an address that Postern has assigned never goes to the real
+network. All others are left alone: the program still reaches the databases and servers on this machine, and they reach the
+program. Unless you are root, programs inside can't gain privileges, so sudo and ping fail; use --proxy for them.
+32-bit programs are not clients.
 
 Where the kernel doesn't allow this, on other systems, and with --proxy, the program gets variables for a proxy: HTTPS_PROXY and
 ALL_PROXY. Programs that ignore them are not clients then.
@@ -145,6 +146,7 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
+	proxy.Remember(where, place)
 	address, err := proxy.Listen(ctx)
 	if err != nil {
 		return err

@@ -270,6 +270,7 @@ func (a *server) withNetwork(ctx context.Context, v *state.View, answer *adminv1
 			answer.Servers = append(answer.Servers, r.GetServer())
 		}
 	}
+	answer.AssignedAddresses = state.AssignedAddresses(v)
 	places := a.cfg.Places.Places(v)
 	for _, p := range places {
 		if p.GetKind() == "edge" && p.GetVpcPort() != 0 && (answer.GetEdgePort() == 0 || p.GetState() == "ready") {

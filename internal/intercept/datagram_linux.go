@@ -1,0 +1,88 @@
+package intercept
+
+import (
+	"encoding/binary"
+	"net/netip"
+
+	"golang.org/x/sys/unix"
+)
+
+// The layout of the kernel's struct mmsghdr on both supported architectures. It begins with a
+// struct msghdr, whose first members are the pointer to an address and that address's length.
+const (
+	messageSize       = 64
+	messageNameLength = 8
+	messageNameEnd    = 12
+	// maxMessages is the number of messages after which the kernel ignores the rest (UIO_MAXIOV).
+	maxMessages = 1024
+)
+
+// isRouted reports whether a call can be redirected: connect, and sendto as musl's resolver calls it,
+// with the flag MSG_NOSIGNAL. Other calls that send to an address can only be allowed or refused.
+func (n *notification) isRouted() bool {
+	return n.call == unix.SYS_CONNECT || n.call == unix.SYS_SENDTO && uint32(n.args[sendtoFlags]) == unix.MSG_NOSIGNAL
+}
+
+// destinations returns the IP addresses that a call of sendto, sendmsg or sendmmsg names.
+func destinations(n *notification) ([]netip.AddrPort, error) {
+	if n.call == unix.SYS_SENDTO {
+		address, err := read(n)
+		return appendIP(nil, address), err
+	}
+	count := 1
+	if n.call == unix.SYS_SENDMMSG {
+		count = int(min(uint32(n.args[sendmmsgCount]), maxMessages))
+	}
+	if count == 0 {
+		return nil, nil
+	}
+	messages, err := readMemory(n.pid, uintptr(n.args[sendmsgMessages]), (count-1)*messageSize+messageNameEnd)
+	if err != nil {
+		return nil, err
+	}
+	var all []netip.AddrPort
+	for i := 0; i+messageNameEnd <= len(messages); i += messageSize {
+		at := uintptr(binary.NativeEndian.Uint64(messages[i:]))
+		if at == 0 {
+			continue
+		}
+		length := min(binary.NativeEndian.Uint32(messages[i+messageNameLength:]), maxSockaddr)
+		address, err := readMemory(n.pid, at, int(length))
+		if err != nil {
+			return all, err // The kernel stops at the same message.
+		}
+		all = appendIP(all, address)
+	}
+	return all, nil
+}
+
+func appendIP(list []netip.AddrPort, address []byte) []netip.AddrPort {
+	if to := parseSockaddr(address).ip; to.IsValid() {
+		return append(list, to)
+	}
+	return list
+}
+
+// screen lets a call that sends to addresses continue if Config.MaySend allows all of them.
+func (s *Supervisor) screen(n *notification) {
+	all, err := destinations(n)
+	if err != nil {
+		s.cfg.Logger.Debug("call is not intercepted", "pid", n.pid, "error", err)
+	}
+	if len(all) == 0 || s.cfg.MaySend == nil {
+		s.listener.pass(n.id)
+		return
+	}
+	id := n.id
+	s.wait(id, true)
+	go func() {
+		defer s.wait(id, false)
+		for _, to := range all {
+			if !s.cfg.MaySend(to) {
+				s.listener.answer(id, unix.EHOSTUNREACH)
+				return
+			}
+		}
+		s.listener.pass(id)
+	}()
+}
