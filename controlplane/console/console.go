@@ -51,7 +51,6 @@ type Config struct {
 type Console struct {
 	cfg     Config
 	mux     *http.ServeMux
-	origin  *http.CrossOriginProtection
 	audit   adminv1.AdminClient // for changes, which no user asks for
 	changes changes
 }
@@ -59,7 +58,7 @@ type Console struct {
 // New returns a Console.
 func New(cfg Config) *Console {
 	c := &Console{
-		cfg: cfg, mux: http.NewServeMux(), origin: http.NewCrossOriginProtection(),
+		cfg: cfg, mux: http.NewServeMux(),
 		audit: adminv1.NewAdminClient(cfg.Conn),
 	}
 	c.mux.HandleFunc("GET /console/assets/{version}/{name}", serveAsset)

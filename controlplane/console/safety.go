@@ -3,27 +3,17 @@ package console
 import (
 	"net/http"
 	"strings"
+
+	"github.com/posternhq/postern/internal/httpguard"
 )
 
 // safe sets the headers that keep a page's content from acting, and refuses what other sites make
 // a browser do, except to follow a link to a page. It reports whether the request may go on. The
 // gateway has checked the name of the host.
 func (c *Console) safe(w http.ResponseWriter, r *http.Request) bool {
-	header := w.Header()
-	header.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
-	header.Set("X-Content-Type-Options", "nosniff")
-	header.Set("Referrer-Policy", "same-origin")
-	header.Set("Cross-Origin-Opener-Policy", "same-origin")
-	header.Set("Cross-Origin-Resource-Policy", "same-origin")
-	header.Set("Cache-Control", "no-store")
-	if err := c.origin.Check(r); err != nil {
-		http.Error(w, "Refused: "+err.Error(), http.StatusForbidden)
-		return false
-	}
-	// Another port of the same host is another site, too: "same-site" is not enough.
-	foreign := r.Header.Get("Sec-Fetch-Site") == "cross-site" || r.Header.Get("Sec-Fetch-Site") == "same-site"
-	if foreign && (r.Header.Get("Sec-Fetch-Mode") != "navigate" || r.Header.Get("Sec-Fetch-Dest") != "document") {
-		http.Error(w, "Refused: a page of another site asks, and not for a page to go to", http.StatusForbidden)
+	httpguard.SetPageHeaders(w.Header())
+	if err := httpguard.CheckSiteOrLink(r); err != nil {
+		httpguard.Refuse(w, err)
 		return false
 	}
 	return true

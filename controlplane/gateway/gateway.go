@@ -22,9 +22,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -39,8 +37,8 @@ import (
 	"github.com/posternhq/postern/controlplane/forward"
 	"github.com/posternhq/postern/internal/awsmodel"
 	"github.com/posternhq/postern/internal/bodies"
+	"github.com/posternhq/postern/internal/httpguard"
 	"github.com/posternhq/postern/internal/lambda"
-	"github.com/posternhq/postern/internal/partition"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
@@ -122,8 +120,7 @@ type Gateway struct {
 	s3      func(http.ResponseWriter, *http.Request) *apierr.Error
 	urls    http.Handler       // of functions; nil: none
 	forward *forward.Forwarder // nil: there are none
-	origin  *http.CrossOriginProtection
-	bodies  bodies.Memory // of bodies whose signatures are not verified yet
+	bodies  bodies.Memory      // of bodies whose signatures are not verified yet
 
 	services map[string][]service // by signing name
 	order    []service            // the same, as rows has them
@@ -142,7 +139,7 @@ func New(cfg Config) (*Gateway, error) {
 	if cfg.Conn == nil {
 		return nil, errors.New("gateway: no connection to the services")
 	}
-	g := &Gateway{conn: cfg.Conn, auth: cfg.Auth, logger: cfg.Logger, grpc: cfg.GRPC, ca: cfg.CA, tunnel: cfg.Connect, console: cfg.Console, s3: cfg.S3, urls: cfg.Functions, forward: cfg.Forward, origin: http.NewCrossOriginProtection()}
+	g := &Gateway{conn: cfg.Conn, auth: cfg.Auth, logger: cfg.Logger, grpc: cfg.GRPC, ca: cfg.CA, tunnel: cfg.Connect, console: cfg.Console, s3: cfg.S3, urls: cfg.Functions, forward: cfg.Forward}
 	g.bodies.Limit, g.bodies.Largest = maxBodies, maxCode
 	if g.logger == nil {
 		g.logger = slog.New(slog.DiscardHandler)
@@ -182,25 +179,32 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer receiveRest(w, r.Body)
 		r.Body = io.NopCloser(r.Body)
 	}
+	// The URL of a function is an origin of its own, so nothing else may be served under its host name.
 	if id, _ := lambda.OfURL(r.Host); id != "" && g.urls != nil {
-		g.serveFunction(w, r)
-		return
-	}
-	if r.URL.Path == "/ca.pem" && (r.Method == http.MethodGet || r.Method == http.MethodHead) {
-		g.serveCA(w, r)
+		if admitted(w, g.checkHost(r)) {
+			g.serveFunction(w, r)
+		}
 		return
 	}
 	if g.console != nil && strings.HasPrefix(r.URL.Path+"/", consolePath) && !g.ofClient(r) {
-		if refused := g.refuseName(r); refused != nil {
-			http.Error(w, refused.Message, http.StatusForbidden)
-			return
+		if admitted(w, g.checkHost(r)) {
+			g.console.ServeHTTP(w, r)
 		}
-		g.console.ServeHTTP(w, r)
+		return
+	}
+	// All other responses have the console's origin, and some contain what users have uploaded.
+	w = httpguard.Sandbox(w)
+	if r.URL.Path == "/ca.pem" && (r.Method == http.MethodGet || r.Method == http.MethodHead) {
+		if admitted(w, g.checkHost(r)) {
+			g.serveCA(w, r)
+		}
 		return
 	}
 	for _, e := range g.extra {
 		if strings.HasPrefix(r.URL.Path, e.prefix) || r.URL.Path+"/" == e.prefix {
-			e.handler.ServeHTTP(w, r)
+			if admitted(w, g.checkBrowser(r)) {
+				e.handler.ServeHTTP(w, r)
+			}
 			return
 		}
 	}
@@ -367,25 +371,8 @@ func (g *Gateway) refuse(r *http.Request, badQuery error) *apierr.Error {
 	case badQuery != nil || !utf8.ValidString(r.URL.Path) || !validQuery(r.URL.RawQuery):
 		return apierr.New(apierr.KindInvalid, "", "The request line is malformed")
 	}
-	if g.auth != nil {
-		return nil // a browser can't sign
-	}
-	// Without signatures, a web page of another site must not be able to act
-	// through the user's browser. Query protocols make changes with GET, too, so
-	// GET counts as unsafe here.
-	probe := &http.Request{Method: http.MethodPost, Header: r.Header, Host: r.Host, URL: r.URL}
-	if err := g.origin.Check(probe); err != nil {
+	if err := g.checkBrowser(r); err != nil {
 		return apierr.New(apierr.KindAccessDenied, "", "Refused: %v", err)
-	}
-	return g.refuseName(r)
-}
-
-// refuseName refuses names that another site may have given to this machine (see ownName). With
-// signatures and sessions any name will do, because that site has neither.
-func (g *Gateway) refuseName(r *http.Request) *apierr.Error {
-	if g.auth == nil && !ownName(r.Host) {
-		return apierr.New(apierr.KindAccessDenied, "", "Refused: the host name %q is not one of this machine or of AWS. "+
-			"Use a name without a dot, an address, or a name that ends in .internal", r.Host)
 	}
 	return nil
 }
@@ -400,38 +387,6 @@ func headerSize(r *http.Request) int {
 	}
 	return size
 }
-
-// ownName reports whether a Host header may name this listener. A web page of
-// another site can have its own name resolve to loopback (DNS rebinding). The
-// browser then takes this listener for that site, and only the Host header tells.
-// Such a name is always a public one. So ownName accepts addresses, and names that
-// public DNS never gives to strangers.
-func ownName(host string) bool {
-	name := host
-	if h, _, err := net.SplitHostPort(host); err == nil {
-		name = h
-	}
-	name = strings.ToLower(strings.TrimSuffix(name, "."))
-	if _, err := netip.ParseAddr(strings.Trim(name, "[]")); err == nil || !publicEnding(name[strings.LastIndexByte(name, '.')+1:]) || !strings.Contains(name, ".") {
-		return true
-	}
-	return slices.ContainsFunc(ownSuffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
-}
-
-// publicEnding reports whether a public name can end in this label: it has only letters,
-// or is an internationalized one (RFC 3696, 2). Container engines make names that end in
-// others, such as postern.project_default.
-func publicEnding(label string) bool {
-	return strings.HasPrefix(label, "xn--") || strings.Trim(label, "abcdefghijklmnopqrstuvwxyz") == ""
-}
-
-var ownSuffixes = func() []string {
-	all := []string{".localhost", ".local", ".internal", ".test"}
-	for _, suffix := range partition.Suffixes() {
-		all = append(all, "."+suffix)
-	}
-	return all
-}()
 
 func validQuery(raw string) bool {
 	text, err := url.QueryUnescape(raw)

@@ -463,16 +463,6 @@ func TestRoute53Tags(t *testing.T) {
 // If the name of another site resolves to loopback, the browser takes this listener
 // for that site. Only the Host header tells.
 func TestRebindingIsRefused(t *testing.T) {
-	for host, want := range map[string]bool{
-		"127.0.0.1:4780": true, "[::1]:4780": true, "localhost:4780": true, "LOCALHOST": true, "postern": true, "x.localhost": true,
-		"host.docker.internal:4780": true, "apigateway.us-west-2.amazonaws.com": true, "ec2.amazonaws.com.": true,
-		"postern.shop_default:4780": true, "registry.example.com__team__postern:4780": true, "registry.example.com-team-postern": true, "evil.xn--p1ai": false,
-		"evil.example:4780": false, "127.0.0.1.evil.example:4780": false, "amazonaws.com.evil.example": false, "evilamazonaws.com": false, "localhost.evil.example.": false,
-	} {
-		if got := ownName(host); got != want {
-			t.Errorf("%s: %v", host, got)
-		}
-	}
 	conn := &services{}
 	url := front(t, conn, func(c *Config) { c.Console = http.NotFoundHandler() })
 	for path, method := range map[string]string{"/_postern/reset": http.MethodPost, "/console/": http.MethodGet} {

@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/posternhq/postern/internal/httpguard"
 )
 
 // process is one process of a function, with a Runtime API of its own: the requests of a
@@ -42,7 +43,7 @@ func (p *process) run() (failure []byte) {
 	if err != nil {
 		return failed("Runtime.Unknown", err.Error())
 	}
-	server := &http.Server{Handler: p.runtimeAPI(), ReadHeaderTimeout: 10 * time.Second}
+	server := httpguard.NewServer(p.runtimeAPI())
 	defer server.Close()
 	defer l.Close()
 	out, closeOut, err := newLines(p.h.cfg.Output)

@@ -8,7 +8,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"time"
+
+	"github.com/posternhq/postern/internal/httpguard"
 )
 
 // ControlError is an answer of the supervisor to a command that it refuses or can't carry out.
@@ -107,5 +108,7 @@ func asControlError(err error) *ControlError {
 
 // controlServer returns the HTTP server of the commands.
 func controlServer(h http.Handler) *http.Server {
-	return &http.Server{Handler: h, ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10}
+	server := httpguard.NewServer(h)
+	server.MaxHeaderBytes = 16 << 10
+	return server
 }

@@ -17,6 +17,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/posternhq/postern/internal/httpguard"
 )
 
 // Config configures a Server.
@@ -50,7 +52,9 @@ func New(cfg Config) *Server {
 	if cfg.Faults != nil {
 		mux.HandleFunc("/faults", local(cfg.Faults.ServeHTTP))
 	}
-	return &Server{cfg: cfg, http: &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10}}
+	server := httpguard.NewServer(mux)
+	server.MaxHeaderBytes = 16 << 10
+	return &Server{cfg: cfg, http: server}
 }
 
 // Readiness answers whether a role is ready, and if not, why.

@@ -9,13 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
 	"github.com/aws/aws-sdk-go-v2/service/apigateway/types"
 
 	"github.com/posternhq/postern/deploy/function"
+	"github.com/posternhq/postern/internal/httpguard"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -84,7 +84,7 @@ func (f *functions) run(name string, done func(function.Report)) (string, error)
 	}
 	host := function.New(function.Config{Name: name, Command: f.command, Dir: f.source, Handler: name + ".handler", Done: done})
 	host.Start()
-	server := &http.Server{Handler: host, ReadHeaderTimeout: 5 * time.Second}
+	server := httpguard.NewServer(host)
 	f.hosts, f.servers = append(f.hosts, host), append(f.servers, server)
 	go func() { _ = server.Serve(l) }() // until close
 	return "http://" + l.Addr().String(), nil

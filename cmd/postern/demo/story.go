@@ -25,6 +25,7 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/deploy/local"
 	"github.com/posternhq/postern/internal/channel"
+	"github.com/posternhq/postern/internal/httpguard"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
@@ -99,14 +100,14 @@ func (s *story) startBackend() error {
 		return fmt.Errorf("start the pet store: %w", err)
 	}
 	s.backURL = "http://" + ln.Addr().String()
-	s.backend = &http.Server{ReadHeaderTimeout: 5 * time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s.backend = httpguard.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		if id, ok := strings.CutPrefix(r.URL.Path, "/petstore/pets/"); ok {
 			cli.Fprintf(w, `{"id":%q,"type":"cat","price":12.5}`, id)
 			return
 		}
 		cli.Raw(w, `[{"id":"1","type":"dog"},{"id":"2","type":"cat"},{"id":"3","type":"fish"}]`)
-	})}
+	}))
 	go func() {
 		if err := s.backend.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
 			s.g.Logger(slog.LevelWarn).Error("pet store ended", "component", "demo", "error", err)

@@ -17,6 +17,7 @@ import (
 	"github.com/posternhq/postern/deploy/function"
 	"github.com/posternhq/postern/deploy/function/deployed"
 	"github.com/posternhq/postern/deploy/setup"
+	"github.com/posternhq/postern/internal/httpguard"
 	"github.com/posternhq/postern/internal/lambda"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -87,7 +88,7 @@ func (c *serveCmd) Run(ctx context.Context, g *cli.Globals) error {
 	host.Start()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	server := &http.Server{Handler: host, ReadHeaderTimeout: 10 * time.Second}
+	server := httpguard.NewServer(host)
 	context.AfterFunc(ctx, func() { _ = server.Close() })
 	var tasks sync.WaitGroup
 	var failed error

@@ -27,6 +27,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/deploy/function"
+	"github.com/posternhq/postern/internal/httpguard"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 )
 
@@ -73,7 +74,7 @@ func (r *Runner) URL() string { return "http://" + r.cfg.Listener.Addr().String(
 
 // Run serves until ctx ends. Then it ends all functions.
 func (r *Runner) Run(ctx context.Context) error {
-	server := &http.Server{Handler: r, ReadHeaderTimeout: 10 * time.Second}
+	server := httpguard.NewServer(r)
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
 	err := server.Serve(r.cfg.Listener)
 	r.end()
