@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/posternhq/postern/internal/intercept"
 )
 
 // Config describes a function.
@@ -24,6 +26,12 @@ type Config struct {
 	Version string
 	// Env has variables beside those that each process gets, as KEY=VALUE. They win.
 	Env []string
+	// BaseEnv returns the environment that each new process starts from, including its credentials. If it
+	// is nil, processes inherit the environment of this one.
+	BaseEnv func() []string
+	// Connections, if set, decides where the connections of the processes lead, on systems that can
+	// intercept them.
+	Connections *intercept.Config
 	// MemorySize is that in reports, in MB; 0 means 128. Nothing limits the memory.
 	MemorySize int32
 	// Timeout of one event; 0 means DefaultTimeout.
@@ -78,6 +86,8 @@ var ErrClosed = errors.New("the function is being stopped")
 type Host struct {
 	cfg   Config
 	ended sync.WaitGroup // the processes
+	// unintercepted logs once that Config.Connections has no effect.
+	unintercepted sync.Once
 
 	mu      sync.Mutex
 	queue   []*event // events that no process has taken, in order
@@ -92,6 +102,9 @@ func New(cfg Config) *Host {
 	cfg.MemorySize = cmp.Or(cfg.MemorySize, 128)
 	cfg.Timeout = cmp.Or(cfg.Timeout, DefaultTimeout)
 	cfg.Concurrency = cmp.Or(cfg.Concurrency, DefaultConcurrency)
+	if cfg.BaseEnv == nil {
+		cfg.BaseEnv = userEnvironment
+	}
 	if cfg.Output == nil {
 		cfg.Output = io.Discard
 	}

@@ -53,9 +53,11 @@ func (p *process) run() (failure []byte) {
 	p.out = out
 	defer closeOut()
 	go func() { _ = server.Serve(l) }()
-	if err := p.start(l.Addr().String()); err != nil {
+	release, err := p.start(l.Addr().String())
+	if err != nil {
 		return failed("Runtime.InvalidEntrypoint", "Error: "+err.Error())
 	}
+	defer release()
 	late := time.AfterFunc(startTime, func() {
 		if !p.started() {
 			p.kill()
@@ -91,21 +93,21 @@ func (p *process) started() bool {
 	return p.asked
 }
 
-// start starts the command.
-func (p *process) start(address string) error {
+// start starts the command. The caller must call release after the command has exited.
+func (p *process) start(address string) (release func(), err error) {
 	cfg := &p.h.cfg
 	cmd := exec.CommandContext(context.Background(), cfg.Command[0], cfg.Command[1:]...)
 	cmd.Dir = cfg.Dir
-	cmd.Env = slices.Concat(os.Environ(), p.h.environment(address), cfg.Env)
+	cmd.Env = slices.Concat(cfg.BaseEnv(), p.h.environment(address), cfg.Env)
 	alone(cmd)
 	cmd.Stdout, cmd.Stderr = p.out.pipe, p.out.pipe
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.killed {
-		return errors.New("it was stopped")
+		return nil, errors.New("it was stopped")
 	}
 	p.cmd = cmd
-	return cmd.Start()
+	return p.h.launch(cmd)
 }
 
 // environment returns the variables that handlers find on AWS.
@@ -114,7 +116,7 @@ func (h *Host) environment(address string) []string {
 	if folder == "" {
 		folder, _ = os.Getwd()
 	}
-	env := []string{
+	return []string{
 		"AWS_LAMBDA_RUNTIME_API=" + address,
 		"AWS_LAMBDA_FUNCTION_NAME=" + h.cfg.Name,
 		"AWS_LAMBDA_FUNCTION_VERSION=" + h.cfg.Version,
@@ -126,6 +128,11 @@ func (h *Host) environment(address string) []string {
 		"_HANDLER=" + h.cfg.Handler,
 		"TZ=:UTC",
 	}
+}
+
+// userEnvironment returns the environment of this process, with defaults for what AWS's SDKs require.
+func userEnvironment() []string {
+	env := os.Environ()
 	for name, value := range map[string]string{"AWS_REGION": "us-west-2", "AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test"} {
 		if os.Getenv(name) == "" {
 			env = append(env, name+"="+value)

@@ -41,6 +41,9 @@ no cluster yet, the command goes on trying. Any client of Lambda can call the fu
 
   curl -d '{}' URL/2015-03-31/functions/orders/invocations
 
+A handler that you name here is your own program: it inherits the environment of this command, including any AWS credentials, and
+uses this machine's network. Deployed functions get credentials for their role from the cluster instead.
+
 Examples:
   postern function serve orders --handler index.handler
   postern function serve orders --handler app.handler --dir ./python
@@ -132,7 +135,7 @@ func (c *serveCmd) deployed(ctx context.Context, g *cli.Globals) error {
 		return fmt.Errorf("--listen: %w", err)
 	}
 	defer l.Close()
-	runner := deployed.New(deployed.Config{Conn: conn, Endpoint: c.API[0], Listener: l, Logger: g.Logger(slog.LevelInfo)})
+	runner := deployed.New(deployed.Config{Conn: conn, Endpoint: c.API[0], Connect: c.Connect, Listener: l, Logger: g.Logger(slog.LevelInfo)})
 	tell := func(ctx context.Context, url string) error {
 		_, err := adminv1.NewAdminClient(conn).UpdateSettings(ctx, &adminv1.UpdateSettingsRequest{Settings: &adminv1.Settings{DeployedFunctions: &url}})
 		return err

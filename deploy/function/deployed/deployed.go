@@ -5,12 +5,19 @@
 // call, so that the answer to a change is enough to know that the next call gets it. If no answer
 // comes, the function runs as it was: edges work without the control plane, and so do functions.
 //
+// Functions are kept away from real AWS accounts. A function gets none of the user's variables but those
+// that its interpreter needs (environment.go), and credentials that the cluster issues for its role
+// (session.go). Where connections can be intercepted, it is a client in the simulated network
+// (network.go), and the host names of AWS's services lead to the cluster (services.go). This prevents
+// accidents; it is not a sandbox.
+//
 // A Runner is safe for concurrent use.
 package deployed
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -28,6 +35,7 @@ import (
 
 	"github.com/posternhq/postern/deploy/function"
 	"github.com/posternhq/postern/internal/httpguard"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 )
 
@@ -37,6 +45,9 @@ type Config struct {
 	Conn grpc.ClientConnInterface
 	// Endpoint is the URL of the cluster's API, which the AWS clients of functions call.
 	Endpoint string
+	// Connect opens a connection to the cluster's API, including TLS if the API has it. If it is nil,
+	// Endpoint must be an http URL with a port, which is dialled.
+	Connect func(context.Context) (net.Conn, error)
 	// Listener accepts calls of the Invoke API, from anyone.
 	Listener net.Listener
 	Logger   *slog.Logger
@@ -46,7 +57,12 @@ type Config struct {
 type Runner struct {
 	cfg     Config
 	cluster lambdav1.LambdaClient
+	admin   adminv1.AdminClient
 	loading singleflight.Group
+	// services is set by Run before the first call is served.
+	services *services
+	// interpreters maps commands, such as python3, to values of the type interpreter.
+	interpreters sync.Map
 
 	mu      sync.Mutex
 	running map[string]*running // by the name or ARN that is called
@@ -57,6 +73,8 @@ type Runner struct {
 // running is a function as it was deployed at some time. It is guarded by Runner.mu.
 type running struct {
 	*function.Host
+	session  *session
+	network  *network
 	dir      string
 	revision string
 	used     time.Time // by the last call
@@ -66,17 +84,32 @@ type running struct {
 
 // New returns a Runner without functions.
 func New(cfg Config) *Runner {
-	return &Runner{cfg: cfg, cluster: lambdav1.NewLambdaClient(cfg.Conn), running: map[string]*running{}, all: map[*running]struct{}{}}
+	if cfg.Connect == nil {
+		cfg.Connect = func(ctx context.Context) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", strings.TrimPrefix(cfg.Endpoint, "http://"))
+		}
+	}
+	return &Runner{
+		cfg:     cfg,
+		cluster: lambdav1.NewLambdaClient(cfg.Conn),
+		admin:   adminv1.NewAdminClient(cfg.Conn),
+		running: map[string]*running{},
+		all:     map[*running]struct{}{},
+	}
 }
 
 // URL is where functions are invoked.
 func (r *Runner) URL() string { return "http://" + r.cfg.Listener.Addr().String() }
 
 // Run serves until ctx ends. Then it ends all functions.
-func (r *Runner) Run(ctx context.Context) error {
+func (r *Runner) Run(ctx context.Context) (err error) {
+	if r.services, err = startServices(r.cfg); err != nil {
+		return fmt.Errorf("serve the host names of AWS for functions: %w", err)
+	}
+	defer r.services.close()
 	server := httpguard.NewServer(r)
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
-	err := server.Serve(r.cfg.Listener)
+	err = server.Serve(r.cfg.Listener)
 	r.end()
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil
@@ -105,8 +138,12 @@ func (r *Runner) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// askPatience limits how long a call waits for news of a function that runs already.
-const askPatience = time.Second
+const (
+	// askPatience limits how long a call waits for news of a function that runs already.
+	askPatience = time.Second
+	// loadPatience limits the wait for a function's credentials and network when it is loaded.
+	loadPatience = 10 * time.Second
+)
 
 // find returns the host of a function as it is deployed now.
 func (r *Runner) find(ctx context.Context, called string) (*running, error) {
@@ -119,6 +156,10 @@ func (r *Runner) find(ctx context.Context, called string) (*running, error) {
 	now, err := r.cluster.GetFunctionConfiguration(ask, &lambdav1.GetFunctionConfigurationRequest{FunctionName: &called})
 	if err == nil || unreachable(err) {
 		if known := r.use(called, now.GetRevisionId()); known != nil {
+			// A process can't be given other variables, so new credentials need new processes.
+			if err == nil && known.session.renew(ctx, askPatience) {
+				known.Restart()
+			}
 			return known, nil
 		}
 	}
@@ -163,10 +204,23 @@ func (r *Runner) load(ctx context.Context, called string) (*running, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg, err := r.prepare(f)
+	out := r.newStream(f.GetConfiguration())
+	cfg, err := r.prepare(ctx, f, out)
 	if err != nil {
 		return nil, err
 	}
+	dir := filepath.Dir(cfg.Dir)
+	network, err := r.join(ctx, f.GetConfiguration(), out.warn)
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	session := &session{admin: r.admin, function: f.GetConfiguration(), warn: out.warn}
+	if before := r.use(called, ""); before != nil && before.session.function.GetRole() == session.function.GetRole() {
+		session.credentials.Store(before.session.credentials.Load())
+	}
+	session.renew(ctx, loadPatience)
+	cfg.Connections = &network.connections
+	cfg.BaseEnv = func() []string { return append(network.variables(), session.variables()...) }
 	if parts := strings.Split(called, ":"); len(parts) == 8 { // a version or an alias
 		of := &lambdav1.GetProvisionedConcurrencyConfigRequest{FunctionName: f.GetConfiguration().FunctionName, Qualifier: &parts[7]}
 		if _, err := r.cluster.GetProvisionedConcurrencyConfig(ctx, of); err == nil {
@@ -175,7 +229,9 @@ func (r *Runner) load(ctx context.Context, called string) (*running, error) {
 	}
 	one := &running{
 		Host:     function.New(cfg),
-		dir:      filepath.Dir(cfg.Dir),
+		session:  session,
+		network:  network,
+		dir:      dir,
 		revision: f.GetConfiguration().GetRevisionId(),
 		used:     time.Now(),
 		patience: cfg.Timeout + idleTime,
@@ -183,6 +239,7 @@ func (r *Runner) load(ctx context.Context, called string) (*running, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed {
+		one.release()
 		return nil, function.ErrClosed
 	}
 	one.idle = time.AfterFunc(one.patience, func() { r.endIdle(called, one) })
@@ -212,7 +269,13 @@ func (r *Runner) endIdle(called string, one *running) {
 
 func (one *running) end() {
 	one.idle.Stop()
+	one.release()
+}
+
+// release ends the function's processes and removes its files.
+func (one *running) release() {
 	one.Host.Close()
+	one.network.leave()
 	_ = os.RemoveAll(one.dir) // what stays is in a temporary folder
 }
 

@@ -8,10 +8,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/google/uuid"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/deploy/function"
+	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 	logsv1 "github.com/posternhq/postern/proto/postern/logs/v1"
 )
 
@@ -34,6 +36,20 @@ const (
 	maxBatch     = 1 << 20
 	sendPatience = 10 * time.Second
 )
+
+// newStream returns a new log stream of a function.
+func (r *Runner) newStream(cfg *lambdav1.FunctionConfiguration) *stream {
+	id := strings.ReplaceAll(uuid.NewString(), "-", "")
+	return &stream{
+		runner: r,
+		arn:    cfg.GetFunctionArn(),
+		group:  cfg.GetLoggingConfig().GetLogGroup(),
+		name:   time.Now().UTC().Format("2006/01/02/") + "[" + cfg.GetVersion() + "]" + id,
+	}
+}
+
+// warn adds a message of Postern's own to the function's output.
+func (s *stream) warn(problem string) { _, _ = io.WriteString(s, "postern: "+problem+"\n") }
 
 // Write implements io.Writer. It gets whole lines, each of which becomes an event.
 func (s *stream) Write(lines []byte) (int, error) {

@@ -3,6 +3,7 @@ package deployed
 import (
 	"archive/zip"
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -13,14 +14,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/posternhq/postern/deploy/function"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 )
 
 // prepare unpacks the code of a function and returns how it runs.
-func (r *Runner) prepare(f *lambdav1.GetFunctionResponse) (function.Config, error) {
+func (r *Runner) prepare(ctx context.Context, f *lambdav1.GetFunctionResponse, out *stream) (function.Config, error) {
 	cfg := f.GetConfiguration()
 	name := cfg.GetFunctionName()
 	if f.GetConcurrency() != nil && f.GetConcurrency().GetReservedConcurrentExecutions() == 0 {
@@ -30,8 +29,13 @@ func (r *Runner) prepare(f *lambdav1.GetFunctionResponse) (function.Config, erro
 	if err != nil {
 		return function.Config{}, err
 	}
-	task, layers := filepath.Join(dir, "task"), filepath.Join(dir, "opt")
-	command, err := func() ([]string, error) {
+	task := filepath.Join(dir, "task")
+	layers := filepath.Join(dir, "opt")
+	home := filepath.Join(dir, "home")
+	run, err := func() (*program, error) {
+		if err := os.Mkdir(home, 0o700); err != nil {
+			return nil, err
+		}
 		for _, layer := range f.GetCode().GetLayers() {
 			if err := unpack(layer, layers); err != nil {
 				return nil, fmt.Errorf("layer of %s: %w", name, err)
@@ -43,18 +47,24 @@ func (r *Runner) prepare(f *lambdav1.GetFunctionResponse) (function.Config, erro
 		if err := unpack(f.GetCode().GetZipFile(), task); err != nil {
 			return nil, fmt.Errorf("code of %s: %w", name, err)
 		}
-		return command(cfg, task)
+		return r.program(ctx, cfg, task)
 	}()
 	if err != nil {
 		_ = os.RemoveAll(dir) // what stays is in a temporary folder
 		return function.Config{}, err
 	}
-	out := &stream{runner: r, arn: cfg.GetFunctionArn(), group: cfg.GetLoggingConfig().GetLogGroup()}
-	out.name = time.Now().UTC().Format("2006/01/02/") + "[" + cfg.GetVersion() + "]" + strings.ReplaceAll(uuid.NewString(), "-", "")
 	return function.Config{
-		Name: name, Version: cfg.GetVersion(), MemorySize: cfg.GetMemorySize(), Command: command, Dir: task, Handler: cfg.GetHandler(), Env: r.environment(cfg, layers, out),
-		Timeout: time.Duration(cfg.GetTimeout()) * time.Second, Concurrency: int(f.GetConcurrency().GetReservedConcurrentExecutions()),
-		Output: out, Done: out.done,
+		Name:        name,
+		Version:     cfg.GetVersion(),
+		MemorySize:  cfg.GetMemorySize(),
+		Command:     run.command,
+		Dir:         task,
+		Handler:     cfg.GetHandler(),
+		Env:         append(run.env, r.environment(cfg, home, layers, out)...),
+		Timeout:     time.Duration(cfg.GetTimeout()) * time.Second,
+		Concurrency: int(f.GetConcurrency().GetReservedConcurrentExecutions()),
+		Output:      out,
+		Done:        out.done,
 	}, nil
 }
 
@@ -113,11 +123,16 @@ func instead(name string) string {
 	return "run it in a container, and tell where by postern function set " + name + " http://127.0.0.1:9000/2015-03-31/functions/function/invocations"
 }
 
-// command returns the program that runs a function's handler.
-func command(cfg *lambdav1.FunctionConfiguration, dir string) ([]string, error) {
+// program is the command that runs a handler, with the variables that its interpreter needs.
+type program struct {
+	command, env []string
+}
+
+// program returns the program that runs a function's handler.
+func (r *Runner) program(ctx context.Context, cfg *lambdav1.FunctionConfiguration, dir string) (*program, error) {
 	runtime := cfg.GetRuntime()
 	if strings.HasPrefix(runtime, "provided") {
-		return []string{filepath.Join(dir, "bootstrap")}, nil
+		return &program{command: []string{filepath.Join(dir, "bootstrap")}}, nil
 	}
 	if !strings.HasPrefix(runtime, "nodejs") && !strings.HasPrefix(runtime, "python") {
 		return nil, fmt.Errorf("%s has the runtime %s, which does not run here: %s", cfg.GetFunctionName(), runtime, instead(cfg.GetFunctionName()))
@@ -129,36 +144,10 @@ func command(cfg *lambdav1.FunctionConfiguration, dir string) ([]string, error) 
 	if _, err := exec.LookPath(command[0]); err != nil {
 		return nil, fmt.Errorf("%s has the runtime %s, and this machine has no %s: install it, or %s", cfg.GetFunctionName(), runtime, command[0], instead(cfg.GetFunctionName()))
 	}
-	return command, nil
-}
-
-// environment returns the variables that a function gets beside those of each process.
-func (r *Runner) environment(cfg *lambdav1.FunctionConfiguration, layers string, out *stream) []string {
-	arn := strings.Split(cfg.GetFunctionArn(), ":")
-	region, account := arn[3], arn[4]
-	env := []string{
-		"AWS_REGION=" + region, "AWS_DEFAULT_REGION=" + region, "AWS_ENDPOINT_URL=" + r.cfg.Endpoint,
-		"AWS_LAMBDA_LOG_GROUP_NAME=" + out.group, "AWS_LAMBDA_LOG_STREAM_NAME=" + out.name,
-	}
-	if os.Getenv("AWS_ACCESS_KEY_ID") == "" {
-		env = append(env, "AWS_ACCESS_KEY_ID="+account) // which stands for the account where callers aren't authenticated
-	}
-	for _, v := range [][3]string{{"NODE_PATH", "nodejs/node_modules", globalModules()}, {"PYTHONPATH", "python"}, {"PATH", "bin"}, {"LD_LIBRARY_PATH", "lib"}} {
-		paths := slices.DeleteFunc([]string{filepath.Join(layers, v[1]), os.Getenv(v[0]), v[2]}, func(p string) bool { return p == "" })
-		env = append(env, v[0]+"="+strings.Join(paths, string(filepath.ListSeparator)))
-	}
-	for name, value := range cfg.GetEnvironment().GetVariables() {
-		env = append(env, name+"="+value)
-	}
-	return env
-}
-
-// globalModules is where npm install -g puts modules, "" without Node.js. On AWS, functions find the
-// SDK without having it in their archive; here they find one that is installed there.
-func globalModules() string {
-	node, err := exec.LookPath("node")
+	found, err := r.findInterpreter(ctx, command[0])
 	if err != nil {
-		return ""
+		return nil, err
 	}
-	return filepath.Join(filepath.Dir(filepath.Dir(node)), "lib", "node_modules")
+	command[0] = found.path
+	return &program{command: command, env: slices.Clone(found.env)}, nil
 }

@@ -1,0 +1,45 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/service/iam"
+	"github.com/posternhq/postern/controlplane/state"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// EnsureFunctionSession returns credentials for the execution role of a function in the caller's
+// account and region. It writes nothing while the caller's session remains valid for long enough.
+func (a *server) EnsureFunctionSession(
+	ctx context.Context, req *adminv1.EnsureFunctionSessionRequest,
+) (*adminv1.EnsureFunctionSessionResponse, error) {
+	type decision = service.Decision[*adminv1.EnsureFunctionSessionResponse]
+	return service.Change(ctx, a.cfg.Config, req, func(v *state.View, c service.Caller) (*decision, error) {
+		function := findFunction(v, c, req.GetFunctionName(), req.GetVersion())
+		if function == nil {
+			return nil, apierr.New(apierr.KindNotFound, "ResourceNotFoundException", "Function not found: %.140s", req.GetFunctionName())
+		}
+		response, txn, err := iam.EnsureFunctionSession(a.cfg.Config, v, c, function, req.GetAccessKeyId())
+		if err != nil {
+			return nil, err
+		}
+		return service.Decided(txn, response), nil
+	})
+}
+
+// findFunction returns the configuration of a version of a function, or nil if there is none.
+func findFunction(v *state.View, c service.Caller, name, version string) *lambdav1.FunctionConfiguration {
+	if version == "" || version == "$LATEST" {
+		return v.Get(c.Key(statev1.Type_TYPE_FUNCTION, name)).GetFunction().GetConfiguration()
+	}
+	for r := range v.List(statev1.Type_TYPE_FUNCTION_VERSION, c.Account, c.Region, name+":") {
+		if function := r.GetFunction().GetConfiguration(); function.GetVersion() == version {
+			return function
+		}
+	}
+	return nil
+}

@@ -1,0 +1,79 @@
+package iam
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/posternhq/postern/controlplane/identity"
+	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/partition"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+const (
+	functionSessionSeconds = 2 * 3600
+	// functionSessionRenewal is the remaining lifetime below which a function's session is replaced. It
+	// exceeds the longest invocation, and leaves time to outlast an outage of the control plane.
+	functionSessionRenewal = time.Hour
+)
+
+// EnsureFunctionSession begins a session of a function's execution role, unless the session with the
+// access key held still serves that purpose. The Txn is nil if no session begins.
+//
+// If Lambda could not assume the role, the response says why. Without authentication, functions often
+// name a role that nobody has created, so they then get a session of the account's default user.
+func EnsureFunctionSession(
+	cfg service.Config, v *state.View, c service.Caller, function *lambdav1.FunctionConfiguration, held string,
+) (*adminv1.EnsureFunctionSessionResponse, *statev1.Txn, error) {
+	response := &adminv1.EnsureFunctionSessionResponse{}
+	session := &statev1.Session{Account: c.Account}
+	role, err := executionRole(v, c, function.GetRole())
+	if err == nil {
+		session.Role = role.GetName()
+		session.PrincipalId = role.GetId()
+		session.Name = function.GetFunctionName()
+	} else {
+		response.RoleError = err.Error()
+		if cfg.Guarded {
+			return response, nil, nil
+		}
+		user := identity.Anyone(c.Account).User
+		session.User = user.GetName()
+		session.PrincipalId = user.GetId()
+	}
+	// The session counts against the function, so that functions can't use up the limit of their role.
+	owner := partition.ARN("lambda", c.Region, c.Account, "function:"+function.GetFunctionName())
+	old, _ := identity.Find(v, held, cfg.Now())
+	if old != nil && old.ID() == session.GetPrincipalId() && old.Session.GetBegunBy() == owner &&
+		old.Session.GetExpiresAt() > cfg.Now().Add(functionSessionRenewal).Unix() {
+		return response, nil, nil
+	}
+	txn := &statev1.Txn{}
+	made, err := begin(cfg, v, txn, &identity.Holder{Role: &statev1.Role{Id: owner}}, session, functionSessionSeconds)
+	if err != nil {
+		return nil, nil, err
+	}
+	response.AccessKeyId = made.GetAccessKeyId()
+	response.SecretAccessKey = made.GetSecretAccessKey()
+	response.SessionToken = made.GetSessionToken()
+	return response, txn, nil
+}
+
+// executionRole returns the role with an ARN if Lambda can assume it for a function of the caller's account.
+func executionRole(v *state.View, c service.Caller, arn string) (*statev1.Role, error) {
+	account, _, name, _ := identity.SplitARN(identity.GlobalARN(arn), "role")
+	if account != c.Account {
+		return nil, fmt.Errorf("%s is not a role of the function's account, %s", arn, c.Account)
+	}
+	role, _ := identity.Role(v, account, name)
+	switch {
+	case role == nil:
+		return nil, fmt.Errorf("the role %s does not exist", arn)
+	case !identity.Trusts(v, c.Region, arn, "lambda"):
+		return nil, fmt.Errorf("the role %s does not trust lambda.amazonaws.com", arn)
+	}
+	return role, nil
+}

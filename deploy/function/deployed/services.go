@@ -1,0 +1,146 @@
+package deployed
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"time"
+
+	"github.com/posternhq/postern/internal/httpguard"
+	"github.com/posternhq/postern/internal/vpcclient"
+)
+
+// services receives the requests that functions send to the host names of AWS's services, and passes them
+// to the cluster. It changes neither Host nor path, so signatures stay valid.
+//
+// Its certificates come from a CA of its own, whose key exists only in this process and which only
+// functions trust. The cluster's CA, which people add to their browsers, never signs for these names.
+type services struct {
+	addresses vpcclient.Services
+	server    *http.Server
+	transport *http.Transport
+	ca        *x509.Certificate
+	key       *ecdsa.PrivateKey // of the CA and of all its certificates
+}
+
+// clusterHost stands for the cluster in URLs. Config.Connect determines where connections lead.
+const clusterHost = "postern"
+
+// startServices listens on two ports of loopback and serves them until close is called.
+func startServices(cfg Config) (*services, error) {
+	s := &services{transport: &http.Transport{
+		DialContext:        func(ctx context.Context, _, _ string) (net.Conn, error) { return cfg.Connect(ctx) },
+		DisableCompression: true,
+		IdleConnTimeout:    time.Minute,
+	}}
+	if err := s.createCA(); err != nil {
+		return nil, err
+	}
+	errorLog := slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug)
+	s.server = httpguard.NewServer(&httputil.ReverseProxy{
+		Transport: s.transport,
+		ErrorLog:  errorLog,
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.Out.URL.Scheme = "http"
+			r.Out.URL.Host = clusterHost
+			r.Out.URL.RawQuery = r.In.URL.RawQuery
+		},
+		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
+			http.Error(w, fmt.Sprintf("Postern serves %s for this function, and can't be reached: %v", r.Host, err), http.StatusBadGateway)
+		},
+	})
+	s.server.ErrorLog = errorLog
+	loopback := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}
+	plain, err := net.ListenTCP("tcp4", loopback)
+	if err != nil {
+		return nil, err
+	}
+	secure, err := net.ListenTCP("tcp4", loopback)
+	if err != nil {
+		return nil, errors.Join(err, plain.Close())
+	}
+	s.addresses.HTTP = plain.Addr().(*net.TCPAddr).AddrPort()
+	s.addresses.HTTPS = secure.Addr().(*net.TCPAddr).AddrPort()
+	// Serve returns when the server is closed.
+	go func() { _ = s.server.Serve(plain) }()
+	go func() { _ = s.server.Serve(tls.NewListener(secure, &tls.Config{GetCertificate: s.certificate})) }()
+	return s, nil
+}
+
+func (s *services) close() {
+	_ = s.server.Close()
+	s.transport.CloseIdleConnections()
+}
+
+func (s *services) createCA() (err error) {
+	if s.key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
+		return err
+	}
+	template := &x509.Certificate{
+		Subject:               pkix.Name{CommonName: "Postern CA for functions"},
+		NotBefore:             time.Now().Add(-time.Hour),
+		NotAfter:              time.Now().AddDate(10, 0, 0),
+		KeyUsage:              x509.KeyUsageCertSign,
+		IsCA:                  true,
+		BasicConstraintsValid: true,
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, s.key.Public(), s.key)
+	if err != nil {
+		return err
+	}
+	s.ca, err = x509.ParseCertificate(der)
+	return err
+}
+
+// certificate issues a certificate for the host name that a function asks for.
+func (s *services) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	if !vpcclient.IsAWSName(hello.ServerName) {
+		return nil, fmt.Errorf("%q is not a host name of AWS", hello.ServerName)
+	}
+	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
+		Subject:     pkix.Name{CommonName: "Postern"},
+		DNSNames:    []string{hello.ServerName},
+		NotBefore:   s.ca.NotBefore,
+		NotAfter:    time.Now().Add(time.Hour),
+		KeyUsage:    x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+	}, s.ca, s.key.Public(), s.key)
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: s.key}, nil
+}
+
+// maxCA limits the size of the cluster's certificates.
+const maxCA = 1 << 20
+
+// authorities returns the CAs that functions must trust, as PEM: this one and the cluster's, which signs
+// the certificates of APIs and nodes.
+func (s *services) authorities(ctx context.Context) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+clusterHost+"/ca.pem", nil)
+	if err != nil {
+		return nil, err
+	}
+	response, err := s.transport.RoundTrip(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("GET /ca.pem: %s", response.Status)
+	}
+	cluster, err := io.ReadAll(io.LimitReader(response.Body, maxCA))
+	return append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.ca.Raw}), cluster...), err
+}

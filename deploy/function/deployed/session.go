@@ -1,0 +1,98 @@
+package deployed
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
+)
+
+// checkEvery is the shortest time between two checks of a function's session.
+const checkEvery = time.Second
+
+// session holds the credentials of a function. The cluster decides when to replace them: long before
+// they expire, and when the role has been created or replaced. A session is safe for concurrent use.
+type session struct {
+	admin    adminv1.AdminClient
+	function *lambdav1.FunctionConfiguration
+	// warn writes a problem to the function's log.
+	warn        func(problem string)
+	credentials atomic.Pointer[adminv1.EnsureFunctionSessionResponse] // nil until the cluster has issued any
+
+	mu      sync.Mutex // held during a check, so that no call overtakes a renewal
+	checked time.Time
+	problem string // the last one that was logged
+}
+
+// renew checks the credentials, unless it has just done so, and reports whether it replaced them. If the
+// cluster does not answer, the function keeps the credentials that it has.
+func (s *session) renew(ctx context.Context, patience time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.checked) < checkEvery {
+		return false
+	}
+	defer func() { s.checked = time.Now() }()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	defer cancel()
+	held := s.credentials.Load()
+	response, err := s.admin.EnsureFunctionSession(ctx, &adminv1.EnsureFunctionSessionRequest{
+		FunctionName: s.function.GetFunctionName(),
+		Version:      s.function.GetVersion(),
+		AccessKeyId:  held.GetAccessKeyId(),
+	})
+	if err != nil {
+		if held == nil || !unreachable(err) {
+			s.report("can't get credentials for the function's role: " + err.Error())
+		}
+		return false
+	}
+	if reason := response.GetRoleError(); reason != "" {
+		s.report(reason + ". AWS would not run this function; here it runs without that role.")
+	}
+	if response.GetAccessKeyId() == "" {
+		return false
+	}
+	s.credentials.Store(response)
+	s.awaitEdges(ctx)
+	return true
+}
+
+// report logs a problem unless it is the same as the last one. s.mu is held.
+func (s *session) report(problem string) {
+	if problem != s.problem {
+		s.problem = problem
+		s.warn(problem)
+	}
+}
+
+// awaitEdges gives the edges a moment to learn of a new session, since the function may use it at once
+// to call an API. An edge that is down must not keep the function from running, so errors are ignored.
+func (s *session) awaitEdges(ctx context.Context) {
+	stream, err := s.admin.Wait(ctx, &adminv1.WaitRequest{Kinds: []string{"edges"}, TimeoutMs: askPatience.Milliseconds()})
+	for done := false; err == nil && !done; {
+		var progress *adminv1.WaitResponse
+		progress, err = stream.Recv()
+		done = progress.GetDone()
+	}
+}
+
+// variables returns the credentials as environment variables.
+func (s *session) variables() []string {
+	c := s.credentials.Load()
+	if c == nil {
+		// Without any credentials, SDKs would search this machine for some. An account's id identifies the
+		// account where callers are not authenticated, and is refused where they are.
+		account := strings.Split(s.function.GetFunctionArn(), ":")[4]
+		return []string{"AWS_ACCESS_KEY_ID=" + account, "AWS_SECRET_ACCESS_KEY=none"}
+	}
+	return []string{
+		"AWS_ACCESS_KEY_ID=" + c.GetAccessKeyId(),
+		"AWS_SECRET_ACCESS_KEY=" + c.GetSecretAccessKey(),
+		"AWS_SESSION_TOKEN=" + c.GetSessionToken(),
+	}
+}

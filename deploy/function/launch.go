@@ -1,0 +1,46 @@
+package function
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+
+	"github.com/posternhq/postern/internal/intercept"
+)
+
+// launch starts a command, with its connections intercepted if the Config asks for that and the system
+// allows it. The caller must call release after the command has exited.
+func (h *Host) launch(cmd *exec.Cmd) (release func(), err error) {
+	if h.cfg.Connections == nil {
+		return func() {}, cmd.Start()
+	}
+	connections := *h.cfg.Connections
+	connections.KeepParent = true // The process is bound to its parent; see bound.
+	supervisor, err := intercept.Start(connections, cmd.Start)
+	if _, unavailable := errors.AsType[*intercept.Unavailable](err); unavailable {
+		h.unintercepted.Do(func() {
+			connections.Logger.Warn("the connections of this function can't be intercepted: "+
+				"requests that ignore AWS_ENDPOINT_URL go to the real network", "error", err)
+		})
+		return func() {}, cmd.Start()
+	}
+	if err != nil {
+		return nil, err
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		if err := supervisor.Run(ctx); err != nil {
+			connections.Logger.Warn("a process of this function can no longer open connections", "error", err)
+			return
+		}
+		// Processes that the function has left behind lose the network, so that they can't reach AWS.
+		_ = supervisor.Close(func(*os.File) error { return nil })
+	}()
+	return func() {
+		stop()
+		<-done
+	}, nil
+}
