@@ -2,6 +2,7 @@ package vpcclient
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -41,6 +42,7 @@ func TestRoutes(t *testing.T) {
 			return Placement{
 				LocalAddr: netip.MustParseAddr(clientAddr), Resolver: netip.MustParseAddrPort("127.71.0.2:4753"), EdgePort: 8443,
 				Mappings: []Mapping{{VPC: "vpc-1", Prefix: netip.MustParsePrefix("10.71.0.0/16"), Octet: 71}},
+				Assigned: netx.Assigned{netip.MustParseAddr("10.71.0.20"): {}, netip.MustParseAddr("10.99.0.4"): {}},
 			}, nil
 		},
 	})
@@ -81,6 +83,15 @@ func TestRoutes(t *testing.T) {
 		}
 	}
 	for _, network := range []string{"tcp", "udp"} {
+		for _, to := range []netip.AddrPort{
+			at("10.71.0.20", anywhere.Addr().(*net.TCPAddr).Port),
+			at("::ffff:10.71.0.20", 53),
+			at("10.99.0.4", 443), // in another account's VPC
+		} {
+			if _, _, err := route(network, to); !errors.Is(err, netx.ErrAssigned) {
+				t.Errorf("%s to the assigned address %s: got %v, want it refused", network, to, err)
+			}
+		}
 		if r, ok, err := route(network, at("10.71.0.2", 53)); err != nil || !ok || !r.To.Addr().IsLoopback() {
 			t.Errorf("the VPC's resolver by %s leads to %v, %v, %v", network, r, ok, err)
 		}

@@ -33,6 +33,9 @@ import (
 // patience bounds one program. Even a loaded machine needs only a small part of it.
 const patience = 2 * time.Minute
 
+// shellSecret is in the environment of the cluster, and must not reach its functions.
+const shellSecret = "secret-of-the-shell"
+
 var (
 	// folder has the binary and the homes of the users. Every user can read it.
 	folder string
@@ -150,6 +153,7 @@ func (l *lab) start(ctx context.Context) error {
 	}
 	ready := filepath.Join(l.home, "ready.json")
 	l.dev = l.command(context.WithoutCancel(ctx), binary, "dev", "--nodes", "1", "--edges", "2", "--dns-profile", "instant", "--ports", "auto", "--ready-file", ready)
+	l.dev.Env = append(l.dev.Env, "AWS_SESSION_TOKEN="+shellSecret, "GITHUB_TOKEN="+shellSecret)
 	l.dev.Stdout, l.dev.Stderr = &l.output, &l.output
 	if err := l.dev.Start(); err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"regexp"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 	logsv1 "github.com/posternhq/postern/proto/postern/logs/v1"
 	"github.com/posternhq/postern/test/optional"
@@ -42,7 +44,7 @@ func TestMain(m *testing.M) {
 		if err != nil {
 			os.Exit(1)
 		}
-		fmt.Println("handling")
+		fmt.Println("key", os.Getenv("AWS_ACCESS_KEY_ID"), "handling")
 		_, _ = answer.Seek(0, io.SeekStart)
 		if _, err := http.Post(base+next.Header.Get("Lambda-Runtime-Aws-Request-Id")+"/response", "", io.NopCloser(answer)); err != nil {
 			os.Exit(1)
@@ -52,10 +54,10 @@ func TestMain(m *testing.M) {
 
 // cluster has one function, and its log group once that is made.
 type cluster struct {
-	grpc.ClientConnInterface
 	mu       sync.Mutex
 	function *lambdav1.GetFunctionResponse
 	err      error
+	key      string // of the function's current session
 	group    string
 	printed  string
 }
@@ -64,6 +66,13 @@ func (c *cluster) Invoke(_ context.Context, method string, request, answer any, 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch r := request.(type) {
+	case *adminv1.EnsureClientRequest:
+		return status.Error(codes.Unimplemented, "this cluster has no network")
+	case *adminv1.EnsureFunctionSessionRequest:
+		if r.GetAccessKeyId() != c.key {
+			answer.(*adminv1.EnsureFunctionSessionResponse).AccessKeyId = c.key
+		}
+		return c.err
 	case *logsv1.CreateLogGroupRequest:
 		c.group = r.GetLogGroupName()
 		return nil
@@ -87,6 +96,10 @@ func (c *cluster) Invoke(_ context.Context, method string, request, answer any, 
 		proto.Merge(answer.(proto.Message), c.function)
 	}
 	return nil
+}
+
+func (c *cluster) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {
+	return nil, status.Error(codes.Unimplemented, "this cluster has no edges")
 }
 
 func (c *cluster) deploy(revision, runtime string, files map[string]string) {
@@ -121,8 +134,10 @@ func TestCallsGetWhatIsDeployed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &cluster{}
-	r := New(Config{Conn: c, Listener: l, Logger: slog.New(slog.DiscardHandler)})
+	c := &cluster{key: "first"}
+	api := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})) // serves an empty ca.pem
+	defer api.Close()
+	r := New(Config{Conn: c, Endpoint: api.URL, Listener: l, Logger: slog.New(slog.DiscardHandler)})
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- r.Run(ctx) }()
@@ -151,7 +166,16 @@ func TestCallsGetWhatIsDeployed(t *testing.T) {
 	poll.Until(t, "the function's output is in its log group", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		return strings.Contains(c.printed, "handling\n") && regexp.MustCompile(`REPORT RequestId: \S+\tDuration: [0-9.]+ ms\tBilled Duration: \d+ ms\tMemory Size: \d+ MB\tMax Memory Used: [1-9]\d* MB\t`).MatchString(c.printed)
+		return strings.Contains(c.printed, "key first handling\n") && regexp.MustCompile(`REPORT RequestId: \S+\tDuration: [0-9.]+ ms\tBilled Duration: \d+ ms\tMemory Size: \d+ MB\tMax Memory Used: [1-9]\d* MB\t`).MatchString(c.printed)
+	})
+	c.mu.Lock()
+	c.key = "renewed"
+	c.mu.Unlock()
+	poll.Until(t, "the function has the renewed credentials", func() bool {
+		want(http.StatusOK, "first")
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return strings.Contains(c.printed, "key renewed handling\n")
 	})
 	c.deploy("b", "provided.al2023", map[string]string{"bootstrap": bootstrap, "answer.json": `"second"`})
 	want(http.StatusOK, "second")
