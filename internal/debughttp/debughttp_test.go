@@ -74,7 +74,7 @@ func TestEndpoints(t *testing.T) {
 func TestFromElsewhere(t *testing.T) {
 	s := New(Config{Gatherer: prometheus.NewRegistry(), Ready: func() error { return nil }})
 	get := func(path, from string, header http.Header) int {
-		r := httptest.NewRequest("GET", path, nil)
+		r := httptest.NewRequest("GET", "http://localhost"+path, nil)
 		r.RemoteAddr = from
 		for name, values := range header {
 			r.Header[name] = values

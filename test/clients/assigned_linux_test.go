@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -17,6 +18,7 @@ import (
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	resolverv1 "github.com/posternhq/postern/proto/postern/route53resolver/v1"
 	"github.com/posternhq/postern/test/optional"
+	"github.com/posternhq/postern/test/poll"
 )
 
 // needNamespace skips a test unless the tests run in their own network, which nothing leaves.
@@ -138,11 +140,19 @@ func TestAssignedAddresses(t *testing.T) {
 				t.Errorf("proxy: %s: %+v", address, r)
 			}
 		}
-		l.forwardQueries(t, eni, s.port)
-		l.exec(t, []string{l.vpc}, "", "python3", "-c", "import socket; socket.gethostbyname('db.corp.test')")
+		lookUp := func(name string) []string {
+			return []string{"python3", "-c", "import socket; socket.gethostbyname('" + name + "')"}
+		}
+		l.forwardQueries(t, eni, s.port, map[string]string{"assigned.test": eni.GetPrivateIpAddress(), "free.test": free})
+		l.exec(t, []string{l.vpc}, "", lookUp("db.assigned.test")...)
 		if n := s.contacts.Load(); n != 0 {
 			t.Errorf("the stranger was contacted %d times", n)
 		}
+		// The stranger never answers queries, so the lookup is ended as soon as its query has arrived.
+		lookup := l.begin(t, []string{l.vpc}, lookUp("db.free.test")...)
+		poll.Until(t, "the query for an address that is not assigned has arrived", func() bool { return s.contacts.Load() > 0 })
+		must(t, lookup.cmd.Process.Signal(syscall.SIGTERM))
+		_ = lookup.cmd.Wait() // The signal makes it fail.
 		for name, reaches := range attempts {
 			if !reaches(t, free) {
 				t.Errorf("%s: did not reach %s, which is not assigned", name, free)
@@ -171,28 +181,31 @@ func (l *lab) integrationReaches(t *testing.T, backend string) bool {
 	return served.stdout == strangersAnswer
 }
 
-// forwardQueries creates a Resolver rule that sends the VPC's queries for corp.test to an interface.
-func (l *lab) forwardQueries(t *testing.T, to *ec2v1.NetworkInterface, port int) {
+// forwardQueries creates Resolver rules that send the VPC's queries for domains to addresses. Their
+// outbound endpoint gets the subnet and security group of the interface beside.
+func (l *lab) forwardQueries(t *testing.T, beside *ec2v1.NetworkInterface, port int, targets map[string]string) {
 	t.Helper()
 	resolver := resolverv1.NewRoute53ResolverClient(l.conn(t))
 	outbound, err := resolver.CreateResolverEndpoint(t.Context(), &resolverv1.CreateResolverEndpointRequest{
 		CreatorRequestId: new("outbound"),
 		Direction:        new("OUTBOUND"),
-		SecurityGroupIds: []string{to.GetGroups()[0].GetGroupId()},
-		IpAddresses:      []*resolverv1.IpAddressRequest{{SubnetId: to.SubnetId}, {SubnetId: to.SubnetId}},
+		SecurityGroupIds: []string{beside.GetGroups()[0].GetGroupId()},
+		IpAddresses:      []*resolverv1.IpAddressRequest{{SubnetId: beside.SubnetId}, {SubnetId: beside.SubnetId}},
 	})
 	must(t, err)
-	rule, err := resolver.CreateResolverRule(t.Context(), &resolverv1.CreateResolverRuleRequest{
-		CreatorRequestId:   new("rule"),
-		RuleType:           new("FORWARD"),
-		DomainName:         new("corp.test"),
-		ResolverEndpointId: outbound.GetResolverEndpoint().Id,
-		TargetIps:          []*resolverv1.TargetAddress{{Ip: to.PrivateIpAddress, Port: new(int32(port))}},
-	})
-	must(t, err)
-	_, err = resolver.AssociateResolverRule(t.Context(), &resolverv1.AssociateResolverRuleRequest{
-		ResolverRuleId: rule.GetResolverRule().Id, VpcId: &l.vpc,
-	})
-	must(t, err)
+	for domain, address := range targets {
+		rule, err := resolver.CreateResolverRule(t.Context(), &resolverv1.CreateResolverRuleRequest{
+			CreatorRequestId:   &domain,
+			RuleType:           new("FORWARD"),
+			DomainName:         &domain,
+			ResolverEndpointId: outbound.GetResolverEndpoint().Id,
+			TargetIps:          []*resolverv1.TargetAddress{{Ip: &address, Port: new(int32(port))}},
+		})
+		must(t, err)
+		_, err = resolver.AssociateResolverRule(t.Context(), &resolverv1.AssociateResolverRuleRequest{
+			ResolverRuleId: rule.GetResolverRule().Id, VpcId: &l.vpc,
+		})
+		must(t, err)
+	}
 	must(t, l.call(t.Context(), "GET", "/restapis", nil, nil)) // waits for the DNS server
 }
