@@ -205,11 +205,11 @@ func TestEndpointsFollowTheirNetwork(t *testing.T) {
 	f := newFeed(t)
 	f.step("settings", nil)
 	f.step("", puts(endpoint("vpc-1", "vpce-1", []string{"eni-1"}, []string{"sg-1"})))
-	f.step("vpc/vpc-1", puts(vpc("vpc-1", "10.7.0.0/16", 7)))
+	f.step("settings vpc/vpc-1", puts(vpc("vpc-1", "10.7.0.0/16", 7)))
 	f.step("sg/sg-1", puts(group("vpc-1", "sg-1",
 		rule("tcp", 443, 443, "10.7.0.0/16"), rule("tcp", 0, 65535, "sg-2"), rule("-1", 0, 0, "10.8.0.0/16"),
 		rule("tcp", 80, 442, "10.9.0.0/16"), rule("udp", 443, 443, "10.10.0.0/16"))))
-	f.step("vpce/vpce-1", puts(eni("vpc-1", "eni-1", "10.7.1.5")))
+	f.step("settings vpce/vpce-1", puts(eni("vpc-1", "eni-1", "10.7.1.5")))
 	expect(f, "vpce/vpce-1", &edgev1.VpcEndpoint{}, &edgev1.VpcEndpoint{
 		Id: "vpce-1", Account: account, Region: region, VpcId: "vpc-1",
 		Enis:         []*edgev1.Eni{{Id: "eni-1", Az: "us-west-2a", Address: "10.7.1.5", BindAddress: "127.7.1.5"}},
@@ -220,7 +220,7 @@ func TestEndpointsFollowTheirNetwork(t *testing.T) {
 	}
 	f.step("sg/sg-2", puts(group("vpc-1", "sg-2")))
 	// Interfaces change the members of a group, not the endpoint.
-	f.step("sg/sg-2", puts(eni("vpc-1", "eni-c", "10.7.0.9", "sg-2")))
+	f.step("settings sg/sg-2", puts(eni("vpc-1", "eni-c", "10.7.0.9", "sg-2")))
 	expect(f, "sg/sg-2", &edgev1.SecurityGroup{}, &edgev1.SecurityGroup{Id: "sg-2", VpcId: "vpc-1", MemberAddresses: []string{"10.7.0.9"}})
 	f.step("sg/sg-1 sg/sg-2", puts(eni("vpc-1", "eni-c", "10.7.0.9", "sg-1")))
 	// The rules of a group apply to its endpoints.
@@ -241,11 +241,11 @@ func TestEndpointsFollowTheirNetwork(t *testing.T) {
 	}
 	f.step("vpce/vpce-1", puts(group("vpc-1", "sg-1", rule("6", 443, 443, "0.0.0.0/0"))))
 	// Another address, another octet.
-	f.step("vpce/vpce-1", puts(eni("vpc-1", "eni-1", "10.7.1.6")))
+	f.step("settings vpce/vpce-1", puts(eni("vpc-1", "eni-1", "10.7.1.6")))
 	f.step("vpc/vpc-1 vpce/vpce-1", puts(vpc("vpc-1", "10.7.0.0/16", 9)))
 	// Without a resource that it refers to, the endpoint is withdrawn.
-	f.step("-vpce/vpce-1", nil, key(statev1.Type_TYPE_NETWORK_INTERFACE, "vpc-1/eni-1"))
-	f.step("vpce/vpce-1", puts(eni("vpc-1", "eni-1", "10.7.1.6")))
+	f.step("settings -vpce/vpce-1", nil, key(statev1.Type_TYPE_NETWORK_INTERFACE, "vpc-1/eni-1"))
+	f.step("settings vpce/vpce-1", puts(eni("vpc-1", "eni-1", "10.7.1.6")))
 	f.step("-sg/sg-1 -vpce/vpce-1", nil, key(statev1.Type_TYPE_SECURITY_GROUP, "vpc-1/sg-1"))
 	f.step("sg/sg-1 vpce/vpce-1", puts(group("vpc-1", "sg-1")))
 	// A deleted endpoint is withdrawn while its state is still "deleting".
@@ -293,13 +293,13 @@ func TestOnPremisesClientsAreRouted(t *testing.T) {
 	f.step("settings vpc/vpc-1 vpc/vpc-2", puts(vpc("vpc-1", "10.7.0.0/16", 7), vpc("vpc-2", "10.8.0.0/16", 8)))
 	client := eni(onPremises, "eni-o", "192.168.3.4")
 	client.GetNetworkInterface().Tags = []*ec2v1.Tag{{Key: proto.String(tagRoutes), Value: proto.String("vpc-1,vpc-2")}}
-	f.step("vpc/vpc-1 vpc/vpc-2", puts(client))
+	f.step("settings vpc/vpc-1 vpc/vpc-2", puts(client))
 	expect(f, "vpc/vpc-2", &edgev1.Vpc{}, &edgev1.Vpc{Id: "vpc-2", Account: account, Region: region, Cidrs: []string{"10.8.0.0/16"}, LoopbackOctet: 8,
 		RoutedClients: []*edgev1.Client{{Address: "192.168.3.4", BindAddress: "127.255.3.4"}}})
 	client = proto.CloneOf(client)
 	client.GetNetworkInterface().Tags[0].Value = proto.String("vpc-1")
 	f.step("vpc/vpc-2", puts(client))
-	f.step("vpc/vpc-1", nil, client.GetKey())
+	f.step("settings vpc/vpc-1", nil, client.GetKey())
 }
 
 func TestAddressesAsTheyAre(t *testing.T) {
