@@ -99,6 +99,7 @@ func (s *Server) listenHTTP() error {
 		Done:       s.closing.ctx,
 		Proxy:      s.cfg.Proxy,
 		Supervisor: s.cfg.Supervisor,
+		Undeployed: s.undeployed,
 		CA:         s.cfg.CA.PEM,
 		Logger:     s.cfg.Logger.With("node", s.cfg.ID),
 	}

@@ -26,9 +26,12 @@ type apiPage struct {
 	Stage       string // whose policy is compared; "" if there is none
 	Chosen      bool   // by the user
 	Host        string // of its URLs
-	Served      served // by the stage
-	Policy      policyPanel
-	Call        callPanel
+	// LivePolicy is the resource policy that the stage serves.
+	LivePolicy string
+	// Undeployed lists the other changes that the stage does not serve yet.
+	Undeployed []string
+	Policy     policyPanel
+	Call       callPanel
 
 	CreateMethods                  []form
 	CreateResource, Deploy, Delete form
@@ -85,8 +88,14 @@ func (v *visit) api() error {
 		}
 	}
 	page.Host = id + "." + partition.APIDomain(v.User.Region)
-	if page.Served, err = v.servedBy(id, page.Stage); err != nil {
-		return err
+	if page.Stage != "" {
+		// The export also shows that the user may read what the stage serves.
+		if page.LivePolicy, err = v.livePolicy(id, page.Stage); err != nil {
+			return err
+		}
+		if page.Undeployed, err = v.cfg.Undeployed(v.ctx, v.User.Account, v.User.Region, id, page.Stage); err != nil {
+			return err
+		}
 	}
 	if page.Policy, err = v.policyOf(page, here); err != nil {
 		return err
@@ -100,7 +109,7 @@ func (v *visit) api() error {
 		page.Authorizers = append(page.Authorizers, option{Value: a.GetId(), Label: a.GetName() + " · " + a.GetType()})
 	}
 	page.forms(here, v.function())
-	return v.show("api", frame{Title: cmp.Or(found.GetName(), id), Live: "rest-api resource stage deployment vpc-endpoint vpc subnet", Data: page})
+	return v.show("api", frame{Title: cmp.Or(found.GetName(), id), Live: "rest-api resource authorizer model request-validator gateway-response stage deployment vpc-endpoint vpc subnet", Data: page})
 }
 
 func isPrivate(a *apigatewayv1.RestApi) bool {
@@ -229,29 +238,10 @@ func (p apiPage) Missing() string {
 		return "resources"
 	case p.Private && p.Policy.Saved == "":
 		return "policy"
-	case p.Stage == "" || p.Policy.Saved != p.Policy.Live || len(p.Undeployed()) > 0:
+	case p.Stage == "" || p.Policy.Saved != p.Policy.Live || len(p.Undeployed) > 0:
 		return "stages"
 	}
 	return ""
-}
-
-// Undeployed lists the methods that the stage serves differently or not at all.
-func (p apiPage) Undeployed() (all []string) {
-	if p.Stage == "" {
-		return nil
-	}
-	left := maps.Clone(p.Served.Methods)
-	for _, m := range p.Methods {
-		name := m.GetHttpMethod() + " " + m.Path
-		if answers, deployed := left[name]; !deployed || answers != m.GetMethodIntegration().GetType()+" "+m.GetMethodIntegration().GetUri() {
-			all = append(all, name)
-		}
-		delete(left, name)
-	}
-	for _, name := range slices.Sorted(maps.Keys(left)) {
-		all = append(all, name+" (deleted)")
-	}
-	return all
 }
 
 // Integration says what answers a method.

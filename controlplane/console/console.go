@@ -42,6 +42,9 @@ type Config struct {
 	Proxy func() string
 	// Supervisor can break the cluster; nil if it has none, or callers are authenticated.
 	Supervisor Supervisor
+	// Undeployed lists the changes to an API that a stage does not serve yet. AWS has no such
+	// operation, so the console calls it only after the user has read the API and the stage's export.
+	Undeployed func(ctx context.Context, account, region, api, stage string) ([]string, error)
 	// CA returns the certificates that the APIs' own are signed with.
 	CA     func() []byte
 	Logger *slog.Logger
@@ -75,6 +78,7 @@ func New(cfg Config) *Console {
 		"GET /console/apis/{api}":         (*visit).api,
 		"POST /console/apis/{api}/policy": (*visit).effectOf,
 		"POST /console/apis/{api}/call":   (*visit).try,
+		"GET /console/api-keys/{key}":     (*visit).apiKey,
 		"GET /console/network":            (*visit).network,
 		"POST /console/do":                (*visit).do,
 		"POST /console/command":           (*visit).command,

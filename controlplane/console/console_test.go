@@ -35,13 +35,14 @@ import (
 type browser struct {
 	testing.TB
 	http.Client
-	url string
-	at  string // the page that is shown
+	url     string
+	at      string // the page that is shown
+	gateway apigatewayv1.ApiGatewayClient
 }
 
 func open(t testing.TB) *browser {
 	t.Helper()
-	cfg := service.Config{Cluster: servicetest.NewCluster()}.WithDefaults()
+	cfg := service.Config{Cluster: servicetest.NewCluster(), Keyring: servicetest.Keyring(t)}.WithDefaults()
 	server := grpc.NewServer()
 	apigatewayv1.RegisterApiGatewayServer(server, apigateway.New(cfg))
 	ec2v1.RegisterEC2Server(server, ec2.New(cfg))
@@ -54,9 +55,16 @@ func open(t testing.TB) *browser {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	site := httptest.NewServer(console.New(console.Config{Conn: conn, Done: t.Context(), Logger: slog.New(slog.NewTextHandler(t.Output(), nil))}))
+	site := httptest.NewServer(console.New(console.Config{
+		Conn:   conn,
+		Done:   t.Context(),
+		Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		Undeployed: func(_ context.Context, account, region, api, stage string) ([]string, error) {
+			return apigateway.Undeployed(cfg.Cluster.StaleView(), service.Caller{Account: account, Region: region}, api, stage)
+		},
+	}))
 	t.Cleanup(site.Close)
-	return &browser{TB: t, url: site.URL}
+	return &browser{TB: t, url: site.URL, gateway: apigatewayv1.NewApiGatewayClient(conn)}
 }
 
 // get returns a page.

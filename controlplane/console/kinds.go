@@ -17,6 +17,8 @@ type kind struct {
 	OfAPI       bool
 	Live        string
 	Columns     []string
+	// Reveal, if set, is the label of a link from each row to the page with its secret.
+	Reveal string
 	// list returns a row for each, which begins with its id.
 	list func(v *visit, api string) ([][]string, error)
 	// create are the fields of a new one; operation and remove the calls that make and delete
@@ -131,14 +133,15 @@ var kinds = []kind{
 		},
 	},
 	{
-		Path: "api-keys", Title: "API Keys", Live: "api-key", Columns: []string{"ID", "Name", "Value", "Enabled", "Description"},
+		Path: "api-keys", Title: "API Keys", Live: "api-key", Columns: []string{"ID", "Name", "Enabled", "Description"},
+		Reveal: "Show value",
 		list: func(v *visit, _ string) ([][]string, error) {
 			all, err := pages(func(position *string) ([]*apigatewayv1.ApiKey, string, error) {
-				answer, err := v.gateway.GetApiKeys(v.ctx, &apigatewayv1.GetApiKeysRequest{Limit: mostListed, Position: position, IncludeValues: new(true)})
+				answer, err := v.gateway.GetApiKeys(v.ctx, &apigatewayv1.GetApiKeysRequest{Limit: mostListed, Position: position})
 				return answer.GetItem(), answer.GetPosition(), err
 			})
 			return rows(all, func(k *apigatewayv1.ApiKey) []string {
-				return []string{k.GetId(), k.GetName(), k.GetValue(), map[bool]string{true: "yes", false: "no"}[k.GetEnabled()], k.GetDescription()}
+				return []string{k.GetId(), k.GetName(), map[bool]string{true: "yes", false: "no"}[k.GetEnabled()], k.GetDescription()}
 			}), err
 		},
 		operation: "create-api-key", remove: "delete-api-key", member: "api_key",

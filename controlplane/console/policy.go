@@ -31,7 +31,7 @@ type policyPanel struct {
 // policyOf returns the editor of an API's resource policy. ?template=NAME:ID fills it with a
 // template, for an endpoint or a VPC.
 func (v *visit) policyOf(page apiPage, here string) (policyPanel, error) {
-	p := policyPanel{Saved: readable(page.GetPolicy()), Live: page.Served.Policy}
+	p := policyPanel{Saved: readable(page.GetPolicy()), Live: page.LivePolicy}
 	var err error
 	p.Edited = p.Saved
 	for _, vpc := range page.VPCs {
@@ -70,12 +70,12 @@ func (v *visit) effectOf() error {
 		return err
 	}
 	stage := v.r.FormValue("stage")
-	live, err := v.servedBy(api.GetId(), stage)
+	live, err := v.livePolicy(api.GetId(), stage)
 	if err != nil {
 		return err
 	}
 	edited := v.r.PostFormValue("patch_operations.0.value")
-	e := v.compare(api, stage, live.Policy, edited)
+	e := v.compare(api, stage, live, edited)
 	if stage != "" && len(e.Errors) == 0 {
 		// It is a look at the latest requests: without it, the comparison above is still whole.
 		if answer, err := v.admin.TryPolicy(v.ctx, &adminv1.TryPolicyRequest{Trial: &edgev1.PolicyTrial{ApiId: api.GetId(), Stage: stage, Policy: edited}}); err == nil {
@@ -111,50 +111,29 @@ func readable(stored string) string {
 	return b.String()
 }
 
-// served is what a stage serves, as far as the page compares it.
-type served struct {
-	Policy  string
-	Methods map[string]string // what answers, by method and path
-}
-
-// servedBy returns what a stage serves, which its last deployment has copied.
-func (v *visit) servedBy(api, stage string) (served, error) {
-	s := served{Methods: map[string]string{}}
+// livePolicy returns the resource policy that a stage serves, or "" if it has none. The policy has
+// the same form as a saved one, so that the two can be compared.
+func (v *visit) livePolicy(api, stage string) (string, error) {
 	if stage == "" {
-		return s, nil
+		return "", nil
 	}
 	export, err := v.gateway.GetExport(v.ctx, &apigatewayv1.GetExportRequest{
 		RestApiId: api, StageName: stage, ExportType: "oas30", Extensions: new("apigateway"), Accepts: new("application/json"),
 	})
 	if err != nil {
-		return s, err
+		return "", err
 	}
 	var definition struct {
-		Policy json.RawMessage                       `json:"x-amazon-apigateway-policy"`
-		Paths  map[string]map[string]json.RawMessage `json:"paths"`
+		Policy json.RawMessage `json:"x-amazon-apigateway-policy"`
 	}
 	if err := json.Unmarshal(export.GetBody(), &definition); err != nil {
-		return s, apierr.Internal("export of the stage %s: %v", stage, err)
-	}
-	for path, methods := range definition.Paths {
-		for verb, text := range methods {
-			var method struct {
-				Integration struct{ Type, URI string } `json:"x-amazon-apigateway-integration"`
-			}
-			if json.Unmarshal(text, &method) != nil {
-				continue // not a method, such as the path's parameters
-			}
-			if verb == "x-amazon-apigateway-any-method" {
-				verb = "any"
-			}
-			s.Methods[strings.ToUpper(verb)+" "+path] = strings.ToUpper(method.Integration.Type) + " " + method.Integration.URI
-		}
+		return "", apierr.Internal("export of the stage %s: %v", stage, err)
 	}
 	policy, err := v.document(api, string(definition.Policy))
-	if err == nil && policy != nil {
-		s.Policy = readable(string(policy.Text())) // in the form in which saved policies are, so that they can be compared
+	if err != nil || policy == nil {
+		return "", err
 	}
-	return s, err
+	return readable(string(policy.Text())), nil
 }
 
 // effect is what a policy would change if it were saved and deployed.

@@ -100,7 +100,7 @@ var bans = []ban{
 		reason: "a library is made of what it is for, and nothing else"},
 	{in: "controlplane/ec2kind", banned: []string{"controlplane/service", "controlplane/guard", "controlplane/state", "dataplane", "net", "google.golang.org/grpc"},
 		reason: "a kind of EC2 resource is a row of a table, which the service and the guard share"},
-	{in: "controlplane/service", except: "controlplane/service/admin", banned: []string{"controlplane/service/admin", "controlplane/service/apigateway", "controlplane/service/ec2", "controlplane/service/ecr", "controlplane/service/iam", "controlplane/service/logs", "controlplane/service/resolver", "controlplane/service/route53", "controlplane/service/s3", "controlplane/service/ssm"}, allowed: []string{"controlplane/service/apigateway/openapi", "controlplane/service/apigateway/sdk"},
+	{in: "controlplane/service", except: "controlplane/service/admin", banned: []string{"controlplane/service/admin", "controlplane/service/apigateway", "controlplane/service/ec2", "controlplane/service/ecr", "controlplane/service/iam", "controlplane/service/logs", "controlplane/service/resolver", "controlplane/service/route53", "controlplane/service/s3", "controlplane/service/ssm"}, allowed: []string{"controlplane/service/apigateway/difference", "controlplane/service/apigateway/openapi", "controlplane/service/apigateway/sdk"},
 		reason: "a service knows no other, and what they share knows none: what two of them need is in service or dnschange"},
 	{in: "controlplane/service/admin", banned: []string{"controlplane/service/apigateway", "controlplane/service/route53"},
 		reason: "admin has interfaces and accounts made by those whose records they are, ec2 and iam, and needs no other service"},
