@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -82,6 +83,9 @@ type Config struct {
 	DiskTimeout time.Duration
 	// ReadTimeout bounds a ReadView whose ctx has no earlier deadline. Default 5 s.
 	ReadTimeout time.Duration
+	// CompareInterval is the least time between two comparisons of a follower's state with the
+	// leader's. Default 5 s.
+	CompareInterval time.Duration
 
 	// A raft snapshot is due when the log has grown by SnapshotBytes, or by the size
 	// of the previous snapshot, if that is larger, but at most by twice SnapshotBytes. It is also due
@@ -133,6 +137,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.CommitTimeout = cmp.Or(c.CommitTimeout, 50*time.Millisecond)
 	c.DiskTimeout = cmp.Or(c.DiskTimeout, c.ElectionTimeout*9/5)
 	c.ReadTimeout = cmp.Or(c.ReadTimeout, 5*time.Second)
+	c.CompareInterval = cmp.Or(c.CompareInterval, 5*time.Second)
 	c.SnapshotInterval = cmp.Or(c.SnapshotInterval, 30*time.Second)
 	c.SnapshotThreshold = cmp.Or(c.SnapshotThreshold, 8192)
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, 32<<20)
@@ -182,7 +187,7 @@ func openFileSnapshots(dir string, logger hclog.Logger) (raft.SnapshotStore, err
 	if err != nil {
 		return nil, fmt.Errorf("open raft snapshots: %w", err)
 	}
-	return store, nil
+	return sealedSnapshots{store, filepath.Join(dir, "snapshots")}, nil
 }
 
 // makeDir creates the node's folder, readable by its owner only.

@@ -71,6 +71,18 @@ func flip(t *testing.T, path string, at int) {
 	}
 }
 
+// edit replaces every occurrence of a string in a file. There must be at least one.
+func edit(t *testing.T, path, old, by string) {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	if err != nil || !bytes.Contains(data, []byte(old)) {
+		t.Fatalf("%s does not contain %q: %v", path, old, err)
+	}
+	if err := os.WriteFile(path, bytes.ReplaceAll(data, []byte(old), []byte(by)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func remove(t *testing.T, path string) {
 	t.Helper()
 	if err := os.RemoveAll(path); err != nil {
@@ -94,6 +106,9 @@ func TestDamagedFolder(t *testing.T) {
 		{"newest snapshot empty", func(dir string) { truncate(t, state(dir, 0), 0) }, ""},
 		{"newest snapshot without state", func(dir string) { remove(t, state(dir, 0)) }, ""},
 		{"newest snapshot without description", func(dir string) { truncate(t, meta(dir, 0), 5) }, ""},
+		{"newest snapshot with another index", func(dir string) { edit(t, meta(dir, 0), `"Index":`, `"Index":1`) }, ""},
+		{"newest snapshot with another term", func(dir string) { edit(t, meta(dir, 0), `"Term":`, `"Term":1`) }, ""},
+		{"newest snapshot with other members", func(dir string) { edit(t, meta(dir, 0), `"ID":"n1"`, `"ID":"n3"`) }, ""},
 		{"newest snapshot missing", func(dir string) { remove(t, snapshotsIn(t, dir)[0]) }, ""},
 		{"older snapshot changed", func(dir string) { flip(t, state(dir, 1), 100) }, ""},
 		{"interrupted snapshot", func(dir string) {
@@ -126,6 +141,13 @@ func TestDamagedFolder(t *testing.T) {
 				t.Fatal(err)
 			}
 		}, "has changed since it was written"},
+		// An entry is a MessagePack map.
+		{"the type of entries changed", func(dir string) { edit(t, logFile(dir), "\xa4Type\x00", "\xa4Type\x01") }, "has changed since it was written"},
+		{"the term of entries changed", func(dir string) { edit(t, logFile(dir), "\xa4Term\x02", "\xa4Term\x03") }, "has changed since it was written"},
+		{"the current term changed", func(dir string) { edit(t, logFile(dir), "CurrentTerm\x00", "CurrentTerm\x01") }, "CurrentTerm"},
+		{"the vote changed", func(dir string) { edit(t, logFile(dir), "LastVoteCand1", "LastVoteCand3") }, "LastVoteCand"},
+		{"the name of the vote changed", func(dir string) { edit(t, logFile(dir), "LastVoteTerm", "LastVoteTern") }, "LastVoteTern"},
+		{"the name of the entries changed", func(dir string) { edit(t, logFile(dir), "logs", "logr") }, "raft.db"},
 		{"identity missing", func(dir string) { remove(t, filepath.Join(dir, "identity.json")) }, ""},
 		{"identity empty", func(dir string) { truncate(t, filepath.Join(dir, "identity.json"), 0) }, "identity.json"},
 		{"identity of another node", func(dir string) {

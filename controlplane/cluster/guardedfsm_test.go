@@ -47,7 +47,7 @@ func TestChangedEntryStops(t *testing.T) {
 // The seal of a newer version proves nothing to this one, which then looks at all of the entry.
 func TestUnknownSeal(t *testing.T) {
 	f, fail := newGuardedFSM()
-	if results := f.Apply(&raft.Log{Index: 1, Data: []byte{0xff}, Extensions: []byte{sealVersion + 1}}); results != nil {
+	if results := f.Apply(&raft.Log{Index: 1, Data: []byte{0xff}, Extensions: []byte{entrySeal + 1}}); results != nil {
 		t.Fatal("a damaged entry was applied")
 	}
 	if err := <-fail; !errors.Is(err, ErrDamaged) {

@@ -1,10 +1,8 @@
 package cluster
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -57,9 +55,7 @@ func (l *boundedLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.
 // StoreLogs implements raft.LogStore.
 func (l *boundedLog) StoreLogs(logs []*raft.Log) error {
 	for _, log := range logs {
-		if log.Type != raft.LogCommand && len(log.Extensions) == 0 { // one that raft has made
-			log.Extensions = seal(log.Data)
-		}
+		completeSeal(log)
 	}
 	if err := l.LogStore.StoreLogs(logs); err != nil {
 		return err
@@ -133,22 +129,3 @@ func (l *boundedLog) DeleteRange(from, to uint64) error {
 // log when it installs a leader's snapshot. Otherwise, the log would have a gap, and
 // before that entries that the snapshot doesn't contain.
 func (l *boundedLog) IsMonotonic() bool { return true }
-
-// seal returns a checksum for the Extensions of an entry. Raft stores and
-// replicates them with the data, and nodes that don't know them ignore them.
-func seal(data []byte) []byte {
-	return binary.BigEndian.AppendUint32([]byte{sealVersion}, crc32.Checksum(data, castagnoli))
-}
-
-// intact reports whether an entry has the data that was sealed. Entries of older versions are
-// not sealed.
-func intact(log *raft.Log) bool {
-	return !sealed(log) || binary.BigEndian.Uint32(log.Extensions[1:]) == crc32.Checksum(log.Data, castagnoli)
-}
-
-// sealed reports whether an entry has a seal of this version.
-func sealed(log *raft.Log) bool { return len(log.Extensions) == 5 && log.Extensions[0] == sealVersion }
-
-const sealVersion = 1
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -68,6 +68,12 @@ func newMetrics(reg prometheus.Registerer, n *Node) (*metrics, error) {
 			}
 			return 0
 		}),
+		gauge("postern_cluster_diverged_state", "1 while this node's state differs from the leader's at the same index, otherwise 0.", func() float64 {
+			if n.Divergence() != "" {
+				return 1
+			}
+			return 0
+		}),
 		gauge("postern_cluster_leader_known", "1 while this node knows a leader, otherwise 0.", func() float64 {
 			if id, _ := n.Leader(); id != "" {
 				return 1

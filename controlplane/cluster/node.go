@@ -40,12 +40,13 @@ type Node struct {
 	writing     atomic.Pointer[watchedLog] // nil before Run
 	transport   atomic.Pointer[transport]
 	leadership  atomic.Pointer[leadership]
-	barrierTerm atomic.Uint64 // last term in which this leader's barrier completed
-	caughtUp    atomic.Bool   // a read has succeeded since the leader was last unknown
-	diskFailed  atomic.Bool   // reportDisk has logged that the disk accepts no writes
-	peersStop   atomic.Bool   // set by ExpectStop
-	failed      chan error    // capacity 1; the reason why the node can't go on
-	stopped     chan struct{} // closed when Run ends
+	barrierTerm atomic.Uint64          // last term in which this leader's barrier completed
+	caughtUp    atomic.Bool            // a read has succeeded since the leader was last unknown
+	diskFailed  atomic.Bool            // reportDisk has logged that the disk accepts no writes
+	divergence  atomic.Pointer[string] // how the state differs from the leader's; nil if it does not
+	peersStop   atomic.Bool            // set by ExpectStop
+	failed      chan error             // capacity 1; the reason why the node can't go on
+	stopped     chan struct{}          // closed when Run ends
 }
 
 // leadership is the last observed leadership. changed is closed at the next change.
@@ -84,7 +85,7 @@ func New(cfg Config) (*Node, error) {
 		failed:     make(chan error, 1),
 		stopped:    make(chan struct{}),
 	}
-	n.fsm = &guardedFSM{FSM: fsm.New(n.store, n.committedMembers), fail: n.failed}
+	n.fsm = &guardedFSM{FSM: fsm.New(n.store, n.committedMembers), fail: n.failed, store: n.store}
 	n.leadership.Store(&leadership{changed: make(chan struct{})})
 	if n.metrics, err = newMetrics(cfg.Registerer, n); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
@@ -138,7 +139,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	if err != nil {
 		return errors.Join(err, n.gate.Close())
 	}
-	if err := n.bootstrap(ctx, log, store); err != nil {
+	if err := n.bootstrap(ctx, bounded, store); err != nil {
 		return errors.Join(err, n.gate.Close())
 	}
 
@@ -180,6 +181,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	others := []func(context.Context){
 		func(ctx context.Context) { n.watchDisk(ctx, r, log) },
 		func(ctx context.Context) { n.takeSnapshots(ctx, r, bounded) },
+		n.compareStates,
 	}
 	atEnd := func() { n.snapshotAtEnd(r, bounded) }
 	return n.serve(ctx, r, t, log, changes, atEnd, others)

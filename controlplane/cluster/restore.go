@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/posternhq/postern/controlplane/fsm"
+	"github.com/posternhq/postern/controlplane/state"
 )
 
 // restore starts raft with what the node's folder has. If the newest raft
@@ -204,6 +205,9 @@ type position struct{ index, term uint64 }
 // would diverge from the other nodes.
 type guardedFSM struct {
 	*fsm.FSM
+	store *state.Store
+	// recording receives each View while it is set, as long as it has room.
+	recording  atomic.Pointer[chan *state.View]
 	applied    func(*raft.Log)
 	last       atomic.Pointer[position] // applied; nil before the first
 	fail       chan<- error             // capacity 1
@@ -238,6 +242,12 @@ func (f *guardedFSM) Apply(log *raft.Log) (results any) {
 	f.applied(log)
 	results = f.FSM.Apply(log)
 	f.last.Store(&position{log.Index, log.Term})
+	if views := f.recording.Load(); views != nil {
+		select {
+		case *views <- f.store.View():
+		default:
+		}
+	}
 	return results
 }
 

@@ -172,9 +172,14 @@ func (v *View) sum() [32]byte {
 	h := sha256.New()
 	var length [8]byte
 	var b []byte
-	for r := range v.Records() {
-		var err error
-		if b, err = (proto.MarshalOptions{Deterministic: true}).MarshalAppend(b[:0], r); err != nil {
+	// Records would leave every record decoded in memory. The stored encoding is not canonical.
+	for encoded := range v.Encoded() {
+		r := &statev1.Record{}
+		err := proto.Unmarshal(encoded, r)
+		if err == nil {
+			b, err = proto.MarshalOptions{Deterministic: true}.MarshalAppend(b[:0], r)
+		}
+		if err != nil {
 			panic(fmt.Sprintf("state: marshal %v: %v", KeyOf(r.GetKey()), err))
 		}
 		binary.BigEndian.PutUint64(length[:], uint64(len(b)))

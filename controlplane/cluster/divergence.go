@@ -1,0 +1,107 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/buildinfo"
+	"github.com/posternhq/postern/internal/sched"
+	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
+)
+
+const (
+	// compareRest is how many times as long as its last hash took a follower waits before the next
+	// comparison. A large state is thus compared less often, at about 1% of a core.
+	compareRest = 100
+	// comparePatience limits the wait for the leader's hash and for the entries up to its index.
+	comparePatience = 30 * time.Second
+	// recordedViews is the number of entries by which the leader may be ahead in a comparison.
+	recordedViews = 256
+)
+
+// build identifies this program. Hashes of different builds are not compared, because a node
+// encodes the fields that it does not know in another order.
+var build = buildinfo.Version + " " + buildinfo.Commit()
+
+// StateHash returns the hash of this node's newest View.
+func (s *PeerServer) StateHash(context.Context, *clusterv1.StateHashRequest) (*clusterv1.StateHashResponse, error) {
+	v := s.node.store.View()
+	sum := v.Hash()
+	return &clusterv1.StateHashResponse{Index: v.Index(), Hash: sum[:], Build: build}, nil
+}
+
+// Divergence describes how this node's state differed from the leader's at the last comparison. It
+// is empty if they were equal. The comparison can't tell which of the two is wrong.
+func (n *Node) Divergence() string {
+	if d := n.divergence.Load(); d != nil {
+		return *d
+	}
+	return ""
+}
+
+// compareStates periodically compares this node's state with the leader's, until ctx ends.
+func (n *Node) compareStates(ctx context.Context) {
+	for pause := n.cfg.CompareInterval; sched.Sleep(ctx, pause); {
+		leader, address := n.Leader()
+		if leader == n.cfg.ID {
+			n.divergence.Store(nil) // The followers compare themselves with this node now.
+			continue
+		}
+		if leader == "" || n.cfg.PeerConn == nil {
+			continue
+		}
+		own, theirs, err := n.viewAtLeadersHash(ctx, address)
+		if err != nil {
+			n.cfg.Logger.Debug("the state was not compared with the leader's", "error", err)
+			continue
+		}
+		began := time.Now()
+		sum := own.Hash()
+		pause = max(n.cfg.CompareInterval, compareRest*time.Since(began))
+		if bytes.Equal(sum[:], theirs) {
+			n.divergence.Store(nil)
+			continue
+		}
+		text := fmt.Sprintf("its state has diverged from that of the leader %s: the hashes differ at version %d", leader, own.Index())
+		if n.divergence.Swap(&text) == nil {
+			n.cfg.Logger.Error("this node's state has diverged from the leader's; run postern doctor", "leader", leader, "index", own.Index())
+		}
+	}
+}
+
+// viewAtLeadersHash returns the hash of the leader's state, and this node's View at the same index.
+func (n *Node) viewAtLeadersHash(ctx context.Context, address string) (own *state.View, theirs []byte, err error) {
+	ctx, cancel := context.WithTimeout(ctx, comparePatience)
+	defer cancel()
+	conn, err := n.cfg.PeerConn(address)
+	if err != nil {
+		return nil, nil, err
+	}
+	// Writes go on while the leader hashes, so record the Views from before the request on.
+	views := make(chan *state.View, recordedViews)
+	n.fsm.recording.Store(&views)
+	defer n.fsm.recording.Store(nil)
+	own = n.store.View()
+	response, err := clusterv1.NewPeerClient(conn).StateHash(ctx, &clusterv1.StateHashRequest{})
+	if err != nil {
+		return nil, nil, err
+	}
+	if response.GetBuild() != build {
+		return nil, nil, fmt.Errorf("the leader runs another build, %s", response.GetBuild())
+	}
+	for own.Index() < response.GetIndex() {
+		select {
+		case own = <-views:
+		case <-ctx.Done():
+			return nil, nil, ctx.Err()
+		}
+	}
+	if own.Index() != response.GetIndex() {
+		return nil, nil, errors.New("this node has no View at the leader's index")
+	}
+	return own, response.GetHash(), nil
+}

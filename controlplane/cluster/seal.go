@@ -1,0 +1,75 @@
+package cluster
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+
+	"github.com/hashicorp/raft"
+)
+
+// A seal is the checksum of a log entry. It is stored in the entry's Extensions, which raft
+// replicates with the data. A node ignores a seal that it does not know, so nodes of different
+// versions work together. The first byte of a seal is its kind.
+const (
+	// dataSeal is followed by the CRC-32C of the data. A proposal has this seal, because raft has
+	// not assigned its index and term yet. Formats before 4 also store it.
+	dataSeal      = 1
+	dataSealBytes = 5
+	// entrySeal is followed by the CRC-32C of the data, and then by that of index, term and type.
+	entrySeal      = 2
+	entrySealBytes = 9
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// seal returns the seal of a proposal.
+func seal(data []byte) []byte {
+	return binary.BigEndian.AppendUint32([]byte{dataSeal}, crc32.Checksum(data, castagnoli))
+}
+
+// completeSeal extends the seal of an entry to its index, term and type before the entry is stored.
+// It keeps the checksum of the data, so that a change since the proposal is still detected.
+func completeSeal(log *raft.Log) {
+	if len(log.Extensions) == 0 {
+		log.Extensions = seal(log.Data)
+	}
+	if hasSeal(log, dataSeal, dataSealBytes) {
+		complete := append([]byte{entrySeal}, log.Extensions[1:]...)
+		log.Extensions = binary.BigEndian.AppendUint32(complete, headerSum(log))
+	}
+}
+
+func headerSum(log *raft.Log) uint32 {
+	var header [17]byte
+	binary.BigEndian.PutUint64(header[0:], log.Index)
+	binary.BigEndian.PutUint64(header[8:], log.Term)
+	header[16] = byte(log.Type)
+	return crc32.Checksum(header[:], castagnoli)
+}
+
+func hasSeal(log *raft.Log, kind byte, length int) bool {
+	return len(log.Extensions) == length && log.Extensions[0] == kind
+}
+
+// sealed reports whether an entry has a seal that this version knows.
+func sealed(log *raft.Log) bool {
+	return hasSeal(log, dataSeal, dataSealBytes) || hasSeal(log, entrySeal, entrySealBytes)
+}
+
+// intact reports whether an entry is as it was written, as far as its seal can tell.
+func intact(log *raft.Log) bool {
+	if sealed(log) && binary.BigEndian.Uint32(log.Extensions[1:]) != crc32.Checksum(log.Data, castagnoli) {
+		return false
+	}
+	if hasSeal(log, entrySeal, entrySealBytes) {
+		return binary.BigEndian.Uint32(log.Extensions[dataSealBytes:]) == headerSum(log)
+	}
+	// No checksum covers the type of an older entry, but the type must fit the data.
+	switch log.Type {
+	case raft.LogCommand, raft.LogConfiguration:
+		return len(log.Data) > 0
+	case raft.LogNoop, raft.LogBarrier:
+		return len(log.Data) == 0
+	}
+	return false
+}

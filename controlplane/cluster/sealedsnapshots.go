@@ -1,0 +1,98 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/posternhq/postern/internal/durable"
+)
+
+// sealedSnapshots adds a checksum to the metadata of raft snapshots: index, term and membership.
+// Raft's own checksum covers only the state. The checksum is a file of its own, which older
+// versions ignore. A snapshot without that file is compared with the name of its directory.
+type sealedSnapshots struct {
+	raft.SnapshotStore
+	dir string
+}
+
+const metaSumName = "meta.crc"
+
+func metaSum(m *raft.SnapshotMeta) string {
+	text := fmt.Appendf(nil, "%d %d %d %d", m.Version, m.Index, m.Term, m.ConfigurationIndex)
+	for _, s := range m.Configuration.Servers {
+		text = fmt.Appendf(text, " %d %q %q", s.Suffrage, s.ID, s.Address)
+	}
+	return fmt.Sprintf("%08x\n", crc32.Checksum(text, castagnoli))
+}
+
+// Create implements raft.SnapshotStore.
+func (s sealedSnapshots) Create(
+	version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, t raft.Transport,
+) (raft.SnapshotSink, error) {
+	sink, err := s.SnapshotStore.Create(version, index, term, members, membersIndex, t)
+	if err != nil {
+		return nil, err
+	}
+	sum := metaSum(&raft.SnapshotMeta{
+		Version:            version,
+		Index:              index,
+		Term:               term,
+		Configuration:      members,
+		ConfigurationIndex: membersIndex,
+	})
+	// Raft renames this directory when the snapshot is complete.
+	path := filepath.Join(s.dir, sink.ID()+".tmp", metaSumName)
+	if err := durable.WriteFile(durable.Host{}, path, []byte(sum)); err != nil {
+		return nil, errors.Join(err, sink.Cancel())
+	}
+	return sink, nil
+}
+
+// List implements raft.SnapshotStore. It omits snapshots with changed metadata, as raft omits
+// those whose metadata it cannot parse.
+func (s sealedSnapshots) List() ([]*raft.SnapshotMeta, error) {
+	all, err := s.SnapshotStore.List()
+	return slices.DeleteFunc(all, func(m *raft.SnapshotMeta) bool { return errors.Is(s.check(m.ID, m), errChangedMeta) }), err
+}
+
+// Open implements raft.SnapshotStore.
+func (s sealedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	meta, source, err := s.SnapshotStore.Open(id)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := s.check(id, meta); err != nil {
+		return nil, nil, errors.Join(err, source.Close())
+	}
+	return meta, source, nil
+}
+
+var errChangedMeta = errors.New("meta.json does not match the snapshot")
+
+// check verifies the metadata of the snapshot in the directory id.
+func (s sealedSnapshots) check(id string, m *raft.SnapshotMeta) error {
+	if m.ID != id || !strings.HasPrefix(id, fmt.Sprintf("%d-%d-", m.Term, m.Index)) {
+		return errChangedMeta
+	}
+	state, err := os.Stat(filepath.Join(s.dir, id, "state.bin"))
+	if errors.Is(err, fs.ErrNotExist) || err == nil && state.Size() != m.Size {
+		return errChangedMeta
+	}
+	sum, err := os.ReadFile(filepath.Join(s.dir, id, metaSumName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil && string(sum) != metaSum(m) {
+		return errChangedMeta
+	}
+	return err
+}
