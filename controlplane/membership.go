@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/controlplane/apierr"
@@ -35,6 +36,9 @@ type membership struct {
 	peer func(address string) (grpc.ClientConnInterface, error)
 	// certificates are this node's own.
 	certificates func() []*syncv1.Certificate
+	objects      *objects.Objects
+	// changing has capacity 1, and is full while a change of the membership is under way.
+	changing chan struct{}
 }
 
 const (
@@ -60,6 +64,8 @@ func (m membership) peers(ctx context.Context, patience time.Duration) ([]*admin
 		node := &adminv1.Node{Id: p.ID, Address: p.Address, Role: "follower", Applied: p.Applied, Reachable: p.Reachable}
 		if p.ID == m.ID() {
 			node.Problem = problem(m.Node)
+			node.Divergence = m.Divergence()
+			asked.Go(func() { node.MissingContent = uint32(m.objects.Missing(ctx)) })
 		}
 		nodes[i] = node
 		switch {
@@ -88,6 +94,8 @@ func (m membership) progress(ctx context.Context, node *adminv1.Node, patience t
 	node.Reachable = err == nil
 	node.Applied = answer.GetApplied()
 	node.Problem = answer.GetProblem()
+	node.MissingContent = answer.GetMissingContent()
+	node.Divergence = answer.GetDivergence()
 }
 
 // problem returns why a node accepts no writes, empty if it does.
@@ -98,12 +106,41 @@ func problem(n *cluster.Node) string {
 	return ""
 }
 
+// lock waits until no other change of the membership is under way. Each change is checked against
+// the voters that the previous one has left.
+func (m membership) lock(ctx context.Context) (unlock func(), err error) {
+	select {
+	case m.changing <- struct{}{}:
+		return func() { <-m.changing }, nil
+	case <-ctx.Done():
+		return nil, status.FromContextError(ctx.Err()).Err()
+	}
+}
+
 func (m membership) AddPeer(ctx context.Context, id, address string, nonvoter bool) error {
+	unlock, err := m.lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if !nonvoter && m.IsLeader() {
+		if err := m.objects.PrepareAddition(ctx, id); err != nil {
+			return err
+		}
+	}
 	return asStatus(m.Node.AddPeer(ctx, id, address, nonvoter))
 }
 
 func (m membership) RemovePeer(ctx context.Context, id string, force bool) error {
-	if !force && m.IsLeader() {
+	unlock, err := m.lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if !m.IsLeader() {
+		return rpc.ErrNotLeader
+	}
+	if !force {
 		nodes, err := m.peers(ctx, removalPatience)
 		if err != nil {
 			return err
@@ -111,6 +148,10 @@ func (m membership) RemovePeer(ctx context.Context, id string, force bool) error
 		if err := affords(nodes, id); err != nil {
 			return err
 		}
+	}
+	// A forced removal also copies all the content that it can.
+	if err := m.objects.PrepareRemoval(ctx, id); err != nil && (!force || ctx.Err() != nil) {
+		return err
 	}
 	return asStatus(m.Node.RemovePeer(ctx, id))
 }
@@ -145,19 +186,28 @@ func (m membership) TransferLeader(ctx context.Context, id string) error {
 	return asStatus(m.Node.TransferLeader(ctx, id))
 }
 
-// otherNodes returns connections to the other members, without those that are known to be gone.
-func (s *Server) otherNodes(ctx context.Context) map[string]clusterv1.PeerClient {
-	members, _ := s.node.Peers(ctx) // none without a leader
-	others := map[string]clusterv1.PeerClient{}
-	for _, p := range members {
-		if p.ID == s.node.ID() || p.Known && !p.Reachable {
-			continue
+// members returns the nodes of the cluster: first those known to be reachable, last those known not to be.
+func (s *Server) members(ctx context.Context) []objects.Member {
+	peers, _ := s.node.Peers(ctx) // There are none before the node has started.
+	var reachable, unknown, gone []objects.Member
+	for _, p := range peers {
+		m := objects.Member{ID: p.ID, Voter: p.Voter}
+		if p.ID != s.node.ID() {
+			var err error
+			if m.Conn, err = s.peers.Conn(p.Address); err != nil {
+				return nil // A partial list would have a smaller majority.
+			}
 		}
-		if conn, err := s.peers.Conn(p.Address); err == nil {
-			others[p.ID] = clusterv1.NewPeerClient(conn)
+		switch {
+		case p.Reachable:
+			reachable = append(reachable, m)
+		case p.Known:
+			gone = append(gone, m)
+		default:
+			unknown = append(unknown, m)
 		}
 	}
-	return others
+	return slices.Concat(reachable, unknown, gone)
 }
 
 // peerServer serves the calls between nodes: those about consensus come from the
@@ -166,6 +216,7 @@ type peerServer struct {
 	*cluster.PeerServer
 	*objects.Objects
 	node      *cluster.Node
+	group     membership
 	barrier   *publish.Barrier
 	publisher *publish.Publisher
 	usage     service.Config // writes what edges have counted
@@ -186,8 +237,32 @@ func (p peerServer) ReportPlaces(stream grpc.BidiStreamingServer[clusterv1.Repor
 	}
 }
 
-func (p peerServer) Progress(context.Context, *clusterv1.ProgressRequest) (*clusterv1.ProgressResponse, error) {
-	return &clusterv1.ProgressResponse{Applied: p.node.StaleView().Index(), Problem: problem(p.node), SealingKeys: p.sealingKeys, Certificates: p.certificates()}, nil
+// Join adds a node once the content is on enough nodes for the larger cluster.
+func (p peerServer) Join(ctx context.Context, req *clusterv1.JoinRequest) (*clusterv1.JoinResponse, error) {
+	if !p.node.IsLeader() || !req.GetVoter() {
+		return p.PeerServer.Join(ctx, req)
+	}
+	unlock, err := p.group.lock(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	if err := p.PrepareAddition(ctx, req.GetId()); err != nil {
+		return nil, status.Error(codes.Unavailable, apierr.FromGRPC(err).Message)
+	}
+	return p.PeerServer.Join(ctx, req)
+}
+
+func (p peerServer) Progress(ctx context.Context, _ *clusterv1.ProgressRequest) (*clusterv1.ProgressResponse, error) {
+	missing := p.Missing(ctx)
+	return &clusterv1.ProgressResponse{
+		Applied:        p.node.StaleView().Index(),
+		Problem:        problem(p.node),
+		SealingKeys:    p.sealingKeys,
+		Certificates:   p.certificates(),
+		MissingContent: uint32(missing),
+		Divergence:     p.node.Divergence(),
+	}, nil
 }
 
 func (p peerServer) RecordUsage(ctx context.Context, req *clusterv1.RecordUsageRequest) (*clusterv1.RecordUsageResponse, error) {

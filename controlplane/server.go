@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"path/filepath"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -22,7 +21,6 @@ import (
 
 	"github.com/posternhq/postern/controlplane/cluster"
 	"github.com/posternhq/postern/controlplane/constraint"
-	"github.com/posternhq/postern/controlplane/fsm"
 	"github.com/posternhq/postern/controlplane/functionurl"
 	"github.com/posternhq/postern/controlplane/guard"
 	"github.com/posternhq/postern/controlplane/objects"
@@ -176,6 +174,9 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s.services()
+	if err := s.objects.RegisterMetrics(cfg.Registerer); err != nil {
+		return nil, fmt.Errorf("register metrics: %w", err)
+	}
 	return s, s.listen()
 }
 
@@ -184,12 +185,13 @@ func (s *Server) services() {
 	cfg := s.writes
 	s.servers = vpcserver.New(cfg)
 	s.objects = objects.New(objects.Config{
-		Conn:   s.rpc.Conn(),
-		Dir:    filepath.Join(s.cfg.Dir, "objects"),
-		Full:   s.node.DiskError,
-		Peers:  s.otherNodes,
-		View:   cfg.Cluster.ReadView,
-		Logger: s.cfg.Logger.With("component", "objects", "node", s.cfg.ID),
+		Conn:    s.rpc.Conn(),
+		Dir:     objects.Dir(s.cfg.Dir),
+		Full:    s.node.DiskError,
+		Members: s.members,
+		Store:   s.node.Store(),
+		View:    cfg.Cluster.ReadView,
+		Logger:  s.cfg.Logger.With("component", "objects", "node", s.cfg.ID),
 	})
 	apigatewayv1.RegisterApiGatewayServer(s.rpc, apigateway.New(cfg))
 	ec2v1.RegisterEC2Server(s.rpc, ec2.New(cfg))
@@ -206,20 +208,28 @@ func (s *Server) services() {
 	s.stacks = cloudformation.New(cloudformation.Config{Config: cfg, Conn: s.rpc.Conn(), Object: s.objects.Read, APIs: apigateway.NewCheckpoints(cfg), URL: s.URL})
 	cloudformationv1.RegisterCloudFormationServer(s.rpc, s.stacks)
 	cloudcontrolv1.RegisterCloudControlServer(s.rpc, cloudformation.Control{Server: s.stacks})
+	group := membership{
+		Node:         s.node,
+		peer:         s.peers.Conn,
+		certificates: s.cfg.Identity.Certificates,
+		objects:      s.objects,
+		changing:     make(chan struct{}, 1),
+	}
 	adminv1.RegisterAdminServer(s.rpc, admin.New(admin.Config{
 		Config:     cfg,
-		Membership: membership{s.node, s.peers.Conn, s.cfg.Identity.Certificates},
+		Membership: group,
 		Places:     s.barrier,
 		Questions:  s.questions(),
 		Peer:       s.peers.Conn,
 		AllowReset: s.cfg.Auth == AuthNone,
 		Servers:    s.servers,
-		Save:       fsm.Save,
+		Save:       s.objects.Save,
 	}))
 	clusterv1.RegisterPeerServer(s.rpc, peerServer{
 		PeerServer:   s.node.PeerServer(),
 		Objects:      s.objects,
 		node:         s.node,
+		group:        group,
 		barrier:      s.barrier,
 		publisher:    s.publisher,
 		usage:        s.writes,

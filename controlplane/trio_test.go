@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"slices"
@@ -153,7 +154,7 @@ func startTrio(t *testing.T, change func(*Config)) *trio {
 		}
 		c.nodes = append(c.nodes, s)
 		running.Go(func() {
-			if err := s.Run(ctx); err != nil {
+			if err := s.Run(ctx); err != nil && !errors.Is(err, cluster.ErrRemoved) {
 				t.Errorf("%s: %v", v.ID, err)
 			}
 		})

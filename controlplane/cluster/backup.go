@@ -110,8 +110,8 @@ const firstTerm = 1
 // which is above seen: places can have that version from a cluster that was restored from
 // the same View.
 //
-// The folder appears when it is complete.
-func Restore(dir, id string, voters []Server, v *state.View, seen uint64) (index uint64, err error) {
+// The folder appears when it is complete. Before that, fill adds the files of other packages to it.
+func Restore(dir, id string, voters []Server, v *state.View, seen uint64, fill func(dir string) error) (index uint64, err error) {
 	if started, err := HasData(dir); err != nil {
 		return 0, err
 	} else if started {
@@ -127,6 +127,9 @@ func Restore(dir, id string, voters []Server, v *state.View, seen uint64) (index
 	defer func() { err = errors.Join(err, os.RemoveAll(building)) }()
 	index = fsm.RestoreIndex(max(v.Index(), seen))
 	if err := begin(building, index, voters, v); err != nil {
+		return 0, err
+	}
+	if err := fill(building); err != nil {
 		return 0, err
 	}
 	identity, err := openIdentity(building, id, rand.Reader)

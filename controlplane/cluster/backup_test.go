@@ -34,11 +34,11 @@ func TestRestoredFolder(t *testing.T) {
 	v := oneAPI(t)
 	dir := filepath.Join(t.TempDir(), "n1")
 	voters := []Server{{ID: "n1", Address: "127.0.0.1:1"}}
-	index, err := Restore(dir, "n1", voters, v, 0)
+	index, err := Restore(dir, "n1", voters, v, 0, addNothing)
 	if err != nil || index != fsm.RestoreIndex(7) {
 		t.Fatalf("restored at %d, %v", index, err)
 	}
-	if _, err := Restore(dir, "n1", voters, v, 0); err == nil || !strings.Contains(err.Error(), "already") {
+	if _, err := Restore(dir, "n1", voters, v, 0, addNothing); err == nil || !strings.Contains(err.Error(), "already") {
 		t.Errorf("a folder with data was replaced: %v", err)
 	}
 	back, err := Salvage(dir)
@@ -50,7 +50,7 @@ func TestRestoredFolder(t *testing.T) {
 	}
 
 	// Places have seen versions of the first restored cluster. The next one must be above.
-	again, err := Restore(filepath.Join(t.TempDir(), "n1"), "n1", voters, v, index+50)
+	again, err := Restore(filepath.Join(t.TempDir(), "n1"), "n1", voters, v, index+50, addNothing)
 	if err != nil || again <= index+50 {
 		t.Errorf("restored again at %d after %d, %v", again, index+50, err)
 	}
@@ -84,3 +84,5 @@ func TestRestoreIndex(t *testing.T) {
 		}
 	}
 }
+
+func addNothing(string) error { return nil }

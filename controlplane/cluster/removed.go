@@ -12,9 +12,12 @@ import (
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 )
 
+// ErrRemoved is wrapped by the error with which a node ends after its removal.
+var ErrRemoved = errors.New("was removed from its cluster")
+
 // errRemoved returns why a removed node ends, and what its operator can do.
 func (n *Node) errRemoved() error {
-	return fmt.Errorf("node %s was removed from its cluster. To add it again, delete its folder %s, and start it with --join", n.cfg.ID, n.cfg.Dir)
+	return fmt.Errorf("node %s %w. To add it again, delete its folder %s, and start it with --join", n.cfg.ID, ErrRemoved, n.cfg.Dir)
 }
 
 // isMember reports whether a node belongs to the cluster. Leader only.

@@ -9,7 +9,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// A backup is a raft snapshot that says when it was saved.
+// A backup is a raft snapshot that says when it was saved. The content of objects and functions may
+// follow it, in a form that this package does not know.
 
 // restoreStep separates the versions of a restored cluster from those of the lost one.
 // Its decimal form shows which versions came after a restore.
@@ -21,15 +22,32 @@ const restoreStep = 1_000_000_000
 // refuse older versions than their own.
 func RestoreIndex(saved uint64) uint64 { return (saved/restoreStep + 2) * restoreStep }
 
-// Save writes a backup of the View.
-func Save(w io.Writer, v *state.View, at time.Time) error {
-	return write(w, v, &statev1.RaftSnapshotHeader{Index: v.Index(), SavedUnixNano: at.UnixNano()})
+// Save writes a backup of the View. If content is not nil, it writes what follows the state.
+func Save(w io.Writer, v *state.View, at time.Time, content func(io.Writer) error) error {
+	header := &statev1.RaftSnapshotHeader{Index: v.Index(), SavedUnixNano: at.UnixNano()}
+	if content == nil {
+		return write(w, v, header)
+	}
+	header.Format = formatWithContent
+	if err := write(w, v, header); err != nil {
+		return err
+	}
+	return content(w)
 }
 
-// Load reads a backup, and checks all of it.
+// Load reads and checks the state in a backup.
 func Load(r io.Reader) (v *state.View, saved time.Time, err error) {
+	return LoadWithContent(r, func(io.Reader) error { return nil })
+}
+
+// LoadWithContent is like Load, but calls content with the rest of the backup if that has content.
+func LoadWithContent(r io.Reader, content func(io.Reader) error) (v *state.View, saved time.Time, err error) {
 	store := state.New()
-	header, err := read(bufio.NewReaderSize(r, batchBytes), store)
+	in := bufio.NewReaderSize(r, batchBytes)
+	header, err := read(in, store)
+	if err == nil && header.GetFormat() == formatWithContent {
+		err = content(in)
+	}
 	if err != nil {
 		return nil, time.Time{}, err
 	}

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -15,7 +16,10 @@ import (
 )
 
 const (
+	// format is that of a raft snapshot, and of a backup without content.
 	format = 1
+	// formatWithContent is that of a backup in which content follows the trailer.
+	formatWithContent = 4
 	// batchBytes is the size at which a batch of records is written out, so that
 	// neither side needs memory for the whole state, and a checksum error is
 	// narrowed down to one frame.
@@ -36,7 +40,7 @@ func Write(w io.Writer, v *state.View) error {
 }
 
 func write(w io.Writer, v *state.View, header *statev1.RaftSnapshotHeader) error {
-	header.Format = format
+	header.Format = cmp.Or(header.GetFormat(), format)
 	err := writeFrame(w, &statev1.EncodedFrame{Frame: &statev1.EncodedFrame_Header{Header: header}})
 	if err != nil {
 		return err
@@ -104,11 +108,11 @@ func read(r io.Reader, store *state.Store) (*statev1.RaftSnapshotHeader, error) 
 	if header == nil {
 		return nil, fmt.Errorf("%w: the header is missing", ErrCorrupt)
 	}
-	if header.GetFormat() != format {
+	if header.GetFormat() != format && header.GetFormat() != formatWithContent {
 		return nil, fmt.Errorf("raft snapshot format %d is unknown", header.GetFormat())
 	}
 	return header, store.Restore(header.GetIndex(), func(yield func([]byte, error) bool) {
-		if err := readRecords(in, yield); err != nil {
+		if err := readRecords(in, header.GetFormat() == format, yield); err != nil {
 			yield(nil, err)
 		}
 	})
@@ -137,8 +141,8 @@ func (f *frames) next() (*statev1.EncodedFrame, error) {
 	return frame, nil
 }
 
-// readRecords yields the records between header and trailer.
-func readRecords(in *frames, yield func([]byte, error) bool) error {
+// readRecords yields the records between header and trailer. If last is set, nothing may follow them.
+func readRecords(in *frames, last bool, yield func([]byte, error) bool) error {
 	var count uint64
 	for {
 		frame, err := in.next()
@@ -156,6 +160,9 @@ func readRecords(in *frames, yield func([]byte, error) bool) error {
 		case *statev1.EncodedFrame_Trailer:
 			if f.Trailer.GetRecords() != count {
 				return fmt.Errorf("%w: %d records, the trailer says %d", ErrCorrupt, count, f.Trailer.GetRecords())
+			}
+			if !last {
+				return nil
 			}
 			if n, _ := io.ReadFull(in, make([]byte, 1)); n > 0 {
 				return fmt.Errorf("%w: bytes after the trailer", ErrCorrupt)

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -24,7 +23,16 @@ type folder struct {
 	full func() error
 
 	mu sync.Mutex // between the sweep and those who find a file that they need
+	// verified maps a digest to the stamp that its file had when it was last found intact.
+	verified sync.Map
 }
+
+// stamp changes when a program writes a file. It does not when a disk corrupts the file.
+type stamp struct{ size, modified int64 }
+
+func stampOf(info fs.FileInfo) stamp { return stamp{info.Size(), info.ModTime().UnixNano()} }
+
+var errDamaged = errors.New("the content does not match its SHA-256")
 
 // saved is content that was stored.
 type saved struct {
@@ -32,9 +40,10 @@ type saved struct {
 	md5 []byte
 }
 
-// save stores what it reads. If that ends with an error, nothing is left.
-func (f *folder) save(from io.Reader) (_ *saved, err error) {
-	if err := os.MkdirAll(f.dir, 0o700); err != nil {
+// save stores what it reads, which must have the wanted digest unless that is nil. After an error
+// nothing is left.
+func (f *folder) save(from io.Reader, want *digest) (_ *saved, err error) {
+	if err := f.create(); err != nil {
 		return nil, err
 	}
 	file, err := os.CreateTemp(f.dir, "new-")
@@ -51,26 +60,85 @@ func (f *folder) save(from io.Reader) (_ *saved, err error) {
 	if err != nil {
 		return nil, err
 	}
+	d := digest(sum.Sum(nil))
+	if want != nil && d != *want {
+		return nil, errDamaged
+	}
 	if err := file.Sync(); err != nil {
 		return nil, err
 	}
-	s := &saved{Content: &s3v1.Content{Sha256: sum.Sum(nil), Size: size}, md5: sum5.Sum(nil)}
+	info, err := file.Stat()
+	if err != nil {
+		return nil, err
+	}
+	s := &saved{Content: &s3v1.Content{Sha256: d[:], Size: size}, md5: sum5.Sum(nil)}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	// If the file exists, it is replaced by the same content, and is new for the sweep.
-	if err := errors.Join(file.Close(), os.Rename(file.Name(), f.path(s.GetSha256()))); err != nil {
+	if err := errors.Join(file.Close(), os.Rename(file.Name(), f.path(d))); err != nil {
 		return nil, err
 	}
-	return s, durable.SyncFolder(f.dir)
+	if err := durable.SyncFolder(f.dir); err != nil {
+		return nil, err
+	}
+	f.verified.Store(d, stampOf(info))
+	return s, nil
 }
 
-func (f *folder) path(sum []byte) string { return filepath.Join(f.dir, hex.EncodeToString(sum)) }
-
-func (f *folder) open(sum []byte) (*os.File, error) {
-	if len(sum) != sha256.Size {
-		return nil, fmt.Errorf("%x is no SHA-256: %w", sum, fs.ErrNotExist)
+// create creates the directory, so that it survives a power failure.
+func (f *folder) create() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if _, err := os.Stat(f.dir); err == nil {
+		return nil
 	}
-	return os.Open(f.path(sum))
+	if err := os.MkdirAll(f.dir, 0o700); err != nil {
+		return err
+	}
+	return durable.SyncFolder(filepath.Dir(f.dir))
+}
+
+func (f *folder) path(d digest) string { return filepath.Join(f.dir, d.String()) }
+
+// open opens a file after verifying all of its content. A damaged file stays until an intact copy replaces it.
+func (f *folder) open(d digest) (_ *os.File, err error) {
+	defer func() {
+		if err != nil {
+			f.verified.Delete(d)
+		}
+	}()
+	file, err := os.Open(f.path(d))
+	if err != nil {
+		return nil, err
+	}
+	info, err := file.Stat()
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	sum := sha256.New()
+	if _, err := io.Copy(sum, io.NewSectionReader(file, 0, info.Size())); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	if digest(sum.Sum(nil)) != d {
+		return nil, errors.Join(errDamaged, file.Close())
+	}
+	f.verified.Store(d, stampOf(info))
+	return file, nil
+}
+
+// check returns an error unless the folder has an intact copy. It reads the file only if that has
+// changed since it was verified.
+func (f *folder) check(d digest) error {
+	if known, ok := f.verified.Load(d); ok {
+		if info, err := os.Stat(f.path(d)); err == nil && stampOf(info) == known {
+			return nil
+		}
+	}
+	file, err := f.open(d)
+	if err != nil {
+		return err
+	}
+	return file.Close()
 }
 
 // grace is how old a file must be to be deleted: its record is written after it, and an upload
@@ -78,15 +146,20 @@ func (f *folder) open(sum []byte) (*os.File, error) {
 const grace = time.Hour
 
 // sweep deletes the files that no record needs.
-func (f *folder) sweep(now time.Time, needed map[string]bool) error {
+func (f *folder) sweep(now time.Time, needed func(digest) bool) error {
 	files, err := os.ReadDir(f.dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	for _, entry := range files {
-		if !needed[entry.Name()] {
-			err = errors.Join(err, f.remove(entry.Name(), now))
+		sum, _ := hex.DecodeString(entry.Name()) // Other names are those of interrupted uploads.
+		if len(sum) == sha256.Size {
+			if needed(digest(sum)) {
+				continue
+			}
+			f.verified.Delete(digest(sum))
 		}
+		err = errors.Join(err, f.remove(entry.Name(), now))
 	}
 	return err
 }

@@ -133,7 +133,8 @@ func (c *call) getObject() error {
 	header := c.w.Header()
 	var content pieces
 	if c.r.Method != http.MethodHead {
-		if content, err = c.open(c.ctx, object); err != nil {
+		start, end := requestedRange(c.r, object.GetSize())
+		if content, err = c.open(c.ctx, object, start, end); err != nil {
 			return lost(err)
 		}
 		defer content.Close()

@@ -2,9 +2,10 @@
 // protocol, and stores content.
 //
 // Which buckets and objects there are is part of the replicated state, and the business of
-// service/s3, which also authorizes every call. Content isn't: it lies on the nodes' disks, under its
-// SHA-256. The node that receives it copies it to the others, a node that lacks it asks them, and
-// each deletes what no record names any more.
+// service/s3, which also authorizes every call. Content, which includes the code of functions and
+// layers, is stored in files on the nodes' disks, named by its SHA-256. It reaches a majority of the
+// voters before its record is written, every read verifies it, and each node fetches the content
+// that it lacks. DESIGN.md has the reasons.
 //
 // Objects is safe for concurrent use.
 package objects
@@ -12,11 +13,10 @@ package objects
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
-	"encoding/hex"
 	"fmt"
 	"io"
 	"log/slog"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -25,9 +25,7 @@ import (
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/sched"
-	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
-	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // Config of Objects.
@@ -38,68 +36,75 @@ type Config struct {
 	Dir string
 	// Full returns why the disk takes no more, nil if it does.
 	Full func() error
-	// Peers returns the other nodes that may be reached, by their ids.
-	Peers func(context.Context) map[string]clusterv1.PeerClient
+	// Members returns the nodes of the cluster, those most likely to respond first.
+	Members func(context.Context) []Member
+	// Store is this node's own state.
+	Store *state.Store
 	// View returns a View that holds every write acknowledged before.
 	View   func(context.Context) (*state.View, error)
 	Logger *slog.Logger
 }
 
+// Member is a node of the cluster.
+type Member struct {
+	ID    string
+	Voter bool
+	// Conn reaches the node. It is nil for this node.
+	Conn grpc.ClientConnInterface
+}
+
 // Objects is the object store of one node.
 type Objects struct {
-	cfg    Config
-	s3     s3v1.S3Client
-	folder folder
+	cfg     Config
+	s3      s3v1.S3Client
+	folder  folder
+	uploads uploads
+	// fetching contains a channel for each digest that is being fetched. It is closed afterwards.
+	fetching sync.Map
+	// missing contains each digest that a record names and of which this node has no intact copy.
+	// The value is true once that has been logged.
+	missing sync.Map
+	// audits carries requests for a pass over all content. Each channel is closed after the pass.
+	audits chan chan struct{}
+	// swept is the content that records named at the previous sweep.
+	swept digests
 }
 
 // New returns the object store. It makes its folder with the first object.
 func New(cfg Config) *Objects {
-	return &Objects{cfg: cfg, s3: s3v1.NewS3Client(cfg.Conn), folder: folder{dir: cfg.Dir, full: cfg.Full}}
+	return &Objects{
+		cfg:    cfg,
+		s3:     s3v1.NewS3Client(cfg.Conn),
+		folder: folder{dir: cfg.Dir, full: cfg.Full},
+		audits: make(chan chan struct{}),
+	}
 }
 
 const sweepEvery = 10 * time.Minute
 
-// Run deletes content that no object has, until ctx ends.
+// Run repairs missing and damaged content, and deletes content that no record names, until ctx ends.
 func (o *Objects) Run(ctx context.Context) error {
-	for {
-		if !sched.Sleep(ctx, sweepEvery) {
-			return nil
-		}
+	var repairing sync.WaitGroup
+	defer repairing.Wait()
+	repairing.Go(func() { o.repair(ctx) })
+	for sched.Sleep(ctx, sweepEvery) {
 		if err := o.sweep(ctx, time.Now()); err != nil && ctx.Err() == nil {
 			o.cfg.Logger.Info("the content of deleted objects can't be removed; retrying", "error", err)
 		}
 	}
+	return nil
 }
 
+// sweep deletes content that no record has named at this sweep or the previous one. The delay
+// protects a backup or a copy that began just before the last record was deleted.
 func (o *Objects) sweep(ctx context.Context, now time.Time) error {
 	v, err := o.cfg.View(ctx)
 	if err != nil {
 		return err
 	}
-	needed := map[string]bool{}
-	need := func(object *s3v1.Object) {
-		for _, c := range object.GetContents() {
-			needed[hex.EncodeToString(c.GetSha256())] = true
-		}
-	}
-	for r := range v.All(statev1.Type_TYPE_OBJECT) {
-		need(r.GetObject())
-	}
-	for r := range v.All(statev1.Type_TYPE_UPLOAD) {
-		for _, part := range r.GetUpload().GetParts() {
-			need(part.GetObject())
-		}
-	}
-	for _, kind := range []statev1.Type{statev1.Type_TYPE_FUNCTION, statev1.Type_TYPE_FUNCTION_VERSION} {
-		for r := range v.All(kind) {
-			needed[hex.EncodeToString(r.GetFunction().GetCode())] = true
-		}
-	}
-	for r := range v.All(statev1.Type_TYPE_LAYER_VERSION) {
-		sum, _ := base64.StdEncoding.DecodeString(r.GetLayerVersion().GetContent().GetCodeSha256())
-		needed[hex.EncodeToString(sum)] = true
-	}
-	return o.folder.sweep(now, needed)
+	previous := o.swept
+	o.swept = referenced(v)
+	return o.folder.sweep(now, func(d digest) bool { return o.swept[d] || previous[d] })
 }
 
 // Read returns the content of an object of up to limit bytes, for the caller of a service: the
@@ -113,12 +118,12 @@ func (o *Objects) Read(ctx context.Context, bucket, key, version string, limit i
 	if size := answer.GetObject().GetSize(); size > limit {
 		return nil, apierr.New(apierr.KindTooLarge, "", "s3://%s/%s has %d bytes, %d are allowed", bucket, key, size, limit)
 	}
-	content, err := o.open(ctx, answer.GetObject())
+	content, err := o.open(ctx, answer.GetObject(), 0, answer.GetObject().GetSize())
 	if err != nil {
 		return nil, lost(err)
 	}
 	defer content.Close()
-	return io.ReadAll(io.NewSectionReader(content, 0, answer.GetObject().GetSize()))
+	return readAll(content, answer.GetObject().GetSize())
 }
 
 // Keep stores content that is no object, but the code of a function, and returns its SHA-256.
@@ -132,24 +137,42 @@ func (o *Objects) Keep(ctx context.Context, content []byte) ([]byte, error) {
 
 // Kept returns what Keep has stored.
 func (o *Objects) Kept(ctx context.Context, sum []byte) ([]byte, error) {
-	content, err := o.open(ctx, &s3v1.Object{Contents: []*s3v1.Content{{Sha256: sum}}})
+	if len(sum) != len(digest{}) {
+		return nil, lost(fmt.Errorf("%x is not a SHA-256", sum))
+	}
+	file, err := o.openContent(ctx, digest(sum))
 	if err != nil {
 		return nil, lost(err)
 	}
-	defer content.Close()
-	return io.ReadAll(content[0].File)
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return nil, lost(err)
+	}
+	return readAll(file, info.Size())
 }
 
-// store stores content on all nodes that can be reached, and returns the object that has it.
+// readAll is io.ReadAll for a known size, which spares it the copies of a growing buffer.
+func readAll(from io.ReaderAt, size int64) ([]byte, error) {
+	content := make([]byte, size)
+	if _, err := io.ReadFull(io.NewSectionReader(from, 0, size), content); err != nil {
+		return nil, lost(err)
+	}
+	return content, nil
+}
+
+// store stores content on a majority of the voters, and returns an object with that content.
 func (o *Objects) store(ctx context.Context, from io.Reader, headers map[string]string) (*s3v1.Object, error) {
-	s, err := o.folder.save(from)
+	s, err := o.folder.save(from, nil)
 	if err != nil {
 		if e := apierr.FromGRPC(err); e.Kind != apierr.KindInternal {
 			return nil, e
 		}
 		return nil, apierr.New(apierr.KindUnavailable, "", "the content of the object can't be stored: %v", err)
 	}
-	o.spread(ctx, s.Content)
+	if err := o.replicate(ctx, digest(s.GetSha256())); err != nil {
+		return nil, apierr.New(apierr.KindUnavailable, "", "the content can't be stored on a majority of the nodes: %v", err)
+	}
 	return &s3v1.Object{Contents: []*s3v1.Content{s.Content}, Size: s.GetSize(), Etag: fmt.Sprintf("%x", s.md5), Headers: headers}, nil
 }
 

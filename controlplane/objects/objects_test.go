@@ -18,7 +18,6 @@ import (
 
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/s3"
-	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 	"github.com/posternhq/postern/test/servicetest"
 )
@@ -53,12 +52,12 @@ func newLab(t *testing.T) *lab {
 	cluster := servicetest.NewCluster()
 	l := &lab{T: t}
 	l.Objects = New(Config{
-		Conn:   inProcess{server: s3.New(service.Config{Cluster: cluster})},
-		Dir:    t.TempDir(),
-		Full:   func() error { return l.full },
-		Peers:  func(context.Context) map[string]clusterv1.PeerClient { return nil },
-		View:   cluster.ReadView,
-		Logger: slog.New(slog.DiscardHandler),
+		Conn:    inProcess{server: s3.New(service.Config{Cluster: cluster})},
+		Dir:     t.TempDir(),
+		Full:    func() error { return l.full },
+		Members: func(context.Context) []Member { return []Member{{ID: "n1", Voter: true}} },
+		View:    cluster.ReadView,
+		Logger:  slog.New(slog.DiscardHandler),
 	})
 	return l
 }

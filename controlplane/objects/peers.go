@@ -2,18 +2,21 @@ package objects
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"sync"
+	"os"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/internal/netx"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
@@ -21,27 +24,33 @@ import (
 const (
 	// chunk is the size of the messages with content.
 	chunk = 256 << 10
-	// spreadPatience limits how long an upload waits for the other nodes, beside a second for each
-	// slowest megabytes. A node that takes longer gets the content when it needs it.
-	spreadPatience = 3 * time.Second
-	slowest        = 10 << 20
+	// silence is how long a node may send nothing before a transfer is given up. A transfer that
+	// progresses has no time limit.
+	silence = 5 * time.Second
 )
+
+var errSilent = errors.New("the node stopped responding")
 
 // SaveContent implements clusterv1.PeerServer.
 func (o *Objects) SaveContent(stream grpc.ClientStreamingServer[clusterv1.SaveContentRequest, clusterv1.SaveContentResponse]) error {
 	s, err := o.folder.save(&received{next: func() ([]byte, error) {
 		m, err := stream.Recv()
 		return m.GetData(), err
-	}})
+	}}, nil)
 	if err != nil {
 		return status.Errorf(codes.Unavailable, "store content: %v", err)
 	}
+	o.uploads.add(digest(s.GetSha256()))
 	return stream.SendAndClose(&clusterv1.SaveContentResponse{Sha256: s.GetSha256()})
 }
 
 // ReadContent implements clusterv1.PeerServer.
 func (o *Objects) ReadContent(req *clusterv1.ReadContentRequest, stream grpc.ServerStreamingServer[clusterv1.ReadContentResponse]) error {
-	file, err := o.folder.open(req.GetSha256())
+	if len(req.GetSha256()) != len(digest{}) {
+		return status.Error(codes.NotFound, "the request has no SHA-256")
+	}
+	// The caller verifies the content. Hashing a large file first would look like silence.
+	file, err := os.Open(o.folder.path(digest(req.GetSha256())))
 	if errors.Is(err, fs.ErrNotExist) {
 		return status.Error(codes.NotFound, "this node lacks the content")
 	}
@@ -88,79 +97,124 @@ func send(from io.Reader, message func([]byte) error) error {
 	}
 }
 
-// spread copies content to the other nodes. Those that can't be reached get it later, from others.
-func (o *Objects) spread(ctx context.Context, c *s3v1.Content) {
-	ctx, cancel := context.WithTimeout(ctx, spreadPatience+time.Duration(c.GetSize()/slowest)*time.Second)
-	defer cancel()
-	var all sync.WaitGroup
-	for id, peer := range o.cfg.Peers(ctx) {
-		all.Go(func() {
-			if err := o.copyTo(ctx, peer, c); err != nil {
-				o.cfg.Logger.Info("a node did not get the content of an object; it will ask for it", "peer", id, "error", err)
-			}
-		})
-	}
-	all.Wait()
-}
-
-func (o *Objects) copyTo(ctx context.Context, peer clusterv1.PeerClient, c *s3v1.Content) error {
-	file, err := o.folder.open(c.GetSha256())
+// copyTo sends this node's copy of content to another node, and returns when it is on that node's disk.
+func (o *Objects) copyTo(ctx context.Context, to Member, d digest) error {
+	file, err := os.Open(o.folder.path(d))
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	stream, err := peer.SaveContent(ctx)
+	ctx, cancel := netx.WhileHeard(ctx, silence, netx.HeardOf(to.Conn), errSilent)
+	defer cancel()
+	stream, err := clusterv1.NewPeerClient(to.Conn).SaveContent(ctx)
 	if err != nil {
-		return err
+		return cmp.Or(context.Cause(ctx), err)
 	}
 	err = send(file, func(data []byte) error { return stream.Send(&clusterv1.SaveContentRequest{Data: data}) })
-	if err != nil && !errors.Is(err, io.EOF) { // after io.EOF the answer has the reason
-		return err
+	if err != nil && !errors.Is(err, io.EOF) { // After io.EOF, the response has the reason.
+		return cmp.Or(context.Cause(ctx), err)
 	}
-	_, err = stream.CloseAndRecv()
+	response, err := stream.CloseAndRecv()
+	if err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	if !bytes.Equal(response.GetSha256(), d[:]) {
+		return errDamaged
+	}
+	return nil
+}
+
+// copyFrom replaces this node's copy of content with that of another node, if that one is intact.
+func (o *Objects) copyFrom(ctx context.Context, from Member, d digest) error {
+	ctx, cancel := netx.WhileHeard(ctx, silence, netx.HeardOf(from.Conn), errSilent)
+	defer cancel()
+	stream, err := clusterv1.NewPeerClient(from.Conn).ReadContent(ctx, &clusterv1.ReadContentRequest{Sha256: d[:]})
+	if err == nil {
+		_, err = o.folder.save(&received{next: func() ([]byte, error) {
+			m, err := stream.Recv()
+			return m.GetData(), err
+		}}, &d)
+	}
+	if err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	return nil
+}
+
+// fetch gets content from another node. Concurrent calls for the same content share one transfer.
+func (o *Objects) fetch(ctx context.Context, d digest) error {
+	done := make(chan struct{})
+	for {
+		other, busy := o.fetching.LoadOrStore(d, done)
+		if !busy {
+			break
+		}
+		select {
+		case <-other.(chan struct{}):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	defer close(done)
+	defer o.fetching.Delete(d)
+	err := o.folder.check(d)
+	if err == nil {
+		return nil
+	}
+	reasons := []string{"this node: " + withoutPath(err).Error()}
+	for _, m := range o.cfg.Members(ctx) {
+		if m.Conn == nil {
+			continue
+		}
+		failure := o.copyFrom(ctx, m, d)
+		if failure == nil {
+			if errors.Is(err, errDamaged) {
+				o.cfg.Logger.Warn("a damaged content file was replaced; check this node's disk", "file", o.folder.path(d), "peer", m.ID)
+			}
+			return nil
+		}
+		reasons = append(reasons, fmt.Sprintf("node %s: %s", m.ID, status.Convert(failure).Message()))
+	}
+	return fmt.Errorf("no reachable node has an intact copy of content %s (%s)", d, strings.Join(reasons, "; "))
+}
+
+// withoutPath removes the name of a file from an error that a client may see.
+func withoutPath(err error) error {
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		return e.Err
+	}
 	return err
 }
 
-// open opens the content of an object. What this node lacks comes from the others.
-func (o *Objects) open(ctx context.Context, object *s3v1.Object) (pieces, error) {
+// openContent opens a verified copy of content. It first repairs a file that is missing or damaged.
+func (o *Objects) openContent(ctx context.Context, d digest) (*os.File, error) {
+	if file, err := o.folder.open(d); err == nil {
+		return file, nil
+	}
+	if err := o.fetch(ctx, d); err != nil {
+		return nil, err
+	}
+	return o.folder.open(d)
+}
+
+// open opens the files of an object that contain its bytes from start up to end. Other bytes can't be read.
+func (o *Objects) open(ctx context.Context, object *s3v1.Object, start, end int64) (pieces, error) {
 	var all pieces
-	at := int64(0)
+	next := int64(0)
 	for _, c := range object.GetContents() {
-		file, err := o.folder.open(c.GetSha256())
-		if errors.Is(err, fs.ErrNotExist) {
-			if err = o.fetch(ctx, c); err == nil {
-				file, err = o.folder.open(c.GetSha256())
-			}
+		at := next
+		next += c.GetSize()
+		if next <= start || at >= end {
+			continue
 		}
+		if len(c.GetSha256()) != len(digest{}) {
+			return nil, errors.Join(fmt.Errorf("%x is not a SHA-256", c.GetSha256()), all.Close())
+		}
+		file, err := o.openContent(ctx, digest(c.GetSha256()))
 		if err != nil {
 			return nil, errors.Join(err, all.Close())
 		}
-		all = append(all, piece{file, at, at + c.GetSize()})
-		at += c.GetSize()
+		all = append(all, piece{file, at, next})
 	}
 	return all, nil
-}
-
-func (o *Objects) fetch(ctx context.Context, c *s3v1.Content) error {
-	why := errors.New("no other node can be reached")
-	for id, peer := range o.cfg.Peers(ctx) {
-		ctx, cancel := context.WithCancel(ctx)
-		stream, err := peer.ReadContent(ctx, &clusterv1.ReadContentRequest{Sha256: c.GetSha256()})
-		var s *saved
-		if err == nil {
-			s, err = o.folder.save(&received{next: func() ([]byte, error) {
-				m, err := stream.Recv()
-				return m.GetData(), err
-			}})
-		}
-		cancel()
-		if err == nil && bytes.Equal(s.GetSha256(), c.GetSha256()) {
-			return nil
-		}
-		if err == nil {
-			err = errors.New("its content is damaged")
-		}
-		why = fmt.Errorf("node %s: %w", id, err)
-	}
-	return fmt.Errorf("content %x is on no node that can be reached: %w", c.GetSha256(), why)
 }

@@ -57,6 +57,18 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} accepts no writes, because its disk doesn't"
+      - alert: PosternStateDiverged
+        expr: postern_cluster_diverged_state == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "the state of {{ $labels.instance }} differs from the leader's"
+      - alert: PosternContentMissing
+        # A node that has just joined or returned lacks content until it has fetched it.
+        expr: postern_objects_missing_files > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} lacks content of objects or functions"
       - alert: PosternCertificateEnds
         # Certificates are renewed after two thirds of their life, where the CA's key is.
         # Those from `postern admin certificate` are replaced by hand.

@@ -132,6 +132,26 @@ tests:
           - exp_labels: {severity: critical, instance: n3}
             exp_annotations: {summary: "n3 accepts no writes, because its disk doesn't"}
 
+  - name: a state diverges and content is missing
+    interval: 1m
+    input_series:
+      - {series: 'postern_cluster_diverged_state{instance="n2"}', values: '0 0 1x20'}
+      - {series: 'postern_objects_missing_files{instance="n1"}', values: '3x22'}
+      - {series: 'postern_objects_missing_files{instance="n3"}', values: '9 4 0x20'}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: PosternStateDiverged}
+      - eval_time: 3m
+        alertname: PosternStateDiverged
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: n2}
+            exp_annotations: {summary: "the state of n2 differs from the leader's"}
+      - {eval_time: 5m, alertname: PosternContentMissing}
+      - eval_time: 12m
+        alertname: PosternContentMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1}
+            exp_annotations: {summary: "n1 lacks content of objects or functions"}
+
   # The tests begin at 0 in Unix time.
   - name: certificates end soon
     interval: 1m

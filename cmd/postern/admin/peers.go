@@ -49,11 +49,12 @@ func (c *peersAddCmd) Run(ctx context.Context, g *cli.Globals) error {
 type peersRemoveCmd struct {
 	cli.Client
 	ID    string `arg:"" help:"Id of the node."`
-	Force bool   `help:"Remove it even if the nodes that work are no majority afterwards: then nothing can be written until others return."`
+	Force bool   `help:"Remove it even if the nodes that work are no majority afterwards: then nothing can be written until others return. Also remove it if the content of objects or functions can't be copied to the other nodes first."`
 }
 
 func (peersRemoveCmd) Help() string {
-	return "Afterwards a node with an empty data folder can join under the same id.\n\nExample:\n  postern admin peers remove n3"
+	return "The content of objects and functions is first copied to enough of the other nodes, which can take a while.\n" +
+		"Afterwards a node with an empty data folder can join under the same id.\n\nExample:\n  postern admin peers remove n3"
 }
 
 func (c *peersRemoveCmd) Run(ctx context.Context, g *cli.Globals) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/posternhq/postern/controlplane"
 	"github.com/posternhq/postern/controlplane/cluster"
 	"github.com/posternhq/postern/controlplane/fsm"
+	"github.com/posternhq/postern/controlplane/objects"
 	"github.com/posternhq/postern/internal/durable"
 	"github.com/posternhq/postern/internal/pki"
 )
@@ -23,7 +24,7 @@ type snapshotRestoreCmd struct {
 	Data  string   `required:"" help:"Data folder of the new node." placeholder:"DIR"`
 	ID    string   `default:"n1" help:"Id of the new node."`
 	Peers []string `help:"Initial voters with their gRPC addresses, as in postern server. By default the node starts alone, and others join it." placeholder:"ID=HOST:PORT"`
-	Keys  string   `help:"Data folder of the old cluster. Its keys are copied to the new one." placeholder:"DIR" type:"existingdir"`
+	Keys  string   `help:"Data folder of the old cluster. Its keys are copied to the new one, and so is content that the backup lacks." placeholder:"DIR" type:"existingdir"`
 	Seen  uint64   `help:"Last version of a cluster that was restored from the same file before, as postern status shows it." placeholder:"VERSION"`
 }
 
@@ -62,7 +63,14 @@ func (c *snapshotRestoreCmd) Run(_ context.Context, g *cli.Globals) error {
 	} else if len(nodes) > 0 && len(c.Peers) == 0 {
 		return fmt.Errorf("--data %s: has the data of %s already: choose another folder, or move the folder %s away", c.Data, strings.Join(nodes, ", "), controlplane.DataDir(c.Data, ""))
 	}
-	saved, err := openSaved(c.File)
+	dir := controlplane.DataDir(c.Data, c.ID)
+	// The content is collected beside the node's folder, which appears only when it is complete.
+	staging := dir + ".content"
+	if err := os.RemoveAll(staging); err != nil { // An interrupted restore may have left it.
+		return err
+	}
+	defer os.RemoveAll(staging)
+	saved, err := c.load(staging)
 	if err != nil {
 		return err
 	}
@@ -71,11 +79,15 @@ func (c *snapshotRestoreCmd) Run(_ context.Context, g *cli.Globals) error {
 			return fmt.Errorf("--keys: %w", err)
 		}
 	}
-	dir := controlplane.DataDir(c.Data, c.ID)
 	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil {
 		return err
 	}
-	index, err := cluster.Restore(dir, c.ID, voters, saved.view, c.Seen)
+	index, err := cluster.Restore(dir, c.ID, voters, saved.View, c.Seen, func(building string) error {
+		if saved.Files() == 0 {
+			return nil
+		}
+		return os.Rename(staging, objects.Dir(building))
+	})
 	if err != nil {
 		return err
 	}
@@ -86,12 +98,35 @@ func (c *snapshotRestoreCmd) Run(_ context.Context, g *cli.Globals) error {
 	}
 	missing := pki.Missing(c.Data)
 	if g.Output == "json" {
-		cli.JSON(g.Stdout, map[string]any{"folder": dir, "version": index, "saved_version": saved.view.Index(), "missing_keys": append([]string{}, missing...)})
+		cli.JSON(g.Stdout, map[string]any{
+			"folder":          dir,
+			"version":         index,
+			"saved_version":   saved.View.Index(),
+			"missing_keys":    append([]string{}, missing...),
+			"missing_content": saved.Missing(),
+		})
 		return nil
 	}
-	cli.Fprintf(g.Stdout, "restored version %d as version %d in %s\n", saved.view.Index(), index, dir)
+	cli.Fprintf(g.Stdout, "restored version %d as version %d in %s\n", saved.View.Index(), index, dir)
+	if lost := saved.Missing(); len(lost) > 0 {
+		cli.Fprintf(g.Stdout, "The backup is incomplete: %s. Upload it again, or copy nodes/ID/objects of an old node into the new folder.\n", describeMissing(lost))
+	}
 	if len(missing) > 0 {
 		cli.Fprintf(g.Stdout, "Before you start the node, copy from the data folder of an old one (--keys does it): %s\n", strings.Join(missing, ", "))
 	}
 	return nil
+}
+
+// load reads the backup and stores its content in a directory. Backups of formats before 4 have no
+// content, so the old cluster's data folder supplies what is missing.
+func (c *snapshotRestoreCmd) load(into string) (*savedState, error) {
+	saved, err := openSaved(c.File, into)
+	if err != nil || c.Keys == "" || len(saved.Missing()) == 0 {
+		return saved, err
+	}
+	dirs, err := contentDirs(c.Keys)
+	if err != nil {
+		return nil, fmt.Errorf("--keys: %w", err)
+	}
+	return saved, saved.Complete(into, dirs)
 }

@@ -2,10 +2,12 @@ package admin
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -16,7 +18,7 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/controlplane"
 	"github.com/posternhq/postern/controlplane/cluster"
-	"github.com/posternhq/postern/controlplane/fsm"
+	"github.com/posternhq/postern/controlplane/objects"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/durable"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -40,7 +42,8 @@ type snapshotSaveCmd struct {
 
 // Help is shown by `postern admin snapshot save --help`.
 func (snapshotSaveCmd) Help() string {
-	return `The file has everything that was written before: APIs, networks, DNS records, identities, settings and the audit log. Secrets of
+	return `The file has everything that was written before: APIs, networks, DNS records, identities, settings, the audit log, objects and the
+code of functions. If no node has an intact copy of some content, the file is saved without it, and the exit code is 1. Secrets of
 access keys in it are encrypted with pki/sealing.key in the nodes' data folders, which you need to back up as well, with ca.pem
 and pki/ca.key.
 
@@ -62,11 +65,14 @@ func (c *snapshotSaveCmd) Run(ctx context.Context, g *cli.Globals) error {
 		if err != nil {
 			return err
 		}
-		write = func(_ context.Context, w io.Writer) error { return fsm.Save(w, v, time.Now()) }
+		dirs, err := contentDirs(c.Data)
+		if err != nil {
+			return err
+		}
+		write = func(_ context.Context, w io.Writer) error { return objects.SaveStopped(w, v, time.Now(), dirs) }
 	}
 	if c.File == standardStream {
-		w := bufio.NewWriter(g.Stdout)
-		return errors.Join(write(ctx, w), w.Flush())
+		return saveToStream(ctx, g.Stdout, write)
 	}
 	saved, err := replaceFile(c.File, func(f *os.File) (*savedState, error) {
 		w := bufio.NewWriter(f)
@@ -77,12 +83,46 @@ func (c *snapshotSaveCmd) Run(ctx context.Context, g *cli.Globals) error {
 		if _, err := f.Seek(0, io.SeekStart); err != nil {
 			return nil, err
 		}
-		return readSaved(f)
+		return readSaved(f, "")
 	})
 	if err != nil {
 		return err
 	}
-	return saved.print(g, c.File, false)
+	if err := saved.print(g, c.File, false); err != nil {
+		return err
+	}
+	return saved.incomplete()
+}
+
+// saveToStream writes a backup to a stream, and checks it on the way.
+func saveToStream(ctx context.Context, to io.Writer, write func(context.Context, io.Writer) error) error {
+	r, w := io.Pipe()
+	written := make(chan error, 1)
+	go func() {
+		out := bufio.NewWriter(io.MultiWriter(to, w))
+		err := errors.Join(write(ctx, out), out.Flush())
+		written <- err
+		w.CloseWithError(err)
+	}()
+	saved, err := readSaved(r, "")
+	r.CloseWithError(err)
+	if err := cmp.Or(<-written, err); err != nil {
+		return err
+	}
+	return saved.incomplete()
+}
+
+// contentDirs returns the content directories of all nodes in a data folder.
+func contentDirs(data string) ([]string, error) {
+	nodes, err := os.ReadDir(controlplane.DataDir(data, ""))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	var dirs []string
+	for _, node := range nodes {
+		dirs = append(dirs, objects.Dir(controlplane.DataDir(data, node.Name())))
+	}
+	return dirs, nil
 }
 
 func (c *snapshotSaveCmd) fromCluster(ctx context.Context, w io.Writer) error {
@@ -162,34 +202,53 @@ func replaceFile[T any](path string, write func(*os.File) (T, error)) (result T,
 
 // savedState is the content of a file.
 type savedState struct {
-	view  *state.View
-	at    time.Time
+	*objects.Backup
 	bytes int64
 }
 
-func openSaved(file string) (*savedState, error) {
+// openSaved reads and checks a backup. It stores the content in the directory into, unless that is empty.
+func openSaved(file, into string) (*savedState, error) {
 	if file == standardStream {
-		return readSaved(os.Stdin)
+		return readSaved(os.Stdin, into)
 	}
 	f, err := os.Open(file)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	saved, err := readSaved(f)
+	saved, err := readSaved(f, into)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	return saved, nil
 }
 
-func readSaved(r io.Reader) (*savedState, error) {
+func readSaved(r io.Reader, into string) (*savedState, error) {
 	in := &countedReader{Reader: r}
-	v, at, err := fsm.Load(in)
+	backup, err := objects.Load(in, into)
 	if err != nil {
 		return nil, err
 	}
-	return &savedState{v, at, in.read}, nil
+	return &savedState{backup, in.read}, nil
+}
+
+// incomplete returns an error if the backup lacks content that its records name.
+func (s *savedState) incomplete() error {
+	missing := s.Missing()
+	if len(missing) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the backup was saved, but is incomplete: %s. Start the nodes that are down, or save from another node's folder; "+
+		"if no node has a copy, upload the content again or delete its records", describeMissing(missing))
+}
+
+// describeMissing names the first few owners of missing content.
+func describeMissing(owners []string) string {
+	const shown = 5
+	if len(owners) > shown {
+		owners = append(owners[:shown:shown], fmt.Sprintf("and %d more", len(owners)-shown))
+	}
+	return "content is missing for " + strings.Join(owners, ", ")
 }
 
 type countedReader struct {
@@ -206,25 +265,38 @@ func (c *countedReader) Read(b []byte) (int, error) {
 func (s *savedState) print(g *cli.Globals, file string, details bool) error {
 	records := map[string]int{}
 	total := 0
-	for r := range s.view.Records() {
+	for r := range s.View.Records() {
 		records[state.TypeName(r.GetKey().GetType())]++
 		total++
 	}
 	saved := ""
-	if !s.at.IsZero() {
-		saved = cli.Timestamp(s.at)
+	if !s.Saved.IsZero() {
+		saved = cli.Timestamp(s.Saved)
 	}
 	if g.Output == "json" {
-		cli.JSON(g.Stdout, map[string]any{"version": s.view.Index(), "saved": saved, "bytes": s.bytes, "records": records})
+		cli.JSON(g.Stdout, map[string]any{
+			"version":         s.View.Index(),
+			"saved":           saved,
+			"bytes":           s.bytes,
+			"records":         records,
+			"content_files":   s.Files(),
+			"missing_content": s.Missing(),
+		})
 		return nil
 	}
-	cli.Fprintf(g.Stdout, "%s: version %d of %s, %d records, %d bytes\n", file, s.view.Index(), saved, total, s.bytes)
+	cli.Fprintf(g.Stdout, "%s: version %d of %s, %d records, %d bytes\n", file, s.View.Index(), saved, total, s.bytes)
 	if details {
 		rows := [][]string{{"RECORD", "NUMBER"}}
 		for _, kind := range slices.Sorted(maps.Keys(records)) {
 			rows = append(rows, []string{kind, fmt.Sprint(records[kind])})
 		}
 		cli.Table(g.Stdout, rows)
+		if s.Files() > 0 {
+			cli.Fprintf(g.Stdout, "content of objects and functions: %s\n", cli.Counted(s.Files(), "file"))
+		}
+		if missing := s.Missing(); len(missing) > 0 {
+			cli.Fprintln(g.Stdout, describeMissing(missing))
+		}
 	}
 	return nil
 }
@@ -238,7 +310,7 @@ func (snapshotInspectCmd) Help() string {
 }
 
 func (c *snapshotInspectCmd) Run(_ context.Context, g *cli.Globals) error {
-	saved, err := openSaved(c.File)
+	saved, err := openSaved(c.File, "")
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -32,6 +33,9 @@ supervisor has set; postern fault clear ends all.
 STATE is ready; starting; unreachable; nacked, if the place could not use some resources, which are listed with the reasons; or
 degraded, if it serves but can't do all that it should, such as write its cache.
 
+PROBLEM appears if a node's disk takes no writes, its state has diverged from the leader's, or it lacks the content of objects or
+functions. postern doctor says what to do.
+
 Without a leader, it shows what the node that answers knows: the nodes with their addresses, which of them can be reached, and its
 own version. The exit code is 1 then.
 
@@ -50,6 +54,10 @@ type nodeJSON struct {
 	Applied   uint64 `json:"applied"`
 	Reachable bool   `json:"reachable"`
 	Problem   string `json:"problem,omitempty"`
+	// MissingContent counts the content files of which the node has no intact copy.
+	MissingContent uint32 `json:"missing_content,omitempty"`
+	// Divergence describes how the node's state differs from the leader's.
+	Divergence string `json:"divergence,omitempty"`
 }
 
 type placeJSON struct {
@@ -86,7 +94,16 @@ type dnsStatusJSON struct {
 func nodesJSON(nodes []*adminv1.Node) []nodeJSON {
 	out := []nodeJSON{}
 	for _, n := range nodes {
-		out = append(out, nodeJSON{n.GetId(), n.GetAddress(), n.GetRole(), n.GetApplied(), n.GetReachable(), n.GetProblem()})
+		out = append(out, nodeJSON{
+			ID:             n.GetId(),
+			Address:        n.GetAddress(),
+			Role:           n.GetRole(),
+			Applied:        n.GetApplied(),
+			Reachable:      n.GetReachable(),
+			Problem:        n.GetProblem(),
+			MissingContent: n.GetMissingContent(),
+			Divergence:     n.GetDivergence(),
+		})
 	}
 	return out
 }
@@ -230,14 +247,20 @@ func (c *Status) print(g *cli.Globals, s *adminv1.StatusResponse, translated boo
 func printNodes(w io.Writer, nodes []*adminv1.Node) {
 	rows := [][]string{{"NODE", "ADDRESS", "ROLE", "APPLIED", "REACHABLE", "PROBLEM"}}
 	for _, n := range nodes {
-		rows = append(rows, []string{n.GetId(), n.GetAddress(), n.GetRole(), strconv.FormatUint(n.GetApplied(), 10), yesNo(n.GetReachable()), n.GetProblem()})
+		rows = append(rows, []string{n.GetId(), n.GetAddress(), n.GetRole(), strconv.FormatUint(n.GetApplied(), 10), yesNo(n.GetReachable()), problems(n)})
 	}
-	if !slices.ContainsFunc(nodes, func(n *adminv1.Node) bool { return n.GetProblem() != "" }) {
+	if !slices.ContainsFunc(nodes, func(n *adminv1.Node) bool { return problems(n) != "" }) {
 		for i := range rows {
 			rows[i] = rows[i][:len(rows[i])-1]
 		}
 	}
 	cli.Table(w, rows)
+}
+
+// problems returns everything that is wrong with a node, in one line.
+func problems(n *adminv1.Node) string {
+	all := []string{n.GetProblem(), n.GetDivergence(), cli.MissingContent(int(n.GetMissingContent()))}
+	return strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), "; ")
 }
 
 func yesNo(b bool) string {

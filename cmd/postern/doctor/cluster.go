@@ -51,12 +51,7 @@ func (c *Command) cluster(ctx context.Context) (all []finding) {
 		all = append(all, problem("cluster", "it has no leader", "start its nodes: a majority must run and reach each other"))
 	}
 	for _, n := range s.GetNodes() {
-		switch {
-		case n.GetProblem() != "":
-			all = append(all, problem("node "+n.GetId(), n.GetProblem(), "make room on its disk, or replace it"))
-		case !n.GetReachable():
-			all = append(all, problem("node "+n.GetId(), "it can't be reached at "+n.GetAddress(), "start it; if it is gone for good: postern admin peers remove "+n.GetId()))
-		}
+		all = append(all, nodeProblems(n)...)
 	}
 	for _, p := range s.GetPlaces() {
 		switch p.GetState() {
@@ -71,6 +66,28 @@ func (c *Command) cluster(ctx context.Context) (all []finding) {
 	}
 	if len(all) == before {
 		all = append(all, good("cluster", fmt.Sprintf("version %d, leader %s, %s, %s", s.GetIndex(), s.GetLeader(), cli.Counted(len(s.GetNodes()), "node"), cli.Counted(len(s.GetPlaces()), "place"))))
+	}
+	return all
+}
+
+// nodeProblems returns a finding for each problem in the status of a node.
+func nodeProblems(n *adminv1.Node) (all []finding) {
+	name := "node " + n.GetId()
+	switch {
+	case n.GetProblem() != "":
+		all = append(all, problem(name, n.GetProblem(), "make room on its disk, or replace it"))
+	case !n.GetReachable():
+		all = append(all, problem(name, "it can't be reached at "+n.GetAddress(), "start it; if it is gone for good: postern admin peers remove "+n.GetId()))
+	}
+	if n.GetDivergence() != "" {
+		all = append(all, problem(name, n.GetDivergence(),
+			"replace this node: remove it, delete its folder and let it join again. If all followers report this, "+
+				"run postern admin transfer-leader, and replace the node that reports it then"))
+	}
+	if n.GetMissingContent() > 0 {
+		all = append(all, problem(name, cli.MissingContent(int(n.GetMissingContent())),
+			"the node fetches content from the other nodes, so start those that are down. If no node has a copy, "+
+				"upload the same objects and code again, or delete them; the node's log names them"))
 	}
 	return all
 }

@@ -71,7 +71,7 @@ type Config struct {
 	AllowReset bool
 	Servers    Servers
 	// Save writes a backup of a View.
-	Save func(w io.Writer, v *state.View, at time.Time) error
+	Save func(ctx context.Context, w io.Writer, v *state.View, at time.Time) error
 }
 
 type server struct {

@@ -21,7 +21,7 @@ func (a *server) SaveSnapshot(_ *adminv1.SaveSnapshotRequest, stream grpc.Server
 		return err
 	}
 	w := bufio.NewWriterSize(parts{stream}, savePart)
-	if err := a.cfg.Save(w, v, clock.Now()); err != nil {
+	if err := a.cfg.Save(stream.Context(), w, v, clock.Now()); err != nil {
 		return err
 	}
 	return w.Flush()

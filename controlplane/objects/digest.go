@@ -1,0 +1,105 @@
+package objects
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"fmt"
+	"iter"
+	"path/filepath"
+	"slices"
+
+	"github.com/posternhq/postern/controlplane/state"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// Dir returns the directory in which the node with this folder stores content.
+func Dir(node string) string { return filepath.Join(node, "objects") }
+
+// digest is the SHA-256 of content, and so the name of its file.
+type digest [sha256.Size]byte
+
+func (d digest) String() string { return hex.EncodeToString(d[:]) }
+
+// digests is a set of content.
+type digests map[digest]bool
+
+// add adds a SHA-256. It ignores a value of another length, such as the code of a container function.
+func (s digests) add(sums ...[]byte) {
+	for _, sum := range sums {
+		if len(sum) == sha256.Size {
+			s[digest(sum)] = true
+		}
+	}
+}
+
+// addRecord adds the content that a record names.
+func (s digests) addRecord(r *statev1.Record) {
+	for _, c := range r.GetObject().GetContents() {
+		s.add(c.GetSha256())
+	}
+	for _, part := range r.GetUpload().GetParts() {
+		for _, c := range part.GetObject().GetContents() {
+			s.add(c.GetSha256())
+		}
+	}
+	s.add(r.GetFunction().GetCode())
+	if sum, err := base64.StdEncoding.DecodeString(r.GetLayerVersion().GetContent().GetCodeSha256()); err == nil {
+		s.add(sum)
+	}
+}
+
+// sorted returns the digests in ascending order.
+func (s digests) sorted() []digest {
+	all := make([]digest, 0, len(s))
+	for d := range s {
+		all = append(all, d)
+	}
+	slices.SortFunc(all, func(a, b digest) int { return slices.Compare(a[:], b[:]) })
+	return all
+}
+
+// ownerTypes are the types of the records that name content. Repair, backups, changes of the
+// membership and the sweep all go by this list and addRecord.
+var ownerTypes = []statev1.Type{
+	statev1.Type_TYPE_OBJECT,
+	statev1.Type_TYPE_UPLOAD,
+	statev1.Type_TYPE_FUNCTION,
+	statev1.Type_TYPE_FUNCTION_VERSION,
+	statev1.Type_TYPE_LAYER_VERSION,
+}
+
+func ownerRecords(v *state.View) iter.Seq[*statev1.Record] {
+	return func(yield func(*statev1.Record) bool) {
+		for _, t := range ownerTypes {
+			for r := range v.All(t) {
+				if !yield(r) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// referenced returns all content that the records of a View name.
+func referenced(v *state.View) digests {
+	all := digests{}
+	for r := range ownerRecords(v) {
+		all.addRecord(r)
+	}
+	return all
+}
+
+// owners describes, for an operator, each record that names content for which match is true.
+func owners(v *state.View, match func(digest) bool) []string {
+	names := []string{}
+	for r := range ownerRecords(v) {
+		own := digests{}
+		own.addRecord(r)
+		if slices.ContainsFunc(own.sorted(), match) {
+			k := r.GetKey()
+			names = append(names, fmt.Sprintf("%s %s of account %s", state.TypeName(k.GetType()), k.GetId(), k.GetAccount()))
+		}
+	}
+	return names
+}

@@ -1,0 +1,222 @@
+package objects
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/state"
+	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
+)
+
+const (
+	// rollCallPatience is how long a node may take to list its uploads before it counts as unreachable.
+	rollCallPatience = 2 * time.Second
+	// holdBatch is the number of digests in one request.
+	holdBatch = 1000
+)
+
+// HoldContent implements clusterv1.PeerServer.
+func (o *Objects) HoldContent(ctx context.Context, req *clusterv1.HoldContentRequest) (*clusterv1.HoldContentResponse, error) {
+	if len(req.GetSha256()) == 0 {
+		return &clusterv1.HoldContentResponse{Uploaded: o.uploads.recent()}, nil
+	}
+	wanted := digests{}
+	wanted.add(req.GetSha256()...)
+	if req.GetVerify() {
+		for d := range wanted {
+			o.folder.verified.Delete(d)
+		}
+	}
+	response := &clusterv1.HoldContentResponse{}
+	for d := range o.hold(ctx, wanted) {
+		response.Missing = append(response.Missing, d[:])
+	}
+	return response, ctx.Err()
+}
+
+// PrepareAddition returns nil once all content would survive the loss of any minority of the voters
+// after the node id has become one. The leader calls it, for one change of the membership at a time.
+func (o *Objects) PrepareAddition(ctx context.Context, id string) error {
+	members := o.cfg.Members(ctx)
+	if slices.ContainsFunc(members, func(m Member) bool { return m.ID == id && m.Voter }) {
+		return nil
+	}
+	voters := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.Voter })
+	c, err := o.newCensus(ctx, members, len(voters)+1)
+	if err != nil {
+		return err
+	}
+	if err := c.count(ctx, voters); err != nil {
+		return err
+	}
+	// An addition can't harm content that no reachable node has.
+	if short := c.short(func(d digest) bool { return c.copies[d] > 0 }); short != "" {
+		return apierr.BadRequest("node %s can't be added yet: %s. Start or remove the nodes that do not work", id, short)
+	}
+	return nil
+}
+
+// PrepareRemoval is like PrepareAddition, for the voters that remain without the node id.
+func (o *Objects) PrepareRemoval(ctx context.Context, id string) error {
+	members := o.cfg.Members(ctx)
+	at := slices.IndexFunc(members, func(m Member) bool { return m.ID == id })
+	voters := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.Voter || m.ID == id })
+	if at < 0 || len(voters) == 0 {
+		return nil // The cluster refuses this removal.
+	}
+	c, err := o.newCensus(ctx, members, len(voters))
+	if err != nil {
+		return err
+	}
+	c.verify = true
+	if err := c.count(ctx, voters); err != nil {
+		return err
+	}
+	// Content that is lost already must not block removals forever. It is lost if the leaving node lacks it, too.
+	nowhere := slices.DeleteFunc(slices.Clone(c.content), func(d digest) bool { return c.copies[d] > 0 })
+	lost := digests{}
+	if len(nowhere) > 0 && c.reachable[id] {
+		// If the node fails now, it may still have the content.
+		if missing, err := c.hold(ctx, members[at], nowhere); err == nil {
+			lost = missing
+		}
+	}
+	if short := c.short(func(d digest) bool { return !lost[d] }); short != "" {
+		return apierr.BadRequest("without node %s, %s. Start the nodes that are down, so that the content can be copied, "+
+			"or repeat the command with --force, which may lose it", id, short)
+	}
+	return nil
+}
+
+// census counts the copies of all content, and has nodes fetch the content that they lack.
+type census struct {
+	*Objects
+	content   []digest
+	view      *state.View
+	reachable map[string]bool
+	// need is the number of copies that outlasts the loss of any minority of the new voters.
+	need   int
+	verify bool
+	copies map[digest]int
+}
+
+// newCensus lists the content: that of recent uploads, and then that of the records. In this order,
+// an upload that is committed in between is in one of the lists.
+func (o *Objects) newCensus(ctx context.Context, members []Member, voters int) (*census, error) {
+	c := &census{Objects: o, reachable: map[string]bool{}, need: (voters-1)/2 + 1, copies: map[digest]int{}}
+	rollCall, cancel := context.WithTimeout(ctx, rollCallPatience)
+	defer cancel()
+	all := digests{}
+	var mu sync.Mutex
+	var asked sync.WaitGroup
+	for _, m := range members {
+		asked.Go(func() {
+			response, err := o.ask(rollCall, m, &clusterv1.HoldContentRequest{})
+			mu.Lock()
+			defer mu.Unlock()
+			c.reachable[m.ID] = err == nil || status.Code(err) == codes.Unimplemented
+			all.add(response.GetUploaded()...)
+		})
+	}
+	asked.Wait()
+	v, err := o.cfg.View(ctx)
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(all, referenced(v))
+	c.content = all.sorted()
+	c.view = v
+	return c, nil
+}
+
+func (o *Objects) ask(ctx context.Context, m Member, req *clusterv1.HoldContentRequest) (*clusterv1.HoldContentResponse, error) {
+	if m.Conn == nil {
+		return o.HoldContent(ctx, req)
+	}
+	return clusterv1.NewPeerClient(m.Conn).HoldContent(ctx, req)
+}
+
+// count asks the voters to hold all content. It returns as soon as there are enough copies, so a
+// slow minority does not delay it.
+func (c *census) count(ctx context.Context, voters []Member) error {
+	asking, enough := context.WithCancel(ctx)
+	defer enough()
+	var mu sync.Mutex
+	var asked sync.WaitGroup
+	for _, m := range voters {
+		if !c.reachable[m.ID] {
+			continue
+		}
+		asked.Go(func() {
+			missing, err := c.hold(asking, m, c.content)
+			if err != nil {
+				return // The node's copies do not count.
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			for _, d := range c.content {
+				if !missing[d] {
+					c.copies[d]++
+				}
+			}
+			if !slices.ContainsFunc(c.content, func(d digest) bool { return c.copies[d] < c.need }) {
+				enough()
+			}
+		})
+	}
+	asked.Wait()
+	if err := ctx.Err(); err != nil {
+		return status.FromContextError(err).Err()
+	}
+	return nil
+}
+
+// hold has one node fetch the content that it lacks, and returns the content that it could not get.
+func (c *census) hold(ctx context.Context, m Member, content []digest) (missing digests, err error) {
+	missing = digests{}
+	for batch := range slices.Chunk(content, holdBatch) {
+		req := &clusterv1.HoldContentRequest{Verify: c.verify}
+		for _, d := range batch {
+			req.Sha256 = append(req.Sha256, d[:])
+		}
+		response, err := c.ask(ctx, m, req)
+		switch status.Code(err) {
+		case codes.OK:
+			missing.add(response.GetMissing()...)
+		case codes.Unimplemented: // A node of an older version does not fetch, but accepts content.
+			for _, d := range batch {
+				missing[d] = c.fetch(ctx, d) != nil || c.copyTo(ctx, m, d) != nil
+			}
+		default:
+			return nil, err
+		}
+	}
+	return missing, ctx.Err()
+}
+
+// short describes the content that matters and has too few copies. It is empty if there is none.
+func (c *census) short(matters func(digest) bool) string {
+	isShort := func(d digest) bool { return c.copies[d] < c.need && matters(d) }
+	if !slices.ContainsFunc(c.content, isShort) {
+		return ""
+	}
+	// Content without a record is an upload in progress, or has just been deleted.
+	names := []string{"a recent upload"}
+	if all := owners(c.view, isShort); len(all) > 0 {
+		names = all
+	}
+	const shown = 3
+	if len(names) > shown {
+		names = append(names[:shown], fmt.Sprintf("and %d more", len(names)-shown))
+	}
+	return fmt.Sprintf("too few nodes would have the content of %s (%d needed)", strings.Join(names, ", "), c.need)
+}

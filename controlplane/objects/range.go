@@ -1,0 +1,29 @@
+package objects
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+)
+
+// requestedRange returns bounds for the bytes that http.ServeContent sends in response to a request,
+// so that a download in ranges verifies only the parts that it reads. If the request is anything
+// but one plain range, the bounds are those of the whole object.
+func requestedRange(r *http.Request, size int64) (start, end int64) {
+	spec, found := strings.CutPrefix(r.Header.Get("Range"), "bytes=")
+	if !found || r.Header.Get("If-Range") != "" {
+		return 0, size
+	}
+	from, to, _ := strings.Cut(spec, "-")
+	first, firstErr := strconv.ParseInt(from, 10, 64)
+	last, lastErr := strconv.ParseInt(to, 10, 64)
+	switch {
+	case firstErr == nil && to == "":
+		return first, size
+	case firstErr == nil && lastErr == nil:
+		return first, min(last, size-1) + 1
+	case from == "" && lastErr == nil && last >= 0:
+		return max(size-last, 0), size
+	}
+	return 0, size
+}

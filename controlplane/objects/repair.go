@@ -1,0 +1,184 @@
+package objects
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/sched"
+)
+
+const (
+	// auditEvery is how often a node looks for files that have disappeared or were overwritten.
+	auditEvery = 30 * time.Second
+	// auditRetry is the same while the node lacks content.
+	auditRetry = time.Second
+	// auditRest is how many times as long as an audit took a node waits before the next one, up to auditEvery.
+	auditRest = 10
+	// auditPatience is how long Missing waits for an audit.
+	auditPatience = 150 * time.Millisecond
+	// scrubEvery is how often a node reads all content again, to find what its disk has corrupted.
+	scrubEvery = 24 * time.Hour
+	// followEvery is the least time between two looks at the changed records.
+	followEvery = 20 * time.Millisecond
+	// fetchers is the number of files that a node fetches at once.
+	fetchers = 4
+)
+
+// repair keeps an intact copy of all content that this node's records name, until ctx ends. It
+// follows the changes of the records, and audits all files periodically and when asked.
+func (o *Objects) repair(ctx context.Context) {
+	var (
+		seen     uint64    // The records up to this index have been handled.
+		rested   time.Time // No audit begins on request before this time.
+		scrubbed = time.Now()
+	)
+	due := time.NewTimer(0)
+	defer due.Stop()
+	audit := func() {
+		began := time.Now()
+		if began.Sub(scrubbed) > scrubEvery {
+			scrubbed = began
+			o.folder.verified.Clear()
+		}
+		v := o.cfg.Store.View()
+		o.audit(ctx, v)
+		seen = v.Index()
+		rest := min(auditRest*time.Since(began), auditEvery)
+		rested = time.Now().Add(rest)
+		if o.countMissing() > 0 {
+			due.Reset(max(rest, auditRetry))
+		} else {
+			due.Reset(auditEvery)
+		}
+	}
+	for sched.Sleep(ctx, followEvery) {
+		changed := o.cfg.Store.Watch()
+		v := o.cfg.Store.View()
+		if v.Index() != seen && !o.follow(ctx, v, seen) {
+			due.Reset(0)
+		}
+		seen = v.Index()
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-due.C:
+			audit()
+		case done := <-o.audits:
+			if time.Now().After(rested) {
+				audit()
+			}
+			close(done)
+		}
+	}
+}
+
+// follow fetches the content of the records that have changed since an index. It returns false if an audit is needed.
+func (o *Objects) follow(ctx context.Context, v *state.View, since uint64) bool {
+	changes, ok := v.Changed(since, ownerTypes...)
+	if !ok {
+		return false
+	}
+	fresh := digests{}
+	for _, c := range changes {
+		fresh.addRecord(c.Record)
+	}
+	return len(o.hold(ctx, fresh)) == 0
+}
+
+// audit checks all content of a View, and fetches what is missing or damaged.
+func (o *Objects) audit(ctx context.Context, v *state.View) {
+	absent := digests{}
+	for d := range referenced(v) {
+		if ctx.Err() != nil {
+			return
+		}
+		if o.folder.check(d) != nil {
+			absent[d] = true
+			o.missing.LoadOrStore(d, false)
+		}
+	}
+	o.missing.Range(func(d, _ any) bool {
+		if !absent[d.(digest)] {
+			o.missing.Delete(d)
+		}
+		return true
+	})
+	unreported := digests{}
+	var reason error
+	for d, err := range o.hold(ctx, absent) {
+		if reported, _ := o.missing.Swap(d, true); reported != true {
+			unreported[d] = true
+			reason = err
+		}
+	}
+	if len(unreported) > 0 && ctx.Err() == nil {
+		names := owners(v, func(d digest) bool { return unreported[d] })
+		o.cfg.Logger.Warn("this node lacks content and can't fetch it; retrying", "owners", names, "error", reason)
+	}
+}
+
+// hold fetches the content that this node lacks, and returns the error for each that it could not get.
+func (o *Objects) hold(ctx context.Context, all digests) map[digest]error {
+	var mu sync.Mutex
+	failed := map[digest]error{}
+	var group errgroup.Group
+	group.SetLimit(fetchers)
+	for d := range all {
+		group.Go(func() error {
+			err := ctx.Err()
+			if err == nil {
+				err = o.fetch(ctx, d)
+			}
+			if err == nil {
+				o.missing.Delete(d)
+				return nil
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			failed[d] = err
+			return nil
+		})
+	}
+	_ = group.Wait() // The errors are in failed.
+	return failed
+}
+
+// Missing returns the number of content files that records name and of which this node has no
+// intact copy. It asks for an audit first, but waits only briefly for it.
+func (o *Objects) Missing(ctx context.Context) int {
+	ctx, cancel := context.WithTimeout(ctx, auditPatience)
+	defer cancel()
+	done := make(chan struct{})
+	select {
+	case o.audits <- done:
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
+	case <-ctx.Done():
+	}
+	return o.countMissing()
+}
+
+func (o *Objects) countMissing() (n int) {
+	for range o.missing.Range {
+		n++
+	}
+	return n
+}
+
+// RegisterMetrics registers the metrics of the object store with reg, unless reg is nil.
+func (o *Objects) RegisterMetrics(reg prometheus.Registerer) error {
+	if reg == nil {
+		return nil
+	}
+	return reg.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "postern_objects_missing_files",
+		Help: "Content files of objects, functions and layers of which this node has no intact copy.",
+	}, func() float64 { return float64(o.countMissing()) }))
+}

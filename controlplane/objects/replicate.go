@@ -1,0 +1,143 @@
+package objects
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	"github.com/posternhq/postern/internal/sched"
+)
+
+const (
+	// majorityPatience is how long an upload retries after it has failed to reach a majority. That
+	// covers a node that is just restarting.
+	majorityPatience = 3 * time.Second
+	retryEvery       = 200 * time.Millisecond
+	// stragglerPatience is how long an upload waits for the other nodes once a majority has the
+	// content. A node that takes longer fetches the content when it applies the record.
+	stragglerPatience = 100 * time.Millisecond
+)
+
+// replicate copies content from this node to the others, and returns nil once a majority of the
+// voters has it on disk.
+func (o *Objects) replicate(ctx context.Context, d digest) error {
+	holders := map[string]bool{}
+	var giveUp time.Time
+	for {
+		o.uploads.add(d)
+		// The membership is read again after each round, because it may change during a long transfer.
+		members := o.cfg.Members(ctx)
+		if onMajority(members, holders) {
+			return nil
+		}
+		err := o.spread(ctx, d, members, holders)
+		if err == nil {
+			continue
+		}
+		if giveUp.IsZero() {
+			giveUp = time.Now().Add(majorityPatience)
+		}
+		if time.Now().After(giveUp) || !sched.Sleep(ctx, retryEvery) {
+			return err
+		}
+	}
+}
+
+// onMajority reports whether this node and the holders are a majority of the voters.
+func onMajority(members []Member, holders map[string]bool) bool {
+	voters, copies := 0, 0
+	for _, m := range members {
+		if !m.Voter {
+			continue
+		}
+		voters++
+		if m.Conn == nil || holders[m.ID] {
+			copies++
+		}
+	}
+	return copies > voters/2
+}
+
+// spread sends content to the members that are not holders yet, and adds those that have stored
+// it. It returns an error unless the holders are then a majority.
+func (o *Objects) spread(ctx context.Context, d digest, members []Member, holders map[string]bool) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type result struct {
+		id  string
+		err error
+	}
+	results := make(chan result, len(members))
+	sent := 0
+	for _, m := range members {
+		if m.Conn != nil && !holders[m.ID] {
+			sent++
+			go func() { results <- result{m.ID, o.copyTo(ctx, m, d)} }()
+		}
+	}
+	var stragglers *time.Timer
+	var reasons []string
+	for range sent {
+		r := <-results
+		if r.err != nil {
+			reasons = append(reasons, fmt.Sprintf("node %s: %s", r.id, status.Convert(r.err).Message()))
+			continue
+		}
+		holders[r.id] = true
+		if stragglers == nil && onMajority(members, holders) {
+			stragglers = time.AfterFunc(stragglerPatience, cancel)
+		}
+	}
+	switch {
+	case stragglers != nil:
+		stragglers.Stop()
+		return nil
+	case sent == 0:
+		return errors.New("this node is not a member of a cluster yet")
+	}
+	return errors.New(strings.Join(reasons, "; "))
+}
+
+// uploadWindow is how long content counts as an upload whose record may still be committed. It is
+// far more than a write waits for a leader.
+const uploadWindow = 2 * time.Minute
+
+// uploads remembers the content that this node has recently stored for an upload.
+type uploads struct {
+	mu     sync.Mutex
+	stored map[digest]time.Time
+	pruned time.Time
+}
+
+func (u *uploads) add(d digest) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.stored == nil {
+		u.stored = map[digest]time.Time{}
+	}
+	u.stored[d] = time.Now()
+	if time.Since(u.pruned) > uploadWindow {
+		u.prune()
+	}
+}
+
+func (u *uploads) prune() {
+	u.pruned = time.Now()
+	maps.DeleteFunc(u.stored, func(_ digest, at time.Time) bool { return time.Since(at) > uploadWindow })
+}
+
+func (u *uploads) recent() (sums [][]byte) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.prune()
+	for d := range u.stored {
+		sums = append(sums, d[:])
+	}
+	return sums
+}
