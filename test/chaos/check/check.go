@@ -89,7 +89,7 @@ func New(cfg Config) *Checkers {
 	f := &faults{brief: cfg.Brief, active: map[string]history.Line{}, imposed: map[string]int64{}, bounds: map[string]time.Duration{}, began: map[int]int64{}}
 	of := func(guarantee int) first { return first{faults: f, guarantee: guarantee} }
 	return &Checkers{faults: f, warnings: warnings{samples: map[string]int{}, over: map[string]int{}}, all: []checker{
-		&durable{first: of(1), written: map[string]*maxima{}, versions: map[string]uint64{}},
+		&durable{first: of(1), written: map[string]*maxima{}, versions: map[string]uint64{}, uploads: map[string]history.Line{}},
 		&linearizable{first: of(2), registers: map[string]map[string]*value{}},
 		&forward{first: of(3), edges: map[string]*maxima{}},
 		&atomicity{first: of(4), answers: map[answer]history.Line{}, deployed: map[string][]history.Line{}, entered: map[answer]history.Line{}},

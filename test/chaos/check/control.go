@@ -11,8 +11,9 @@ import (
 type durable struct {
 	first
 	written  map[string]*maxima
-	versions map[string]uint64 // of the acknowledged writes, by key and value
-	read     int64             // when the last read began that was answered
+	versions map[string]uint64       // of the acknowledged writes, by key and value
+	read     int64                   // when the last read began that was answered
+	uploads  map[string]history.Line // the acknowledged uploads, by key
 }
 
 // verdict proves nothing unless a read followed the last fault: what disks have lost shows when
@@ -25,11 +26,37 @@ func (d *durable) verdict() Verdict {
 	return v
 }
 
+// download compares a download with the upload that was acknowledged before it began.
+func (d *durable) download(l history.Line) {
+	upload, known := d.uploads[l.Key]
+	if !known || upload.Return > l.Call {
+		return
+	}
+	switch {
+	case l.Outcome == history.OK && l.Value != upload.Value:
+		d.violated(fmt.Sprintf("the object %s has other content than was uploaded", l.Key), upload, l)
+	case l.Outcome == history.OK:
+		if upload.Return < d.faults.began[d.guarantee] {
+			d.checked++
+		}
+	case l.Outcome == history.Refused:
+		d.violated(fmt.Sprintf("the acknowledged object %s is gone", l.Key), upload, l)
+	case l.Value == history.Lost && l.Client == history.Settle && len(d.faults.active) == 0:
+		// During a fault, the nodes that have the content may only be out of reach.
+		d.violated(fmt.Sprintf("the content of the acknowledged object %s is gone", l.Key), upload, l)
+	}
+}
+
 func (d *durable) add(l history.Line) {
+	if l.Kind == history.Download {
+		d.download(l)
+	}
 	if l.Outcome != history.OK {
 		return
 	}
 	switch l.Kind {
+	case history.Upload:
+		d.uploads[l.Key] = l
 	case history.Write:
 		m := d.written[l.Key]
 		if m == nil {

@@ -34,6 +34,9 @@ const (
 	Resolve Kind = "resolve" // the name Key; Value is the address, "" if there is none
 	Wait    Kind = "wait"    // until all places have Version; with the Target Edges, until all edges have it
 	Forge   Kind = "forge"   // a call that says it comes from elsewhere
+
+	Upload   Kind = "upload"   // the new object Key; Value is the hash of its content
+	Download Kind = "download" // the object Key; Value is the hash of its content, or Lost
 )
 
 // The kinds of events.
@@ -55,6 +58,9 @@ const (
 	Allowed = "allowed"
 	Denied  = "denied"
 )
+
+// Lost is the Value of a Download for which the node found no intact copy of the content.
+const Lost = "lost"
 
 // The measures of a machine.
 const (

@@ -144,7 +144,7 @@ func (l *Load) nodes() []Member {
 	return out
 }
 
-// List records what became of each write and create, as the first node says that answers. It is
+// List records what became of each write, upload and create, as the first node says that answers. It is
 // called when the clients have ended.
 func (l *Load) List(ctx context.Context) error {
 	err := errors.New("no node runs")
@@ -161,6 +161,9 @@ func (l *Load) listAt(ctx context.Context, node Member) error {
 		if err := l.readRegister(ctx, &client{name: history.Settle, at: node}, key); err != nil {
 			return err
 		}
+	}
+	if err := l.downloadAll(ctx, node); err != nil {
+		return err
 	}
 	found := map[string][]string{}
 	began := l.cfg.Record.Now()

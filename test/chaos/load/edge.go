@@ -34,6 +34,9 @@ func (l *Load) prepare(ctx context.Context) error {
 	if len(nodes) == 0 {
 		return errors.New("no node runs")
 	}
+	if _, _, err := l.s3(ctx, nodes[0], http.MethodPut, "", nil); err != nil {
+		return fmt.Errorf("create a bucket: %w", err)
+	}
 	type api struct{ ID, RootResourceID string }
 	create := func(name, kind string) (made api, err error) {
 		in := map[string]any{"name": name, "endpointConfiguration": map[string]any{"types": []string{kind}}}

@@ -70,8 +70,9 @@ type Load struct {
 	aliases   []alias
 	next      int
 
-	mu     sync.Mutex
-	tokens map[string]bool // creates that were begun
+	mu       sync.Mutex
+	tokens   map[string]bool // creates that were begun
+	uploaded []string        // keys of the objects that were acknowledged
 }
 
 // New makes the resources that the clients use. All nodes must work.
@@ -151,6 +152,8 @@ func (l *Load) clients(m Member) []*client {
 		add("writer", l.write)
 		add("reader", l.read)
 		add("creator", l.create)
+		add("uploader", l.upload)
+		add("downloader", l.download)
 		add("deployer", l.deploy)
 		add("governor", l.govern)
 		add("associator", l.associate)
