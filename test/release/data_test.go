@@ -23,12 +23,13 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/test/clusters"
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// stored describes the content of testdata/data.tar.gz: the data folder of a cluster of
-// the release, with one node, edge and DNS server, all stopped.
+// stored describes the content of testdata/data/COMMIT/data.tar.gz: the data folder of a cluster of
+// a release, with one node, edge and DNS server, all stopped.
 type stored struct {
 	Commit string
 	Made   time.Time
@@ -37,6 +38,9 @@ type stored struct {
 	KeyID, Secret string
 	// Answers are what the node answered before it was stopped.
 	Answers []answer
+	// Objects has the content of the objects by their paths. If there are any, the folder also
+	// has the function with a layer, and the stack, that storeContent creates.
+	Objects map[string]string `json:",omitempty"`
 }
 
 // answer is the response to a call, both as JSON.
@@ -49,23 +53,36 @@ type answer struct {
 // patience bounds what a loaded machine may need.
 const patience = 2 * time.Minute
 
-// TestData starts the current binary on the data folder of the release, and checks that
+// TestData starts the current binary on the data folder of each release, and checks that
 // nothing is lost: the cached snapshots of edge and DNS server, the raft snapshot, the
 // log after it, and the encrypted secrets.
 func TestData(t *testing.T) {
 	if testing.Short() {
 		t.Skip("real processes are not for -short")
 	}
-	dir := t.TempDir()
-	data := filepath.Join(dir, "data")
-	unpack(t, "testdata/data.tar.gz", data)
-	was := readStored(t, "testdata/data.json", data)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	binary, err := clusters.Build(ctx, dir)
+	releases, err := filepath.Glob("testdata/data/*")
+	if err != nil || len(releases) == 0 {
+		t.Fatalf("no release has its data here: %v", err)
+	}
+	binary, err := clusters.Build(t.Context(), t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
+	for _, release := range releases {
+		t.Run(filepath.Base(release), func(t *testing.T) { checkData(t, binary, release) })
+		if _, err := os.Stat(filepath.Join(release, backupName)); err == nil {
+			t.Run(filepath.Base(release)+" backup", func(t *testing.T) { checkBackup(t, binary, release) })
+		}
+	}
+}
+
+func checkData(t *testing.T, binary, release string) {
+	dir := t.TempDir()
+	data := filepath.Join(dir, "data")
+	unpack(t, filepath.Join(release, "data.tar.gz"), data)
+	was := readStored(t, filepath.Join(release, "data.json"), data)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
 	c := oneOfEach(t, clusters.Config{Binary: binary, Dir: dir})
 
 	// Without a node, an edge and a DNS server have only their caches.
@@ -89,19 +106,7 @@ func TestData(t *testing.T) {
 	if err := clusters.StartAll(ctx, c.Nodes[0]); err != nil {
 		t.Fatal(err)
 	}
-	conn, err := c.Nodes[0].Conn()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	for _, a := range was.Answers {
-		now, err := callAll(ctx, conn, a.Method, string(a.Request))
-		if err != nil {
-			t.Errorf("%s %s: %v", a.Method, a.Request, err)
-			continue
-		}
-		Check(t, accepted, missing(now, decode(t, a.Response), a.Method))
-	}
+	checkNode(ctx, t, c.Nodes[0], was)
 	version, err := was.Tenant.Touch(ctx, c.Nodes[0], "again")
 	if err != nil {
 		t.Fatalf("write: %v", err)
@@ -124,6 +129,31 @@ func TestData(t *testing.T) {
 	signed.Env = append(os.Environ(), "AWS_ACCESS_KEY_ID="+was.KeyID, "AWS_SECRET_ACCESS_KEY="+was.Secret)
 	if out, err := signed.CombinedOutput(); err != nil && !strings.Contains(string(out), "not authorized") {
 		t.Errorf("a call signed with an access key of the release: %v\n%s", err, out)
+	}
+}
+
+// checkNode checks that a node has everything that the release had.
+func checkNode(ctx context.Context, t *testing.T, node *processes.Process, was *stored) {
+	t.Helper()
+	conn, err := node.Conn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	for _, a := range was.Answers {
+		now, err := callAll(ctx, conn, a.Method, string(a.Request))
+		if err != nil {
+			t.Errorf("%s %s: %v", a.Method, a.Request, err)
+			continue
+		}
+		// The recorded response may be only the first page.
+		want := decode(t, a.Response).(map[string]any)
+		delete(want, "isTruncated")
+		delete(want, "marker")
+		Check(t, accepted, missing(now, want, a.Method))
+	}
+	if len(was.Objects) > 0 {
+		checkContent(ctx, t, node, was.Objects)
 	}
 }
 
@@ -169,20 +199,6 @@ func readStored(t *testing.T, file, dir string) *stored {
 	was.Tenant.Roots = x509.NewCertPool()
 	was.Tenant.Roots.AppendCertsFromPEM(ca)
 	return was
-}
-
-// readCommit returns the commit of the release.
-func readCommit(t *testing.T, file string) string {
-	t.Helper()
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var was stored
-	if err := json.Unmarshal(text, &was); err != nil {
-		t.Fatal(err)
-	}
-	return was.Commit
 }
 
 // unpack extracts an archive into a new folder.

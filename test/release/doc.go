@@ -4,7 +4,8 @@
 // The folder testdata describes the release: every command with its flags, the
 // protocols, and the exported names of the Go packages that the documentation
 // offers. `make release` writes it for a commit, with the code of that commit. The
-// tests read the folder only, so they need no history.
+// tests read the folder only, so they need no history. testdata/data keeps a data folder
+// and a backup of every release, since all of them must keep opening.
 //
 // The comparison reports what would break a user: something that is gone, or that no
 // longer accepts or means the same. Additions are fine. A change that is made on

@@ -54,10 +54,9 @@ func TestRecord(t *testing.T) {
 	config := filepath.Join(tree, "controlplane/cluster/config.go")
 	replace(t, config, `(c\.SnapshotInterval, )30\*time\.Second`, "${1}time.Second")
 	replace(t, config, `(c\.SnapshotThreshold, )8192`, "${1}40")
-	replace(t, config, `(c\.TrailingLogs, )8192`, "${1}10")
 	binary := filepath.Join(t.TempDir(), "postern")
 	run(t, tree, "go", "build", "-o", binary, "./cmd/postern")
-	recordData(t, id, binary, testdata)
+	recordData(t, id, binary, filepath.Join(testdata, "data", id[:8]))
 
 	for _, file := range []string{"test/release/doc.go", "test/release/commands.go", "cmd/postern/release_test.go"} {
 		text, err := os.ReadFile(filepath.Join(root, file))
@@ -107,6 +106,7 @@ func recordData(t *testing.T, id, binary, testdata string) {
 			t.Fatalf("%s: %v", line, err)
 		}
 	}
+	keep.Objects = storeContent(ctx, t, c.Nodes[0])
 	// Enough writes for a raft snapshot, and some that only the log has.
 	snapshots := func() int {
 		found, err := filepath.Glob(filepath.Join(c.Nodes[0].Dir, "snapshots/*/state.bin"))
@@ -130,6 +130,10 @@ func recordData(t *testing.T, id, binary, testdata string) {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	keep.Answers = answers(ctx, t, c.Nodes[0], api.API)
+	if err := os.MkdirAll(testdata, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	run(t, testdata, binary, "admin", "snapshot", "save", backupName, "--api", "http://"+c.Nodes[0].API)
 	for _, p := range []*processes.Process{c.Edges[0], c.DNS, c.Nodes[0]} {
 		if exit, err := p.Stop(ctx); err != nil || exit != 0 {
 			t.Fatalf("stop %s: %d, %v", p.ID, exit, err)
@@ -167,7 +171,8 @@ func answers(ctx context.Context, t *testing.T, node *processes.Process, api str
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	reads := regexp.MustCompile(`^postern\.(apigateway|ec2|iam|route53)\.v1\.\w+\.(Get|List|Describe)`)
+	reads := regexp.MustCompile(`^postern\.(apigateway|ec2|iam|route53)\.v1\.\w+\.(Get|List|Describe)` +
+		`|\.(ListFunctions|ListLayers|ListBuckets|DescribeStacks|ListStackResources|GetTemplate|DescribeParameters)$`)
 	protoregistry.GlobalFiles.RangeFiles(func(f protoreflect.FileDescriptor) bool {
 		for s := range each(f.Services()) {
 			for m := range each(s.Methods()) {
@@ -175,7 +180,7 @@ func answers(ctx context.Context, t *testing.T, node *processes.Process, api str
 					continue
 				}
 				request := `{}`
-				for name, value := range map[protoreflect.Name]string{"rest_api_id": api, "user_name": "alice", "role_name": "caller", "group_name": "team"} {
+				for name, value := range map[protoreflect.Name]string{"rest_api_id": api, "user_name": "alice", "role_name": "caller", "group_name": "team", "stack_name": "shop"} {
 					if m.Input().Fields().ByName(name) != nil {
 						request = fmt.Sprintf(`{%q:%q}`, name, value)
 					}

@@ -14,6 +14,7 @@ import (
 
 	_ "github.com/posternhq/postern/proto/postern/admin/v1"
 	_ "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	_ "github.com/posternhq/postern/proto/postern/cloudcontrol/v1"
 	_ "github.com/posternhq/postern/proto/postern/cluster/v1"
 	_ "github.com/posternhq/postern/proto/postern/dns/v1"
 	_ "github.com/posternhq/postern/proto/postern/ec2/v1"

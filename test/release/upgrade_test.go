@@ -18,17 +18,23 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// sessions is the commit of a later version, whose nodes forward writes in another way and keep
-// another raft log.
-const sessions = "804235002a392f286e93dc6139a7e9941899d316"
+// The commits of earlier releases.
+const (
+	first = "70e6f168b875658895e7644fda02ba658cd42528"
+	// The nodes of sessions forward writes in another way and keep another raft log.
+	sessions = "804235002a392f286e93dc6139a7e9941899d316"
+	// objects has stacks, functions and objects. Its checksums cover only the data of an entry.
+	objects = "b6cf573f811e878b9751a430c52de8eabef3c564"
+)
 
 // TestUpgrade upgrades a cluster of an earlier version process by process while it is in use. After
 // each step, every node takes writes, and every edge and DNS server follows. No acknowledged write
 // is lost. It needs the history of this repository for the old binary.
 func TestUpgrade(t *testing.T) {
 	// The first release breaks calls when its processes stop.
-	t.Run("first", func(t *testing.T) { upgrade(t, readCommit(t, "testdata/data.json"), false) })
+	t.Run("first", func(t *testing.T) { upgrade(t, first, false) })
 	t.Run("sessions", func(t *testing.T) { upgrade(t, sessions, true) })
+	t.Run("objects", func(t *testing.T) { upgrade(t, objects, true) })
 }
 
 // upgrade upgrades a cluster. With smoothly, no call may break, and it goes back to the old version
