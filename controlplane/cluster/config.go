@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
+	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/fault"
 )
 
@@ -59,6 +60,8 @@ type Config struct {
 	// Bootstrap lists the initial voters, the same list on every node. It is
 	// used on the first start only. A node without it waits to be added.
 	Bootstrap []Server
+	// Keyring opens sealed records. Without it, readers get them as they are stored.
+	Keyring state.Keyring
 	// KeepLeadership disables the leadership transfer at shutdown, for nodes that
 	// all stop at the same time.
 	KeepLeadership bool

@@ -57,7 +57,7 @@ func openLog(dir string, disk *fault.Set) (LogStore, error) {
 		if err := convertEarlier(dir, disk); err != nil {
 			return nil, err
 		}
-		return openBolt(filepath.Join(dir, logName), disk)
+		return openRewritable(filepath.Join(dir, logName), disk)
 	})
 }
 

@@ -73,7 +73,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	n := &Node{
 		cfg:        cfg,
-		store:      state.New(),
+		store:      state.NewWithKeyring(cfg.Keyring),
 		gate:       newGate(cfg.Stream, cfg.ID, cfg.Address),
 		identity:   id,
 		disk:       &disk{dir: cfg.Dir, room: cfg.Room},
@@ -181,6 +181,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	others := []func(context.Context){
 		func(ctx context.Context) { n.watchDisk(ctx, r, log) },
 		func(ctx context.Context) { n.takeSnapshots(ctx, r, bounded) },
+		func(ctx context.Context) { n.purgeHistory(ctx, r, inner, kept) },
 		n.compareStates,
 	}
 	atEnd := func() { n.snapshotAtEnd(r, bounded) }

@@ -68,8 +68,8 @@ func joinErrors(errs ...error) (joined error) {
 
 // damaged adds what an operator can do.
 func (n *Node) damaged(err error) error {
-	if errors.Is(err, fs.ErrPermission) {
-		return err // the files need another owner, not a replacement
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, state.ErrUnopened) {
+		return err // The files need another owner or another key, not a replacement.
 	}
 	if !errors.Is(err, ErrDamaged) {
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)

@@ -1,0 +1,112 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"github.com/posternhq/postern/controlplane/state"
+)
+
+// When the leader has sealed all records, their earlier forms are still in the log, in the raft snapshots
+// and in the free pages of raft.db. Each node removes them from its own disk. It takes raft snapshots
+// until the ordinary retention has deleted the older snapshots and entries, so the invariant of boundedLog
+// holds throughout. Then it rewrites raft.db.
+
+const (
+	// purgeEvery is how often a node checks whether a purge is due.
+	purgeEvery = 200 * time.Millisecond
+	// purgePause separates the raft snapshots of a purge, whose names contain the time in milliseconds.
+	purgePause = 10 * time.Millisecond
+	// purgedKey is the key in the stable store of the index before which the history has been purged.
+	purgedKey = "PurgedBefore"
+)
+
+// rewriter is a LogStore whose file may contain entries that were deleted.
+type rewriter interface {
+	// rewrite replaces the file with one that contains only the current entries and values.
+	rewrite() error
+}
+
+// purgeHistory purges the history before each write of the Sealing record that names a key, until ctx
+// ends. A purge that is interrupted is repeated at the next start.
+func (n *Node) purgeHistory(ctx context.Context, r *raft.Raft, log LogStore, kept *snapshots) {
+	var purged uint64
+	for pause := purgeEvery; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+		sealing := n.store.View().Get(state.SealingKey())
+		before := sealing.GetModifyIndex()
+		if sealing.GetSealing().GetKeyId() == "" || before == purged {
+			continue
+		}
+		err := n.purge(r, log, kept, before)
+		switch {
+		case err == nil:
+			purged = before
+			pause = purgeEvery
+		case errors.Is(err, raft.ErrNothingNewToSnapshot), errors.Is(err, raft.ErrRaftShutdown):
+			// After a start, raft takes no snapshot before it has applied an entry.
+		default:
+			n.cfg.Logger.Warn("unencrypted history is still on disk; retrying", "error", err)
+			pause = min(2*pause, time.Minute)
+		}
+	}
+}
+
+// purge removes the entries and raft snapshots before an index from the disk, unless that has been done.
+func (n *Node) purge(r *raft.Raft, log LogStore, kept *snapshots, before uint64) error {
+	purged, err := log.GetUint64([]byte(purgedKey))
+	if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
+		return fmt.Errorf("read the index of the last purge: %w", err)
+	}
+	if purged >= before {
+		return nil
+	}
+	for taken := 0; ; taken++ {
+		found, err := hasHistory(log, kept, before)
+		if err != nil {
+			return err
+		}
+		if !found {
+			break
+		}
+		if taken > snapshotsKept {
+			return fmt.Errorf("entries or raft snapshots before index %d were not deleted", before)
+		}
+		time.Sleep(purgePause)
+		if err := r.Snapshot().Error(); err != nil {
+			return fmt.Errorf("take a raft snapshot: %w", err)
+		}
+	}
+	if file, ok := log.(rewriter); ok {
+		if err := file.rewrite(); err != nil {
+			return fmt.Errorf("rewrite %s: %w", logName, err)
+		}
+	}
+	if err := log.SetUint64([]byte(purgedKey), before); err != nil {
+		return fmt.Errorf("record the purge: %w", err)
+	}
+	n.cfg.Logger.Info("history purged", "index", before)
+	return nil
+}
+
+// hasHistory reports whether the log or a raft snapshot has state from before an index.
+func hasHistory(log LogStore, kept *snapshots, before uint64) (bool, error) {
+	first, err := log.FirstIndex()
+	if err != nil {
+		return false, fmt.Errorf("find the first index of the log: %w", err)
+	}
+	all, err := kept.List()
+	if err != nil {
+		return false, fmt.Errorf("list the raft snapshots: %w", err)
+	}
+	return first != 0 && first < before || len(all) > 0 && all[len(all)-1].Index < before, nil
+}
