@@ -256,12 +256,13 @@ func (p peerServer) Join(ctx context.Context, req *clusterv1.JoinRequest) (*clus
 func (p peerServer) Progress(ctx context.Context, _ *clusterv1.ProgressRequest) (*clusterv1.ProgressResponse, error) {
 	missing := p.Missing(ctx)
 	return &clusterv1.ProgressResponse{
-		Applied:        p.node.StaleView().Index(),
-		Problem:        problem(p.node),
-		SealingKeys:    p.sealingKeys,
-		Certificates:   p.certificates(),
-		MissingContent: uint32(missing),
-		Divergence:     p.node.Divergence(),
+		Applied:            p.node.StaleView().Index(),
+		Problem:            problem(p.node),
+		SealingKeys:        p.sealingKeys,
+		Certificates:       p.certificates(),
+		MissingContent:     uint32(missing),
+		Divergence:         p.node.Divergence(),
+		OpensSealedRecords: true,
 	}, nil
 }
 

@@ -20,16 +20,17 @@ import (
 type proposer struct {
 	*cluster.Node
 	cutOff func() bool
+	sealer *sealer
 }
 
-func (s *Server) proposer() proposer { return proposer{s.node, s.contact.lost.Load} }
+func (s *Server) proposer() proposer { return proposer{s.node, s.contact.lost.Load, s.sealer} }
 
 // cutOffPatience is how long a read may look for a leader on a node that has lost
 // the contact. The caller may have other nodes to ask.
 const cutOffPatience = 500 * time.Millisecond
 
 func (p proposer) Propose(ctx context.Context, txn *statev1.Txn) (state.Result, error) {
-	result, err := p.Node.Propose(ctx, txn)
+	result, err := p.sealer.propose(ctx, txn)
 	return result, asStatus(err)
 }
 

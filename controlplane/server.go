@@ -70,6 +70,7 @@ type Server struct {
 	peers       *rpc.Peers
 	node        *cluster.Node
 	sealingKeys []string // ids of the keys in the node's sealing.key
+	sealer      *sealer
 	guard       *guard.Guard
 	invoker     *testinvoke.Invoker
 	writes      service.Config // of the services, and for what the node writes by itself
@@ -98,6 +99,10 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	keyring, err := cfg.CA.Keyring()
+	if err != nil {
+		return nil, err
+	}
 	s := &Server{cfg: cfg, closing: newClosing()}
 	s.contact = &contact{Server: health.NewServer(), test: s.testContact}
 
@@ -118,16 +123,14 @@ func New(cfg Config) (*Server, error) {
 		ElectionTimeout:  cfg.ElectionTimeout,
 		KeepLeadership:   cfg.KeepLeadership,
 		Disk:             cfg.Faults,
+		Keyring:          keyring,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("cluster node %s: %w", cfg.ID, err)
 	}
 
 	// Whoever calls, and whatever the services do, goes by the state of the cluster node.
-	keyring, err := cfg.CA.Keyring()
-	if err != nil {
-		return nil, err
-	}
+	s.sealer = &sealer{node: s.node, keys: keyring, opens: s.opensSealedRecords}
 	s.sealingKeys = keyring.KeyIDs()
 	s.guard = guard.New(guard.Config{
 		View:       s.proposer().ReadView,
@@ -223,7 +226,7 @@ func (s *Server) services() {
 		Peer:       s.peers.Conn,
 		AllowReset: s.cfg.Auth == AuthNone,
 		Servers:    s.servers,
-		Save:       s.objects.Save,
+		Save:       s.saveBackup,
 	}))
 	clusterv1.RegisterPeerServer(s.rpc, peerServer{
 		PeerServer:   s.node.PeerServer(),
@@ -248,7 +251,7 @@ func (s *Server) Run(ctx context.Context) error {
 	defer stopInner()
 	for _, run := range []func(context.Context) error{
 		s.splitter.Run, s.node.Run, s.publisher.Run, s.followLeadership, s.keepContact,
-		s.upkeep, s.forgetChanges, s.expireServers, s.objects.Run, s.runStacks,
+		s.upkeep, s.forgetChanges, s.expireServers, s.objects.Run, s.runStacks, s.sealRecords,
 	} {
 		g.Go(func() error { return run(inner) })
 	}

@@ -1,0 +1,272 @@
+package controlplane
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/posternhq/postern/controlplane/cluster"
+	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/pki"
+	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// A template can put a secret into any property of any resource, and services copy properties into
+// other records, such as deployments. So a cluster does not track secrets: from its first stack on, it
+// seals all records (see state.Seal). That takes four steps, each of which can be repeated:
+//
+//  1. The leader commits the Sealing record, once no member is known to run a version without sealing.
+//  2. From then on, the leader seals every record that it proposes.
+//  3. The leader seals the older records, and writes the id of its key into the Sealing record.
+//  4. Each node purges the history before that write from its disk (see cluster/purge.go).
+//
+// Steps 3 and 4 run again when the sealing key is rotated.
+
+const (
+	// sealEvery is how often a leader checks whether records have to be sealed.
+	sealEvery = 200 * time.Millisecond
+	// sealRetry is the pause after an attempt to seal the records has failed.
+	sealRetry = time.Second
+	// versionPatience is how long a member may take to report its version.
+	versionPatience = 2 * time.Second
+	// resealBytes is the size from which a transaction takes no more records to seal.
+	resealBytes = 256 << 10
+)
+
+// errOlderMember is wrapped in the error for a member that can't open sealed records.
+var errOlderMember = errors.New("runs an older version")
+
+// sealer proposes the transactions of a node, and seals their records if the cluster does so.
+type sealer struct {
+	node *cluster.Node
+	keys *pki.Keyring
+	// opens reports whether the node at an address can open sealed records.
+	opens func(ctx context.Context, address string) (bool, error)
+	// proposing is held for reading from the decision whether to seal a transaction until its commit.
+	proposing sync.RWMutex
+}
+
+// propose commits a transaction like cluster.Node.Propose.
+func (s *sealer) propose(ctx context.Context, txn *statev1.Txn) (state.Result, error) {
+	if v := s.node.StaleView(); putsStack(txn) && !sealsRecords(v) && !hasStacks(v) {
+		// A member that is down must not delay the sealing of the first stack. During an upgrade, the
+		// stack is written in clear text, and sealed when the upgrade is complete.
+		if err := s.begin(ctx, false); err != nil && !errors.Is(err, errOlderMember) {
+			return state.Result{}, err
+		}
+	}
+	s.proposing.RLock()
+	defer s.proposing.RUnlock()
+	if sealsRecords(s.node.StaleView()) {
+		sealed, err := state.Seal(s.keys, txn)
+		if err != nil {
+			return state.Result{}, err
+		}
+		txn = sealed
+	}
+	return s.node.Propose(ctx, txn)
+}
+
+func sealsRecords(v *state.View) bool { return v.Get(state.SealingKey()) != nil }
+
+func hasStacks(v *state.View) bool {
+	for range v.Refs(statev1.Type_TYPE_STACK, "", "", "") {
+		return true
+	}
+	return false
+}
+
+func putsStack(txn *statev1.Txn) bool {
+	return slices.ContainsFunc(txn.GetPuts(), func(r *statev1.Record) bool { return r.GetStack() != nil })
+}
+
+// begin commits the Sealing record, unless it exists. Members of older versions stop at that record, so
+// a majority of the voters, or with everyMember all members, must first report that they know it.
+func (s *sealer) begin(ctx context.Context, everyMember bool) error {
+	members, err := s.node.Peers(ctx)
+	if err != nil {
+		return err
+	}
+	problems := make([]error, len(members))
+	var asking sync.WaitGroup
+	for i, member := range members {
+		asking.Go(func() { problems[i] = s.checkVersion(ctx, member) })
+	}
+	asking.Wait()
+	lead := 0 // Voters that know the record count for it, and the others against it.
+	for i, member := range members {
+		switch {
+		case member.Voter && problems[i] == nil:
+			lead++
+		case member.Voter:
+			lead--
+		}
+	}
+	if err := errors.Join(problems...); err != nil && (everyMember || lead <= 0 || errors.Is(err, errOlderMember)) {
+		return err
+	}
+	_, err = s.node.Propose(ctx, service.Added(state.SealingKey(), &statev1.Sealing{}))
+	return err
+}
+
+// checkVersion returns an error unless a member reports that it can open sealed records.
+func (s *sealer) checkVersion(ctx context.Context, member cluster.Peer) error {
+	if member.ID == s.node.ID() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, versionPatience)
+	defer cancel()
+	opens, err := s.opens(ctx, member.Address)
+	if err != nil {
+		// The error's own code is dropped: it is not the outcome of the write that waits for the answer.
+		return fmt.Errorf("node %s does not report its version: %s", member.ID, err.Error())
+	}
+	if !opens {
+		return fmt.Errorf("node %s %w", member.ID, errOlderMember)
+	}
+	return nil
+}
+
+// complete seals all records with the current key, and then writes the Sealing record, which makes the
+// nodes purge their history. It writes nothing if both have been done.
+func (s *sealer) complete(ctx context.Context) error {
+	if !sealsRecords(s.node.StaleView()) {
+		if err := s.begin(ctx, true); err != nil {
+			return err
+		}
+	}
+	// Wait for the transactions that were left in clear text because the Sealing record was missing.
+	s.proposing.Lock()
+	s.proposing.Unlock() //nolint:staticcheck // The empty critical section is the wait.
+	for resealed := false; ; resealed = true {
+		v, err := s.node.ReadView(ctx)
+		if err != nil {
+			return err
+		}
+		sealing := v.Get(state.SealingKey())
+		if sealing == nil { // The cluster was reset meanwhile.
+			return nil
+		}
+		found, err := s.reseal(ctx, v)
+		if err != nil {
+			return err
+		}
+		if found {
+			continue
+		}
+		if resealed || sealing.GetSealing().GetKeyId() != s.keys.KeyID() {
+			_, err = s.node.Propose(ctx, service.Replaced(sealing, &statev1.Sealing{KeyId: s.keys.KeyID()}))
+		}
+		return err
+	}
+}
+
+// reseal seals the records of a View that are not sealed with the current key, and reports whether it
+// found any. A transaction is refused if one of its records has changed; the next call finds the others.
+func (s *sealer) reseal(ctx context.Context, v *state.View) (found bool, err error) {
+	txn := &statev1.Txn{Reseals: true}
+	size := 0
+	for r := range v.NotSealedWith(s.keys.KeyID()) {
+		if size += proto.Size(r); size > resealBytes && found {
+			if _, err := s.propose(ctx, txn); err != nil {
+				return true, err
+			}
+			txn = &statev1.Txn{Reseals: true}
+			size = proto.Size(r)
+		}
+		found = true
+		txn.Guards = append(txn.Guards, service.Guard(r))
+		txn.Puts = append(txn.Puts, r)
+	}
+	if found {
+		_, err = s.propose(ctx, txn)
+	}
+	return found, err
+}
+
+// forBackup returns a View with the records of v that is safe to save. A backup does not wait for the
+// cluster to seal the records that an older version has written: it contains a sealed copy of them.
+func (s *sealer) forBackup(v *state.View) (*state.View, error) {
+	if !hasStacks(v) || v.Get(state.SealingKey()).GetSealing().GetKeyId() != "" {
+		return v, nil
+	}
+	copied := state.NewWithKeyring(s.keys)
+	err := copied.Restore(v.Index()-1, func(yield func([]byte, error) bool) {
+		for encoded := range v.Encoded() {
+			if !yield(encoded, nil) {
+				return
+			}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	sealed, err := state.Seal(s.keys, &statev1.Txn{Reseals: true, Puts: slices.Collect(v.NotSealedWith(s.keys.KeyID()))})
+	if err != nil {
+		return nil, err
+	}
+	copied.Apply(v.Index(), []*statev1.Txn{service.Added(state.SealingKey(), &statev1.Sealing{}), sealed})
+	return copied.View(), nil
+}
+
+// saveBackup writes a backup of a View.
+func (s *Server) saveBackup(ctx context.Context, w io.Writer, v *state.View, at time.Time) error {
+	v, err := s.sealer.forBackup(v)
+	if err != nil {
+		return fmt.Errorf("seal the records of the backup: %w", err)
+	}
+	return s.objects.Save(ctx, w, v, at)
+}
+
+// opensSealedRecords asks the node at an address whether its version can open sealed records.
+func (s *Server) opensSealedRecords(ctx context.Context, address string) (bool, error) {
+	conn, err := s.peers.Conn(address)
+	if err != nil {
+		return false, err
+	}
+	progress, err := clusterv1.NewPeerClient(conn).Progress(ctx, &clusterv1.ProgressRequest{})
+	return progress.GetOpensSealedRecords(), err
+}
+
+// sealRecords seals the records that are in clear text or sealed with an older key, while this node leads.
+func (s *Server) sealRecords(ctx context.Context) error {
+	logger := s.cfg.Logger.With("component", "sealing", "node", s.cfg.ID)
+	checked := false // Another leader may have used another key, so each leader checks all records once.
+	warned := time.Time{}
+	for {
+		changed := s.node.LeadershipChanged()
+		pause := sealEvery
+		v := s.node.StaleView()
+		sealing := v.Get(state.SealingKey()).GetSealing()
+		switch {
+		case !s.node.IsLeader():
+			checked = false
+		case sealing == nil && !hasStacks(v):
+		case !checked || sealing.GetKeyId() != s.sealer.keys.KeyID():
+			err := s.sealer.complete(ctx)
+			if checked = err == nil; checked {
+				break
+			}
+			pause = sealRetry
+			if ctx.Err() == nil && time.Since(warned) > time.Minute {
+				logger.Warn("stored records are not encrypted yet; all nodes must be up and run this version", "error", err)
+				warned = time.Now()
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+			checked = false
+		case <-time.After(pause):
+		}
+	}
+}
