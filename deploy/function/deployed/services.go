@@ -57,6 +57,13 @@ func startServices(cfg Config) (*services, error) {
 			r.Out.URL.Host = clusterHost
 			r.Out.URL.RawQuery = r.In.URL.RawQuery
 		},
+		ModifyResponse: func(response *http.Response) error {
+			// Older SDKs retry status 501 for longer than most functions may run, which hides the message.
+			if response.StatusCode == http.StatusNotImplemented {
+				response.StatusCode = http.StatusBadRequest
+			}
+			return nil
+		},
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
 			http.Error(w, fmt.Sprintf("Postern serves %s for this function, and can't be reached: %v", r.Host, err), http.StatusBadGateway)
 		},
