@@ -119,6 +119,20 @@ func TestUploadNeedsMajority(t *testing.T) {
 	})
 }
 
+// The transfer takes longer than a node may be silent.
+func TestUploadOverSlowLinks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the transfer takes some seconds")
+	}
+	l := newContentLab(t)
+	l.wires.rate.Store(100 << 10)
+	content := strings.Repeat("x", 700<<10)
+	l.expect(l.head, "PUT", "/assets/a", content, 200)
+	if !hasContent(l.followers[0], content) && !hasContent(l.followers[1], content) {
+		t.Error("the upload was acknowledged with one copy")
+	}
+}
+
 func TestReturningNodeFetchesContent(t *testing.T) {
 	l := newContentLab(t)
 	away := l.followers[0]

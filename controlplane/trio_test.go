@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,6 +28,7 @@ type wires struct {
 	mute map[string]bool       // nodes whose own connections are cut, and no others
 	name map[string]string     // address to id
 	made map[string][]net.Conn // by id of the node that dialled
+	rate atomic.Int64          // bytes per second in each direction of a connection; 0 is unlimited
 }
 
 func (w *wires) set(cut bool, nodes ...*Server) {
@@ -79,17 +81,21 @@ func (n wiresOf) Dial(ctx context.Context, network, address string, opts ...netx
 	n.wires.mu.Lock()
 	defer n.wires.mu.Unlock()
 	n.wires.made[n.id] = append(n.wires.made[n.id], conn)
-	return wire{conn, open}, nil
+	return wire{conn, open, &n.wires.rate}, nil
 }
 
 type wire struct {
 	net.Conn
 	open func() bool
+	rate *atomic.Int64
 }
 
 func (w wire) Read(b []byte) (int, error) {
 	for {
 		n, err := w.Conn.Read(b)
+		if rate := w.rate.Load(); rate > 0 {
+			time.Sleep(time.Duration(n) * time.Second / time.Duration(rate))
+		}
 		if err != nil || w.open() {
 			return n, err
 		}
@@ -99,6 +105,9 @@ func (w wire) Read(b []byte) (int, error) {
 func (w wire) Write(b []byte) (int, error) {
 	if !w.open() {
 		return len(b), nil
+	}
+	if rate := w.rate.Load(); rate > 0 {
+		time.Sleep(time.Duration(len(b)) * time.Second / time.Duration(rate))
 	}
 	return w.Conn.Write(b)
 }

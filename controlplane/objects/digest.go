@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
-	"fmt"
 	"iter"
 	"path/filepath"
 	"slices"
@@ -98,7 +97,11 @@ func owners(v *state.View, match func(digest) bool) []string {
 		own.addRecord(r)
 		if slices.ContainsFunc(own.sorted(), match) {
 			k := r.GetKey()
-			names = append(names, fmt.Sprintf("%s %s of account %s", state.TypeName(k.GetType()), k.GetId(), k.GetAccount()))
+			name := state.TypeName(k.GetType()) + " " + k.GetId()
+			if k.GetAccount() != "" {
+				name += " of account " + k.GetAccount()
+			}
+			names = append(names, name)
 		}
 	}
 	return names

@@ -39,6 +39,10 @@ func (o *Objects) HoldContent(ctx context.Context, req *clusterv1.HoldContentReq
 	response := &clusterv1.HoldContentResponse{}
 	for d := range o.hold(ctx, wanted) {
 		response.Missing = append(response.Missing, d[:])
+		delete(wanted, d)
+	}
+	for d := range wanted {
+		o.uploads.add(d)
 	}
 	return response, ctx.Err()
 }

@@ -9,9 +9,11 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/internal/sched"
+	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 )
 
 const (
@@ -78,7 +80,7 @@ func (o *Objects) spread(ctx context.Context, d digest, members []Member, holder
 	for _, m := range members {
 		if m.Conn != nil && !holders[m.ID] {
 			sent++
-			go func() { results <- result{m.ID, o.copyTo(ctx, m, d)} }()
+			go func() { results <- result{m.ID, o.deliver(ctx, m, d)} }()
 		}
 	}
 	var stragglers *time.Timer
@@ -104,11 +106,24 @@ func (o *Objects) spread(ctx context.Context, d digest, members []Member, holder
 	return errors.New(strings.Join(reasons, "; "))
 }
 
+// deliver returns nil once another node has the content on its disk.
+//
+// The node is asked to fetch the content, because only a receiver can tell a slow link from a dead
+// one: a sender hears nothing until the end, and its pings queue behind the data. The content is
+// sent only to a node that could not fetch it, or whose version does not fetch on request.
+func (o *Objects) deliver(ctx context.Context, to Member, d digest) error {
+	response, err := o.ask(ctx, to, &clusterv1.HoldContentRequest{Sha256: [][]byte{d[:]}})
+	if status.Code(err) == codes.Unimplemented || len(response.GetMissing()) > 0 {
+		return o.copyTo(ctx, to, d)
+	}
+	return err
+}
+
 // uploadWindow is how long content counts as an upload whose record may still be committed. It is
 // far more than a write waits for a leader.
 const uploadWindow = 2 * time.Minute
 
-// uploads remembers the content that this node has recently stored for an upload.
+// uploads remembers the content that this node has recently stored for an upload, or at another node's request.
 type uploads struct {
 	mu     sync.Mutex
 	stored map[digest]time.Time
