@@ -149,7 +149,7 @@ func (s stacks) delete(name, want string) {
 
 var (
 	// bookkeeping are the records that tell what has happened, and not what there is.
-	bookkeeping = regexp.MustCompile(`^TYPE_(STACK.*|CHANGE_SET|TOKEN|AUDIT_EVENT|DNS_CHANGE|PARAMETER_VERSION|SIGNING_DAY|SETTINGS|IAM_ACCOUNT|ACCOUNT|API_KEY_VALUE|DEPLOYMENT)$`)
+	bookkeeping = regexp.MustCompile(`^TYPE_(STACK.*|CHANGE_SET|TOKEN|AUDIT_EVENT|DNS_CHANGE|PARAMETER_VERSION|SIGNING_DAY|SEALING|SETTINGS|IAM_ACCOUNT|ACCOUNT|API_KEY_VALUE|DEPLOYMENT)$`)
 	// incidental are the fields that tell when something was made, how often it has changed, or what was drawn for it.
 	incidental = regexp.MustCompile(`(?i)\.(\w*(index|date|time|timestamp|modified|modifiedMs|revisionId|versionId)|\w*[a-z](?-i:At)|serial|version|sealed\w*|nameServers|delegationSet|callerReference|roleId|macAddress|defaultVersion|box|functionUrl|dnsSuffix|lastVersion|versions\.number|privateIpAddress\w*|privateDnsName|dnsEntr\w+|model\.id|cacheNamespace|list\.state)\b`)
 	drawn      = regexp.MustCompile(`\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|-[0-9a-f]{17}\b|\b2001:db8:[0-9a-f:]+|\b(AROA|ANPA|AIPA|AIDA|AGPA)\w+`)
