@@ -475,8 +475,10 @@ func TestStackThatIsTooLargeToKeep(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	template := "Resources:" + aVPC + "\nMappings: {A: {B: {C: " + strings.Repeat("x", 1000) + "}}}\nOutputs:"
 	for i := range 100 {
-		template += fmt.Sprintf("\n  O%d: {Value: !Sub ['%s', {a: !FindInMap [A, B, C]}]}", i, strings.Repeat("${a}", 100+100*(i%2)+30))
+		template += fmt.Sprintf("\n  O%d: {Value: !Sub ['%s', {a: !FindInMap [A, B, C]}]}", i, strings.Repeat("${a}", 160))
 	}
+	// The outputs stay below the limit on expansion. Together with the template, they exceed that on a write.
+	template += "\n# " + strings.Repeat("x", 900_000)
 	s.execute(&cloudformationv1.CreateChangeSetRequest{ChangeSetType: new("CREATE"), Template: &template})
 	if s.ends("shop", "CREATE_FAILED"); !strings.Contains(s.reasons("shop"), "too large") {
 		t.Error(s.reasons("shop"))
