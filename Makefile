@@ -45,12 +45,14 @@ dev: build ## a cluster on loopback for AWS clients
 # The packages under test/ that `make test` runs. The others are suites that take minutes or drive
 # other programs. Under -short, the remaining packages skip their own tests of that kind.
 QUICK_UNDER_TEST := accepted|arch|chaos/.+|linearize|sim|smoke
-QUICK = $(shell $(GO) list ./... | grep -v '/test/'; $(GO) list ./test/... | grep -E '/test/($(QUICK_UNDER_TEST))$$')
+QUICK = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -v '/test/'; \
+	 $(GO) list ./test/... | grep -E '/test/($(QUICK_UNDER_TEST))$$')
 
 # `make lint` runs go vet, which would add a third to the time here.
 .PHONY: test
 test: ## the unit tests and one cluster of real processes; needs only Go
-	$(GO) test -short -vet=off -timeout 15m $(TESTFLAGS) $(QUICK)
+	@echo "go test -short: the first time this takes some minutes"
+	@$(GO) test -short -vet=off -timeout 15m $(TESTFLAGS) $(QUICK)
 
 # The longest suites start first, so that they do not run alone at the end.
 .PHONY: test-all

@@ -47,7 +47,7 @@ func startRoleLab(t *testing.T) roleLab {
 	l.must(l.iam.PutUserPolicy(t.Context(), &iamv1.PutUserPolicyRequest{
 		UserName:       new("deployer"),
 		PolicyName:     new("deploy"),
-		PolicyDocument: allowing(`"cloudformation:*", "cloudcontrolapi:*", "iam:PassRole"`),
+		PolicyDocument: allowing(`"cloudformation:*", "iam:PassRole"`),
 	}))
 	key, err := l.iam.CreateAccessKey(t.Context(), &iamv1.CreateAccessKeyRequest{UserName: new("deployer")})
 	l.must(nil, err)

@@ -188,7 +188,7 @@ func TestWorkIsBounded(t *testing.T) {
 	if len(got.Errors) != 1 || !strings.Contains(got.Errors[0].Message, "stands for more than 1048576 values") {
 		t.Errorf("references: %v", got.Errors)
 	}
-	if _, err := Parse([]byte(paths("{get: {parameters: *all}}")), account, region); err == nil || !strings.Contains(err.Error(), "more than 4194304 values") {
+	if _, err := Parse([]byte(paths("{get: {parameters: *all}}")), account, region); err == nil || !strings.Contains(err.Error(), "aliases repeat more than") {
 		t.Errorf("aliases: %v", err)
 	}
 	// To find a member, all others are passed.
