@@ -44,7 +44,7 @@ dev: build ## a cluster on loopback for AWS clients
 
 # The packages under test/ that `make test` runs. The others are suites that take minutes or drive
 # other programs. Under -short, the remaining packages skip their own tests of that kind.
-QUICK_UNDER_TEST := accepted|arch|chaos/.+|linearize|sim|smoke
+QUICK_UNDER_TEST := accepted|arch|linearize|smoke
 QUICK = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -v '/test/'; \
 	 $(GO) list ./test/... | grep -E '/test/($(QUICK_UNDER_TEST))$$')
 
@@ -65,7 +65,7 @@ test-one-address: ## `make test` where 127.0.0.1 is the only address on loopback
 
 .PHONY: race
 race: ## the tests under the race detector, but for those that start processes or make one call after the other
-	CGO_ENABLED=1 $(GO) test -race -short -timeout 25m $$($(GO) list ./... | grep -vE '/(test/(apis|arch|bench|chaos|clients|conformance|console|dashboard|deploy|packages|procs|readme|release|resolvers|seed|smoke|stacks|terraform)|cmd/postern|dataplane/policy(/.+)?|controlplane/service/(apigateway|cloudformation|ec2|iam|lambda|resolver|route53)(/.+)?)$$')
+	CGO_ENABLED=1 $(GO) test -race -short -timeout 25m $$($(GO) list ./... | grep -vE '^github.com/posternhq/postern/(test/(apis|arch|bench|clients|conformance|console|dashboard|deploy|packages|procs|readme|release|resolvers|seed|smoke|stacks|terraform)|chaos|cmd/postern|dataplane/policy(/.+)?|controlplane/service/(apigateway|ec2|iam|resolver|route53)(/.+)?|controlplane/emulator/(cloudformation|lambda)(/.+)?)$$')
 
 .PHONY: screenshots
 screenshots: ## the pictures in README, taken while a test uses the console; needs Chromium
@@ -88,7 +88,7 @@ mutants: ## known faults of the product, each of which the checkers of guarantee
 
 .PHONY: chaos
 chaos: build ## all experiments on real processes, some minutes; CHAOS="-sim 1" simulates them, CHAOS="-only disk" is a look
-	$(GO) test -count=1 -v -timeout 60m -run TestLibrary ./test/chaos -library $(CURDIR)/bin/postern $(CHAOS)
+	$(GO) test -count=1 -v -timeout 60m -run TestLibrary ./chaos -library $(CURDIR)/bin/postern $(CHAOS)
 
 .PHONY: procs
 procs: ## real processes, killed

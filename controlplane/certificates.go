@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/grpc/status"
 
-	"github.com/posternhq/postern/controlplane/guard"
+	"github.com/posternhq/postern/controlplane/api/auth"
 	"github.com/posternhq/postern/controlplane/publish"
 	"github.com/posternhq/postern/internal/pki"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -49,7 +49,7 @@ func (m membership) Certificates(ctx context.Context) ([]*adminv1.HeldCertificat
 // authorizePlaces lets edges and DNS servers subscribe, unless their certificate was revoked. Then
 // they are told that they were removed, so that they stop serving what they have.
 func (s *Server) authorizePlaces(ctx context.Context, domain syncv1.Domain, carrier string) error {
-	if err := guard.CheckPlaces(ctx, domain, carrier); err != nil {
+	if err := auth.CheckPlaces(ctx, domain, carrier); err != nil {
 		return err
 	}
 	if err := s.guard.CheckRevoked(ctx); err != nil {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/controlplane/identity"
+	"github.com/posternhq/postern/controlplane/model/identity"
 )
 
 // serveCode serves the links to code that GetFunction returns. Like a presigned URL, a link needs no credentials: the

@@ -15,9 +15,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/posternhq/postern/controlplane/api/forward"
 	"github.com/posternhq/postern/controlplane/cluster"
 	"github.com/posternhq/postern/controlplane/console"
-	"github.com/posternhq/postern/controlplane/forward"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/pki"

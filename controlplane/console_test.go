@@ -12,9 +12,9 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
+	"github.com/posternhq/postern/controlplane/api/auth"
 	"github.com/posternhq/postern/controlplane/envelope"
-	"github.com/posternhq/postern/controlplane/guard"
-	"github.com/posternhq/postern/internal/sigv4"
+	"github.com/posternhq/postern/internal/aws/sigv4"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 )
@@ -141,7 +141,7 @@ func TestConsoleSessions(t *testing.T) {
 	if refused != nil {
 		t.Fatal(refused)
 	}
-	link, err := adminv1.NewAdminClient(c.nodes[0].Conn()).CreateConsoleLink(guard.With(ctx, caller), &adminv1.CreateConsoleLinkRequest{})
+	link, err := adminv1.NewAdminClient(c.nodes[0].Conn()).CreateConsoleLink(auth.With(ctx, caller), &adminv1.CreateConsoleLinkRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/status"
 
-	"github.com/posternhq/postern/controlplane/rpc"
+	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/internal/delivery"
 	"github.com/posternhq/postern/internal/pki"
 	"github.com/posternhq/postern/internal/syncclient"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
-	"github.com/posternhq/postern/controlplane/objects"
+	"github.com/posternhq/postern/controlplane/emulator/objects"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	"github.com/posternhq/postern/test/poll"
 )

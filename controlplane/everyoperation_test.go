@@ -25,11 +25,11 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
 
+	"github.com/posternhq/postern/controlplane/api/auth"
 	"github.com/posternhq/postern/controlplane/envelope"
-	"github.com/posternhq/postern/controlplane/guard"
-	"github.com/posternhq/postern/controlplane/identity"
+	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/service"
-	"github.com/posternhq/postern/internal/sigv4"
+	"github.com/posternhq/postern/internal/aws/sigv4"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
@@ -160,8 +160,8 @@ func (e *estate) request(method protoreflect.MethodDescriptor) proto.Message {
 // call makes a signed gRPC call that claims the owner's account, and returns the first response.
 func (e *estate) call(as aws.Credentials, method protoreflect.MethodDescriptor, req proto.Message) (string, error) {
 	name := fmt.Sprintf("/%s/%s", method.Parent().FullName(), method.Name())
-	r := guard.SignedRequest(name, nil)
-	prepared(0, v4.NewSigner().SignHTTP(e.Context(), as, r, sigv4.Unsigned, guard.SigningName, "us-west-2", time.Now()))
+	r := auth.SignedRequest(name, nil)
+	prepared(0, v4.NewSigner().SignHTTP(e.Context(), as, r, sigv4.Unsigned, auth.SigningName, "us-west-2", time.Now()))
 	md := metadata.Pairs(envelope.Account, firstAccount)
 	for key, values := range r.Header {
 		md.Set(key, values...)
@@ -268,7 +268,7 @@ func (e *estate) walkServices() {
 
 // walkS3 sends the request of every operation that AWS's S3 has. Postern serves them outside the descriptors.
 func (e *estate) walkS3() {
-	_, model, _ := strings.Cut(string(prepared(os.ReadFile("../internal/awsmodel/services.txt"))), "\nservice s3 ")
+	_, model, _ := strings.Cut(string(prepared(os.ReadFile("../internal/aws/awsmodel/services.txt"))), "\nservice s3 ")
 	model, _, _ = strings.Cut(model, "\nservice ")
 	operations := strings.Split(model, "\n")[1:]
 	if len(operations) < 100 {

@@ -15,14 +15,14 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/reflection"
 
+	"github.com/posternhq/postern/controlplane/api/auth"
+	"github.com/posternhq/postern/controlplane/api/awshttp"
+	"github.com/posternhq/postern/controlplane/api/forward"
+	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/console"
 	"github.com/posternhq/postern/controlplane/envelope"
-	"github.com/posternhq/postern/controlplane/forward"
-	"github.com/posternhq/postern/controlplane/gateway"
-	"github.com/posternhq/postern/controlplane/guard"
-	"github.com/posternhq/postern/controlplane/identity"
-	"github.com/posternhq/postern/controlplane/rpc"
+	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/debughttp"
@@ -103,7 +103,7 @@ func (s *Server) listenHTTP() error {
 		CA:         s.cfg.CA.PEM,
 		Logger:     s.cfg.Logger.With("node", s.cfg.ID),
 	}
-	cfg := gateway.Config{
+	cfg := awshttp.Config{
 		Conn:   s.rpc.Conn(),
 		Logger: s.cfg.Logger.With("node", s.cfg.ID),
 		GRPC:   s.guard.TapHTTP(s.httpGRPC),
@@ -129,7 +129,7 @@ func (s *Server) listenHTTP() error {
 		pages.Guard = s.guard
 	}
 	cfg.Console, cfg.S3, cfg.Functions = console.New(pages), s.objects.Serve, s.urls
-	handler, err := gateway.New(cfg)
+	handler, err := awshttp.New(cfg)
 	if err != nil {
 		return err
 	}
@@ -174,17 +174,17 @@ func (s *Server) serveAPI() error {
 }
 
 // signatures is the guard as the gateway sees it.
-type signatures struct{ guard *guard.Guard }
+type signatures struct{ guard *auth.Guard }
 
-func (s signatures) AuthenticateHTTP(ctx context.Context, r *http.Request, body func(accessKeyID string) ([]byte, *apierr.Error), protocol awsv1.Protocol_Kind) (gateway.Signed, *apierr.Error) {
-	signed := guard.Request{Request: r, Body: body, Protocol: protocol, Stored: body == nil}
+func (s signatures) AuthenticateHTTP(ctx context.Context, r *http.Request, body func(accessKeyID string) ([]byte, *apierr.Error), protocol awsv1.Protocol_Kind) (awshttp.Signed, *apierr.Error) {
+	signed := auth.Request{Request: r, Body: body, Protocol: protocol, Stored: body == nil}
 	signed.AsksFor(r.Header.Get(envelope.Consistency), r.Header.Get(envelope.MinIndex))
 	c, scope, refused := s.guard.Authenticate(ctx, signed)
 	if refused != nil {
-		return gateway.Signed{}, refused
+		return awshttp.Signed{}, refused
 	}
-	return gateway.Signed{
-		Context: guard.With(ctx, c), Account: c.Account, AccessKeyID: scope.KeyID, Region: scope.Region, SigningService: scope.Service,
+	return awshttp.Signed{
+		Context: auth.With(ctx, c), Account: c.Account, AccessKeyID: scope.KeyID, Region: scope.Region, SigningService: scope.Service,
 	}, nil
 }
 

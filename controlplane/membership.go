@@ -15,11 +15,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/cluster"
-	"github.com/posternhq/postern/controlplane/objects"
+	"github.com/posternhq/postern/controlplane/emulator/objects"
 	"github.com/posternhq/postern/controlplane/publish"
-	"github.com/posternhq/postern/controlplane/rpc"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/apigateway"
 	"github.com/posternhq/postern/internal/channel"

@@ -7,10 +7,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/controlplane/api/auth"
+	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/controlplane/dnsfeed"
-	"github.com/posternhq/postern/controlplane/guard"
 	"github.com/posternhq/postern/controlplane/publish"
-	"github.com/posternhq/postern/controlplane/rpc"
 	"github.com/posternhq/postern/controlplane/service/apigateway"
 	"github.com/posternhq/postern/controlplane/snapshot"
 	"github.com/posternhq/postern/controlplane/state"
@@ -77,7 +77,7 @@ func (s *Server) leaderView(ctx context.Context) (*state.View, error) {
 // signCertificate signs a serving certificate of an edge. It may contain only serving
 // names, of any region, and custom domain names.
 func (s *Server) signCertificate(ctx context.Context, csr []byte) ([][]byte, error) {
-	if role, _, ok := guard.RoleOf(ctx); !ok || role != pki.RoleEdge {
+	if role, _, ok := auth.RoleOf(ctx); !ok || role != pki.RoleEdge {
 		return nil, status.Error(codes.PermissionDenied, "only edges can have certificates for the names of APIs")
 	}
 	v := s.node.StaleView()

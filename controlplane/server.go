@@ -19,26 +19,26 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/health"
 
+	"github.com/posternhq/postern/controlplane/api/auth"
+	"github.com/posternhq/postern/controlplane/api/constraint"
+	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/controlplane/cluster"
-	"github.com/posternhq/postern/controlplane/constraint"
-	"github.com/posternhq/postern/controlplane/functionurl"
-	"github.com/posternhq/postern/controlplane/guard"
-	"github.com/posternhq/postern/controlplane/objects"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation"
+	"github.com/posternhq/postern/controlplane/emulator/ecr"
+	"github.com/posternhq/postern/controlplane/emulator/functionurl"
+	"github.com/posternhq/postern/controlplane/emulator/lambda"
+	"github.com/posternhq/postern/controlplane/emulator/logs"
+	"github.com/posternhq/postern/controlplane/emulator/objects"
+	"github.com/posternhq/postern/controlplane/emulator/s3"
+	"github.com/posternhq/postern/controlplane/emulator/ssm"
 	"github.com/posternhq/postern/controlplane/publish"
-	"github.com/posternhq/postern/controlplane/rpc"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/admin"
 	"github.com/posternhq/postern/controlplane/service/apigateway"
-	"github.com/posternhq/postern/controlplane/service/cloudformation"
 	"github.com/posternhq/postern/controlplane/service/ec2"
-	"github.com/posternhq/postern/controlplane/service/ecr"
 	"github.com/posternhq/postern/controlplane/service/iam"
-	"github.com/posternhq/postern/controlplane/service/lambda"
-	"github.com/posternhq/postern/controlplane/service/logs"
 	"github.com/posternhq/postern/controlplane/service/resolver"
 	"github.com/posternhq/postern/controlplane/service/route53"
-	"github.com/posternhq/postern/controlplane/service/s3"
-	"github.com/posternhq/postern/controlplane/service/ssm"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/controlplane/testinvoke"
 	"github.com/posternhq/postern/controlplane/vpcserver"
@@ -71,7 +71,7 @@ type Server struct {
 	node        *cluster.Node
 	sealingKeys []string // ids of the keys in the node's sealing.key
 	sealer      *sealer
-	guard       *guard.Guard
+	guard       *auth.Guard
 	invoker     *testinvoke.Invoker
 	writes      service.Config // of the services, and for what the node writes by itself
 	rpc         *rpc.Server
@@ -132,7 +132,7 @@ func New(cfg Config) (*Server, error) {
 	// Whoever calls, and whatever the services do, goes by the state of the cluster node.
 	s.sealer = &sealer{node: s.node, keys: keyring, opens: s.opensSealedRecords}
 	s.sealingKeys = keyring.KeyIDs()
-	s.guard = guard.New(guard.Config{
+	s.guard = auth.New(auth.Config{
 		View:       s.proposer().ReadView,
 		Latest:     s.node.StaleView,
 		Keyring:    keyring,

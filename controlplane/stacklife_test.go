@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/posternhq/postern/controlplane/service/cloudformation"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation"
 	"github.com/posternhq/postern/test/poll"
 
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/posternhq/postern/controlplane/envelope"
-	"github.com/posternhq/postern/controlplane/identity"
+	"github.com/posternhq/postern/controlplane/model/identity"
 	ccv1 "github.com/posternhq/postern/proto/postern/cloudcontrol/v1"
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"

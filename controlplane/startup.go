@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/controlplane/api/auth"
 	"github.com/posternhq/postern/controlplane/envelope"
-	"github.com/posternhq/postern/controlplane/guard"
-	"github.com/posternhq/postern/controlplane/identity"
+	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/pki"
 	"github.com/posternhq/postern/internal/sched"
@@ -114,7 +114,7 @@ func retry(ctx context.Context, call func() error) error {
 // cluster: the role that holds the stream of ctx, or else this node.
 func (s *Server) as(ctx context.Context) context.Context {
 	name := pki.Name(pki.RoleServer, s.cfg.ID)
-	if role, id, ok := guard.RoleOf(ctx); ok {
+	if role, id, ok := auth.RoleOf(ctx); ok {
 		name = pki.Name(role, id)
 	}
 	return metadata.AppendToOutgoingContext(ctx, envelope.Role, name)

@@ -7,10 +7,10 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/apigateway"
-	"github.com/posternhq/postern/controlplane/service/cloudformation"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/controlplane/service/iam"
 	"github.com/posternhq/postern/internal/clock"

@@ -31,8 +31,8 @@ import (
 	"github.com/posternhq/postern/cmd/postern/stack"
 	"github.com/posternhq/postern/cmd/postern/template"
 	"github.com/posternhq/postern/cmd/postern/vpc"
-	"github.com/posternhq/postern/internal/intercept"
 	"github.com/posternhq/postern/internal/start"
+	"github.com/posternhq/postern/internal/vpc/intercept"
 )
 
 // commands are in the order of the help.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/posternhq/postern/controlplane/fsm"
 	"github.com/posternhq/postern/controlplane/state"
-	"github.com/posternhq/postern/internal/durable"
-	"github.com/posternhq/postern/internal/lockfile"
+	"github.com/posternhq/postern/internal/file/durable"
+	"github.com/posternhq/postern/internal/file/lockfile"
 )
 
 // Salvage returns the state that the folder of a stopped node has. A node by itself can't

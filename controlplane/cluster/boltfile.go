@@ -16,7 +16,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/posternhq/postern/internal/fault"
-	"github.com/posternhq/postern/internal/lockfile"
+	"github.com/posternhq/postern/internal/file/lockfile"
 )
 
 // openBolt opens the log in a file, or creates it, on a disk that may have faults.

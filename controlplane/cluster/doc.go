@@ -14,5 +14,5 @@
 //
 // The content of writes is up to controlplane/service, the effect of an entry
 // to controlplane/state, and forwarding writes to the leader to
-// controlplane/rpc.
+// controlplane/api/rpc.
 package cluster

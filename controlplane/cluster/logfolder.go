@@ -11,9 +11,9 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/posternhq/postern/controlplane/cluster/raftlog"
-	"github.com/posternhq/postern/internal/durable"
 	"github.com/posternhq/postern/internal/fault"
-	"github.com/posternhq/postern/internal/lockfile"
+	"github.com/posternhq/postern/internal/file/durable"
+	"github.com/posternhq/postern/internal/file/lockfile"
 )
 
 // The names in a node's folder.

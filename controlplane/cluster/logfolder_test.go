@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/posternhq/postern/internal/fault"
-	"github.com/posternhq/postern/internal/lockfile"
+	"github.com/posternhq/postern/internal/file/lockfile"
 )
 
 // earlierFolder returns a folder with the log of an earlier version: entries 8 to 19, of which

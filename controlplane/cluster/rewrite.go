@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
-	"github.com/posternhq/postern/internal/durable"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/file/durable"
 )
 
 // rewritingSuffix ends the name of the copy of a log file while the copy is incomplete.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/posternhq/postern/internal/durable"
+	"github.com/posternhq/postern/internal/file/durable"
 )
 
 // sealedSnapshots adds a checksum to the metadata of raft snapshots: index, term and membership.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/posternhq/postern/internal/partition"
+	"github.com/posternhq/postern/internal/aws/partition"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 

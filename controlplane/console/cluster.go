@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/fault"
-	"github.com/posternhq/postern/internal/progress"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 

@@ -22,7 +22,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/posternhq/postern/controlplane/guard"
+	"github.com/posternhq/postern/controlplane/api/auth"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -34,7 +34,7 @@ type Config struct {
 	// Conn reaches the services, through the same chain as the calls of all clients.
 	Conn grpc.ClientConnInterface
 	// Guard knows who has signed in. Nil: nobody needs to.
-	Guard *guard.Guard
+	Guard *auth.Guard
 	// Done ends with the node's service, and ends the streams of open pages.
 	Done context.Context
 	// Proxy returns the address of an HTTP proxy into VPCs, whose user name is the VPC; "" if

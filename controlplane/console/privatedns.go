@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/posternhq/postern/internal/partition"
-	"github.com/posternhq/postern/internal/progress"
+	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/display/progress"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/internal/progress"
+	"github.com/posternhq/postern/internal/display/progress"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/internal/progress"
+	"github.com/posternhq/postern/internal/display/progress"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
+	"github.com/posternhq/postern/controlplane/api/auth"
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/envelope"
-	"github.com/posternhq/postern/controlplane/guard"
-	"github.com/posternhq/postern/internal/sigv4"
+	"github.com/posternhq/postern/internal/aws/sigv4"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
@@ -78,7 +78,7 @@ func (v *visit) identify() bool {
 			return false
 		}
 		in.Account, in.ARN = caller.Account, caller.In(in.Region).ARN()
-		v.User, ctx = in, guard.With(ctx, caller)
+		v.User, ctx = in, auth.With(ctx, caller)
 	}
 	md := metadata.Pairs(envelope.Account, in.Account, envelope.Region, in.Region, envelope.RequestID, rand.Text(), envelope.Source, v.r.RemoteAddr,
 		envelope.UserAgent, "postern-console")
@@ -133,7 +133,7 @@ func (v *visit) signIn() error {
 		}
 		return v.askWho(status, "", message)
 	}
-	setCookie(v.w, v.r, sessionCookie, session, int(guard.SessionLife/time.Second))
+	setCookie(v.w, v.r, sessionCookie, session, int(auth.SessionLife/time.Second))
 	next := form.Get("next")
 	if !strings.HasPrefix(next, Prefix) {
 		next = Prefix
@@ -159,7 +159,7 @@ func (v *visit) useLink(token string) (session string, refused *apierr.Error) {
 	if refused != nil {
 		return "", refused
 	}
-	if _, err := v.admin.UseConsoleLink(guard.With(v.ctx, caller), &adminv1.UseConsoleLinkRequest{Token: token}); err != nil {
+	if _, err := v.admin.UseConsoleLink(auth.With(v.ctx, caller), &adminv1.UseConsoleLinkRequest{Token: token}); err != nil {
 		return "", apierr.FromGRPC(err)
 	}
 	return session, nil

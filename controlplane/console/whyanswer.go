@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/internal/dnswords"
-	"github.com/posternhq/postern/internal/partition"
+	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/display/dnswords"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"

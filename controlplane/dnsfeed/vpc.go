@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/state"
-	"github.com/posternhq/postern/internal/partition"
+	"github.com/posternhq/postern/internal/aws/partition"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )

@@ -13,6 +13,6 @@
 // access the cluster only through the Cluster interface, and evaluate policies only
 // with dataplane/policy. Wire formats, status codes and the forwarding of writes to
 // the leader belong to other packages (gateway, apierr, rpc).
-// controlplane/constraint checks the constraints that a .proto file states
+// controlplane/api/constraint checks the constraints that a .proto file states
 // (required, values, pattern) before a handler is called.
 package service

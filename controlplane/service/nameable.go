@@ -1,7 +1,7 @@
 package service
 
 import (
-	"github.com/posternhq/postern/controlplane/identity"
+	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dnsprop/propagation"
 )

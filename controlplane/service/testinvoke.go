@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/dataplane/mapping"
-	"github.com/posternhq/postern/internal/lambda"
+	"github.com/posternhq/postern/internal/aws/lambda"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"

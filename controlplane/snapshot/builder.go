@@ -7,8 +7,8 @@ import (
 
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dnsprop/propagation"
+	"github.com/posternhq/postern/internal/aws/quota"
 	"github.com/posternhq/postern/internal/pki"
-	"github.com/posternhq/postern/internal/quota"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )

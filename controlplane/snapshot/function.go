@@ -1,7 +1,7 @@
 package snapshot
 
 import (
-	"github.com/posternhq/postern/controlplane/functionaccess"
+	"github.com/posternhq/postern/controlplane/model/functionaccess"
 	"github.com/posternhq/postern/controlplane/state"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/posternhq/postern/controlplane/reach"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/netx"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"

@@ -3,8 +3,8 @@ package snapshot
 import (
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/model/usage"
 	"github.com/posternhq/postern/controlplane/state"
-	"github.com/posternhq/postern/controlplane/usage"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/posternhq/postern/dataplane/policy"
-	"github.com/posternhq/postern/internal/issuer"
-	"github.com/posternhq/postern/internal/lambda"
+	"github.com/posternhq/postern/internal/aws/issuer"
+	"github.com/posternhq/postern/internal/aws/lambda"
 )
 
 // Answer is what an authorizer's function said about a caller, or what its token says.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/dataplane/mapping"
-	"github.com/posternhq/postern/internal/lambda"
+	"github.com/posternhq/postern/internal/aws/lambda"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	"github.com/posternhq/postern/test/poll"
 )

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/dataplane/mapping"
-	"github.com/posternhq/postern/internal/lambda"
-	"github.com/posternhq/postern/internal/selection"
+	"github.com/posternhq/postern/internal/aws/lambda"
+	"github.com/posternhq/postern/internal/aws/selection"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 

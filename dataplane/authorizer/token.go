@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/posternhq/postern/internal/issuer"
+	"github.com/posternhq/postern/internal/aws/issuer"
 )
 
 // Verify verifies the token of a user pool. An error wraps ErrUnauthorized if the token is

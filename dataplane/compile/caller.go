@@ -9,7 +9,7 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 
 	"github.com/posternhq/postern/dataplane/policy"
-	"github.com/posternhq/postern/internal/partition"
+	"github.com/posternhq/postern/internal/aws/partition"
 )
 
 // Caller is an access key with its owner.

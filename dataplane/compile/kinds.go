@@ -9,11 +9,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/dataplane/usage"
-	"github.com/posternhq/postern/internal/issuer"
-	"github.com/posternhq/postern/internal/lambda"
-	"github.com/posternhq/postern/internal/loadbalancer"
+	"github.com/posternhq/postern/internal/aws/issuer"
+	"github.com/posternhq/postern/internal/aws/lambda"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/aws/quota"
 	"github.com/posternhq/postern/internal/netx"
-	"github.com/posternhq/postern/internal/quota"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 

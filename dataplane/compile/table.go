@@ -14,9 +14,9 @@ import (
 	"github.com/posternhq/postern/dataplane/route"
 	"github.com/posternhq/postern/dataplane/stagecache"
 	"github.com/posternhq/postern/dataplane/usage"
-	"github.com/posternhq/postern/internal/issuer"
-	"github.com/posternhq/postern/internal/lambda"
-	"github.com/posternhq/postern/internal/loadbalancer"
+	"github.com/posternhq/postern/internal/aws/issuer"
+	"github.com/posternhq/postern/internal/aws/lambda"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/netx"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/dataplane/usage"
-	"github.com/posternhq/postern/internal/apikey"
+	"github.com/posternhq/postern/internal/aws/apikey"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )

@@ -1,7 +1,7 @@
 package compile
 
 import (
-	"github.com/posternhq/postern/internal/loadbalancer"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 

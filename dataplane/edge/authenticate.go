@@ -10,8 +10,8 @@ import (
 
 	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/internal/aws/sigv4"
 	"github.com/posternhq/postern/internal/clock"
-	"github.com/posternhq/postern/internal/sigv4"
 )
 
 // service is the service that requests to APIs are signed for.

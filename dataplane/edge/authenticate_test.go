@@ -16,8 +16,8 @@ import (
 	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/dataplane/integration"
 	"github.com/posternhq/postern/dataplane/vpce"
+	"github.com/posternhq/postern/internal/aws/sigv4"
 	"github.com/posternhq/postern/internal/delivery"
-	"github.com/posternhq/postern/internal/sigv4"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/posternhq/postern/dataplane/integration"
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/dataplane/policy"
-	"github.com/posternhq/postern/internal/issuer"
-	"github.com/posternhq/postern/internal/lambda"
+	"github.com/posternhq/postern/internal/aws/issuer"
+	"github.com/posternhq/postern/internal/aws/lambda"
 )
 
 // identified returns what a request says about its caller to the method's authorizer.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/dataplane/integration"
+	"github.com/posternhq/postern/internal/aws/sigv4"
 	"github.com/posternhq/postern/internal/bodies"
-	"github.com/posternhq/postern/internal/sigv4"
 )
 
 // DefaultBodyMemory is the default of Config.BodyMemory, in bytes.

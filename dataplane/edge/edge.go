@@ -23,9 +23,9 @@ import (
 	"github.com/posternhq/postern/dataplane/stagecache"
 	"github.com/posternhq/postern/dataplane/stagelog"
 	"github.com/posternhq/postern/dataplane/usage"
+	"github.com/posternhq/postern/internal/aws/issuer"
 	"github.com/posternhq/postern/internal/bodies"
 	"github.com/posternhq/postern/internal/clock"
-	"github.com/posternhq/postern/internal/issuer"
 	"github.com/posternhq/postern/internal/netx"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )

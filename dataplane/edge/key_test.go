@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/posternhq/postern/internal/apikey"
+	"github.com/posternhq/postern/internal/aws/apikey"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )

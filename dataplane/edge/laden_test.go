@@ -11,7 +11,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/listen"
 	"github.com/posternhq/postern/dataplane/vpce"
-	"github.com/posternhq/postern/internal/apikey"
+	"github.com/posternhq/postern/internal/aws/apikey"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"

@@ -10,8 +10,8 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/route"
 	"github.com/posternhq/postern/dataplane/vpce"
+	"github.com/posternhq/postern/internal/aws/sigv4"
 	"github.com/posternhq/postern/internal/bodies"
-	"github.com/posternhq/postern/internal/sigv4"
 )
 
 // request is the state of one request. It is reused, since decide must not allocate.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/posternhq/postern/internal/sigv4"
+	"github.com/posternhq/postern/internal/aws/sigv4"
 )
 
 // A modified request must not verify, unless only parts changed that signatures

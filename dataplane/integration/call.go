@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/posternhq/postern/dataplane/mapping"
-	"github.com/posternhq/postern/internal/loadbalancer"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/dataplane/permission"
-	"github.com/posternhq/postern/internal/lambda"
+	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/tracing"
 )
 

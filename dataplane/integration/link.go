@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/posternhq/postern/internal/loadbalancer"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/netx"
 )
 

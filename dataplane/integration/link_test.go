@@ -11,7 +11,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/dataplane/route"
-	"github.com/posternhq/postern/internal/loadbalancer"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/netx"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )

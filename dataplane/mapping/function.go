@@ -6,7 +6,7 @@ import (
 	"net/textproto"
 	"net/url"
 
-	"github.com/posternhq/postern/internal/lambda"
+	"github.com/posternhq/postern/internal/aws/lambda"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 

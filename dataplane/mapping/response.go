@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/posternhq/postern/internal/selection"
+	"github.com/posternhq/postern/internal/aws/selection"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/dataplane/mapping/jsonpath"
-	"github.com/posternhq/postern/internal/lambda"
+	"github.com/posternhq/postern/internal/aws/lambda"
 )
 
 // side says whether a mapping is for the request or the response.

@@ -1,5 +1,5 @@
 // Package permission decides whether a method may invoke a Lambda function of another account. The control plane
-// derives the policy (controlplane/functionaccess); edges and test invocations evaluate it here for each call.
+// derives the policy (controlplane/model/functionaccess); edges and test invocations evaluate it here for each call.
 //
 // A Function is immutable and safe for concurrent use.
 package permission

@@ -48,7 +48,7 @@ func PartitionOf(region string) string {
 }
 
 // partitions lists all partitions but "aws" by how their regions begin. It is that of
-// internal/partition, which this package does not import, so that it stands alone.
+// internal/aws/partition, which this package does not import, so that it stands alone.
 var partitions = []struct{ prefix, id string }{
 	{"cn-", "aws-cn"}, {"us-gov-", "aws-us-gov"}, {"eusc-", "aws-eusc"},
 	{"us-iso-", "aws-iso"}, {"us-isob-", "aws-iso-b"}, {"eu-isoe-", "aws-iso-e"}, {"us-isof-", "aws-iso-f"},

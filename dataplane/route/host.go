@@ -15,7 +15,7 @@ package route
 import (
 	"strings"
 
-	"github.com/posternhq/postern/internal/partition"
+	"github.com/posternhq/postern/internal/aws/partition"
 )
 
 // HostKind classifies the Host header or :authority of a request.

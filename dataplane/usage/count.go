@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/posternhq/postern/internal/quota"
+	"github.com/posternhq/postern/internal/aws/quota"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/posternhq/postern/internal/durable"
-	"github.com/posternhq/postern/internal/quota"
+	"github.com/posternhq/postern/internal/aws/quota"
+	"github.com/posternhq/postern/internal/file/durable"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 

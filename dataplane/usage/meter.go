@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/posternhq/postern/internal/durable"
+	"github.com/posternhq/postern/internal/file/durable"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/posternhq/postern/internal/intercept"
+	"github.com/posternhq/postern/internal/vpc/intercept"
 )
 
 // Config describes a function.

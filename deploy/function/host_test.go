@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/posternhq/postern/internal/lambda"
+	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/test/optional"
 	"github.com/posternhq/postern/test/poll"
 )

@@ -11,7 +11,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/posternhq/postern/internal/lambda"
+	"github.com/posternhq/postern/internal/aws/lambda"
 )
 
 // ServeHTTP answers Lambda's Invoke API for this function.

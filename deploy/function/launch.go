@@ -6,7 +6,7 @@ import (
 	"os"
 	"os/exec"
 
-	"github.com/posternhq/postern/internal/intercept"
+	"github.com/posternhq/postern/internal/vpc/intercept"
 )
 
 // launch starts a command, with its connections intercepted if the Config asks for that and the system

@@ -6,7 +6,7 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/posternhq/postern/internal/lambda"
+	"github.com/posternhq/postern/internal/aws/lambda"
 )
 
 // runtimeAPI answers a process (AWS Lambda Developer Guide, "Using the Lambda runtime API

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/posternhq/postern/internal/channel"
-	"github.com/posternhq/postern/internal/lockfile"
+	"github.com/posternhq/postern/internal/file/lockfile"
 )
 
 // openData creates or opens the data folder and locks it.

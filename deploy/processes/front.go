@@ -13,8 +13,8 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/posternhq/postern/internal/netx"
-	"github.com/posternhq/postern/internal/relay"
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/vpc/relay"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 

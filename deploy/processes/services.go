@@ -19,7 +19,7 @@ import (
 	"github.com/posternhq/postern/internal/debughttp"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/netx"
-	"github.com/posternhq/postern/internal/vpcclient"
+	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/deploy/setup"
-	"github.com/posternhq/postern/internal/durable"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/file/durable"
 )
 
 // stateFormat is the format of the state file. A supervisor refuses a newer one.

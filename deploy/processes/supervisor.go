@@ -18,9 +18,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/posternhq/postern/deploy/setup"
-	"github.com/posternhq/postern/internal/durable"
 	"github.com/posternhq/postern/internal/fault"
-	"github.com/posternhq/postern/internal/lockfile"
+	"github.com/posternhq/postern/internal/file/durable"
+	"github.com/posternhq/postern/internal/file/lockfile"
 	"github.com/posternhq/postern/internal/pki"
 	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/posternhq/postern/internal/lockfile"
+	"github.com/posternhq/postern/internal/file/lockfile"
 	"github.com/posternhq/postern/internal/sched"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/posternhq/postern/internal/durable"
+	"github.com/posternhq/postern/internal/file/durable"
 )
 
 // WriteReadyFile writes what is ready, such as Addresses, to a file of that name. Readers never see

@@ -10,7 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/posternhq/postern/internal/textfile"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 // Limits of a script.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/dnsprop/propagation"
-	"github.com/posternhq/postern/internal/textfile"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 // Limits of a file of measured delays.

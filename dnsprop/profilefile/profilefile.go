@@ -14,7 +14,7 @@ import (
 
 	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/dnsprop/resolver"
-	"github.com/posternhq/postern/internal/document"
+	"github.com/posternhq/postern/internal/file/document"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/posternhq/postern/internal/partition"
+	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/pattern"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )

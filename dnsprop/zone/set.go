@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/dnsprop/propagation"
-	"github.com/posternhq/postern/internal/partition"
+	"github.com/posternhq/postern/internal/aws/partition"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/posternhq/postern/internal/partition"
+	"github.com/posternhq/postern/internal/aws/partition"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/posternhq/postern/internal/partition"
+	"github.com/posternhq/postern/internal/aws/partition"
 )
 
 var crossOrigin http.CrossOriginProtection

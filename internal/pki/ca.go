@@ -21,8 +21,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/clock"
-	"github.com/posternhq/postern/internal/partition"
 )
 
 const (

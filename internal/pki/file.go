@@ -12,8 +12,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/posternhq/postern/internal/durable"
-	"github.com/posternhq/postern/internal/textfile"
+	"github.com/posternhq/postern/internal/file/durable"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 // createFile creates a file atomically. If the file exists already, it stays as it

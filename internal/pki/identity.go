@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/clock"
-	"github.com/posternhq/postern/internal/textfile"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 // reloadInterval is how often Run checks the files. When a wrong clock has been corrected, peers

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/posternhq/postern/internal/textfile"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/internal/delivery"
-	"github.com/posternhq/postern/internal/durable"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/file/durable"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 

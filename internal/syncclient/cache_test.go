@@ -20,7 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/internal/delivery"
-	"github.com/posternhq/postern/internal/durable"
+	"github.com/posternhq/postern/internal/file/durable"
 	"github.com/posternhq/postern/internal/sethash"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )

@@ -20,8 +20,8 @@ import (
 	"github.com/posternhq/postern/internal/delivery"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 
-	"github.com/posternhq/postern/internal/durable"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/file/durable"
 	"github.com/posternhq/postern/internal/sched"
 )
 

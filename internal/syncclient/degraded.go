@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/posternhq/postern/internal/durable"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/file/durable"
 )
 
 // A client whose disk fails continues to serve: taking it out of service would

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/posternhq/postern/internal/durable"
+	"github.com/posternhq/postern/internal/file/durable"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/posternhq/postern/controlplane/constraint"
+	"github.com/posternhq/postern/controlplane/api/constraint"
 	"github.com/posternhq/postern/controlplane/dnsfeed"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/admin"

@@ -72,7 +72,7 @@ func (b ban) violated(path, imported string) bool {
 }
 
 // ours are the top folders of the module.
-var ours = []string{"cmd", "controlplane", "dataplane", "deploy", "dnsprop", "internal", "proto", "test"}
+var ours = []string{"chaos", "cmd", "controlplane", "dataplane", "deploy", "dnsprop", "internal", "proto", "test"}
 
 func covers(pattern, imported string) bool {
 	top, _, _ := strings.Cut(pattern, "/")
@@ -90,7 +90,7 @@ var bans = []ban{
 		reason: "replicas that read a clock, a random source or a file diverge"},
 	{in: "controlplane/fsm", banned: []string{"controlplane", "dataplane", "dnsprop"}, allowed: []string{"controlplane/state", "controlplane/fsm"},
 		reason: "the FSM is an adapter between raft and state and knows nothing else"},
-	{in: "controlplane/service", banned: []string{"controlplane/cluster", "controlplane/fsm", "controlplane/gateway", "controlplane/publish", "controlplane/snapshot", "github.com/hashicorp/raft", "net/http"},
+	{in: "controlplane/service", banned: []string{"controlplane/cluster", "controlplane/fsm", "controlplane/api/awshttp", "controlplane/publish", "controlplane/snapshot", "github.com/hashicorp/raft", "net/http"},
 		reason: "semantics are ordinary code on a View; the cluster is reached through the interface that service declares"},
 	{in: "controlplane/service", banned: []string{"dataplane", "dnsprop"}, allowed: []string{"dataplane/mapping", "dataplane/policy", "dataplane/route", "dataplane/schema", "dnsprop/propagation", "dnsprop/rdata", "dnsprop/resolver", "dnsprop/zone"},
 		reason: "service validates policies, models, records and resolver options, tries methods, and knows when a change is visible, by packages without I/O, and nothing else of the planes"},
@@ -98,17 +98,17 @@ var bans = []ban{
 		reason: "a definition and the content of an API are values: nothing is loaded, stored or asked"},
 	{in: "controlplane/service/apigateway/sdk", banned: []string{"controlplane", "dataplane", "net", "net/http", "os", "google.golang.org/grpc"},
 		reason: "a library is made of what it is for, and nothing else"},
-	{in: "controlplane/ec2kind", banned: []string{"controlplane/service", "controlplane/guard", "controlplane/state", "dataplane", "net", "google.golang.org/grpc"},
+	{in: "controlplane/model/ec2kind", banned: []string{"controlplane/service", "controlplane/api/auth", "controlplane/state", "dataplane", "net", "google.golang.org/grpc"},
 		reason: "a kind of EC2 resource is a row of a table, which the service and the guard share"},
-	{in: "controlplane/service", except: "controlplane/service/admin", banned: []string{"controlplane/service/admin", "controlplane/service/apigateway", "controlplane/service/ec2", "controlplane/service/ecr", "controlplane/service/iam", "controlplane/service/logs", "controlplane/service/resolver", "controlplane/service/route53", "controlplane/service/s3", "controlplane/service/ssm"}, allowed: []string{"controlplane/service/apigateway/difference", "controlplane/service/apigateway/openapi", "controlplane/service/apigateway/sdk"},
+	{in: "controlplane/service", except: "controlplane/service/admin", banned: []string{"controlplane/service/admin", "controlplane/service/apigateway", "controlplane/service/ec2", "controlplane/emulator/ecr", "controlplane/service/iam", "controlplane/emulator/logs", "controlplane/service/resolver", "controlplane/service/route53", "controlplane/emulator/s3", "controlplane/emulator/ssm"}, allowed: []string{"controlplane/service/apigateway/difference", "controlplane/service/apigateway/openapi", "controlplane/service/apigateway/sdk", "controlplane/service/iam/totp"},
 		reason: "a service knows no other, and what they share knows none: what two of them need is in service or dnschange"},
 	{in: "controlplane/service/admin", banned: []string{"controlplane/service/apigateway", "controlplane/service/route53"},
 		reason: "admin has interfaces and accounts made by those whose records they are, ec2 and iam, and needs no other service"},
 	{in: "controlplane/service/iam", banned: []string{"controlplane/service/dnschange", "dnsprop"},
 		reason: "identities have no names in DNS"},
-	{in: "controlplane/identity", banned: []string{"controlplane", "dataplane", "dnsprop", "google.golang.org/grpc"}, allowed: []string{"controlplane/state", "controlplane/identity", "dataplane/policy"},
+	{in: "controlplane/model/identity", banned: []string{"controlplane", "dataplane", "dnsprop", "google.golang.org/grpc"}, allowed: []string{"controlplane/state", "controlplane/model/identity", "dataplane/policy"},
 		reason: "whose a key is follows from a View: services, the guard in front of them and snapshots ask alike"},
-	{in: "controlplane/gateway", banned: []string{"controlplane/state", "controlplane/cluster", "controlplane/service", "dataplane", "dnsprop"},
+	{in: "controlplane/api/awshttp", banned: []string{"controlplane/state", "controlplane/cluster", "controlplane/service", "dataplane", "dnsprop"},
 		reason: "the gateway translates protocols; it calls services like any other client"},
 	{in: "controlplane/snapshot", banned: []string{"controlplane/cluster", "controlplane/service", "google.golang.org/grpc", "dataplane", "dnsprop"}, allowed: []string{"dnsprop/propagation"},
 		reason: "a snapshot is a function of a View"},
@@ -133,7 +133,7 @@ var bans = []ban{
 	{in: "dataplane/compile", banned: []string{"net", "net/http", "google.golang.org/grpc"},
 		reason: "compiling is pure"},
 	{in: "controlplane/apierr", banned: []string{"controlplane", "dataplane", "dnsprop"}, reason: "every service's errors come from here, so it knows none of them"},
-	{in: "controlplane/constraint", banned: []string{"controlplane", "dataplane", "dnsprop"}, allowed: []string{"controlplane/apierr"},
+	{in: "controlplane/api/constraint", banned: []string{"controlplane", "dataplane", "dnsprop"}, allowed: []string{"controlplane/api/httprule", "controlplane/apierr"},
 		reason: "constraints are what the .proto files say, whatever the service"},
 	{in: "dnsprop", banned: []string{"controlplane", "dataplane"},
 		reason: "the DNS simulator is usable by itself"},
@@ -205,9 +205,9 @@ func TestBans(t *testing.T) {
 		{"dataplane/policy", "net", true},
 		{"dataplane/edge", "net", false},
 		{"dataplane/edge", "controlplane/state", true},
-		{"internal/pki", "controlplane/rpc", true},
-		{"deploy/local", "controlplane/rpc", false},
-		{"deploy/processes", "controlplane/rpc", true},
+		{"internal/pki", "controlplane/api/rpc", true},
+		{"deploy/local", "controlplane/api/rpc", false},
+		{"deploy/processes", "controlplane/api/rpc", true},
 	} {
 		got := slices.ContainsFunc(bans, func(b ban) bool { return b.violated(c.path, c.imported) })
 		if got != c.want {
@@ -222,13 +222,13 @@ var onlyIn = []struct {
 	folders  []string
 	reason   string
 }{
-	{"github.com/miekg/dns", []string{"dnsprop", "test"}, "the DNS library is dnsprop's"},
-	{"github.com/hashicorp/raft", []string{"controlplane/cluster", "controlplane/fsm", "controlplane", "test"}, "consensus is the cluster's"},
+	{"github.com/miekg/dns", []string{"chaos", "dnsprop", "test"}, "the DNS library is dnsprop's"},
+	{"github.com/hashicorp/raft", []string{"chaos/sim", "controlplane", "test"}, "consensus is the cluster's"},
 	{"github.com/tidwall/btree", []string{"controlplane/state"}, "tables are the state's"},
 	{"github.com/alecthomas/kong", []string{"cmd", "test/release"}, "flags are the commands'"},
 	{module + "/cmd", nil, "only commands import commands"},
 	{module + "/test/servicetest", nil, "it is for tests alone"},
-	{module + "/deploy", []string{"cmd", "posterntest", "test"}, "only commands and tests start whole clusters"},
+	{module + "/deploy", []string{"chaos", "cmd", "posterntest", "test"}, "only commands, the chaos lab and tests start whole clusters"},
 }
 
 // TestOnlyIn checks all imports against onlyIn.

@@ -16,7 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	"github.com/aws/smithy-go"
 
-	"github.com/posternhq/postern/internal/totp"
+	"github.com/posternhq/postern/controlplane/service/iam/totp"
 )
 
 // The CLI receives the seed of a device as the file that an authenticator app

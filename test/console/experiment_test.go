@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/posternhq/postern/chaos"
 	"github.com/posternhq/postern/deploy/processes"
-	"github.com/posternhq/postern/test/chaos"
 	"github.com/posternhq/postern/test/clusters"
 )
 

@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strconv"
 
-	"github.com/posternhq/postern/test/chaos/check"
+	"github.com/posternhq/postern/chaos/check"
 )
 
 // violation is how tests of controlplane/cluster say which guarantee is violated.

@@ -21,9 +21,9 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/posternhq/postern/test/chaos/check"
-	"github.com/posternhq/postern/test/chaos/experiment"
-	"github.com/posternhq/postern/test/sim"
+	"github.com/posternhq/postern/chaos/check"
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/sim"
 )
 
 var (

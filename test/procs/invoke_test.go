@@ -28,9 +28,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/aws/sigv4"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/pki"
-	"github.com/posternhq/postern/internal/sigv4"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 	stsv1 "github.com/posternhq/postern/proto/postern/sts/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"

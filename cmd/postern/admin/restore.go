@@ -13,9 +13,9 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/controlplane"
 	"github.com/posternhq/postern/controlplane/cluster"
+	"github.com/posternhq/postern/controlplane/emulator/objects"
 	"github.com/posternhq/postern/controlplane/fsm"
-	"github.com/posternhq/postern/controlplane/objects"
-	"github.com/posternhq/postern/internal/durable"
+	"github.com/posternhq/postern/internal/file/durable"
 	"github.com/posternhq/postern/internal/pki"
 )
 

@@ -18,9 +18,9 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/controlplane"
 	"github.com/posternhq/postern/controlplane/cluster"
-	"github.com/posternhq/postern/controlplane/objects"
+	"github.com/posternhq/postern/controlplane/emulator/objects"
 	"github.com/posternhq/postern/controlplane/state"
-	"github.com/posternhq/postern/internal/durable"
+	"github.com/posternhq/postern/internal/file/durable"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 

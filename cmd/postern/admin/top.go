@@ -10,8 +10,8 @@ import (
 	grpcstatus "google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/fault"
-	"github.com/posternhq/postern/internal/progress"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/internal/loadbalancer"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 

@@ -14,8 +14,8 @@ import (
 	service "github.com/posternhq/postern/controlplane/service/apigateway"
 	"github.com/posternhq/postern/controlplane/service/apigateway/difference"
 	"github.com/posternhq/postern/controlplane/service/apigateway/openapi"
-	"github.com/posternhq/postern/internal/document"
-	"github.com/posternhq/postern/internal/partition"
+	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/file/document"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 

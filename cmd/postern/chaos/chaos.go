@@ -1,5 +1,5 @@
 // Package chaos has the commands that run experiments against a cluster and judge it by its
-// guarantees. Their work is done by the packages below test/chaos.
+// guarantees. Their work is done by the packages below chaos.
 package chaos
 
 import (
@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/internal/document"
-	"github.com/posternhq/postern/internal/textfile"
-	"github.com/posternhq/postern/test/chaos/experiment"
+	"github.com/posternhq/postern/internal/file/document"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 // Commands are the commands `postern chaos …`.

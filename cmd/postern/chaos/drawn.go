@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/posternhq/postern/chaos"
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/sim"
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/test/chaos"
-	"github.com/posternhq/postern/test/chaos/experiment"
-	"github.com/posternhq/postern/test/sim"
 )
 
 type randomCmd struct {

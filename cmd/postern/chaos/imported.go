@@ -3,8 +3,8 @@ package chaos
 import (
 	"os"
 
+	"github.com/posternhq/postern/chaos/fis"
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/test/chaos/fis"
 )
 
 type importCmd struct {

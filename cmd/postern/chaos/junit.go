@@ -6,8 +6,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/posternhq/postern/test/chaos"
-	"github.com/posternhq/postern/test/chaos/verdict"
+	"github.com/posternhq/postern/chaos"
+	"github.com/posternhq/postern/chaos/verdict"
 )
 
 // The part of JUnit's format that CI systems show.

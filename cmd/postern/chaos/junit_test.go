@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/posternhq/postern/chaos"
+	"github.com/posternhq/postern/chaos/check"
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/test/chaos"
-	"github.com/posternhq/postern/test/chaos/check"
-	"github.com/posternhq/postern/test/chaos/experiment"
-	"github.com/posternhq/postern/test/chaos/runner"
-	"github.com/posternhq/postern/test/chaos/verdict"
 )
 
 // The file of an earlier run is gone before anything can end this one.

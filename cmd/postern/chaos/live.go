@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/posternhq/postern/chaos"
+	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/test/chaos"
-	"github.com/posternhq/postern/test/chaos/verdict"
 )
 
 // live prints what a run does. On a terminal, the last line says how it is, and is renewed.

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/posternhq/postern/chaos"
+	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/test/chaos"
-	"github.com/posternhq/postern/test/chaos/verdict"
 )
 
 func TestLive(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/posternhq/postern/chaos"
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/test/chaos"
 )
 
 // flags are those with which `postern chaos run` repeats a run. The results have them in a file.

@@ -12,15 +12,15 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/posternhq/postern/chaos"
+	"github.com/posternhq/postern/chaos/check"
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/chaos/sim"
+	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/deploy/processes"
-	"github.com/posternhq/postern/internal/ownfolder"
-	"github.com/posternhq/postern/test/chaos"
-	"github.com/posternhq/postern/test/chaos/check"
-	"github.com/posternhq/postern/test/chaos/experiment"
-	"github.com/posternhq/postern/test/chaos/runner"
-	"github.com/posternhq/postern/test/chaos/verdict"
-	"github.com/posternhq/postern/test/sim"
+	"github.com/posternhq/postern/internal/file/ownfolder"
 )
 
 // onCluster are the flags of commands that run experiments.

@@ -11,12 +11,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/posternhq/postern/chaos/check"
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/sim"
+	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/deploy/processes"
-	"github.com/posternhq/postern/test/chaos/check"
-	"github.com/posternhq/postern/test/chaos/experiment"
-	"github.com/posternhq/postern/test/chaos/verdict"
-	"github.com/posternhq/postern/test/sim"
 )
 
 // simulated are the flags of commands that can run in simulation.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/posternhq/postern/test/chaos/experiment"
+	"github.com/posternhq/postern/chaos/experiment"
 )
 
 // strategies are the flags of Chaos Toolkit that take precedence over the key runtime of an

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/posternhq/postern/test/chaos/experiment"
+	"github.com/posternhq/postern/chaos/experiment"
 )
 
 func TestStrategies(t *testing.T) {

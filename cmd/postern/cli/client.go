@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/resolver/manual"
 
 	"github.com/posternhq/postern/internal/channel"
-	"github.com/posternhq/postern/internal/textfile"
+	"github.com/posternhq/postern/internal/file/textfile"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 

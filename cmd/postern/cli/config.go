@@ -10,8 +10,8 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/posternhq/postern/internal/document"
-	"github.com/posternhq/postern/internal/textfile"
+	"github.com/posternhq/postern/internal/file/document"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 // settingsFile is a --config file: a YAML mapping of flag names to values. Only the

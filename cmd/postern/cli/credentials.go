@@ -21,9 +21,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	grpccredentials "google.golang.org/grpc/credentials"
 
-	"github.com/posternhq/postern/controlplane/guard"
-	"github.com/posternhq/postern/internal/sigv4"
-	"github.com/posternhq/postern/internal/textfile"
+	"github.com/posternhq/postern/controlplane/api/auth"
+	"github.com/posternhq/postern/internal/aws/sigv4"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 // The SDK's own search for credentials ends at metadata addresses of EC2 and ECS. A command for a
@@ -238,8 +238,8 @@ func (s signatures) GetRequestMetadata(ctx context.Context, _ ...string) (map[st
 	if err != nil {
 		return nil, fmt.Errorf("credentials: %w", err)
 	}
-	r := guard.SignedRequest(call.Method, nil)
-	if err := v4.NewSigner().SignHTTP(ctx, key, r, sigv4.Unsigned, guard.SigningName, "us-east-1", time.Now()); err != nil {
+	r := auth.SignedRequest(call.Method, nil)
+	if err := v4.NewSigner().SignHTTP(ctx, key, r, sigv4.Unsigned, auth.SigningName, "us-east-1", time.Now()); err != nil {
 		return nil, fmt.Errorf("sign %s: %w", call.Method, err)
 	}
 	md := map[string]string{}

@@ -11,7 +11,7 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
-	"github.com/posternhq/postern/controlplane/rpc"
+	"github.com/posternhq/postern/controlplane/api/rpc"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 

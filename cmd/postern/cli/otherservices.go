@@ -1,6 +1,6 @@
 package cli
 
-import "github.com/posternhq/postern/controlplane/forward"
+import "github.com/posternhq/postern/controlplane/api/forward"
 
 // OtherServicesFlags name the servers of what Postern does not serve.
 type OtherServicesFlags struct {

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/dnsprop/profilefile"
-	"github.com/posternhq/postern/internal/textfile"
+	"github.com/posternhq/postern/internal/file/textfile"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
 	"github.com/aws/aws-sdk-go-v2/service/apigateway/types"
 
-	"github.com/posternhq/postern/internal/sigv4"
+	"github.com/posternhq/postern/internal/aws/sigv4"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 )

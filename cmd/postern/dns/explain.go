@@ -10,7 +10,7 @@ import (
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/internal/dnswords"
+	"github.com/posternhq/postern/internal/display/dnswords"
 )
 
 type explainCmd struct {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/posternhq/postern/internal/progress"
+	"github.com/posternhq/postern/internal/display/progress"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 

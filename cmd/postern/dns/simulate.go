@@ -18,7 +18,7 @@ import (
 	"github.com/posternhq/postern/dnsprop/resolver"
 	"github.com/posternhq/postern/dnsprop/simulate"
 	"github.com/posternhq/postern/internal/fault"
-	"github.com/posternhq/postern/internal/textfile"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 type simulateCmd struct {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/dnsprop/simulate"
-	"github.com/posternhq/postern/internal/chart"
+	"github.com/posternhq/postern/internal/display/chart"
 )
 
 // Positions in the chart of `dns simulate`.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/posternhq/postern/internal/progress"
+	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 

@@ -6,7 +6,7 @@ import (
 	"context"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/internal/lambda"
+	"github.com/posternhq/postern/internal/aws/lambda"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 

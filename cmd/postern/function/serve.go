@@ -17,8 +17,8 @@ import (
 	"github.com/posternhq/postern/deploy/function"
 	"github.com/posternhq/postern/deploy/function/deployed"
 	"github.com/posternhq/postern/deploy/setup"
+	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/httpguard"
-	"github.com/posternhq/postern/internal/lambda"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 

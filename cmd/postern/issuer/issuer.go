@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/internal/issuer"
+	"github.com/posternhq/postern/internal/aws/issuer"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 

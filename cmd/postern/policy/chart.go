@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/internal/chart"
+	"github.com/posternhq/postern/internal/display/chart"
 )
 
 // Positions of the two charts in a drawing of benchmark results.

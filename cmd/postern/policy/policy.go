@@ -13,7 +13,7 @@ import (
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dataplane/policy"
-	"github.com/posternhq/postern/internal/textfile"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 // Commands are the commands `postern policy …`.

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/controlplane/rpc"
+	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/dnsprop"
 	"github.com/posternhq/postern/dnsprop/receive"
 	"github.com/posternhq/postern/internal/channel"

@@ -14,10 +14,10 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/controlplane/rpc"
+	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/dataplane"
+	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/channel"
-	"github.com/posternhq/postern/internal/lambda"
 	"github.com/posternhq/postern/internal/pki"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )

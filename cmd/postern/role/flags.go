@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/internal/fault"
-	"github.com/posternhq/postern/internal/lockfile"
+	"github.com/posternhq/postern/internal/file/lockfile"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/pki"
 )

@@ -17,8 +17,8 @@ import (
 	"github.com/posternhq/postern/controlplane"
 	"github.com/posternhq/postern/controlplane/cluster"
 	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/fault"
-	"github.com/posternhq/postern/internal/lambda"
 	"github.com/posternhq/postern/internal/pattern"
 	"github.com/posternhq/postern/internal/pki"
 )

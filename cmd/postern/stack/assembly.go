@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/internal/file/textfile"
 	"github.com/posternhq/postern/internal/pattern"
-	"github.com/posternhq/postern/internal/textfile"
 )
 
 // deployment is a template with the stack that it is for.

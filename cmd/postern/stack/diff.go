@@ -12,7 +12,7 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/dataplane/policy/diff"
-	"github.com/posternhq/postern/internal/document"
+	"github.com/posternhq/postern/internal/file/document"
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 )
 

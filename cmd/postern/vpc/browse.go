@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/internal/browser"
 	"github.com/posternhq/postern/internal/netx"
-	"github.com/posternhq/postern/internal/vpcclient"
+	"github.com/posternhq/postern/internal/vpc/browser"
+	"github.com/posternhq/postern/internal/vpc/vpcclient"
 )
 
 type browseCmd struct {

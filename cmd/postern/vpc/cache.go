@@ -10,7 +10,7 @@ import (
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dnsprop/client"
-	"github.com/posternhq/postern/internal/vpcclient"
+	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 

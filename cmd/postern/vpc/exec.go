@@ -16,9 +16,9 @@ import (
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dnsprop/client"
-	"github.com/posternhq/postern/internal/intercept"
 	"github.com/posternhq/postern/internal/netx"
-	"github.com/posternhq/postern/internal/vpcclient"
+	"github.com/posternhq/postern/internal/vpc/intercept"
+	"github.com/posternhq/postern/internal/vpc/vpcclient"
 )
 
 type execCmd struct {

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/internal/intercept"
-	"github.com/posternhq/postern/internal/vpcclient"
+	"github.com/posternhq/postern/internal/vpc/intercept"
+	"github.com/posternhq/postern/internal/vpc/vpcclient"
 )
 
 // program is what vpc exec runs.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/internal/netx"
-	"github.com/posternhq/postern/internal/vpcclient"
-	"github.com/posternhq/postern/internal/vpcserver"
+	"github.com/posternhq/postern/internal/vpc/vpcclient"
+	"github.com/posternhq/postern/internal/vpc/vpcserver"
 )
 
 // serverFlags are the flags of `vpc exec` that make the program a server.

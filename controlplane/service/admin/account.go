@@ -8,7 +8,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/envelope"
-	"github.com/posternhq/postern/controlplane/identity"
+	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/iam"
 	"github.com/posternhq/postern/controlplane/state"

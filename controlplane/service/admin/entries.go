@@ -4,9 +4,9 @@ import (
 	"maps"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/internal/issuer"
-	"github.com/posternhq/postern/internal/lambda"
-	"github.com/posternhq/postern/internal/loadbalancer"
+	"github.com/posternhq/postern/internal/aws/issuer"
+	"github.com/posternhq/postern/internal/aws/lambda"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )

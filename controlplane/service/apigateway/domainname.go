@@ -11,7 +11,7 @@ import (
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/controlplane/state"
-	"github.com/posternhq/postern/internal/partition"
+	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/pattern"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
-	"github.com/posternhq/postern/internal/selection"
+	"github.com/posternhq/postern/internal/aws/selection"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/internal/textfile"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 // keyRow is one API key in a file. The API Gateway Developer Guide, "API Gateway API key

@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/controlplane/functionaccess"
+	"github.com/posternhq/postern/controlplane/model/functionaccess"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/dataplane/route"
-	"github.com/posternhq/postern/internal/partition"
+	"github.com/posternhq/postern/internal/aws/partition"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
-	"github.com/posternhq/postern/internal/quota"
+	"github.com/posternhq/postern/internal/aws/quota"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"

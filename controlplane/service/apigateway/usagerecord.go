@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/model/usage"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
-	"github.com/posternhq/postern/controlplane/usage"
-	"github.com/posternhq/postern/internal/quota"
+	"github.com/posternhq/postern/internal/aws/quota"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )

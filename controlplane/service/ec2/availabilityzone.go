@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/posternhq/postern/internal/partition"
+	"github.com/posternhq/postern/internal/aws/partition"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/posternhq/postern/controlplane/ec2kind"
+	"github.com/posternhq/postern/controlplane/model/ec2kind"
 	"github.com/posternhq/postern/controlplane/service"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )

@@ -9,10 +9,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/controlplane/ec2kind"
+	"github.com/posternhq/postern/controlplane/model/ec2kind"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
-	"github.com/posternhq/postern/internal/partition"
+	"github.com/posternhq/postern/internal/aws/partition"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )

@@ -5,7 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/posternhq/postern/controlplane/ec2kind"
+	"github.com/posternhq/postern/controlplane/model/ec2kind"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"

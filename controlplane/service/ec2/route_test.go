@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/posternhq/postern/controlplane/reach"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	"github.com/posternhq/postern/test/servicetest"
 )

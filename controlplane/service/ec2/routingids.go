@@ -2,7 +2,7 @@ package ec2
 
 import (
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/controlplane/ec2kind"
+	"github.com/posternhq/postern/controlplane/model/ec2kind"
 )
 
 // The ids of what routes traffic.

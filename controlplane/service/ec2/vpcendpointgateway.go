@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/controlplane/ec2kind"
+	"github.com/posternhq/postern/controlplane/model/ec2kind"
 	"github.com/posternhq/postern/controlplane/service"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )

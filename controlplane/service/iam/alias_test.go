@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/posternhq/postern/controlplane/identity"
+	"github.com/posternhq/postern/controlplane/model/identity"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 )
 

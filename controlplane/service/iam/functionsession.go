@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/posternhq/postern/controlplane/identity"
+	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
-	"github.com/posternhq/postern/internal/partition"
+	"github.com/posternhq/postern/internal/aws/partition"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/posternhq/postern/controlplane/identity"
+	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/posternhq/postern/controlplane/identity"
+	"github.com/posternhq/postern/controlplane/model/identity"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 )
 

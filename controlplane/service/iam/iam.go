@@ -2,8 +2,8 @@
 // keys, MFA devices and sessions.
 //
 // Its servers are safe for concurrent use. Secrets are returned once, and stored
-// only in sealed form. controlplane/identity finds the owner of an access key and
-// its policies in the records; controlplane/guard authorizes each call with them
+// only in sealed form. controlplane/model/identity finds the owner of an access key and
+// its policies in the records; controlplane/api/auth authorizes each call with them
 // before it gets here.
 package iam
 
@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/controlplane/identity"
+	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/posternhq/postern/controlplane/identity"
-	"github.com/posternhq/postern/internal/totp"
+	"github.com/posternhq/postern/controlplane/model/identity"
+	"github.com/posternhq/postern/controlplane/service/iam/totp"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 	stsv1 "github.com/posternhq/postern/proto/postern/sts/v1"
 )

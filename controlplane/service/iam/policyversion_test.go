@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/posternhq/postern/controlplane/identity"
+	"github.com/posternhq/postern/controlplane/model/identity"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 	"github.com/posternhq/postern/test/servicetest"
 )

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/posternhq/postern/controlplane/identity"
+	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"

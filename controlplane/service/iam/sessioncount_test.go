@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/posternhq/postern/controlplane/identity"
+	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/service"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"

@@ -3,7 +3,7 @@ package iam
 import (
 	"testing"
 
-	"github.com/posternhq/postern/controlplane/identity"
+	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/state"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )

@@ -20,7 +20,7 @@ import (
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dnsprop/propagation"
-	"github.com/posternhq/postern/internal/partition"
+	"github.com/posternhq/postern/internal/aws/partition"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	resolverv1 "github.com/posternhq/postern/proto/postern/route53resolver/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/posternhq/postern/internal/intercept"
 	"github.com/posternhq/postern/internal/netx"
-	"github.com/posternhq/postern/internal/vpcclient"
+	"github.com/posternhq/postern/internal/vpc/intercept"
+	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 )
 

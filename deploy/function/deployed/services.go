@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/httpguard"
-	"github.com/posternhq/postern/internal/vpcclient"
+	"github.com/posternhq/postern/internal/vpc/vpcclient"
 )
 
 // services receives the requests that functions send to the host names of AWS's services, and passes them

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/posternhq/postern/internal/document"
-	"github.com/posternhq/postern/internal/partition"
-	"github.com/posternhq/postern/internal/textfile"
+	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/file/document"
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 // MaxBytes is the largest definition, as on AWS (API Gateway Developer Guide, "Important notes").

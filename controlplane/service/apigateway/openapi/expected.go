@@ -3,7 +3,7 @@ package openapi
 import (
 	"strings"
 
-	"github.com/posternhq/postern/internal/document"
+	"github.com/posternhq/postern/internal/file/document"
 )
 
 // expected are the members of an object of OpenAPI, in Swagger 2.0 and in OpenAPI 3.0.

@@ -7,7 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/posternhq/postern/internal/document"
+	"github.com/posternhq/postern/internal/file/document"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/posternhq/postern/internal/document"
+	"github.com/posternhq/postern/internal/file/document"
 )
 
 // AWS writes the models of a definition anew: their keywords in a fixed order, on several lines.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/posternhq/postern/internal/document"
+	"github.com/posternhq/postern/internal/file/document"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/posternhq/postern/internal/document"
+	"github.com/posternhq/postern/internal/file/document"
 	"github.com/posternhq/postern/internal/pattern"
 )
 

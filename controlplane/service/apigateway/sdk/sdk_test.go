@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/posternhq/postern/internal/sigv4"
+	"github.com/posternhq/postern/internal/aws/sigv4"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 	"github.com/posternhq/postern/test/optional"

@@ -1812,7 +1812,7 @@ type UsagePlanKey struct {
 	Id          string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	Account     string                 `protobuf:"bytes,3,opt,name=account,proto3" json:"account,omitempty"`
 	Region      string                 `protobuf:"bytes,4,opt,name=region,proto3" json:"region,omitempty"`
-	ValueHash   []byte                 `protobuf:"bytes,5,opt,name=value_hash,json=valueHash,proto3" json:"value_hash,omitempty"` // see internal/apikey
+	ValueHash   []byte                 `protobuf:"bytes,5,opt,name=value_hash,json=valueHash,proto3" json:"value_hash,omitempty"` // see internal/aws/apikey
 	// Not set if the quota of the plan holds, and less than a quarter of it is used.
 	QuotaUse      *QuotaUse `protobuf:"bytes,6,opt,name=quota_use,json=quotaUse,proto3" json:"quota_use,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1897,7 +1897,7 @@ type QuotaUse struct {
 	FirstDay int32                  `protobuf:"varint,1,opt,name=first_day,json=firstDay,proto3" json:"first_day,omitempty"` // of the period, since 1970-01-01, UTC
 	Allowed  int64                  `protobuf:"varint,2,opt,name=allowed,proto3" json:"allowed,omitempty"`
 	// What is used at least. It is exact at the end, and changes a few times before (see
-	// internal/quota).
+	// internal/aws/quota).
 	Used          int64 `protobuf:"varint,3,opt,name=used,proto3" json:"used,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -1,0 +1,136 @@
+// Package calls counts what clients were answered, and how fast.
+package calls
+
+import (
+	"math"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/posternhq/postern/chaos/history"
+)
+
+// Latencies are counted in steps of a tenth, so that an hour needs no more memory than a
+// second. The last step is at 10 minutes.
+const (
+	shortest = 100 * time.Microsecond
+	growth   = 1.1
+	steps    = 165
+)
+
+// Stats are the calls of some clients.
+type Stats struct {
+	Calls, Refused, Failed int
+	// Waiting is how long the oldest call has waited that has no answer so far. It is not counted.
+	Waiting   time.Duration
+	latencies [steps]uint32
+}
+
+// Counts reports whether a line is a call that is to be answered well.
+func Counts(l history.Line) bool {
+	switch l.Kind {
+	case history.Write, history.Read, history.Once, history.List, history.Invoke, history.Resolve:
+		return l.Target != ""
+	}
+	return false
+}
+
+// Patience is how long clients wait for an answer.
+const Patience = 5 * time.Second
+
+// Add counts a call. One without an answer is slower than all that clients wait for, also if it was
+// refused at once: nobody was served faster by that.
+func (s *Stats) Add(l history.Line) {
+	s.Calls++
+	took := time.Duration(l.Return-l.Call) * time.Microsecond
+	switch l.Outcome {
+	case history.OK:
+	case history.Refused:
+		s.Refused++
+	default:
+		s.Failed++
+		took = max(took, Patience)
+	}
+	step := math.Ceil(math.Log(max(float64(took)/float64(shortest), 1)) / math.Log(growth))
+	s.latencies[min(int(step), steps-1)]++
+}
+
+// Quantile returns the latency that a part of the calls had at most, 0 without calls.
+func (s *Stats) Quantile(part float64) time.Duration {
+	seen := 0
+	for step, n := range s.latencies {
+		if seen += int(n); n > 0 && float64(seen) >= part*float64(s.Calls) {
+			return time.Duration(float64(shortest) * math.Pow(growth, float64(step))).Round(10 * time.Microsecond)
+		}
+	}
+	return 0
+}
+
+// Errors returns how many calls failed or were refused. The load makes none that deserves a refusal.
+func (s *Stats) Errors() int { return s.Failed + s.Refused }
+
+// ErrorRate returns the errors in percent of the calls.
+func (s *Stats) ErrorRate() float64 {
+	if s.Calls == 0 {
+		return 0
+	}
+	return 100 * float64(s.Errors()) / float64(s.Calls)
+}
+
+// Role returns nodes, edges or dns, by the name of a process.
+func Role(process string) string {
+	switch strings.TrimRight(process, "0123456789") {
+	case "n":
+		return "nodes"
+	case "edge", history.Edges:
+		return history.Edges
+	}
+	return "dns"
+}
+
+// All is the name of all processes together.
+const All = "all"
+
+// Tally has the calls so far, by process and by role. It is safe for concurrent use.
+type Tally struct {
+	mu  sync.Mutex
+	all map[string]*Stats
+}
+
+// Add counts a line of the history, if it is a call.
+func (t *Tally) Add(l history.Line) {
+	if !Counts(l) {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	names := []string{All, l.Target}
+	if role := Role(l.Target); role != l.Target {
+		names = append(names, role)
+	}
+	for _, name := range names {
+		if t.all == nil {
+			t.all = map[string]*Stats{}
+		}
+		if t.all[name] == nil {
+			t.all[name] = &Stats{}
+		}
+		t.all[name].Add(l)
+	}
+}
+
+// Of returns the calls of a process or a role. waiting are all that have no answer so far.
+func (t *Tally) Of(name string, waiting ...history.Line) (s Stats) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if known := t.all[name]; known != nil {
+		s = *known
+	}
+	for _, l := range waiting {
+		asked := name == All || name == l.Target || name == Role(l.Target)
+		if asked && Counts(l) {
+			s.Waiting = max(s.Waiting, time.Duration(l.Return-l.Call)*time.Microsecond)
+		}
+	}
+	return s
+}

@@ -1,0 +1,167 @@
+package check
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/posternhq/postern/chaos/history"
+)
+
+// durable is guarantee 1: what was acknowledged is there later.
+type durable struct {
+	first
+	written  map[string]*maxima
+	versions map[string]uint64       // of the acknowledged writes, by key and value
+	read     int64                   // when the last read began that was answered
+	uploads  map[string]history.Line // the acknowledged uploads, by key
+}
+
+// verdict proves nothing unless a read followed the last fault: what disks have lost shows when
+// their nodes run again.
+func (d *durable) verdict() Verdict {
+	v := d.first.verdict()
+	if d.read < d.faults.healed {
+		v.Checked = 0
+	}
+	return v
+}
+
+// download compares a download with the upload that was acknowledged before it began.
+func (d *durable) download(l history.Line) {
+	upload, known := d.uploads[l.Key]
+	if !known || upload.Return > l.Call {
+		return
+	}
+	switch {
+	case l.Outcome == history.OK && l.Value != upload.Value:
+		d.violated(fmt.Sprintf("the object %s has other content than was uploaded", l.Key), upload, l)
+	case l.Outcome == history.OK:
+		if upload.Return < d.faults.began[d.guarantee] {
+			d.checked++
+		}
+	case l.Outcome == history.Refused:
+		d.violated(fmt.Sprintf("the acknowledged object %s is gone", l.Key), upload, l)
+	case l.Value == history.Lost && l.Client == history.Settle && len(d.faults.active) == 0:
+		// During a fault, the nodes that have the content may only be out of reach.
+		d.violated(fmt.Sprintf("the content of the acknowledged object %s is gone", l.Key), upload, l)
+	}
+}
+
+func (d *durable) add(l history.Line) {
+	if l.Kind == history.Download {
+		d.download(l)
+	}
+	if l.Outcome != history.OK {
+		return
+	}
+	switch l.Kind {
+	case history.Upload:
+		d.uploads[l.Key] = l
+	case history.Write:
+		m := d.written[l.Key]
+		if m == nil {
+			m = &maxima{}
+			d.written[l.Key] = m
+		}
+		m.add(l)
+		d.versions[l.Key+"\x00"+l.Value] = l.Version
+	case history.Read:
+		d.read = max(d.read, l.Call)
+		// The state of a version has what was written up to it, whenever that was. AWS's API
+		// tells the version of the whole state, so it grows although a write is gone.
+		own, known := d.versions[l.Key+"\x00"+l.Value]
+		if write, ok := d.written[l.Key].upTo(l.Version); ok && (known || l.Value == "") && own < write.Version {
+			d.violated(fmt.Sprintf("an acknowledged write of %s is gone", l.Key), write, l)
+		}
+		write, ok := d.written[l.Key].before(l.Call)
+		if !ok {
+			return
+		}
+		if l.Version < write.Version {
+			d.violated(fmt.Sprintf("an acknowledged write of %s is gone", l.Key), write, l)
+		}
+		if write.Return < d.faults.began[d.guarantee] {
+			d.checked++ // the fault could have lost it
+		}
+	}
+}
+
+// convergence is guarantee 11: a wait for the newest version, begun after the last fault
+// has ended, is soon done, perhaps by a later attempt. One for edges alone can show that a place
+// is late, and not that all places are in time.
+type convergence struct {
+	first
+	bound time.Duration
+	since int64 // the begin of the first wait since the last one that was done; 0: there is none
+}
+
+func (c *convergence) add(l history.Line) {
+	if l.Kind != history.Wait || !c.faults.any || len(c.faults.active) > 0 || l.Call < c.faults.healed {
+		return
+	}
+	if c.since < c.faults.healed || c.since == 0 {
+		c.since = l.Call
+	}
+	took := time.Duration(l.Return-c.since) * time.Microsecond
+	if c.bound > 0 && took > c.bound {
+		c.violated(fmt.Sprintf("without a fault, not every place had the newest version after %v", took.Round(time.Millisecond)), l)
+	}
+	if l.Outcome == history.OK {
+		c.since = 0
+		if l.Target == "" {
+			c.saw()
+		}
+	}
+}
+
+// replicas is guarantee 12.
+type replicas struct {
+	first
+	seen map[uint64]history.Line
+}
+
+func (r *replicas) add(l history.Line) {
+	if l.Kind != history.State {
+		return
+	}
+	other, known := r.seen[l.Version]
+	switch {
+	case !known:
+		r.seen[l.Version] = l
+	case other.Value != l.Value:
+		r.violated(fmt.Sprintf("%s and %s differ at version %d", other.Target, l.Target, l.Version), other, l)
+	case other.Target != l.Target:
+		r.saw()
+	}
+}
+
+// repeats is guarantee 14. The Key of a Once is its client token, and a List with the
+// same Key has what was made.
+type repeats struct {
+	first
+	ids map[string]history.Line
+}
+
+func (r *repeats) add(l history.Line) {
+	if l.Outcome != history.OK {
+		return
+	}
+	switch l.Kind {
+	case history.Once:
+		if other, known := r.ids[l.Key]; known {
+			r.saw()
+			if other.Value != l.Value {
+				r.violated("two attempts of one create made two resources", other, l)
+			}
+		} else {
+			r.ids[l.Key] = l
+		}
+	case history.List:
+		if len(l.Values) > 1 {
+			r.violated("one create made several resources", l)
+		}
+		if made, known := r.ids[l.Key]; known && len(l.Values) == 0 {
+			r.violated("a resource that was created is gone", made, l)
+		}
+	}
+}

@@ -1,0 +1,229 @@
+package experiment
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/internal/file/document"
+)
+
+// keys are those that a map may have, with what reads their values; nil: nothing here needs
+// the value.
+type keys map[string]func(*document.Value)
+
+// own reads a map whose keys Postern knows all, so that any other is a mistake.
+func (p *parser) own(v *document.Value, what string, known keys) bool {
+	return p.fields(v, what, known, true)
+}
+
+// shared reads a map in which other tools may have keys, too. Those are noted as ignored,
+// but for one that looks like a known key, which is a mistake.
+func (p *parser) shared(v *document.Value, what string, known keys) bool {
+	return p.fields(v, what, known, false)
+}
+
+func (p *parser) fields(v *document.Value, what string, known keys, all bool) bool {
+	if v.Kind != document.Map {
+		p.wrong(v, "%s must be keys with values, not %s", what, v.Kind)
+		return false
+	}
+	names := slices.Sorted(maps.Keys(known))
+	for _, f := range v.Fields {
+		if read, ok := known[f.Key]; ok {
+			if read != nil {
+				read(f.Value)
+			}
+			continue
+		}
+		if right := rightPlace(f.Key, what); right != "" {
+			p.wrong(f.At, "%q does nothing here: it belongs %s", f.Key, right)
+			continue
+		}
+		meant := slices.IndexFunc(names, func(name string) bool { return near(f.Key, name) })
+		switch {
+		case meant >= 0:
+			p.misspelt(f, names[meant])
+		case all:
+			p.wrong(f.At, "unknown key %q: %s can have %s", f.Key, what, or(names))
+		default:
+			p.note(f.At, "the key %q of %s is ignored", f.Key, what)
+		}
+	}
+	return true
+}
+
+// misplaced are keys that would change what happens, if they were at the right place. Chaos Toolkit
+// takes a timeout beside the provider, too, and ignores it.
+var misplaced = []struct {
+	in, right string
+	keys      []string
+}{
+	{"an activity", "in its provider", []string{"fault", "for", "cluster", "program", "guarantee", "latency", "errors"}},
+	{"an activity", "in its provider", []string{"path", "arguments", "vpc", "url", "method", "headers", "verify_tls", "max_retries"}},
+	{"the provider", "beside the provider", besideProvider},
+	{"a provider of type postern", "beside the provider", besideProvider},
+	{"the hypothesis", "in runtime, under hypothesis", underRuntime},
+	{"an experiment", "in runtime, under hypothesis", underRuntime},
+	{"an experiment", "in the extension postern", []string{"programs"}},
+}
+
+var (
+	besideProvider = []string{"tolerance", "pauses", "background", "dry", "setting"}
+	underRuntime   = []string{"strategy", "frequency", "fail_fast"}
+)
+
+// rightPlace returns where a key belongs that does nothing in a map, "" if nobody knows.
+func rightPlace(key, in string) string {
+	for _, m := range misplaced {
+		if m.in == in && slices.Contains(m.keys, key) {
+			return m.right
+		}
+	}
+	return ""
+}
+
+func (p *parser) misspelt(f document.Field, meant string) {
+	p.wrong(f.At, "unknown key %q: %s?", f.Key, meant)
+}
+
+// need reports that a map lacks a key, or has another one that looks like it.
+func (p *parser) need(v *document.Value, key, format string, args ...any) {
+	if v.Kind == document.Map {
+		for _, f := range v.Fields {
+			if f.Key != key && near(f.Key, key) {
+				p.misspelt(f, key)
+				return
+			}
+		}
+	}
+	p.wrong(v, format, args...)
+}
+
+// near reports whether one letter more, less or other makes a of b, whether two neighbours
+// have changed places, or if only case and hyphens differ.
+func near(a, b string) bool {
+	plain := func(s string) string {
+		return strings.ToLower(strings.NewReplacer("-", "", "_", "", " ", "").Replace(s))
+	}
+	if a, b = plain(a), plain(b); a == b {
+		return true
+	}
+	if len(a) > len(b) {
+		a, b = b, a
+	}
+	if len(a) < 2 || len(b)-len(a) > 1 {
+		return false
+	}
+	i := 0
+	for i < len(a) && a[i] == b[i] {
+		i++
+	}
+	if len(a) == len(b) {
+		return a[i+1:] == b[i+1:] || i+1 < len(a) && a[i] == b[i+1] && a[i+1] == b[i] && a[i+2:] == b[i+2:]
+	}
+	return a[i:] == b[i+1:]
+}
+
+func or(words []string) string {
+	if len(words) == 1 {
+		return words[0]
+	}
+	return strings.Join(words[:len(words)-1], ", ") + " or " + words[len(words)-1]
+}
+
+// The rest reads single values.
+
+func (p *parser) text(into *string, what string) func(*document.Value) {
+	return func(v *document.Value) {
+		switch v.Kind {
+		case document.Text, document.Number, document.Bool: // YAML needs no quotes
+			*into = v.Text
+		case document.Null: // a key without a value
+		default:
+			p.wrong(v, "%s must be text, not %s", what, v.Kind)
+		}
+	}
+}
+
+func (p *parser) bool(into *bool, what string) func(*document.Value) {
+	return func(v *document.Value) {
+		b, ok := v.Bool()
+		if !ok {
+			p.wrong(v, "%s must be true or false", what)
+		}
+		*into = b
+	}
+}
+
+func (p *parser) any(into *any) func(*document.Value) {
+	return func(v *document.Value) { *into = v.Any() }
+}
+
+// maxSeconds is far above the times of experiments.
+const maxSeconds = 1e6
+
+// seconds reads a number of seconds, or ${name}.
+func (p *parser) seconds(into *any, what string) func(*document.Value) {
+	return func(v *document.Value) {
+		f, ok := v.Float()
+		switch {
+		case ok && f >= 0 && f < maxSeconds:
+			*into = f
+		case v.Kind == document.Text && placeholder(v.Text):
+			*into = v.Text
+			p.given(v, func(value any) error {
+				_, err := Seconds(value)
+				return err
+			})
+		case v.IsNull():
+		default:
+			p.wrong(v, "%s must be a number of seconds, or the name of a setting such as ${pause}", what)
+		}
+	}
+}
+
+// Seconds reads a time that a setting may have given.
+func Seconds(v any) (time.Duration, error) {
+	f, ok := number(v)
+	if !ok || !(f >= 0 && f < maxSeconds) { // nor NaN
+		return 0, fmt.Errorf("%s is not a number of seconds", brief(v))
+	}
+	return time.Duration(f * float64(time.Second)), nil
+}
+
+func (p *parser) oneOf(v *document.Value, what string, allowed ...string) string {
+	if v.Kind != document.Text || !slices.Contains(allowed, v.Text) {
+		p.wrong(v, "%s %q: must be %s", what, v.Text, or(allowed))
+	}
+	return v.Text
+}
+
+func (p *parser) each(v *document.Value, what string, read func(*document.Value)) {
+	if v.IsNull() {
+		return
+	}
+	if v.Kind != document.List {
+		p.wrong(v, "%s must be a list, not %s", what, v.Kind)
+		return
+	}
+	for _, item := range v.Items {
+		read(item)
+	}
+}
+
+func textOf(v *document.Value) string {
+	if v == nil {
+		return ""
+	}
+	return v.Text
+}
+
+// placeholder reports whether text is the name of a setting, ${name}, and nothing else.
+func placeholder(text string) bool {
+	name, ok := strings.CutPrefix(text, "${")
+	name, closed := strings.CutSuffix(name, "}")
+	return ok && closed && name != "" && !strings.ContainsAny(name, "${}")
+}

@@ -1,0 +1,242 @@
+package experiment
+
+import (
+	"cmp"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/file/document"
+)
+
+func (p *parser) provider(v *document.Value, a *Activity) {
+	kind := v.Get("type")
+	if kind == nil {
+		p.need(v, "type", "the provider has no type: process, http or postern")
+		return
+	}
+	switch kind.Text {
+	case "process":
+		a.Provider.Process = p.process(v)
+	case "http":
+		a.Provider.HTTP = p.http(v)
+	case "postern":
+		a.Provider.Postern = p.postern(v, a)
+	case "python":
+		p.wrong(kind, "Postern can't call %s.%s, a function in Python: call it by a provider of type process, or run this file with Chaos Toolkit",
+			cmp.Or(textOf(v.Get("module")), "MODULE"), cmp.Or(textOf(v.Get("func")), "FUNC"))
+	default:
+		p.wrong(kind, "provider %q: must be process, http or postern", kind.Text)
+	}
+}
+
+func (p *parser) process(v *document.Value) *Process {
+	out := &Process{}
+	known := p.processKeys(out)
+	maps.Copy(known, keys{"type": nil, "secrets": nil, "configuration": nil, "timeout": p.seconds(&out.Timeout, "the timeout")})
+	p.shared(v, "the provider", known)
+	if out.Path == "" {
+		p.need(v, "path", "the provider has no path of a program")
+	}
+	return out
+}
+
+// processKeys are those of everything that runs a program.
+func (p *parser) processKeys(into *Process) keys {
+	return keys{
+		"path": p.text(&into.Path, "the path"),
+		"vpc":  p.vpc(&into.VPC),
+		"arguments": func(v *document.Value) {
+			into.Arguments = v.Any()
+			if v.Kind == document.Map { // in the order of the file
+				list := []any{}
+				for _, f := range v.Fields {
+					list = append(list, f.Key, f.Value.Any())
+				}
+				into.Arguments = list
+			}
+		},
+	}
+}
+
+// vpc reads the id or the name of a VPC.
+func (p *parser) vpc(into *any) func(*document.Value) {
+	return func(v *document.Value) {
+		if v.Kind != document.Text || v.Text == "" {
+			p.wrong(v, "vpc must be the id or the name of a VPC, or internet")
+			return
+		}
+		*into = v.Text
+		p.filled[v] = true
+	}
+}
+
+// methods are those of HTTP. Servers may know others.
+var methods = []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE"}
+
+func (p *parser) http(v *document.Value) *HTTP {
+	out := &HTTP{Method: "GET"}
+	verify := true
+	p.shared(v, "the provider", keys{
+		"type":    nil,
+		"secrets": nil, "configuration": nil,
+		"url": func(v *document.Value) {
+			p.text(&out.URL, "the URL")(v)
+			p.filled[v] = true
+			if u, err := url.Parse(out.URL); err == nil && u.Port() != "" {
+				if port, err := strconv.ParseUint(u.Port(), 10, 16); err != nil || port == 0 {
+					p.wrong(v, "port %s: must be 1 to 65535", u.Port())
+				}
+			}
+		},
+		"method": func(v *document.Value) {
+			out.Method = strings.ToUpper(v.Text)
+			meant := slices.IndexFunc(methods, func(method string) bool { return near(v.Text, method) })
+			if meant >= 0 && out.Method != methods[meant] {
+				p.wrong(v, "unknown method %q: %s?", v.Text, methods[meant])
+			}
+		},
+		"arguments":  p.any(&out.Arguments),
+		"verify_tls": p.bool(&verify, "verify_tls"),
+		"vpc":        p.vpc(&out.VPC),
+		"headers": func(v *document.Value) {
+			if !v.IsNull() && v.Kind != document.Map {
+				p.wrong(v, "headers must be keys with values, not %s", v.Kind)
+				return
+			}
+			out.Headers, _ = v.Any().(map[string]any)
+		},
+		"max_retries": func(v *document.Value) {
+			n, ok := v.Float()
+			if !ok || n < 0 || n > 1000 || n != float64(int(n)) {
+				p.wrong(v, "max_retries must be a number from 0 to 1000")
+			}
+			out.Retries = int(n)
+		},
+		"timeout": func(v *document.Value) {
+			if v.Kind != document.List {
+				p.seconds(&out.Timeout, "the timeout")(v)
+				return
+			}
+			if len(v.Items) != 2 {
+				p.wrong(v, "a list of timeouts must have two: to connect, and to read")
+				return
+			}
+			both := make([]any, 2)
+			for i := range both {
+				p.seconds(&both[i], "the timeout")(v.Items[i])
+			}
+			out.Timeout = both
+		},
+	})
+	out.Insecure = !verify
+	if out.URL == "" {
+		p.need(v, "url", "the provider has no url")
+	}
+	return out
+}
+
+func (p *parser) postern(v *document.Value, a *Activity) *Postern {
+	out := &Postern{}
+	var fields []string
+	one := func(name string, read func(*document.Value)) func(*document.Value) {
+		return func(v *document.Value) { fields = append(fields, name); read(v) }
+	}
+	p.own(v, "a provider of type postern", keys{
+		"type": nil, "secrets": nil, "configuration": nil,
+		"for": func(v *document.Value) {
+			d, err := time.ParseDuration(v.Text)
+			if err != nil || d <= 0 {
+				p.wrong(v, "for must be a time, such as 20s")
+			}
+			out.For = d
+		},
+		"fault": one("fault", func(v *document.Value) {
+			var err error
+			if out.Fault, err = fault.Parse(v.Text); err != nil {
+				p.wrong(v, "%v", err)
+			}
+		}),
+		"cluster": one("cluster", func(v *document.Value) {
+			operation, targets, _ := strings.Cut(strings.TrimSpace(v.Text), " ")
+			if !slices.Contains(Operations, operation) {
+				p.wrong(v, "cluster %q: must be %s, and whom, such as `kill leader`", v.Text, or(Operations))
+				return
+			}
+			var err error
+			if out.Targets, err = fault.ParseTargets(targets); err != nil {
+				p.wrong(v, "%v", err)
+			}
+			out.Operation = operation
+		}),
+		"program": one("program", func(v *document.Value) {
+			operation, name, _ := strings.Cut(strings.TrimSpace(v.Text), " ")
+			if !slices.Contains(Operations, operation) || name == "" {
+				p.wrong(v, "program %q: must be %s, and the name of a program", v.Text, or(Operations))
+				return
+			}
+			out.Operation, out.Program = operation, name
+			p.programs = append(p.programs, use{name, v})
+		}),
+		"guarantee": one("guarantee", func(v *document.Value) {
+			n, ok := v.Float()
+			if !ok || n < 1 || n > Guarantees || n != float64(int(n)) {
+				p.wrong(v, "guarantee must be a number from 1 to %d, as docs/guarantees.md lists them", Guarantees)
+			}
+			out.Guarantee = int(n)
+		}),
+		"latency": one("latency", func(v *document.Value) {
+			whose, percentile, _ := strings.Cut(strings.TrimSpace(v.Text), " ")
+			percent, err := strconv.ParseFloat(strings.TrimPrefix(percentile, "p"), 64)
+			if !called(whose) || !strings.HasPrefix(percentile, "p") || err != nil || !(percent > 0 && percent < 100) {
+				p.wrong(v, "latency %q: must be whose, and a percentile, such as `edges p99`", v.Text)
+			}
+			out.Calls, out.Quantile = whose, percent/100
+		}),
+		"errors": one("errors", func(v *document.Value) {
+			if out.Calls = strings.TrimSpace(v.Text); !called(out.Calls) {
+				p.wrong(v, "errors %q: must be whose, such as edges, nodes, dns, all or edge1", v.Text)
+			}
+		}),
+	})
+	for _, target := range slices.Concat(out.Fault.On, out.Fault.To, out.Targets) {
+		if !out.Fault.Recorded() && !member(target) {
+			p.wrong(v, "%q: members of a cluster are called n1, edge1 or dns1; roles are leader, followers, edges and others", target)
+		}
+	}
+	asks := out.Guarantee > 0 || out.Calls != ""
+	switch {
+	case len(fields) != 1:
+		p.wrong(v, "a provider of type postern must have one of fault, cluster, program, guarantee, latency and errors")
+	case out.For != 0 && fields[0] != "fault":
+		p.wrong(v, "only a fault can have for")
+	case asks && textOf(a.At.Get("type")) == "action":
+		p.wrong(v, "%s is for a probe, not an action", fields[0])
+	case !asks && textOf(a.At.Get("type")) == "probe":
+		p.wrong(v, "a %s is an action, not a probe", fields[0])
+	}
+	return out
+}
+
+// called reports whether the load has calls to somebody.
+func called(whom string) bool {
+	return slices.Contains([]string{"all", "nodes", "edges", "dns"}, whom) || member(whom) && strings.TrimRight(whom, "0123456789") != whom
+}
+
+// member reports whether a target can be there: `postern cluster` names its members by
+// their role and a number.
+func member(target string) bool {
+	if strings.ContainsAny(target, " :") { // edges of n2, az a, HOST:PORT
+		return true
+	}
+	switch target {
+	case "leader", "follower", "followers", "majority", "minority", "nodes", "edges", "dns", "all", "clients":
+		return true
+	}
+	name := strings.TrimRight(target, "0123456789")
+	return name != target && (name == "n" || name == "edge" || name == "dns")
+}

@@ -1,0 +1,423 @@
+package experiment
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/posternhq/postern/internal/file/document"
+	"github.com/posternhq/postern/internal/pattern"
+)
+
+// Settings are the values that ${name} stands for: the configuration, and the secrets.
+type Settings map[string]any
+
+// Settings reads the variables of the configuration and the secrets from environment, that of
+// the experiment's programs, or else from that of this process. run runs the probes of dynamic
+// values, after the others are known. more, from the command line, takes precedence.
+func (e *Experiment) Settings(more map[string]any, run func(*Activity, Settings) (any, error), environment ...string) (Settings, error) {
+	out := Settings{}
+	maps.Copy(out, more)
+	var dynamic []named // a probe may need the settings above it
+	for _, s := range e.inOrder() {
+		if _, known := out[s.name]; known {
+			continue
+		}
+		if s.Probe != nil {
+			dynamic = append(dynamic, s)
+			continue
+		}
+		value, err := s.value(environment)
+		if err != nil {
+			return nil, s.At.Errorf("%s: %v", s.name, err)
+		}
+		out[s.name] = value
+	}
+	for _, use := range e.needs {
+		if _, given := out[use.name]; !given {
+			return nil, use.at.Errorf("no setting has the name ${%s}: give it by --var %[1]s=…", use.name)
+		}
+	}
+	if wrong := e.misfit(out); wrong != nil {
+		return nil, wrong
+	}
+	for _, s := range dynamic {
+		if run == nil {
+			break
+		}
+		value, err := run(s.Probe, out)
+		if err != nil {
+			return nil, s.At.Errorf("%s: %v", s.name, err)
+		}
+		out[s.name] = value
+	}
+	if wrong := e.misfit(out); wrong != nil {
+		return nil, wrong
+	}
+	return out, nil
+}
+
+// place is one where settings are filled in, with the rule for what then stands there.
+type place struct {
+	at   *document.Value
+	rule func(any) error
+}
+
+// misfit returns the first mistake that the values of settings make. Names without a value wait
+// for the steps that give them.
+func (e *Experiment) misfit(settings Settings) *document.Error {
+	for _, place := range e.places {
+		if unset(place.at.Text, settings) != "" {
+			continue
+		}
+		if err := place.rule(settings.Fill(place.at.Text)); err != nil {
+			return place.at.Errorf("%s: %v", place.at.Text, err)
+		}
+	}
+	return nil
+}
+
+// given checks a text by a rule: at once, or when the settings in it are known.
+func (p *parser) given(v *document.Value, rule func(any) error) {
+	if unset(v.Text, nil) != "" {
+		p.filled[v] = true
+		p.places = append(p.places, place{v, rule})
+	} else if err := rule(v.Text); err != nil {
+		p.wrong(v, "%v", err)
+	}
+}
+
+// unset returns a name in a text, or in those of a list, that has no value: ${name}. It is "" if
+// there is none.
+func unset(v any, settings Settings) string {
+	switch v := v.(type) {
+	case string:
+		if placeholder(v) {
+			if _, known := settings[v[2:len(v)-1]]; !known {
+				return v[2 : len(v)-1]
+			}
+			return ""
+		}
+		for _, m := range nameInText().FindAllStringSubmatch(v, -1) {
+			if _, known := settings[m[1]]; m[1] != "" && !known {
+				return m[1]
+			}
+		}
+	case []any:
+		for _, item := range v {
+			if name := unset(item, settings); name != "" {
+				return name
+			}
+		}
+	}
+	return ""
+}
+
+type named struct {
+	name string
+	Setting
+}
+
+// inOrder returns all settings. Of several with a name, the first counts, and those of the
+// configuration before secrets.
+func (e *Experiment) inOrder() []named {
+	var secrets []named
+	for _, group := range e.Secrets {
+		secrets = append(secrets, inOrder(group)...)
+	}
+	slices.SortFunc(secrets, byPlace)
+	return slices.Concat(inOrder(e.Configuration), secrets)
+}
+
+func inOrder(group map[string]Setting) []named {
+	var out []named
+	for name, s := range group {
+		out = append(out, named{name, s})
+	}
+	slices.SortFunc(out, byPlace)
+	return out
+}
+
+func byPlace(a, b named) int {
+	return cmp.Or(cmp.Compare(a.At.Line, b.At.Line), cmp.Compare(a.At.Column, b.At.Column))
+}
+
+func (s Setting) value(environment []string) (any, error) {
+	if s.Variable == "" {
+		return s.Value, nil
+	}
+	text, set := lookup(environment, s.Variable)
+	if !set {
+		if !s.Default {
+			return nil, fmt.Errorf("the environment variable %s is not set", s.Variable)
+		}
+		if text, set = s.Value.(string); !set {
+			return s.Value, nil
+		}
+	}
+	value, err := Convert(text, s.Type)
+	if err != nil {
+		return nil, fmt.Errorf("environment variable %s: %w", s.Variable, err)
+	}
+	return value, nil
+}
+
+// lookup returns a variable. The last one with its name counts, as for programs.
+func lookup(environment []string, name string) (value string, set bool) {
+	if environment == nil {
+		return os.LookupEnv(name)
+	}
+	for _, variable := range slices.Backward(environment) {
+		if value, set = strings.CutPrefix(variable, name+"="); set {
+			return value, true
+		}
+	}
+	return "", false
+}
+
+// nameInText finds what Fill replaces: ${name} or $name, but not behind $$.
+var nameInText = pattern.Lazy(`\$\$|\$\{([A-Za-z_]\w*)\}|\$([A-Za-z_]\w*)`)
+
+// known reports names in the texts of an experiment that no setting has, but look like one.
+// Others are left to the command line if nobody else could know them, as in a pause, and
+// otherwise to shells.
+func (p *parser) known(e *Experiment) {
+	names := map[string]bool{"value": true} // which probes of a tolerance have
+	for _, group := range append(slices.Collect(maps.Values(e.Secrets)), e.Configuration) {
+		for name := range group {
+			names[name] = true
+		}
+	}
+	for _, a := range e.Activities() {
+		if a != nil && a.Setting != "" {
+			names[a.Setting] = true
+		}
+	}
+	all := slices.Sorted(maps.Keys(names))
+	for name := range p.Variables {
+		names[name] = true
+	}
+	used := map[string]bool{}
+	var visit func(v *document.Value)
+	visit = func(v *document.Value) {
+		for _, item := range v.Items {
+			visit(item)
+		}
+		for _, f := range v.Fields {
+			visit(f.Value)
+		}
+		for _, m := range nameInText().FindAllStringSubmatch(v.Text, -1) {
+			name, ours := m[1]+m[2], p.filled[v]
+			used[name] = true
+			meant := slices.IndexFunc(all, func(other string) bool { return near(name, other) })
+			switch {
+			case name == "", names[name], !ours && ofShell(name, v.Text):
+			case meant >= 0:
+				p.wrong(v, "no setting has the name ${%s}: ${%s}?", name, all[meant])
+			case ours:
+				e.needs = append(e.needs, use{name, v})
+				p.note(v, "no setting has the name ${%s}: it needs --var %[1]s=…", name)
+			}
+		}
+	}
+	visit(e.Document)
+	e.places = p.places
+	p.fixed(e)
+	for _, name := range slices.Sorted(maps.Keys(p.Variables)) {
+		if used[name] || slices.Contains(all, name) {
+			continue
+		}
+		if meant := slices.IndexFunc(all, func(other string) bool { return near(name, other) }); meant >= 0 {
+			p.wrong(e.Document, "--var %s: no setting has this name: %s?", name, all[meant])
+		} else {
+			p.note(e.Document, "--var %s is not used", name)
+		}
+	}
+}
+
+// fixed checks the values that are known before a run: the others are those of variables and probes.
+func (p *parser) fixed(e *Experiment) {
+	known, later := maps.Clone(Settings(p.Variables)), map[string]bool{}
+	if known == nil {
+		known = Settings{}
+	}
+	for _, s := range e.inOrder() {
+		if _, has := known[s.name]; has || later[s.name] {
+			continue
+		}
+		if later[s.name] = s.Variable != "" || s.Probe != nil; !later[s.name] {
+			known[s.name] = s.Value
+		}
+	}
+	if wrong := e.misfit(known); wrong != nil {
+		p.mistakes = append(p.mistakes, wrong)
+	}
+}
+
+// ofShell reports whether a text looks as if it had a variable itself, or one of the system.
+func ofShell(name, text string) bool {
+	return strings.ToUpper(name) == name || strings.Count(text, name) > strings.Count(text, "${"+name+"}")
+}
+
+// Convert reads text as a type of Chaos Toolkit, such as int.
+func Convert(text, kind string) (any, error) {
+	switch kind {
+	case "int", "integer":
+		n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+		if err != nil {
+			return nil, fmt.Errorf("%q is not a whole number", text)
+		}
+		return json.Number(strconv.FormatInt(n, 10)), nil
+	case "float", "number":
+		f, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
+		if err != nil {
+			return nil, fmt.Errorf("%q is not a number", text)
+		}
+		return f, nil
+	case "bool":
+		switch strings.ToLower(text) {
+		case "false", "0", "no":
+			return false, nil
+		}
+		return true, nil
+	case "json":
+		var v any
+		if err := json.Unmarshal([]byte(text), &v); err != nil {
+			return nil, fmt.Errorf("not JSON: %w", err)
+		}
+		return v, nil
+	case "", "str", "string", "bytes":
+		return text, nil
+	}
+	return nil, fmt.Errorf("the type %q must be %s", kind, or(types))
+}
+
+// Fill replaces ${name} in text, also in lists and maps. Text that is nothing else
+// becomes the value itself, with its type. Unknown names stay, since a program may know
+// them, and $$ is a dollar.
+func (s Settings) Fill(v any) any {
+	switch v := v.(type) {
+	case string:
+		if placeholder(v) {
+			if value, ok := s[v[2:len(v)-1]]; ok {
+				return value
+			}
+			return v
+		}
+		return s.fill(v)
+	case []any:
+		out := make([]any, len(v))
+		for i := range v {
+			out[i] = s.Fill(v[i])
+		}
+		return out
+	case map[string]any:
+		out := make(map[string]any, len(v))
+		for k := range v {
+			out[k] = s.Fill(v[k])
+		}
+		return out
+	}
+	return v
+}
+
+func (s Settings) fill(text string) string {
+	var out strings.Builder
+	for {
+		before, after, found := strings.Cut(text, "$")
+		out.WriteString(before)
+		if !found {
+			return out.String()
+		}
+		text = after
+		if strings.HasPrefix(text, "$") {
+			out.WriteByte('$')
+			text = text[1:]
+			continue
+		}
+		var name, rest string
+		if inner, braced := strings.CutPrefix(text, "{"); braced {
+			name, rest, _ = strings.Cut(inner, "}")
+		} else {
+			n := 0
+			for n < len(text) && (text[n] == '_' || text[n] >= '0' && text[n] <= '9' && n > 0 || text[n]|0x20 >= 'a' && text[n]|0x20 <= 'z') {
+				n++
+			}
+			name, rest = text[:n], text[n:]
+		}
+		value, known := s[name]
+		if !known || name == "" {
+			out.WriteByte('$')
+			continue
+		}
+		fmt.Fprint(&out, value)
+		text = rest
+	}
+}
+
+func (p *parser) settings(v *document.Value, what string) map[string]Setting {
+	out := map[string]Setting{}
+	if v.IsNull() {
+		return out
+	}
+	if v.Kind != document.Map {
+		p.wrong(v, "%s must be keys with values, not %s", what, v.Kind)
+		return out
+	}
+	for _, f := range v.Fields {
+		out[f.Key] = p.setting(f.Value)
+	}
+	return out
+}
+
+// types are those of environment variables.
+var types = []string{"str", "string", "int", "integer", "float", "number", "bool", "bytes", "json"}
+
+// sources are the types of settings that are looked up.
+var sources = []string{"env", "probe", "vault"}
+
+func (p *parser) setting(v *document.Value) Setting {
+	s := Setting{Value: v.Any(), At: v}
+	if v.Kind != document.Map {
+		return s
+	}
+	kind := v.Get("type")
+	if kind == nil { // a value of its own, unless it is meant to be looked up
+		for _, f := range v.Fields {
+			if near(f.Key, "type") && slices.Contains(sources, f.Value.Text) {
+				p.misspelt(f, "type")
+			}
+		}
+		return s
+	}
+	switch kind.Text {
+	case "env":
+		s.Value, s.Type = nil, "str"
+		p.own(v, "a variable", keys{
+			"type": nil,
+			"key":  p.text(&s.Variable, "the name of the variable"),
+			"default": func(v *document.Value) {
+				s.Value, s.Default = v.Any(), true
+			},
+			"env_var_type": func(v *document.Value) { s.Type = p.oneOf(v, "the type of a variable", types...) },
+		})
+		if s.Variable == "" {
+			p.need(v, "key", "the variable has no key, the name in the environment")
+		}
+	case "probe":
+		s.Probe = p.activity(v, p.own, nil)
+	case "vault":
+		p.wrong(kind, "Postern doesn't ask Vault: pass the secret by an environment variable, with type env")
+	default:
+		// Any other map is a value of its own, unless it is meant to be looked up.
+		if v.Get("key") != nil || v.Get("provider") != nil || slices.ContainsFunc(sources, func(source string) bool { return near(kind.Text, source) }) {
+			p.wrong(kind, "the type of a setting %q: must be %s", kind.Text, or(sources))
+		}
+	}
+	return s
+}

@@ -1,0 +1,148 @@
+package experiment
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+
+	"github.com/posternhq/postern/internal/file/document"
+)
+
+// Tolerance says which results of a probe are well.
+type Tolerance struct {
+	// Value is a scalar that the result must equal, or a list: two bounds, or the
+	// allowed values.
+	Value any
+	// Kind is regex, jsonpath, range or probe; "" if Value counts.
+	Kind     string
+	Pattern  string // of regex, and the path of jsonpath
+	Target   string // the part of the result that counts: stdout, body, …
+	Count    *int
+	Expect   any
+	Expected bool // Expect is given
+	Low      float64
+	High     float64
+	Probe    *Activity
+}
+
+func (p *parser) tolerance(v *document.Value) *Tolerance {
+	t := &Tolerance{Value: v.Any()}
+	if v.Kind != document.Map {
+		if v.Kind == document.Null {
+			p.wrong(v, "the tolerance is empty")
+		}
+		return t
+	}
+	kind := v.Get("type")
+	if kind == nil {
+		p.need(v, "type", "the tolerance has no type: regex, jsonpath, range or probe")
+		return t
+	}
+	t.Kind = p.oneOf(kind, "the type of a tolerance", "regex", "jsonpath", "range", "probe")
+	if t.Kind == "probe" {
+		t.Probe = p.activity(v, p.own, nil)
+		if asks := t.Probe.Provider.Postern; asks != nil && asks.Calls != "" {
+			p.judges(t.Probe, "")
+		}
+		return t
+	}
+	t.Value = nil
+	known := keys{"type": nil, "target": p.text(&t.Target, "the target")}
+	switch t.Kind {
+	case "regex":
+		known["pattern"] = func(v *document.Value) {
+			p.text(&t.Pattern, "the pattern")(v)
+			p.given(v, func(value any) error { _, err := regexp.Compile(fmt.Sprint(value)); return err })
+		}
+	case "jsonpath":
+		known["path"] = func(v *document.Value) {
+			p.text(&t.Pattern, "the path")(v)
+			p.given(v, func(value any) error { _, err := parsePath(fmt.Sprint(value)); return err })
+			if read, _ := parsePath(t.Pattern); read.filtered != "" {
+				p.note(v, "the filter looks at %s itself, as in Chaos Toolkit; if that is a list, write %[1]s[*] to look at its members", read.filtered)
+			}
+		}
+		known["count"] = func(v *document.Value) {
+			f, ok := v.Float()
+			n := int(f)
+			if !ok || f != float64(n) || n < 0 {
+				p.wrong(v, "count must be a whole number")
+			}
+			t.Count = &n
+		}
+		known["expect"] = func(v *document.Value) { t.Expect, t.Expected = v.Any(), true }
+	case "range":
+		known["range"] = func(v *document.Value) {
+			if v.Kind == document.List && len(v.Items) == 2 {
+				var low, high bool
+				t.Low, low = v.Items[0].Float()
+				t.High, high = v.Items[1].Float()
+				if low && high && t.Low <= t.High {
+					return
+				}
+			}
+			p.wrong(v, "range must be a list of two numbers, the lower one first")
+		}
+	}
+	p.own(v, "the tolerance", known)
+	needs := map[string]string{"regex": "pattern", "jsonpath": "path", "range": "range"}[t.Kind]
+	if given := v.Get(needs); needs != "" && (given.IsNull() || given.Kind == document.Text && given.Text == "") {
+		p.need(v, needs, "the tolerance has no %s", needs)
+	}
+	return t
+}
+
+// target checks the part of a result that counts. Without it, the whole result would.
+func (p *parser) target(v *document.Value, of Provider) {
+	switch {
+	case of.Process != nil:
+		p.oneOf(v, "the target", "status", "stdout", "stderr")
+	case of.HTTP != nil:
+		p.oneOf(v, "the target", "status", "headers", "body")
+	}
+}
+
+// applies notes a tolerance that no result of its activity can meet.
+func (p *parser) applies(v *document.Value, t *Tolerance, of Provider) {
+	text := "{}"
+	if t.Kind == "range" {
+		text = "0"
+	}
+	var result any
+	switch {
+	case of.Process != nil:
+		result = map[string]any{"status": 0, "stdout": text, "stderr": text}
+	case of.HTTP != nil:
+		result = map[string]any{"status": http.StatusOK, "headers": map[string]any{}, "body": text}
+		if t.Kind == "jsonpath" {
+			result.(map[string]any)["body"] = map[string]any{}
+		}
+	case of.Postern != nil && of.Postern.Calls != "":
+		result = 0.0
+	case of.Postern != nil && of.Postern.Guarantee > 0:
+		result = map[string]any{"guarantee": of.Postern.Guarantee, "holds": true, "evidence": ""}
+	default:
+		return
+	}
+	for _, item := range slices.Concat(v.Items, []*document.Value{v}) {
+		if placeholder(item.Text) {
+			p.given(item, func(value any) error {
+				_, err := (&Tolerance{Value: value}).Accepts(result, nil)
+				if err != nil {
+					err = fmt.Errorf("nothing can meet %s: %w", brief(value), err)
+				}
+				return err
+			})
+		}
+	}
+	if t.Probe != nil || unset(t.Value, nil)+unset(t.Pattern, nil)+unset(t.Expect, nil) != "" {
+		return // only the run knows
+	}
+	list, _ := t.Value.([]any)
+	if _, err := t.Accepts(result, nil); err != nil {
+		p.note(v, "nothing can meet this tolerance: %v", err)
+	} else if low, high, ok := bounds(list); ok && of.Process != nil && high > low+1 {
+		p.note(v, "these are the two allowed exit codes, not bounds: what a program prints needs a tolerance with type: range and target: stdout")
+	}
+}

@@ -1,0 +1,164 @@
+package chaos
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/posternhq/postern/chaos/check"
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/lab"
+	"github.com/posternhq/postern/chaos/load"
+	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/test/clusters"
+	"github.com/posternhq/postern/test/optional"
+	"github.com/posternhq/postern/test/poll"
+)
+
+// threatened are the faults of every kind, with the guarantees that each could break. They
+// must be exercised, and hold.
+var threatened = []struct {
+	fault      string
+	guarantees []int
+}{
+	{"links leader followers cut", []int{1, 2, 3, 5, 11}},
+	{"link leader followers cut", []int{1, 2}},
+	{"link followers leader blackhole", []int{1, 2}},
+	{"links nodes nodes delay 20ms 10ms", []int{2, 12}},
+	{"links nodes nodes loss 5%", []int{2}},
+	{"links nodes nodes corrupt 1%", []int{2, 12}},
+	{"links nodes edges rate 20KB", []int{3, 4}},
+	{"links edges nodes cut", []int{3, 4, 11}},
+	{"links clients dns1 loss 30%", []int{9}},
+	{"links clients dns1 duplicate 50%", []int{9}},
+	{"links clients dns1 reorder 50%", []int{9}},
+
+	{"disk leader slow 50ms", []int{1, 2}},
+	{"disk leader hang", []int{1, 2, 11}},
+	{"disk follower full", []int{1, 2, 11}},
+	{"disk nodes lost", []int{1, 2, 11}},
+	{"disk edge1 full", []int{3, 4}},
+
+	{"process leader kill", []int{1, 2, 11, 14}},
+	{"process majority kill", []int{1, 2, 7, 11}},
+	{"process leader pause", []int{1, 2, 11}},
+	{"process edge1 loop 1s", []int{3, 4}},
+	{"process dns1 kill", []int{11}},
+
+	{"clock follower rate 2", []int{1, 2}},
+
+	{"snapshots edge1 corrupt", []int{3, 6}},
+	{"snapshots edge1 unsigned", []int{3, 6}},
+	{"snapshots edge1 uncompilable", []int{3, 6}},
+	{"snapshots edge1 old", []int{3, 6}},
+	// Connections that exist go on, so these may not strike.
+	{"certificate edge1 expired", nil},
+	{"certificate follower wrong-name", nil},
+
+	{"dns ns1 down", []int{9}},
+	{"dns all servfail", []int{9}},
+
+	// The last one: names that change meanwhile come and go an hour later.
+	{"clock leader jump +1h", []int{1, 2, 14}},
+}
+
+// TestFaults puts one cluster of real processes under load, and breaks it in every way, one
+// after the other. That takes some minutes, so only CI does it; others get one fault of
+// each kind.
+func TestFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("real processes are not for -short")
+	}
+	dir := t.TempDir()
+	binary, err := clusters.Build(t.Context(), dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cluster := filepath.Join(dir, "cluster")
+	end, err := Throwaway(t.Context(), binary, cluster, processes.Layout{}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := end(); err != nil {
+			t.Errorf("end of the cluster: %v", err)
+		}
+	})
+	t.Run("load after a fault", func(t *testing.T) { awaitsEdges(t, cluster) })
+	tried := map[string]bool{}
+	for i, f := range threatened {
+		kind, _, _ := strings.Cut(f.fault, " ")
+		if tried[kind] && !optional.RequireAll() {
+			continue
+		}
+		tried[kind] = true
+		t.Run(strings.ReplaceAll(f.fault, " ", "_"), func(t *testing.T) {
+			text := write(f.fault, "", []step{{fault: f.fault, lasts: 3 * time.Second}})
+			e, mistakes := experiment.Parse(text)
+			if len(mistakes) > 0 {
+				t.Fatalf("%v in\n%s", mistakes, text)
+			}
+			result, err := Run(t.Context(), Config{Experiment: e, Cluster: cluster, Out: filepath.Join(dir, fmt.Sprint(i)), Rate: 10, Seed: uint64(i)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, r := range append(result.Journal.Run, result.Journal.Rollbacks...) {
+				if r.Status != "succeeded" {
+					t.Errorf("%s: %v", r.Name(), r.Exception)
+				}
+			}
+			if result.Journal.Status != runner.Completed {
+				t.Errorf("the experiment is %s: %s", result.Journal.Status, result.Outcome.Sentence)
+			}
+			for _, v := range result.Verdicts {
+				if v.Result == check.Violated || v.Result == check.NotExercised && slices.Contains(f.guarantees, v.Guarantee) {
+					var evidence strings.Builder
+					for _, line := range v.Evidence {
+						evidence.WriteString("\n\t" + line.String())
+					}
+					t.Errorf("guarantee %d, %s: %s: %s%s", v.Guarantee, v.Title, v.Result, v.Why, evidence.String())
+				}
+			}
+		})
+	}
+}
+
+// awaitsEdges checks that a load begins once every edge admits calls. Clients of an edge that
+// still denies, after a fault before the run, would look like violations.
+func awaitsEdges(t *testing.T, cluster string) {
+	record, err := history.Create(filepath.Join(t.TempDir(), historyFile), func(history.Line) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer record.Close()
+	l, err := lab.Open(cluster, record)
+	if err != nil {
+		t.Fatal(err)
+	}
+	roots, err := l.Roots()
+	if err != nil {
+		t.Fatal(err)
+	}
+	began := time.Now()
+	const lasts = 2 * staleness
+	cut, err := fault.Parse("links edge2 nodes cut")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := l.Break(t.Context(), cut, lasts); err != nil {
+		t.Fatal(err)
+	}
+	poll.Until(t, "edge2 denies", func() bool { return time.Since(began) > staleness })
+	if _, err := load.New(t.Context(), load.Config{Record: record, Members: l.Members, Roots: roots, EdgePort: l.EdgePort(), Rate: 1}); err != nil {
+		t.Fatal(err)
+	}
+	if took := time.Since(began); took < lasts {
+		t.Errorf("the load was ready after %v, while edge2 denied everything", took)
+	}
+}

@@ -1,0 +1,388 @@
+// Package fis turns experiment templates of AWS Fault Injection Service into experiments
+// for a Postern cluster.
+//
+// The actions of a template disturb instances, tasks, volumes and networks of AWS. Where a
+// fault of Postern does the same to a member of the cluster, Import writes it down; all
+// else it names. Times and order are those of the template. Import is pure.
+package fis
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/file/document"
+	"github.com/posternhq/postern/internal/pattern"
+)
+
+// maxBytes is what AWS accepts of a template, several times over.
+const maxBytes = 1 << 20
+
+// Left is a part of a template that has no counterpart, or not the same one.
+type Left struct {
+	Line   int    `json:"line"`
+	Part   string `json:"part"`
+	Reason string `json:"reason"`
+}
+
+// action is one of the template's, with the times at which it runs here.
+type action struct {
+	name, id  string
+	at        *document.Value
+	lasts     time.Duration
+	after     []string
+	begins    time.Duration
+	scheduled bool
+	provider  string // "" if it has no counterpart
+}
+
+// Import reads a template and returns the text of an experiment. targets says which members
+// stand for a target of the template, by its name.
+func Import(text []byte, targets map[string]string) (experiment []byte, left []Left, err error) {
+	root, err := document.Parse(text, maxBytes)
+	if err != nil {
+		return nil, nil, err
+	}
+	if inner := root.Get("experimentTemplate"); inner != nil { // as the CLI prints it
+		root = inner
+	}
+	actions := root.Get("actions")
+	if actions == nil || actions.Kind != document.Map || len(actions.Fields) == 0 {
+		return nil, nil, root.Errorf("not a template of AWS Fault Injection Service: it has no actions")
+	}
+	for name := range targets {
+		if root.Get("targets").Get(name) == nil {
+			return nil, nil, root.Errorf("the template has no target %q", name)
+		}
+	}
+	i := importer{root: root, targets: targets, left: []Left{}, named: map[string]bool{}}
+	all := map[string]*action{}
+	var order []*action
+	var lacks []string
+	faults := 0
+	for _, f := range actions.Fields {
+		a := i.action(f)
+		all[a.name] = a
+		order = append(order, a)
+		switch {
+		case a.provider == "":
+			lacks = append(lacks, a.id)
+		case a.id != wait:
+			faults++
+		}
+	}
+	if faults == 0 && len(lacks) > 0 {
+		return nil, nil, actions.Errorf("nothing here has a counterpart in a Postern cluster: %s", strings.Join(lacks, ", "))
+	}
+	for _, a := range order {
+		if err := schedule(a, all, nil); err != nil {
+			return nil, nil, err
+		}
+	}
+	slices.SortStableFunc(order, func(a, b *action) int { return cmp.Compare(a.begins, b.begins) })
+	i.stops()
+	return i.write(order), i.left, nil
+}
+
+// schedule sets when an action begins: when all that it follows have ended.
+func schedule(a *action, all map[string]*action, on []string) error {
+	if a.scheduled {
+		return nil
+	}
+	if slices.Contains(on, a.name) {
+		return a.at.Errorf("the actions %s wait for each other", strings.Join(on, ", "))
+	}
+	for _, name := range a.after {
+		before := all[name]
+		if before == nil {
+			return a.at.Errorf("startAfter: there is no action %q", name)
+		}
+		if err := schedule(before, all, append(on, a.name)); err != nil {
+			return err
+		}
+		a.begins = max(a.begins, before.begins+before.lasts)
+	}
+	a.scheduled = true
+	return nil
+}
+
+type importer struct {
+	root    *document.Value
+	targets map[string]string
+	left    []Left
+	named   map[string]bool // targets that are in left
+}
+
+func (i *importer) lacks(at *document.Value, part, reason string, args ...any) {
+	i.left = append(i.left, Left{at.Line, part, fmt.Sprintf(reason, args...)})
+}
+
+func text(v *document.Value) string {
+	if v == nil {
+		return ""
+	}
+	return v.Text
+}
+
+// wait is the action that does nothing for some time.
+const wait = "aws:fis:wait"
+
+// usual is how long an action lasts that has no duration, such as the end of an instance.
+const usual = 10 * time.Second
+
+var iso = pattern.Lazy(`^PT(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)S)?$`)
+
+func duration(text string) (time.Duration, bool) {
+	m := iso().FindStringSubmatch(text)
+	if m == nil {
+		return 0, false
+	}
+	var d time.Duration
+	for i, unit := range []time.Duration{time.Hour, time.Minute, time.Second} {
+		n, _ := strconv.Atoi("0" + m[i+1])
+		d += time.Duration(n) * unit
+	}
+	return d, d > 0
+}
+
+func (i *importer) action(f document.Field) *action {
+	v := f.Value
+	a := &action{name: f.Key, id: text(v.Get("actionId")), at: f.At, lasts: usual}
+	for _, after := range itemsOf(v.Get("startAfter")) {
+		a.after = append(a.after, after.Text)
+	}
+	given := map[string]string{}
+	if p := v.Get("parameters"); p != nil {
+		for _, f := range p.Fields {
+			given[f.Key] = f.Value.Text
+		}
+	}
+	id := a.id
+	if document := given["documentArn"]; document != "" {
+		id += " " + document[strings.LastIndexByte(document, '/')+1:]
+		i.inner(given)
+	}
+	// Actions spell the same parameter with a capital or without. What is left at the end has no
+	// counterpart.
+	take := func(name string) string {
+		for key, value := range given {
+			if strings.EqualFold(key, name) {
+				delete(given, key)
+				return value
+			}
+		}
+		return ""
+	}
+	lasts := false
+	for _, key := range []string{"duration", "startInstancesAfterDuration", "DurationSeconds"} {
+		text := take(key)
+		if s, err := strconv.Atoi(text); err == nil {
+			text = fmt.Sprintf("PT%dS", s)
+		}
+		if d, ok := duration(text); ok {
+			a.lasts, lasts = d, true
+		} else if text != "" {
+			i.lacks(f.Value, "action "+a.name, "%s %s is no time such as PT5M: it lasts %v", key, text, a.lasts)
+		}
+	}
+	if id == wait {
+		a.provider = "postern, cluster: start all}\n  dry: true # it only waits"
+		return a
+	}
+	row, known := table[id]
+	if !known {
+		i.lacks(f.Value, "action "+a.name, "left out, because %s has no counterpart in a Postern cluster", id)
+		return a
+	}
+	words := strings.ReplaceAll(row.fault, "TARGET", i.target(v, row.usual))
+	for key, value := range row.defaults {
+		words = strings.ReplaceAll(words, key, cmp.Or(strings.TrimSuffix(take(key), "%"), value))
+	}
+	if len(given) > 0 {
+		i.lacks(f.Value, "action "+a.name, "without %s", strings.Join(slices.Sorted(maps.Keys(given)), ", "))
+	}
+	if operation, ok := strings.CutPrefix(words, "cluster "); ok {
+		a.provider = fmt.Sprintf("postern, cluster: %q}", operation) // which can have commas
+		return a
+	}
+	parsed, err := fault.Parse(words)
+	if err != nil {
+		i.lacks(f.Value, "action "+a.name, "left out: %v", err)
+		return a
+	}
+	a.provider = fmt.Sprintf("postern, fault: %q, for: %v}", parsed.String(), a.lasts)
+	if a.id == "aws:ec2:stop-instances" && !lasts { // they start with the rollbacks
+		a.provider = fmt.Sprintf("postern, fault: %q}", parsed.String())
+	}
+	return a
+}
+
+// inner puts the parameters of a document of Systems Manager in place of its name.
+func (i *importer) inner(given map[string]string) {
+	v, err := document.Parse([]byte(given["documentParameters"]), maxBytes)
+	for _, key := range []string{"documentArn", "documentVersion", "documentParameters"} {
+		delete(given, key)
+	}
+	if err != nil {
+		return
+	}
+	for _, f := range v.Fields {
+		value := f.Value
+		if len(value.Items) > 0 {
+			value = value.Items[0]
+		}
+		if f.Key != "InstallDependencies" {
+			given[f.Key] = value.Text
+		}
+	}
+}
+
+func itemsOf(v *document.Value) []*document.Value {
+	if v == nil {
+		return nil
+	}
+	return v.Items
+}
+
+// clusterSize is how many nodes a cluster has unless somebody wants another number.
+const clusterSize = 3
+
+// target returns the members that an action disturbs, and names what they stand for.
+func (i *importer) target(v *document.Value, usual string) string {
+	names := v.Get("targets")
+	if names == nil || len(names.Fields) == 0 {
+		return usual
+	}
+	name := names.Fields[0].Value.Text
+	if given := i.targets[name]; given != "" {
+		return given
+	}
+	t := i.root.Get("targets").Get(name)
+	members := usual
+	if usual == "follower" {
+		members = []string{"follower", "followers", "nodes"}[selected(t)-1]
+	}
+	var by []string
+	for _, key := range []string{"resourceArns", "resourceTags", "parameters"} {
+		if t.Get(key) != nil {
+			by = append(by, key)
+		}
+	}
+	for _, filter := range itemsOf(t.Get("filters")) {
+		zones := itemsOf(filter.Get("values"))
+		if strings.HasSuffix(text(filter.Get("path")), "AvailabilityZone") && len(zones) > 0 && zones[0].Text != "" {
+			members = "az " + zones[0].Text[len(zones[0].Text)-1:]
+			for _, other := range zones[1:] {
+				by = append(by, "the zone "+other.Text)
+			}
+			continue
+		}
+		by = append(by, "the filter "+text(filter.Get("path")))
+	}
+	if !i.named[name] && t != nil {
+		i.named[name] = true
+		i.lacks(t, "target "+name, "%s became %q, whatever its %s; choose others by --target %s=MEMBERS",
+			cmp.Or(text(t.Get("selectionMode")), "ALL"), members, cmp.Or(strings.Join(by, " and "), "resources"), name)
+	}
+	return members
+}
+
+var mode = pattern.Lazy(`^(COUNT|PERCENT)\((\d+)\)$`)
+
+// selected returns how many nodes of a cluster a target stands for.
+func selected(target *document.Value) int {
+	of := clusterSize
+	if named := len(itemsOf(target.Get("resourceArns"))); named > 0 {
+		of = named
+	}
+	n := of
+	if m := mode().FindStringSubmatch(text(target.Get("selectionMode"))); m != nil {
+		if n, _ = strconv.Atoi(m[2]); m[1] == "PERCENT" {
+			n = of * min(n, 100) / 100
+		}
+	}
+	return max(1, min(n, clusterSize))
+}
+
+// stops names the alarms, which a Postern cluster doesn't have.
+func (i *importer) stops() {
+	for _, stop := range itemsOf(i.root.Get("stopConditions")) {
+		if source := text(stop.Get("source")); source != "none" {
+			i.lacks(stop, "stop condition", "%s %s: write what must hold as a probe of a safeguard, which stops the experiment (docs/chaos.md)", source, text(stop.Get("value")))
+		}
+	}
+}
+
+func (i *importer) write(order []*action) []byte {
+	var b strings.Builder
+	description := text(i.root.Get("description"))
+	fmt.Fprintf(&b, "title: %q\n", cmp.Or(description, "An experiment of AWS Fault Injection Service"))
+	fmt.Fprintf(&b, "description: %q\n", "Imported from a template of AWS Fault Injection Service.")
+	b.WriteString("runtime:\n  hypothesis: {strategy: continuously, fail_fast: true}\nmethod:\n")
+	var now, end time.Duration
+	for _, a := range order {
+		end = max(end, a.begins+a.lasts)
+	}
+	order = slices.DeleteFunc(order, func(a *action) bool { return a.provider == "" })
+	for n, a := range order {
+		pauses := fmt.Sprintf("before: %g", (a.begins - now).Seconds())
+		if now = a.begins; n == len(order)-1 {
+			pauses += fmt.Sprintf(", after: %g", (end - now).Seconds())
+		}
+		fmt.Fprintf(&b, "- type: action\n  name: %q\n  pauses: {%s}\n  provider: {type: %s\n", a.name, pauses, a.provider)
+	}
+	return []byte(b.String())
+}
+
+// row is the fault of an action. The words in capitals are parameters, with their defaults.
+type row struct {
+	fault    string
+	usual    string
+	defaults map[string]string
+}
+
+var (
+	kill    = row{fault: "process TARGET kill", usual: "follower"}
+	latency = row{fault: "links TARGET all delay DelayMillisecondsms", usual: "follower", defaults: map[string]string{"DelayMilliseconds": "200"}}
+	loss    = row{fault: "links TARGET all loss LossPercent%", usual: "follower", defaults: map[string]string{"LossPercent": "7"}}
+	hole    = row{fault: "links TARGET all blackhole", usual: "follower"}
+	slow    = row{fault: "disk TARGET slow 50ms", usual: "follower"}
+)
+
+var table = map[string]row{
+	"aws:ec2:stop-instances":                kill,
+	"aws:ec2:terminate-instances":           kill,
+	"aws:ec2:reboot-instances":              {fault: "cluster restart TARGET", usual: "follower"},
+	"aws:ecs:stop-task":                     kill,
+	"aws:ecs:task-kill-process":             kill,
+	"aws:ecs:drain-container-instances":     {fault: "cluster restart TARGET", usual: "follower"},
+	"aws:eks:pod-delete":                    kill,
+	"aws:eks:terminate-nodegroup-instances": kill,
+	"aws:rds:failover-db-cluster":           {fault: "process TARGET kill", usual: "leader"},
+	"aws:rds:reboot-db-instances":           {fault: "cluster restart TARGET", usual: "leader"},
+	"aws:network:disrupt-connectivity":      {fault: "links TARGET all cut", usual: "follower"},
+	"aws:network:disrupt-vpc-endpoint":      {fault: "links clients TARGET cut", usual: "edges"},
+	"aws:ecs:task-network-latency":          latency,
+	"aws:eks:pod-network-latency":           latency,
+	"aws:ecs:task-network-packet-loss":      loss,
+	"aws:eks:pod-network-packet-loss":       loss,
+	"aws:ecs:task-network-blackhole-port":   hole,
+	"aws:eks:pod-network-blackhole-port":    hole,
+	"aws:ecs:task-io-stress":                slow,
+	"aws:eks:pod-io-stress":                 slow,
+	"aws:ebs:pause-volume-io":               {fault: "disk TARGET hang", usual: "follower"},
+	"aws:ebs:volume-io-latency":             {fault: "disk TARGET slow ReadIOLatencyMillisecondsms", usual: "follower", defaults: map[string]string{"ReadIOLatencyMilliseconds": "50"}},
+
+	"aws:ssm:send-command AWSFIS-Run-Kill-Process":            kill,
+	"aws:ssm:send-command AWSFIS-Run-Network-Latency":         latency,
+	"aws:ssm:send-command AWSFIS-Run-Network-Latency-Sources": latency,
+	"aws:ssm:send-command AWSFIS-Run-Network-Packet-Loss":     loss,
+	"aws:ssm:send-command AWSFIS-Run-Network-Blackhole-Port":  hole,
+	"aws:ssm:send-command AWSFIS-Run-IO-Stress":               slow,
+	"aws:ssm:send-command AWSFIS-Run-Disk-Fill":               {fault: "disk TARGET full", usual: "follower"},
+}

@@ -1,0 +1,202 @@
+package lab
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/fault"
+)
+
+// The supervisor ends a fault that is not renewed in time, so that none outlives this
+// process.
+const (
+	renewEvery = time.Second
+	leased     = 5 * time.Second
+)
+
+// held is a fault of this run.
+type held struct {
+	fault fault.Fault
+	began time.Time
+	key   string // in the history
+	done  chan struct{}
+	stop  context.CancelFunc
+	err   error // set when done is closed
+}
+
+// wanted and added are the supervisor's commands.
+type wanted struct {
+	Fault fault.Fault `json:"fault,omitzero"`
+	ForMS int64       `json:"for_ms,omitempty"`
+}
+
+type added struct {
+	Fault struct {
+		ID    string      `json:"id"`
+		Fault fault.Fault `json:"fault"`
+	} `json:"fault"`
+	Silent map[string]string `json:"silent"`
+}
+
+// Break implements runner.Cluster.
+func (l *Lab) Break(ctx context.Context, f fault.Fault, lasts time.Duration) (fault.Fault, error) {
+	var in fault.Fault
+	err := patiently(ctx, func() (err error) {
+		in, err = l.named(ctx, f)
+		return err
+	})
+	if err != nil {
+		return fault.Fault{}, err
+	}
+	// Clients notice a fault before the supervisor answers, so it is in the history before.
+	began, key := time.Now(), l.begins(in.String(), concerned(in))
+	var a added
+	if err := l.client.Call(ctx, http.MethodPost, "/faults", wanted{in, leased.Milliseconds()}, &a); err != nil {
+		l.ends(key)
+		return fault.Fault{}, err
+	}
+	holding, stop := context.WithCancel(context.WithoutCancel(ctx))
+	h := &held{fault: in, began: began, done: make(chan struct{}), stop: stop, key: key}
+	l.mu.Lock()
+	l.held[a.Fault.ID] = h
+	for _, name := range in.On {
+		l.flipped[name] = l.flipped[name] || in.Effect == fault.Flip
+	}
+	l.mu.Unlock()
+	if len(a.Silent) == 0 {
+		l.record.Event(history.Line{Kind: history.Imposed, Key: key})
+	}
+	go l.hold(holding, a.Fault.ID, h, lasts)
+	if len(a.Silent) > 0 && in.Kind != fault.Process {
+		name := slices.Sorted(maps.Keys(a.Silent))[0]
+		return in, fmt.Errorf("%s has not confirmed the fault %q: %s", name, in, a.Silent[name])
+	}
+	return in, nil
+}
+
+// named returns a fault with names in place of roles.
+func (l *Lab) named(ctx context.Context, f fault.Fault) (fault.Fault, error) {
+	if f.Kind == fault.Backend || f.Recorded() { // which name no processes
+		return f, nil
+	}
+	for _, targets := range []*fault.Targets{&f.On, &f.To} {
+		var names, roles fault.Targets
+		for _, selector := range *targets {
+			if selector == fault.Clients || strings.Contains(selector, ":") {
+				names = append(names, selector)
+			} else {
+				roles = append(roles, selector)
+			}
+		}
+		if len(roles) > 0 {
+			var changed processes.Changed
+			if err := l.client.Call(ctx, http.MethodPost, "/resolve", processes.Selection{Targets: roles}, &changed); err != nil {
+				return f, err
+			}
+			names = append(names, changed.Members...)
+		}
+		*targets = names
+	}
+	return f, nil
+}
+
+// concerned returns the members that a fault disturbs.
+func concerned(f fault.Fault) []string {
+	out := slices.Concat(f.On, f.To)
+	if f.Kind == fault.Backend || f.Recorded() {
+		return []string{history.Clients} // whoever asks may notice
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+// hold renews a fault until its time is over, and ends it.
+func (l *Lab) hold(ctx context.Context, id string, h *held, lasts time.Duration) {
+	defer close(h.done)
+	over := make(<-chan time.Time)
+	if lasts > 0 {
+		over = time.After(lasts)
+	}
+	renew := time.NewTicker(renewEvery)
+	defer renew.Stop()
+	for holds := true; holds; {
+		select {
+		case <-ctx.Done():
+			holds = false
+		case <-over:
+			holds = false
+		case <-renew.C:
+			// If this fails, the fault ends by itself, or the next attempt succeeds.
+			_ = l.client.Call(ctx, http.MethodPut, "/faults/"+id, wanted{ForMS: leased.Milliseconds()}, nil)
+		}
+	}
+	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*leased)
+	defer cancel()
+	h.err = l.client.Call(ending, http.MethodDelete, "/faults", map[string][]string{"ids": {id}}, nil)
+	if f := h.fault; h.err == nil && f.Kind == fault.Disk && (f.Effect == fault.Lost || f.Effect == fault.Torn) {
+		h.err = l.powerOn(context.WithoutCancel(ctx), h)
+	}
+	l.ends(h.key)
+}
+
+// powerOn starts the nodes again that a torn or lost write has ended, as a power failure does.
+func (l *Lab) powerOn(ctx context.Context, h *held) error {
+	var status processes.Status
+	if err := l.client.Call(ctx, http.MethodGet, "/status", nil, &status); err != nil {
+		return err
+	}
+	var off fault.Targets
+	l.mu.Lock()
+	for _, m := range status.Members {
+		for _, crash := range m.Crashes {
+			if slices.Contains(h.fault.On, m.Name) && crash.Time.After(h.began) && strings.HasPrefix(crash.Why, "signal: killed") {
+				if l.meant[crash.Time.UnixNano()] = true; m.State == processes.Ended && !slices.Contains(off, m.Name) {
+					off = append(off, m.Name)
+				}
+			}
+		}
+	}
+	l.mu.Unlock()
+	if len(off) == 0 {
+		return nil
+	}
+	return l.client.Call(ctx, http.MethodPost, "/restart", processes.Selection{Targets: off}, nil)
+}
+
+// End implements runner.Cluster. It also starts what was killed or paused.
+func (l *Lab) End(ctx context.Context) error {
+	l.mu.Lock()
+	faults := slices.Collect(maps.Values(l.held))
+	clear(l.held)
+	var down fault.Targets
+	for name := range l.ended {
+		down = append(down, name)
+	}
+	l.mu.Unlock()
+	var errs []error
+	for _, h := range faults {
+		h.stop()
+	}
+	for _, h := range faults {
+		select {
+		case <-h.done:
+			errs = append(errs, h.err)
+		case <-ctx.Done():
+			return fmt.Errorf("end all faults: %w", context.Cause(ctx))
+		}
+	}
+	if len(down) > 0 {
+		slices.Sort(down)
+		_, err := l.Operate(ctx, "start", down)
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,226 @@
+// Package lab connects experiments to a cluster that `postern cluster` runs: it breaks
+// and mends the cluster through its supervisor, writes every fault into the history, and
+// tells the load where the processes are.
+//
+// A Lab ends the faults that it began, and no others. It is safe for concurrent use.
+package lab
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/load"
+	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/fault"
+)
+
+// Lab is a cluster under test.
+type Lab struct {
+	client *processes.Client
+	record *history.Recorder
+
+	mu      sync.Mutex
+	members []load.Member
+	held    map[string]*held // the faults of this run, by the supervisor's ids
+	ended   map[string]bool  // processes that were killed or paused
+	// meant are the ends of processes that faults of this run have asked for, by their times.
+	meant   map[int64]bool
+	flipped map[string]bool // members that are to find their data damaged
+	serial  int
+}
+
+// Open finds the cluster in a folder; "" is the default one.
+func Open(dir string, record *history.Recorder) (*Lab, error) {
+	client, err := processes.Find(dir)
+	if err != nil {
+		return nil, err
+	}
+	l := &Lab{client: client, record: record, held: map[string]*held{}, ended: map[string]bool{}, meant: map[int64]bool{}, flipped: map[string]bool{}}
+	return l, l.refresh()
+}
+
+// EdgePort returns the port of the endpoints' addresses.
+func (l *Lab) EdgePort() int { return l.client.State.Addresses.EdgePort }
+
+func (l *Lab) ca() string { return filepath.Join(l.client.Dir, "data", "ca.pem") }
+
+// Inside leads into the cluster's VPCs, with the help of the postern command.
+func (l *Lab) Inside(binary string) runner.Inside {
+	a := l.client.State.Addresses
+	return runner.Inside{Command: []string{binary, "vpc", "exec", "--api", "http://" + a.API}, Proxy: a.Proxy, CA: l.ca()}
+}
+
+// Environment is that of programs: they find the cluster as AWS clients do. The cluster
+// accepts any access key, so there is one for clients that insist. POSTERN is the command, which
+// finds the same cluster.
+func (l *Lab) Environment(binary string) []string {
+	url := "http://" + l.client.State.Addresses.API
+	region := cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), "us-west-2")
+	// These would lead AWS clients past AWS_ENDPOINT_URL.
+	own := slices.DeleteFunc(os.Environ(), func(variable string) bool {
+		return strings.HasPrefix(variable, "AWS_ENDPOINT_URL_") || strings.HasPrefix(variable, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=")
+	})
+	env := append([]string{"AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test"}, own...)
+	return append(env, "AWS_REGION="+region, "AWS_DEFAULT_REGION="+region, "AWS_ENDPOINT_URL="+url, "POSTERN_API="+url, processes.DirVariable+"="+l.client.Dir, "POSTERN="+binary)
+}
+
+// Roots returns the CA of the cluster.
+func (l *Lab) Roots() (*x509.CertPool, error) {
+	pem, err := os.ReadFile(l.ca())
+	if err != nil {
+		return nil, err
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(pem) {
+		return nil, errors.New("the cluster's ca.pem has no certificate")
+	}
+	return pool, nil
+}
+
+// Logs returns the log files by the names of their processes.
+func (l *Lab) Logs() map[string]string {
+	out := map[string]string{}
+	for _, m := range l.Members() {
+		out[m.Name] = filepath.Join(l.client.Dir, "logs", m.Name+".log")
+	}
+	return out
+}
+
+// refresh reads who belongs to the cluster.
+func (l *Lab) refresh() error {
+	_, state, err := processes.Load(l.client.Dir)
+	if err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.members = nil
+	for _, m := range state.Members {
+		l.members = append(l.members, load.Member{Name: m.Name, API: m.API, Public: m.Public, DNS: m.DNS, MaxStaleness: m.MaxStaleness})
+	}
+	return nil
+}
+
+// Follow keeps Members current until ctx ends.
+func (l *Lab) Follow(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Second):
+			_ = l.refresh() // the file is being replaced, or the cluster has ended
+		}
+	}
+}
+
+// Members returns the processes of the cluster.
+func (l *Lab) Members() []load.Member {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.members
+}
+
+// begins writes a fault into the history.
+func (l *Lab) begins(text string, members []string) (key string) {
+	l.mu.Lock()
+	l.serial++
+	key = fmt.Sprint(l.serial)
+	l.mu.Unlock()
+	l.record.Event(history.Line{Kind: history.Fault, Key: key, Value: text, Members: members})
+	return key
+}
+
+func (l *Lab) ends(key string) { l.record.Event(history.Line{Kind: history.Healed, Key: key}) }
+
+// electionPatience is how long a command waits for the role that it names, such as leader.
+const electionPatience = 10 * time.Second
+
+// patiently repeats a command while nobody has the role that it names.
+func patiently(ctx context.Context, do func() error) error {
+	for began := time.Now(); ; {
+		err := do()
+		refusal, ok := errors.AsType[*processes.ControlError](err)
+		if err == nil || !ok || refusal.Kind != processes.Usage || time.Since(began) > electionPatience {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
+// Operate implements runner.Cluster. What was killed or paused counts as a fault until it
+// runs again.
+func (l *Lab) Operate(ctx context.Context, operation string, on fault.Targets) ([]string, error) {
+	path := "/" + operation
+	if operation == "start" {
+		path = "/restart"
+	}
+	targets := map[string][]string{"targets": on}
+	var changed processes.Changed
+	// Who leads may change as soon as the leader is killed, so names come first.
+	err := patiently(ctx, func() error { return l.client.Call(ctx, http.MethodPost, "/resolve", targets, &changed) })
+	if err != nil {
+		return nil, err
+	}
+	if Disturbs(operation) {
+		for _, name := range changed.Members {
+			l.record.Event(history.Line{Kind: history.Fault, Key: "process " + name, Value: "process " + name + " " + operation, Members: []string{name}})
+		}
+	}
+	err = l.client.Call(ctx, http.MethodPost, path, map[string][]string{"targets": changed.Members}, nil)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, name := range changed.Members {
+		switch operation {
+		case "kill", "pause":
+			l.ended[name] = true
+		default:
+			delete(l.ended, name)
+			l.ends("process " + name)
+		}
+	}
+	return changed.Members, err
+}
+
+// Crashed returns the processes that have ended since an instant though nobody had ended them.
+func (l *Lab) Crashed(ctx context.Context, since time.Time) []*runner.Run {
+	var status processes.Status
+	if err := l.client.Call(ctx, http.MethodGet, "/status", nil, &status); err != nil {
+		return []*runner.Run{runner.Crashed("the cluster", time.Now(), err.Error())}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var out []*runner.Run
+	for _, m := range status.Members {
+		for _, crash := range m.Crashes {
+			if crash.Time.After(since) && !l.meant[crash.Time.UnixNano()] && !(l.flipped[m.Name] && strings.Contains(crash.Why, "data is damaged")) {
+				out = append(out, runner.Crashed(m.Name, crash.Time, "it ended by itself: "+crash.Why))
+			}
+		}
+	}
+	return out
+}
+
+// Disturbs reports whether an operation is a fault, and not the end of one.
+func Disturbs(operation string) bool { return operation != "start" && operation != "resume" }
+
+// Replay starts a follower again, so that it gets its state from its disk. That is no fault
+// of the experiment, whose clients have ended.
+func (l *Lab) Replay(ctx context.Context) error {
+	return l.client.Call(ctx, http.MethodPost, "/restart", map[string][]string{"targets": {"follower"}}, nil)
+}

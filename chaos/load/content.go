@@ -1,0 +1,111 @@
+package load
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/posternhq/postern/chaos/history"
+)
+
+// contentEvery is how many turns a client skips between two uploads or downloads. Each object stays.
+const contentEvery = 10
+
+// s3 sends a request for an object in the load's bucket, or for the bucket if the key is empty.
+func (l *Load) s3(ctx context.Context, node Member, method, key string, content []byte) (body []byte, version uint64, err error) {
+	url := fmt.Sprintf("http://%s/chaos-%d/%s", node.API, l.cfg.Record.Epoch().UnixNano(), key)
+	req, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(url, "/"), bytes.NewReader(content))
+	if err != nil {
+		return nil, 0, err
+	}
+	req.Header.Set("Authorization", "AWS4-HMAC-SHA256 Credential=chaos/20261122/"+region+"/s3/aws4_request, SignedHeaders=host, Signature=0")
+	req.Header.Set("User-Agent", l.agent)
+	req.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
+	resp, err := l.http.Do(req)
+	if err != nil {
+		return nil, 0, err
+	}
+	defer resp.Body.Close()
+	if body, err = io.ReadAll(resp.Body); err != nil {
+		return nil, 0, err
+	}
+	if resp.StatusCode/100 != 2 {
+		return nil, 0, &refusal{resp.StatusCode, string(body)}
+	}
+	version, err = strconv.ParseUint(resp.Header.Get("x-postern-version"), 10, 64)
+	return body, version, err
+}
+
+func hashOf(content []byte) string { return fmt.Sprintf("%.8x", sha256.Sum256(content)) }
+
+// upload creates an object with content that no other object has.
+func (l *Load) upload(ctx context.Context, c *client, n int) {
+	if n%contentEvery != 0 {
+		return
+	}
+	// A node that is removed and added again gets new clients, which count from 0.
+	key := fmt.Sprintf("%s-%d", c.at.Name, l.cfg.Record.Now())
+	content := bytes.Repeat([]byte(key), 100)
+	answered := l.cfg.Record.Call(history.Line{Kind: history.Upload, Client: c.name, Target: c.at.Name, Key: key, Value: hashOf(content)})
+	_, version, err := l.s3(ctx, c.at, http.MethodPut, key, content)
+	answered(func(line *history.Line) { ended(line, version, err) })
+	if err == nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.uploaded = append(l.uploaded, key)
+	}
+}
+
+func (l *Load) uploadedKeys() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clip(l.uploaded)
+}
+
+// download reads the newest object, which is the most likely to have too few copies.
+func (l *Load) download(ctx context.Context, c *client, n int) {
+	if keys := l.uploadedKeys(); n%contentEvery == contentEvery/2 && len(keys) > 0 {
+		_ = l.readObject(ctx, c, keys[len(keys)-1]) // The history has the error.
+	}
+}
+
+// downloadAll reads every acknowledged object at one node.
+func (l *Load) downloadAll(ctx context.Context, node Member) error {
+	for _, key := range l.uploadedKeys() {
+		err := l.readObject(ctx, &client{name: history.Settle, at: node}, key)
+		if outcome(err) == history.Unknown && !contentLost(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *Load) readObject(ctx context.Context, c *client, key string) error {
+	answered := l.cfg.Record.Call(history.Line{Kind: history.Download, Client: c.name, Target: c.at.Name, Key: key})
+	content, version, err := l.s3(ctx, c.at, http.MethodGet, key, nil)
+	answered(func(line *history.Line) {
+		ended(line, version, err)
+		switch {
+		case err == nil:
+			line.Value = hashOf(content)
+		case contentLost(err):
+			line.Value = history.Lost
+		case line.Outcome == history.Refused && !strings.Contains(line.Error, "NoSuch"):
+			line.Outcome = history.Unknown // A throttled request says nothing about the object.
+		}
+	})
+	return err
+}
+
+// contentLost reports whether a node has found the record of an object, but not its content.
+func contentLost(err error) bool {
+	r, ok := errors.AsType[*refusal](err)
+	return ok && strings.Contains(r.body, "has an intact copy")
+}

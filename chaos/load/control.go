@@ -1,0 +1,197 @@
+package load
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/posternhq/postern/chaos/history"
+)
+
+// refusal is an answer with a status of 400 or above.
+type refusal struct {
+	status int
+	body   string
+}
+
+func (r *refusal) Error() string { return fmt.Sprintf("%d %s", r.status, r.body) }
+
+// aws sends a request to a node, as an AWS client would.
+func (l *Load) aws(ctx context.Context, node Member, method, path, invocation string, in, out any) (version uint64, err error) {
+	var body io.Reader
+	if in != nil {
+		data, err := json.Marshal(in)
+		if err != nil {
+			return 0, err
+		}
+		body = bytes.NewReader(data)
+	}
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+node.API+path, body)
+	if err != nil {
+		return 0, err
+	}
+	req.Header.Set("Authorization", "AWS4-HMAC-SHA256 Credential=chaos/20261122/"+region+"/apigateway/aws4_request, SignedHeaders=host, Signature=0")
+	req.Header.Set("User-Agent", l.agent)
+	if invocation != "" {
+		req.Header.Set("amz-sdk-invocation-id", invocation)
+	}
+	resp, err := l.http.Do(req)
+	if err != nil {
+		return 0, err
+	}
+	defer resp.Body.Close()
+	data, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return 0, err
+	}
+	if resp.StatusCode/100 != 2 {
+		return 0, &refusal{resp.StatusCode, string(data)}
+	}
+	if out != nil {
+		if err := json.Unmarshal(data, out); err != nil {
+			return 0, fmt.Errorf("%s %s: %w", method, path, err)
+		}
+	}
+	return strconv.ParseUint(resp.Header.Get("x-postern-version"), 10, 64)
+}
+
+// outcome is what a client knows after an error. Only an answer that refuses the request
+// says that it took no effect.
+func outcome(err error) history.Outcome {
+	var r *refusal
+	switch {
+	case err == nil:
+		return history.OK
+	case errors.As(err, &r) && r.status/100 == 4:
+		return history.Refused
+	default:
+		return history.Unknown
+	}
+}
+
+func ended(line *history.Line, version uint64, err error) {
+	line.Outcome, line.Version = outcome(err), version
+	if err != nil {
+		line.Error = err.Error()
+	}
+}
+
+// registers is how many descriptions are written. With fewer, clients meet more often.
+const registers = 16
+
+func description(value string) map[string]any {
+	return map[string]any{"patchOperations": []any{map[string]string{"op": "replace", "path": "/description", "value": value}}}
+}
+
+func (l *Load) write(ctx context.Context, c *client, n int) {
+	key := l.registers[c.random.IntN(registers)]
+	line := history.Line{Kind: history.Write, Client: c.name, Target: c.at.Name, Key: key, Value: fmt.Sprintf("%s-%d", c.name, n)}
+	answered := l.cfg.Record.Call(line)
+	version, err := l.aws(ctx, c.at, "PATCH", "/restapis/"+key, "", description(line.Value), nil)
+	answered(func(line *history.Line) { ended(line, version, err) })
+}
+
+func (l *Load) read(ctx context.Context, c *client, _ int) {
+	_ = l.readRegister(ctx, c, l.registers[c.random.IntN(registers)]) // the history has the error
+}
+
+func (l *Load) readRegister(ctx context.Context, c *client, key string) error {
+	answered := l.cfg.Record.Call(history.Line{Kind: history.Read, Client: c.name, Target: c.at.Name, Key: key})
+	var got struct{ Description string }
+	version, err := l.aws(ctx, c.at, "GET", "/restapis/"+key, "", nil, &got)
+	answered(func(line *history.Line) {
+		ended(line, version, err)
+		line.Value = got.Description
+	})
+	return err
+}
+
+// create makes an API in two attempts of one call, as an SDK does that has lost the first
+// answer. The second one asks any node.
+func (l *Load) create(ctx context.Context, c *client, n int) {
+	if n%10 != 0 {
+		return // each one stays
+	}
+	token := fmt.Sprintf("%s-%d-%d", c.name, l.cfg.Record.Epoch().Unix(), n)
+	l.mu.Lock()
+	l.tokens[token] = true
+	l.mu.Unlock()
+	nodes := l.nodes()
+	for _, node := range []Member{c.at, nodes[c.random.IntN(len(nodes))]} {
+		answered := l.cfg.Record.Call(history.Line{Kind: history.Once, Client: c.name, Target: node.Name, Key: token})
+		var made struct{ ID string }
+		version, err := l.aws(ctx, node, "POST", "/restapis", token, map[string]any{"name": token}, &made)
+		answered(func(line *history.Line) {
+			ended(line, version, err)
+			line.Value = made.ID
+		})
+	}
+}
+
+func (l *Load) nodes() []Member {
+	var out []Member
+	for _, m := range l.cfg.Members() {
+		if m.API != "" {
+			out = append(out, m)
+		}
+	}
+	return out
+}
+
+// List records what became of each write, upload and create, as the first node says that answers. It is
+// called when the clients have ended.
+func (l *Load) List(ctx context.Context) error {
+	err := errors.New("no node runs")
+	for _, m := range l.nodes() {
+		if err = l.listAt(ctx, m); err == nil {
+			return nil
+		}
+	}
+	return fmt.Errorf("list what was created: %w", err)
+}
+
+func (l *Load) listAt(ctx context.Context, node Member) error {
+	for _, key := range l.registers {
+		if err := l.readRegister(ctx, &client{name: history.Settle, at: node}, key); err != nil {
+			return err
+		}
+	}
+	if err := l.downloadAll(ctx, node); err != nil {
+		return err
+	}
+	found := map[string][]string{}
+	began := l.cfg.Record.Now()
+	var version uint64
+	for position := ""; ; {
+		var page struct {
+			Item     []struct{ ID, Name string }
+			Position string
+		}
+		query := url.Values{"limit": {"500"}}
+		if position != "" {
+			query.Set("position", position)
+		}
+		var err error
+		if version, err = l.aws(ctx, node, "GET", "/restapis?"+query.Encode(), "", nil, &page); err != nil {
+			return err
+		}
+		for _, item := range page.Item {
+			found[item.Name] = append(found[item.Name], item.ID)
+		}
+		if position = page.Position; position == "" {
+			break
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for token := range l.tokens {
+		l.cfg.Record.Add(history.Line{Kind: history.List, Target: node.Name, Key: token, Values: found[token], Call: began, Return: l.cfg.Record.Now(), Outcome: history.OK, Version: version})
+	}
+	return nil
+}

@@ -1,0 +1,208 @@
+package load
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strconv"
+	"sync"
+
+	"github.com/posternhq/postern/chaos/history"
+)
+
+// shop is a REGIONAL API. Each deployment puts its number into two parts of the answer.
+type shop struct {
+	id, method string
+	turn       sync.Mutex // one deployment after the other: each is several writes
+	number     int
+}
+
+func (s *shop) name() string { return host(s.id) }
+
+func host(label string) string { return label + ".execute-api." + region + ".amazonaws.com" }
+
+// everyone admits all callers. Only the way of a call keeps others from a private API.
+const everyone = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*"}]}`
+
+func (l *Load) prepare(ctx context.Context) error {
+	nodes := l.nodes()
+	if len(nodes) == 0 {
+		return errors.New("no node runs")
+	}
+	if _, _, err := l.s3(ctx, nodes[0], http.MethodPut, "", nil); err != nil {
+		return fmt.Errorf("create a bucket: %w", err)
+	}
+	type api struct{ ID, RootResourceID string }
+	create := func(name, kind string) (made api, err error) {
+		in := map[string]any{"name": name, "endpointConfiguration": map[string]any{"types": []string{kind}}}
+		if kind == "PRIVATE" {
+			in["policy"] = everyone
+		}
+		_, err = l.aws(ctx, nodes[0], "POST", "/restapis", "", in, &made)
+		return made, err
+	}
+	for i := range registers {
+		made, err := create(fmt.Sprint("register ", i), "REGIONAL")
+		if err != nil {
+			return err
+		}
+		l.registers = append(l.registers, made.ID)
+	}
+	for i := range Names - 1 {
+		made, err := create(fmt.Sprint("name ", i), "PRIVATE")
+		if err != nil {
+			return err
+		}
+		l.aliases = append(l.aliases, alias{api: made.ID})
+	}
+	for _, one := range []struct{ name, kind string }{{"shop", "REGIONAL"}, {"gate", "REGIONAL"}, {"private", "PRIVATE"}} {
+		made, err := create(one.name, one.kind)
+		if err != nil {
+			return err
+		}
+		method := "/restapis/" + made.ID + "/resources/" + made.RootResourceID + "/methods/GET"
+		for _, call := range []struct {
+			path string
+			in   map[string]any
+		}{
+			{method, map[string]any{"authorizationType": "NONE"}},
+			{method + "/responses/200", map[string]any{"responseParameters": map[string]bool{"method.response.header.x-number": false}}},
+			{method + "/integration", map[string]any{"type": "MOCK", "requestTemplates": map[string]string{"application/json": `{"statusCode":200}`}}},
+		} {
+			if _, err := l.aws(ctx, nodes[0], "PUT", call.path, "", call.in, nil); err != nil {
+				return fmt.Errorf("PUT %s: %w", call.path, err)
+			}
+		}
+		if err := l.put(ctx, nodes[0], made.ID, method, 0); err != nil {
+			return err
+		}
+		switch one.name {
+		case "shop":
+			l.shop.id, l.shop.method = made.ID, method
+			l.deploy(ctx, &client{name: "deployer", at: nodes[0]}, 0)
+		case "gate":
+			l.gate.id = made.ID
+			l.govern(ctx, &client{name: "governor", at: nodes[0]}, governed)
+		default:
+			l.private.api = made.ID
+			l.aliases = append(l.aliases, alias{api: made.ID})
+			if _, err := l.publish(ctx, nodes[0], made.ID); err != nil {
+				return err
+			}
+		}
+	}
+	if err := l.private.connect(ctx, nodes[0], l.cfg.EdgePort); err != nil {
+		return fmt.Errorf("connect the private API: %w", err)
+	}
+	return l.ready(ctx)
+}
+
+// put sets the number in the answers of the next deployment.
+func (l *Load) put(ctx context.Context, node Member, api, method string, number int) error {
+	_, err := l.aws(ctx, node, "PUT", method+"/integration/responses/200", "", map[string]any{
+		"responseTemplates":  map[string]string{"application/json": fmt.Sprintf(`{"number":"%d"}`, number)},
+		"responseParameters": map[string]string{"method.response.header.x-number": fmt.Sprintf("'%d'", number)},
+	}, nil)
+	if err != nil {
+		return fmt.Errorf("change the answer of %s: %w", api, err)
+	}
+	return nil
+}
+
+func (l *Load) publish(ctx context.Context, node Member, api string) (version uint64, err error) {
+	return l.aws(ctx, node, "POST", "/restapis/"+api+"/deployments", "", map[string]any{"stageName": "live"}, nil)
+}
+
+func (l *Load) deploy(ctx context.Context, c *client, n int) {
+	if n%20 != 0 || !l.shop.turn.TryLock() {
+		return
+	}
+	defer l.shop.turn.Unlock()
+	l.shop.number++
+	number := l.shop.number
+	// If this fails, the number may be in the next deployment, which sets another one.
+	if err := l.put(ctx, c.at, l.shop.id, l.shop.method, number); err != nil {
+		return
+	}
+	answered := l.cfg.Record.Call(history.Line{Kind: history.Write, Client: c.name, Target: c.at.Name, Key: "deployment/" + l.shop.id, Value: strconv.Itoa(number)})
+	version, err := l.publish(ctx, c.at, l.shop.id)
+	answered(func(line *history.Line) { ended(line, version, err) })
+}
+
+type dialer func(ctx context.Context, network, address string) (net.Conn, error)
+
+// at dials one edge, whatever the name.
+func at(m Member) dialer {
+	return func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, m.Public)
+	}
+}
+
+func (l *Load) get(ctx context.Context, host string, dial dialer, header http.Header) (*http.Response, []byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+host+"/live", nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	for name, values := range header {
+		req.Header[name] = values
+	}
+	// A new connection each time shows at once what becomes of new clients.
+	client := http.Client{Transport: &http.Transport{
+		TLSClientConfig: &tls.Config{RootCAs: l.cfg.Roots, ServerName: host}, DialContext: dial, DisableKeepAlives: true,
+	}}
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	return resp, body, err
+}
+
+func (l *Load) invoke(ctx context.Context, c *client, _ int) {
+	answered := l.cfg.Record.Call(history.Line{Kind: history.Invoke, Client: c.name, Target: c.at.Name, Key: "deployment/" + l.shop.id})
+	resp, body, err := l.get(ctx, l.shop.name(), at(c.at), nil)
+	answered(func(line *history.Line) {
+		if err != nil {
+			line.Outcome, line.Error = history.Failed, err.Error()
+			return
+		}
+		line.Version, _ = strconv.ParseUint(resp.Header.Get("x-postern-version"), 10, 64)
+		var said struct{ Number string }
+		switch _ = json.Unmarshal(body, &said); {
+		case resp.StatusCode == http.StatusOK:
+			line.Outcome, line.Values = history.OK, []string{resp.Header.Get("x-number"), said.Number}
+		case resp.StatusCode/100 == 4:
+			line.Outcome, line.Error = history.Refused, string(body)
+		default:
+			line.Outcome, line.Error = history.Failed, fmt.Sprintf("%d %s", resp.StatusCode, body)
+		}
+	})
+}
+
+// forge calls the private API from outside every VPC, and claims to come from within.
+func (l *Load) forge(ctx context.Context, c *client, n int) {
+	if n%5 != 0 {
+		return
+	}
+	answered := l.cfg.Record.Call(history.Line{Kind: history.Forge, Client: c.name, Target: c.at.Name, Key: l.private.api})
+	resp, _, err := l.get(ctx, l.private.name(), at(c.at), http.Header{
+		"X-Forwarded-For": {"10.0.0.5"}, "X-Amzn-Vpce-Id": {"vpce-0123456789abcdef0"}, "X-Amzn-Vpc-Id": {"vpc-0123456789abcdef0"},
+		"X-Apigw-Api-Id": {l.private.api}, "X-Postern-Source-Vpce": {"vpce-0123456789abcdef0"},
+	})
+	answered(func(line *history.Line) {
+		switch {
+		case err != nil:
+			line.Outcome, line.Error = history.Failed, err.Error()
+		case resp.StatusCode == http.StatusOK:
+			line.Outcome = history.OK
+		default:
+			line.Outcome = history.Refused
+		}
+	})
+}

@@ -1,0 +1,199 @@
+// Package load puts a cluster under a steady load from every kind of client, and records
+// all that they ask and get in a history.
+//
+// The load is open: each client begins its operations at fixed times, whether the last
+// ones were answered or not, and each process has clients of its own. So a process that
+// hangs hides neither its own delays nor the answers of the others. Which guarantees the
+// history shows is left to package check.
+package load
+
+import (
+	"context"
+	"crypto/x509"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/history"
+)
+
+// Member is a process of the cluster, with the addresses at which clients reach it.
+type Member struct {
+	Name   string
+	API    string // of a node
+	Public string // of an edge: its own address for REGIONAL APIs
+	DNS    string // of a DNS server
+	// MaxStaleness is how long an edge decides without news; 0 is forever.
+	MaxStaleness time.Duration
+}
+
+// Config of a load.
+type Config struct {
+	Record *history.Recorder
+	// Members are those of the cluster as it is; they may change.
+	Members func() []Member
+	Roots   *x509.CertPool
+	// EdgePort is that of the endpoints' addresses.
+	EdgePort int
+	// Rate is how many operations each client begins in a second.
+	Rate float64
+	Seed uint64
+	// Shared clusters may have other users, whose writes are recorded, too.
+	Shared bool
+}
+
+const (
+	region = "us-west-2"
+	// patience is how long a client waits for an answer.
+	patience = calls.Patience
+	// inFlight bounds the operations of one client that hangs.
+	inFlight = 64
+)
+
+// Load is a load that has been prepared.
+type Load struct {
+	cfg   Config
+	http  *http.Client
+	agent string // the User-Agent of this load alone
+
+	registers []string // APIs whose descriptions are registers
+	shop      shop
+	gate      gate
+	private   private
+	lifetime  Lifetime
+	turn      sync.Mutex // of associations; guards the next two
+	aliases   []alias
+	next      int
+
+	mu       sync.Mutex
+	tokens   map[string]bool // creates that were begun
+	uploaded []string        // keys of the objects that were acknowledged
+}
+
+// New makes the resources that the clients use. All nodes must work.
+func New(ctx context.Context, cfg Config) (*Load, error) {
+	l := &Load{cfg: cfg, agent: fmt.Sprintf("postern-chaos/%d", cfg.Record.Epoch().UnixNano()), tokens: map[string]bool{}, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: inFlight, IdleConnTimeout: 10 * time.Second}}}
+	if err := l.prepare(ctx); err != nil {
+		return nil, fmt.Errorf("prepare the load: %w", err)
+	}
+	return l, nil
+}
+
+// client is one sequence of operations at one process.
+type client struct {
+	name   string
+	at     Member
+	random *rand.Rand
+	do     func(ctx context.Context, c *client, n int)
+}
+
+// Run runs the clients until ctx ends. Operations that have begun may finish.
+func (l *Load) Run(ctx context.Context) error {
+	group, ctx := errgroup.WithContext(ctx)
+	running := map[string]context.CancelFunc{}
+	group.Go(func() error { l.observe(ctx); return nil })
+	group.Go(func() error { l.waits(ctx); return nil })
+	group.Go(func() error { machine(ctx, l.cfg.Record); return nil })
+	for {
+		// Processes are added and removed while the load runs.
+		now := map[string]bool{}
+		for _, m := range l.cfg.Members() {
+			for _, c := range l.clients(m) {
+				now[c.name] = true
+				if running[c.name] != nil {
+					continue
+				}
+				one, stop := context.WithCancel(ctx)
+				running[c.name] = stop
+				group.Go(func() error { l.pace(one, c); return nil })
+			}
+		}
+		for name, stop := range running {
+			if !now[name] {
+				stop()
+				delete(running, name)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			for _, stop := range running {
+				stop()
+			}
+			err := group.Wait()
+			l.http.CloseIdleConnections()
+			if l.cfg.Record.Err() != nil {
+				return l.cfg.Record.Err()
+			}
+			return err
+		case <-time.After(time.Second):
+			if err := l.cfg.Record.Err(); err != nil {
+				return err // a run without its history proves nothing
+			}
+		}
+	}
+}
+
+func (l *Load) clients(m Member) []*client {
+	var out []*client
+	add := func(kind string, do func(context.Context, *client, int)) {
+		name := kind + "@" + m.Name
+		seed := l.cfg.Seed
+		for _, r := range name {
+			seed = seed*31 + uint64(r)
+		}
+		out = append(out, &client{name: name, at: m, random: rand.New(rand.NewPCG(seed, 1)), do: do})
+	}
+	if m.API != "" {
+		add("writer", l.write)
+		add("reader", l.read)
+		add("creator", l.create)
+		add("uploader", l.upload)
+		add("downloader", l.download)
+		add("deployer", l.deploy)
+		add("governor", l.govern)
+		add("associator", l.associate)
+	}
+	if m.Public != "" {
+		add("invoker", l.invoke)
+		add("guest", l.enter)
+		add("forger", l.forge)
+		add("visitor", l.visit)
+	}
+	if m.DNS != "" {
+		add("resolver", l.resolve)
+	}
+	return out
+}
+
+// pace begins operations at fixed times.
+func (l *Load) pace(ctx context.Context, c *client) {
+	every := time.Duration(float64(time.Second) / l.cfg.Rate)
+	free := make(chan struct{}, inFlight)
+	var begun sync.WaitGroup
+	defer begun.Wait()
+	tick := time.NewTicker(every)
+	defer tick.Stop()
+	for n := 0; ; n++ {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		select {
+		case free <- struct{}{}:
+		default:
+			continue // it hangs, and its operations are recorded as they end
+		}
+		begun.Go(func() {
+			defer func() { <-free }()
+			one, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+			defer cancel()
+			c.do(one, c, n)
+		})
+	}
+}

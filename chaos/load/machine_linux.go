@@ -1,0 +1,75 @@
+package load
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"runtime"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/chaos/history"
+)
+
+// machineEvery is the distance of two measurements. They cost next to nothing.
+const machineEvery = 500 * time.Millisecond
+
+// machine records how busy this machine is, so that a reader can tell a fault from a
+// starved machine.
+func machine(ctx context.Context, record *history.Recorder) {
+	f, err := os.CreateTemp("", "postern-sync-")
+	if err != nil {
+		return
+	}
+	defer os.Remove(f.Name())
+	defer f.Close()
+	say := func(measure string, value float64) {
+		record.Event(history.Line{Kind: history.Machine, Key: measure, Value: strconv.FormatFloat(value, 'f', 2, 64)})
+	}
+	busy, all := processors()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(machineEvery):
+		}
+		nowBusy, nowAll := processors()
+		if nowAll > all {
+			say(history.Busy, 100*float64(nowBusy-busy)/float64(nowAll-all))
+		}
+		busy, all = nowBusy, nowAll
+		if text, err := os.ReadFile("/proc/loadavg"); err == nil {
+			var running int
+			if fields := strings.Fields(string(text)); len(fields) > 3 {
+				_, _ = fmt.Sscanf(fields[3], "%d/", &running)
+				say(history.Load, float64(running)/float64(runtime.NumCPU()))
+			}
+		}
+		began := time.Now()
+		if _, err := f.WriteAt([]byte{1}, 0); err == nil && f.Sync() == nil {
+			say(history.Sync, float64(time.Since(began).Microseconds())/1000)
+		}
+	}
+}
+
+// processors returns the ticks that all processors have worked, and those that have passed.
+func processors() (busy, all int64) {
+	text, err := os.ReadFile("/proc/stat")
+	if err != nil {
+		return 0, 0
+	}
+	line, _, _ := bytes.Cut(text, []byte{'\n'})
+	for i, field := range strings.Fields(string(line)) {
+		ticks, err := strconv.ParseInt(field, 10, 64)
+		if err != nil || i > 8 { // time of guests is in that of users, too
+			continue
+		}
+		all += ticks
+		if i != 4 && i != 5 { // idle, waiting for a disk
+			busy += ticks
+		}
+	}
+	return busy, all
+}

@@ -1,0 +1,296 @@
+package load
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/posternhq/postern/chaos/check"
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/channel"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+const (
+	observeEvery = 250 * time.Millisecond
+	hashEvery    = 2 * time.Second
+)
+
+// observe records leaders, the versions of places and the states of replicas.
+func (l *Load) observe(ctx context.Context) {
+	o := &observer{load: l, versions: map[string]uint64{}}
+	defer o.close()
+	l.cfg.Record.Event(l.lifetime.Added(l.shop.name()))
+	for _, m := range l.cfg.Members() {
+		if m.MaxStaleness > 0 {
+			l.cfg.Record.Event(history.Line{Kind: history.Bound, Target: m.Name, Within: m.MaxStaleness.Microseconds()})
+		}
+	}
+	o.others(ctx)
+	hashed, last := time.Now(), time.Now()
+	for {
+		now := time.Now()
+		if jump := jumped(last, now); jump.Abs() > jumps {
+			l.cfg.Record.Event(history.Line{Kind: history.Machine, Key: history.Clock, Value: fmt.Sprint(jump.Milliseconds())})
+		}
+		last = now
+		o.status(ctx)
+		if time.Since(hashed) > hashEvery {
+			hashed = time.Now()
+			o.hashes(ctx)
+			o.others(ctx)
+		}
+		select {
+		case <-ctx.Done():
+			o.others(context.WithoutCancel(ctx))
+			return
+		case <-time.After(observeEvery):
+		}
+	}
+}
+
+// jumps is far more than clocks are corrected by in the time between two looks.
+const jumps = 100 * time.Millisecond
+
+// jumped returns how far the wall clock was set between two times: the monotonic clock goes on.
+func jumped(from, to time.Time) time.Duration { return to.Round(0).Sub(from.Round(0)) - to.Sub(from) }
+
+type observer struct {
+	load     *Load
+	audited  string // the last audit event that others has seen
+	leader   string
+	known    bool
+	versions map[string]uint64
+	conns    map[string]*grpc.ClientConn
+}
+
+func (o *observer) close() {
+	for _, conn := range o.conns {
+		_ = conn.Close()
+	}
+}
+
+func (o *observer) admin(m Member) adminv1.AdminClient {
+	conn := o.conns[m.API]
+	if conn == nil {
+		var err error
+		if conn, err = channel.ToCluster("passthrough:///"+m.API, insecure.NewCredentials()); err != nil {
+			return nil
+		}
+		if o.conns == nil {
+			o.conns = map[string]*grpc.ClientConn{}
+		}
+		o.conns[m.API] = conn
+	}
+	return adminv1.NewAdminClient(conn)
+}
+
+// status asks all nodes at once, since one may hang. A leader is one that says so itself,
+// or that a node with contact to it names. The question outlives ctx: nobody has lost a
+// leader because the load ends.
+func (o *observer) status(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	nodes := o.load.nodes()
+	answers := make(chan *adminv1.StatusResponse, len(nodes))
+	for _, m := range nodes {
+		admin := o.admin(m)
+		go func() {
+			answer, _ := admin.Status(ctx, &adminv1.StatusRequest{})
+			answers <- answer
+		}()
+	}
+	leader := ""
+	for range nodes {
+		status := <-answers
+		if status.GetLeader() == "" {
+			continue
+		}
+		leader = status.GetLeader()
+		for _, p := range status.GetPlaces() {
+			if p.GetVersion() > o.versions[p.GetId()] {
+				o.versions[p.GetId()] = p.GetVersion()
+				o.load.cfg.Record.Event(history.Line{Kind: history.Place, Target: p.GetId(), Version: p.GetVersion()})
+			}
+		}
+		break
+	}
+	if leader != o.leader || !o.known {
+		o.leader, o.known = leader, true
+		o.load.cfg.Record.Event(history.Line{Kind: history.Leader, Target: leader})
+	}
+}
+
+func (o *observer) hashes(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for _, m := range o.load.nodes() {
+		answer, err := o.admin(m).HashState(ctx, &adminv1.HashStateRequest{})
+		if err == nil {
+			o.load.cfg.Record.Event(history.Line{Kind: history.State, Target: m.Name, Version: answer.GetIndex(), Value: hex.EncodeToString(answer.GetHash()[:8])})
+		}
+	}
+}
+
+// ready waits until every edge answers by what was prepared.
+func (l *Load) ready(ctx context.Context) error {
+	o := &observer{load: l, versions: map[string]uint64{}}
+	defer o.close()
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	settings, err := o.admin(l.nodes()[0]).GetSettings(ctx, &adminv1.GetSettingsRequest{})
+	if err != nil {
+		return err
+	}
+	if l.lifetime, err = LifetimeBy(settings.GetSettings()); err != nil {
+		return err
+	}
+	if _, err = o.wait(ctx, edges); err != nil {
+		return err
+	}
+	// The wait leaves out edges that were cut off for longer than their staleness bound, as
+	// after an earlier fault. They deny until they have news again.
+	for _, m := range l.cfg.Members() {
+		if m.Public == "" {
+			continue
+		}
+		if err := l.serves(ctx, m); err != nil {
+			return fmt.Errorf("%s does not answer by what was prepared: %w", m.Name, err)
+		}
+	}
+	return nil
+}
+
+// serves waits until an edge admits a call.
+func (l *Load) serves(ctx context.Context, m Member) error {
+	for {
+		resp, body, err := l.get(ctx, l.shop.name(), at(m), nil)
+		switch {
+		case err != nil:
+		case resp.StatusCode == http.StatusOK:
+			return nil
+		default:
+			err = fmt.Errorf("%s: %s", resp.Status, body)
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(observeEvery):
+		}
+	}
+}
+
+// The places that a wait is for.
+var (
+	edges = []string{"edges"}
+	all   = []string{"edges", "dns"}
+)
+
+// Settle waits until every place has the newest version, and records it. It is called
+// after the last fault has ended. The states of all nodes are recorded then.
+//
+// edgesOnly leaves DNS servers out, for faults that delay names.
+func (l *Load) Settle(ctx context.Context, atMost time.Duration, edgesOnly bool) {
+	o := &observer{load: l, versions: map[string]uint64{}}
+	defer o.close()
+	ctx, cancel := context.WithTimeout(ctx, atMost)
+	defer cancel()
+	places, target := all, ""
+	if edgesOnly || l.lifetime.Removed == 0 || l.lifetime.Removed > check.Quick {
+		places, target = edges, history.Edges // the schedule decides when names are there
+	}
+	answered := l.cfg.Record.Call(history.Line{Kind: history.Wait, Client: history.Settle, Target: target})
+	following, stop := context.WithCancel(ctx)
+	followed := make(chan struct{})
+	go func() { // the clients have ended, and what observed the places with them
+		defer close(followed)
+		l.follow(following)
+	}()
+	version, err := o.wait(ctx, places)
+	stop()
+	<-followed
+	answered(func(line *history.Line) {
+		if line.Outcome, line.Version = history.OK, version; err != nil {
+			line.Outcome, line.Error = history.Failed, err.Error()
+		}
+	})
+	o.compare(ctx)
+}
+
+// follow records leaders and the versions of places, until ctx ends and once more then.
+func (l *Load) follow(ctx context.Context) {
+	o := &observer{load: l, versions: map[string]uint64{}}
+	defer o.close()
+	for ctx.Err() == nil {
+		o.status(ctx)
+		select {
+		case <-ctx.Done():
+		case <-time.After(observeEvery):
+		}
+	}
+	o.status(ctx)
+}
+
+// Compare records the states of all nodes, while nothing changes any more.
+func (l *Load) Compare(ctx context.Context) {
+	o := &observer{load: l, versions: map[string]uint64{}}
+	defer o.close()
+	o.compare(ctx)
+}
+
+func (o *observer) compare(ctx context.Context) {
+	for range 5 {
+		o.hashes(ctx)
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
+// wait waits for the newest version at any node that answers.
+func (o *observer) wait(ctx context.Context, places []string) (version uint64, err error) {
+	for {
+		for _, m := range o.load.nodes() {
+			if version, err = o.waitAt(ctx, m, places); err == nil || ctx.Err() != nil {
+				return version, err
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return 0, err
+		case <-time.After(observeEvery):
+		}
+	}
+}
+
+func (o *observer) waitAt(ctx context.Context, m Member, places []string) (uint64, error) {
+	stream, err := o.admin(m).Wait(ctx, &adminv1.WaitRequest{Kinds: places})
+	if err != nil {
+		return 0, err
+	}
+	var blocking []string
+	for {
+		answer, err := stream.Recv()
+		if err != nil && len(blocking) > 0 {
+			return 0, fmt.Errorf("%s: %w", strings.Join(blocking, ", "), err)
+		}
+		if err != nil {
+			return 0, err
+		}
+		blocking = blocking[:0]
+		for _, p := range answer.GetBlocking() {
+			blocking = append(blocking, fmt.Sprintf("%s has version %d, not %d", p.GetId(), p.GetVersion(), answer.GetIndex()))
+		}
+		if answer.GetReached() {
+			return answer.GetIndex(), nil
+		}
+	}
+}

@@ -1,0 +1,45 @@
+package load
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/chaos/history"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+// others records writes by others than this load since the last call. The first call only finds
+// out where to begin.
+func (o *observer) others(ctx context.Context) {
+	if !o.load.cfg.Shared {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for _, m := range o.load.nodes() {
+		for {
+			first := o.audited == ""
+			req := &adminv1.ListAuditEventsRequest{After: o.audited}
+			if first {
+				req.Newest, req.Limit = true, 1
+			}
+			answer, err := o.admin(m).ListAuditEvents(ctx, req)
+			if err != nil {
+				break // another node has the same events
+			}
+			for _, e := range answer.GetEvents() {
+				o.audited = e.GetId()
+				// Postern's own services are asked by the experiment, to begin faults, and nodes act
+				// without an operation.
+				own := e.GetUserAgent() == o.load.agent || e.GetOperation() == "" || strings.HasPrefix(e.GetOperation(), "postern:")
+				if !first && !own {
+					o.load.cfg.Record.Event(history.Line{Kind: history.Others, Client: e.GetPrincipal(), Key: e.GetOperation(), Version: e.GetIndex()})
+				}
+			}
+			if first || !answer.GetMore() {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,147 @@
+package load
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"strconv"
+	"time"
+
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/channel"
+	"github.com/posternhq/postern/internal/netx"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
+)
+
+// private is a PRIVATE API behind an endpoint, with a client in its VPC. All edges share
+// the address of the endpoint.
+type private struct {
+	api      string
+	endpoint string
+	from     netip.Addr
+	eni      string // as bound on this machine
+}
+
+// name is that of the API in the VPC.
+func (p *private) name() string { return host(p.api) }
+
+// connect makes the endpoint and the client.
+func (p *private) connect(ctx context.Context, node Member, port int) error {
+	conn, err := channel.ToCluster("passthrough:///"+node.API, insecure.NewCredentials())
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	ec2 := ec2v1.NewEC2Client(conn)
+	subnets, err := ec2.DescribeSubnets(ctx, &ec2v1.DescribeSubnetsRequest{}) // makes the default VPC
+	if err != nil {
+		return err
+	}
+	if len(subnets.GetSubnets()) == 0 {
+		return errors.New("the default VPC has no subnet")
+	}
+	subnet := subnets.GetSubnets()[0]
+	endpoint, err := endpointIn(ctx, ec2, subnet)
+	if err != nil {
+		return err
+	}
+	p.endpoint = endpoint.GetVpcEndpointId()
+	client, err := adminv1.NewAdminClient(conn).EnsureClient(ctx, &adminv1.EnsureClientRequest{Vpc: subnet.GetVpcId()})
+	if err != nil {
+		return err
+	}
+	if p.from, err = netip.ParseAddr(client.GetBindAddress()); err != nil {
+		return err
+	}
+	described, err := ec2.DescribeNetworkInterfaces(ctx, &ec2v1.DescribeNetworkInterfacesRequest{NetworkInterfaceIds: endpoint.GetNetworkInterfaceIds()})
+	if err != nil {
+		return err
+	}
+	if len(described.GetNetworkInterfaces()) == 0 {
+		return errors.New("the endpoint has no network interface")
+	}
+	vpc, err := netip.ParseAddr(described.GetNetworkInterfaces()[0].GetPrivateIpAddress())
+	if err != nil {
+		return err
+	}
+	// Loopback has the VPC's low 16 bits below the VPC's own part of 127.0.0.0/8.
+	low, high := vpc.As4(), p.from.As4()
+	p.eni = net.JoinHostPort(netip.AddrFrom4([4]byte{127, high[1], low[2], low[3]}).String(), strconv.Itoa(port))
+	return nil
+}
+
+// endpointIn returns the endpoint in a subnet that gives APIs their private names. There is
+// one in a VPC, which an earlier load may have made.
+func endpointIn(ctx context.Context, ec2 ec2v1.EC2Client, subnet *ec2v1.Subnet) (*ec2v1.VpcEndpoint, error) {
+	service := "com.amazonaws." + region + ".execute-api"
+	all, err := ec2.DescribeVpcEndpoints(ctx, &ec2v1.DescribeVpcEndpointsRequest{})
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range all.GetVpcEndpoints() {
+		if e.GetServiceName() == service && e.GetVpcId() == subnet.GetVpcId() && e.GetPrivateDnsEnabled() {
+			return e, nil
+		}
+	}
+	made, err := ec2.CreateVpcEndpoint(ctx, &ec2v1.CreateVpcEndpointRequest{
+		VpcEndpointType: proto.String("Interface"), VpcId: subnet.VpcId, SubnetIds: []string{subnet.GetSubnetId()},
+		ServiceName: &service, PrivateDnsEnabled: proto.Bool(true),
+	})
+	return made.GetVpcEndpoint(), err
+}
+
+// visit calls the private API from its VPC, over a new connection.
+func (l *Load) visit(ctx context.Context, c *client, _ int) {
+	answered := l.cfg.Record.Call(history.Line{Kind: history.Invoke, Client: c.name, Target: history.Edges, Key: "private/" + l.private.api})
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return netx.Host().Dial(ctx, "tcp", l.private.eni, netx.From(l.private.from))
+	}
+	resp, body, err := l.get(ctx, l.private.name(), dial, nil)
+	answered(func(line *history.Line) {
+		switch {
+		case err != nil:
+			line.Outcome, line.Error = history.Failed, err.Error()
+		case resp.StatusCode == http.StatusOK:
+			line.Outcome = history.OK
+		case resp.StatusCode/100 == 4:
+			line.Outcome, line.Error = history.Refused, string(body)
+		default:
+			line.Outcome, line.Error = history.Failed, fmt.Sprintf("%d %s", resp.StatusCode, body)
+		}
+	})
+}
+
+// waits writes something now and then, and waits until all edges have it.
+func (l *Load) waits(ctx context.Context) {
+	o := &observer{load: l, versions: map[string]uint64{}}
+	defer o.close()
+	for n := 0; ; n++ {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(waitEvery):
+		}
+		nodes := l.nodes()
+		if len(nodes) == 0 {
+			continue
+		}
+		one, cancel := context.WithTimeout(ctx, patience)
+		answered := l.cfg.Record.Call(history.Line{Kind: history.Wait, Client: "waiter", Target: history.Edges})
+		version, err := o.waitAt(one, nodes[n%len(nodes)], edges)
+		cancel()
+		answered(func(line *history.Line) {
+			if line.Outcome, line.Version = history.OK, version; err != nil {
+				line.Outcome, line.Error = history.Failed, err.Error()
+			}
+		})
+	}
+}
+
+const waitEvery = 300 * time.Millisecond

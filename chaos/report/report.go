@@ -1,0 +1,271 @@
+// Package report shows a chaos run on one page that needs nothing else: what was asked and what
+// came out, faults, leaders, calls, versions and names above one time axis, the evidence, and the
+// log lines of any moment.
+//
+// The page is for a person who did not run the experiment. It works without scripts, on
+// paper, and on light and dark screens of any width. It looks like the console, which shows it
+// while the run goes on. What a run came to is package verdict's.
+package report
+
+import (
+	"bufio"
+	"cmp"
+	_ "embed"
+	"fmt"
+	"html/template"
+	"io"
+	"iter"
+	"os"
+	"slices"
+	"sort"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/posternhq/postern/chaos/check"
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/chaos/verdict"
+	"github.com/posternhq/postern/controlplane/console"
+	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/fault"
+)
+
+// Input is what a report is made of.
+type Input struct {
+	Title, Description string
+	// Start is when the history began. Command repeats the run.
+	Start   time.Time
+	Command string
+	// Lines reads the history. It is called twice.
+	Lines    func() iter.Seq2[history.Line, error]
+	Verdicts []check.Verdict
+	Journal  *runner.Journal // may be nil
+	Outcome  verdict.Outcome
+	// Logs are the files of the processes, by name.
+	Logs map[string]string
+}
+
+//go:embed page.html
+var source string
+
+var pages = sync.OnceValue(func() *template.Template {
+	return template.Must(template.New("").Funcs(template.FuncMap{
+		"style": func() template.CSS { return template.CSS(console.Style()) }, //nolint:gosec // it is our own
+		"short": func(d time.Duration) string {
+			if d < 10*time.Millisecond {
+				return d.Round(10 * time.Microsecond).String()
+			}
+			return d.Round(time.Millisecond).String()
+		},
+	}).Parse(source))
+})
+
+// finding is one of the outcome, with the evidence of a guarantee.
+type finding struct {
+	verdict.Finding
+	Class    string
+	Checked  int
+	Evidence []link
+}
+
+type link struct{ Text, To string }
+
+// injected is a fault, with who could not reach whom.
+type injected struct{ Text, When, Apart, To string }
+
+type page struct {
+	Input
+	Class          string // of the outcome
+	Began, Length  string
+	First          []finding // what a reader has to know
+	Held, Untested []finding // guarantees
+	Hypothesis     []*probe
+	Timeline       *timeline
+	Faults         []injected
+	Endpoints      []endpointRow
+	Activities     []*activity
+	MoreActivities int
+	Log            []logLine
+	MoreLog        int
+}
+
+type endpointRow struct {
+	*endpoint
+	P50, P99 time.Duration
+	GapTo    string
+}
+
+// Write writes the page.
+func Write(w io.Writer, in Input) error { return write(w, "page", in) }
+
+// Part writes what the console shows in a page of its own, without the logs, which it has.
+func Part(w io.Writer, in Input) error {
+	in.Logs = nil
+	return write(w, "report", in)
+}
+
+func write(w io.Writer, part string, in Input) error {
+	p := page{Input: in, Began: in.Start.UTC().Format("2006-01-02 15:04:05 UTC"), Class: class(in.Outcome.ExitCode, in.Outcome.Headline == "Held")}
+	if in.Outcome.Headline == "Running" {
+		p.Class = "running"
+	}
+	p.Log, p.MoreLog = logs(in)
+	var all []*activity
+	until := time.Duration(0)
+	if in.Journal != nil {
+		all, p.Hypothesis = journal(in.Start, in.Journal)
+		for _, a := range all {
+			until = max(until, time.Duration(a.span.to)*time.Microsecond)
+		}
+	}
+	c, err := collect(in.Lines, until)
+	if err != nil {
+		return err
+	}
+	p.Length = at(c.length)
+	p.Timeline = &timeline{length: c.length, link: p.at}
+	draw(c, rows(p.Timeline, all), p.Timeline)
+	p.Activities, p.MoreActivities = shown(all)
+	p.findings(c)
+	for _, f := range c.faults[:min(len(c.faults), many)] {
+		when := at(f.from) + " to " + at(f.to)
+		if f.to == c.length {
+			when = "from " + at(f.from) + " on"
+		}
+		p.Faults = append(p.Faults, injected{f.text, when, apart(f.text), p.at(f.from)})
+	}
+	for _, name := range byName(c.endpoints) {
+		e := c.endpoints[name]
+		p.Endpoints = append(p.Endpoints, endpointRow{e, e.Quantile(0.5), e.Quantile(0.99), p.at(e.GapAt)})
+	}
+	out := bufio.NewWriter(w)
+	if err := pages().ExecuteTemplate(out, part, p); err != nil {
+		return fmt.Errorf("write the report: %w", err)
+	}
+	return out.Flush()
+}
+
+func class(exitCode int, held bool) string {
+	switch {
+	case exitCode == 1:
+		return "bad"
+	case exitCode == 0 && held:
+		return "good"
+	}
+	return "warn"
+}
+
+// findings sorts those of the outcome into what comes first and what holds.
+func (p *page) findings(c *collected) {
+	for _, f := range p.Outcome.Findings {
+		one := finding{Finding: f, Class: class(f.ExitCode(), f.Result == verdict.Held)}
+		if at := slices.IndexFunc(p.Verdicts, func(v check.Verdict) bool { return v.Guarantee == f.Guarantee }); f.Guarantee > 0 && at >= 0 {
+			v := p.Verdicts[at]
+			one.Checked = v.Checked
+			for _, l := range v.Evidence {
+				one.Evidence = append(one.Evidence, link{c.words(l), p.at(l.Call)})
+			}
+		}
+		switch {
+		case f.Guarantee == 0 || f.ExitCode() > 0:
+			p.First = append(p.First, one)
+		case f.Result == verdict.Held:
+			p.Held = append(p.Held, one)
+		default:
+			one.Class = ""
+			p.Untested = append(p.Untested, one)
+		}
+	}
+}
+
+// words is a line of evidence. Faults have the numbers of the page.
+func (c *collected) words(l history.Line) string {
+	for i, f := range c.faults {
+		switch {
+		case f.key != l.Key:
+		case l.Kind == history.Fault && l.Call == f.from:
+			return fmt.Sprintf("%s: fault %d begins: %s", at(l.Call), i+1, f.text)
+		case l.Kind == history.Healed && l.Call == f.to:
+			return fmt.Sprintf("%s: fault %d ends: %s", at(l.Call), i+1, f.text)
+		case l.Kind == history.Imposed && l.Call >= f.from && l.Call <= f.to:
+			return fmt.Sprintf("%s: fault %d is in force everywhere", at(l.Call), i+1)
+		}
+	}
+	return l.String()
+}
+
+// apart says who can't reach whom during a fault.
+func apart(text string) string {
+	f, err := fault.Parse(text)
+	on, to := strings.Join(f.On, ", "), strings.Join(f.To, ", ")
+	switch {
+	case err != nil:
+	case f.Kind == fault.Process && (f.Effect == fault.Kill || f.Effect == fault.Pause):
+		return "Nobody could reach " + on + "."
+	case f.Kind == fault.Link && (f.Effect == fault.Cut || f.Effect == fault.Blackhole) && f.Both:
+		return fmt.Sprintf("%s and %s could not reach each other.", on, to)
+	case f.Kind == fault.Link && (f.Effect == fault.Cut || f.Effect == fault.Blackhole):
+		return fmt.Sprintf("%s could not reach %s, which could still send.", on, to)
+	}
+	return ""
+}
+
+// logLines bounds the log on the page. Warnings and errors take precedence.
+const logLines = 1500
+
+type logLine struct {
+	ms                  int64
+	At, From, Level, Of string
+}
+
+// at links to the first log line of a moment.
+func (p *page) at(us int64) string {
+	if len(p.Log) == 0 {
+		return ""
+	}
+	i := sort.Search(len(p.Log)-1, func(i int) bool { return p.Log[i].ms >= us/1000 })
+	return fmt.Sprintf("#log%d", i)
+}
+
+// logs reads the log lines of the run. A fault may have taken a log with it.
+func logs(in Input) (kept []logLine, left int) {
+	var all []logLine
+	for _, name := range byName(in.Logs) {
+		lines, err := logOf(name, in.Logs[name], in.Start)
+		if all = append(all, lines...); err != nil {
+			all = append(all, logLine{0, at(0), name, "ERROR", "postern chaos can't read this log: " + err.Error()})
+		}
+	}
+	if left = len(all) - logLines; left > 0 {
+		rank := map[string]int{"ERROR": 0, "WARN": 1, "INFO": 2}
+		slices.SortStableFunc(all, func(a, b logLine) int { return cmp.Compare(rank[a.Level], rank[b.Level]) })
+		all = all[:logLines]
+	}
+	slices.SortStableFunc(all, func(a, b logLine) int { return cmp.Compare(a.ms, b.ms) })
+	return all, max(left, 0)
+}
+
+func logOf(name, file string, start time.Time) (all []logLine, err error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	lines := bufio.NewScanner(f)
+	lines.Buffer(nil, 1<<20)
+	var line processes.LogLine
+	for lines.Scan() {
+		line = processes.ParseLine(name, lines.Bytes(), line.Time)
+		if line.Time.Before(start) {
+			continue
+		}
+		text := line.Message
+		for _, attribute := range line.Attributes {
+			text += " " + attribute[0] + "=" + attribute[1]
+		}
+		ms := line.Time.Sub(start).Milliseconds()
+		all = append(all, logLine{ms, at(ms * 1000), name, line.Level, text})
+	}
+	return all, lines.Err()
+}

@@ -1,0 +1,166 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/chaos/verdict"
+)
+
+// activity is a step that ran, a check of a probe, or a program of the experiment.
+type activity struct {
+	Number                       int
+	Name, When, Took, Why, Class string
+	Printed                      string
+	span                         span
+	own                          bool // it is no fault, which has a row already
+}
+
+// probe is one of the hypothesis, with what it gave at each check.
+type probe struct {
+	Name, Expected string
+	Checks         []*activity
+}
+
+// most bounds the steps on the page, and printed what each shows of its output. The journal has
+// all.
+const (
+	most    = 200
+	printed = 4000
+)
+
+// journal returns the activities of a run, and the probes of its hypothesis.
+func journal(start time.Time, j *runner.Journal) (all []*activity, hypothesis []*probe) {
+	add := func(when string, r *runner.Run) *activity {
+		from := time.Time(r.Start).Sub(start)
+		took := time.Duration(r.Duration * float64(time.Second))
+		a := &activity{Name: r.Name(), When: when, Took: took.Round(time.Millisecond).String(), Class: "well", Why: verdict.Observed(r), Printed: output(r.Output),
+			span: span{from: max(from.Microseconds(), 0), to: (from + took).Microseconds()}}
+		if r.Status != "succeeded" || r.ToleranceMet != nil && !*r.ToleranceMet {
+			a.Class = "none"
+		}
+		if when == "beside" && a.Class == "well" {
+			a.Why = "" // it was ended with the experiment
+		}
+		if said := strings.Join(strings.Fields(a.Printed), " "); strings.Contains(a.Why, said) {
+			a.Printed = ""
+		}
+		what, _ := r.Activity.(map[string]any)
+		provider, _ := what["provider"].(map[string]any)
+		a.own = provider != nil && provider["type"] != "postern"
+		all = append(all, a)
+		return a
+	}
+	check := func(when string, s *runner.State) {
+		if s == nil {
+			return
+		}
+		for _, r := range s.Probes {
+			a := add(when, r)
+			a.own = true
+			at := slices.IndexFunc(hypothesis, func(p *probe) bool { return p.Name == a.Name })
+			if at < 0 {
+				at = len(hypothesis)
+				hypothesis = append(hypothesis, &probe{Name: a.Name, Expected: verdict.Expected(r)})
+			}
+			hypothesis[at].Checks = append(hypothesis[at].Checks, a)
+		}
+	}
+	check("before", j.SteadyStates.Before)
+	for _, s := range j.SteadyStates.During {
+		check("during", s)
+	}
+	check("after", j.SteadyStates.After)
+	check("recovered", j.SteadyStates.Recovered)
+	for i, runs := range [][]*runner.Run{j.Run, j.Rollbacks, j.Programs} {
+		for _, r := range runs {
+			add([]string{"method", "rollback", "beside"}[i], r)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *activity) int {
+		return cmp.Or(cmp.Compare(a.span.from, b.span.from), cmp.Compare(a.Name, b.Name))
+	})
+	for i, a := range all {
+		a.Number = i + 1
+	}
+	return all, hypothesis
+}
+
+// Few are the checks that a reader needs: those before and after the method, and of those during
+// it the first one that was not well, or else the last.
+func (p *probe) Few() (few []*activity) {
+	var during *activity
+	for _, a := range p.Checks {
+		if a.When != "during" {
+			if during != nil && a.When != "before" {
+				few, during = append(few, during), nil
+			}
+			few = append(few, a)
+		} else if during == nil || during.Class == "well" {
+			during = a
+		}
+	}
+	if during != nil {
+		few = append(few, during)
+	}
+	return few
+}
+
+// output is what a program or a server said.
+func output(v any) string {
+	result, _ := v.(map[string]any)
+	var text strings.Builder
+	for _, part := range []string{"stdout", "stderr", "body"} {
+		if said, _ := result[part].(string); strings.TrimSpace(said) != "" {
+			text.WriteString(strings.TrimRight(said, "\n") + "\n")
+		}
+	}
+	if runes := []rune(text.String()); len(runes) > printed {
+		return fmt.Sprintf("… %d more characters are in journal.json\n%s", len(runes)-printed, string(runes[len(runes)-printed:]))
+	}
+	return text.String()
+}
+
+// rows are those of the experiment's own programs and probes.
+func rows(t *timeline, all []*activity) (rows []row) {
+	for _, a := range all {
+		if !a.own {
+			continue
+		}
+		at := slices.IndexFunc(rows, func(r row) bool { return r.Label == a.Name })
+		if at < 0 {
+			at = len(rows)
+			rows = append(rows, row{Label: a.Name})
+		}
+		b := t.bar(a.span, a.Class, a.Name+": "+a.Why)
+		if n := len(rows[at].Bars); n > 0 && rows[at].Bars[n-1].X == b.X {
+			continue
+		}
+		b.To = fmt.Sprintf("#step%d", a.Number)
+		rows[at].Bars = append(rows[at].Bars, b)
+	}
+	return rows
+}
+
+// shown are the steps on the page: of checks only the first, and those that failed before others.
+func shown(all []*activity) (kept []*activity, left int) {
+	seen := map[string]bool{}
+	for _, a := range all {
+		if key := a.When + a.Name + a.Class; a.When == "during" && seen[key] {
+			continue
+		} else {
+			seen[key] = true
+		}
+		kept = append(kept, a)
+	}
+	if len(kept) > most {
+		slices.SortStableFunc(kept, func(a, b *activity) int { return cmp.Compare(a.Class, b.Class) }) // none, well
+		kept = kept[:most]
+		slices.SortStableFunc(kept, func(a, b *activity) int { return cmp.Compare(a.Number, b.Number) })
+	}
+	return kept, len(all) - len(kept)
+}

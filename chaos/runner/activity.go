@@ -1,0 +1,197 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/internal/sched"
+)
+
+const (
+	succeeded = "succeeded"
+	failed    = "failed"
+)
+
+func (r *run) failure(name string, err error) *Run {
+	now := r.cfg.Sched.Now()
+	return &Run{name: name, undone: true, Activity: map[string]any{"type": "action", "name": name}, instant: now, Start: Time(now), End: Time(now),
+		Status: failed, Exception: []string{err.Error()}}
+}
+
+// activity runs one action or probe, with its pauses.
+func (r *run) activity(ctx context.Context, phase Phase, a *experiment.Activity) *Run {
+	wrong := r.pause(ctx, a.Before)
+	now := r.cfg.Sched.Now()
+	out := &Run{name: a.Name, dry: a.Dry, Activity: a.At.Any(), instant: now, Start: Time(now), Status: succeeded}
+	if list, ok := out.Tolerance().([]any); ok {
+		for _, bound := range list {
+			filled := r.settings().Fill(bound)
+			if _, isText := filled.(string); isText { // which may be a secret
+				filled = bound
+			}
+			out.bounds = append(out.bounds, filled)
+		}
+	}
+	r.tell(phase, out, false)
+	raw, err := any(nil), wrong
+	if err == nil {
+		raw, err = r.provide(ctx, a)
+		out.Output = decoded(raw)
+	}
+	if err == nil && a.Tolerance == nil {
+		err = refused(out.Output, a.Action)
+	}
+	if err == nil && a.Setting != "" && !a.Dry {
+		var value any
+		if value, err = content(out, a); err == nil {
+			r.pass(a.Setting, value)
+		}
+	}
+	after, wrong := r.seconds(a.After)
+	if err == nil {
+		err = wrong
+	}
+	if err == nil && a.Tolerance != nil && !a.Dry {
+		output := out.Output
+		if a.Tolerance.Kind == "regex" {
+			output = raw // the text as it came
+		}
+		met, wrong := r.accepts(ctx, phase, a.Tolerance, output)
+		if errors.As(wrong, &unknown{}) {
+			err = wrong
+		} else if out.ToleranceMet = &met; wrong != nil {
+			out.Exception = []string{wrong.Error()}
+		}
+	}
+	if err != nil {
+		out.Status, out.Exception = failed, []string{err.Error()}
+		out.undone, out.unknown = true, ctx.Err() != nil || errors.As(err, &unknown{})
+	}
+	out.broke = err == nil && a.Breaks()
+	if p := a.Provider.Postern; out.broke && p != nil && p.Program == "" && p.Operation != "restart" {
+		out.fault = p
+	}
+	out.End = Time(r.cfg.Sched.Now())
+	out.Duration = r.cfg.Sched.Now().Sub(now).Seconds()
+	r.tell(phase, out, true)
+	if after > 0 {
+		sched.Pause(ctx, r.cfg.Sched, after)
+	}
+	return out
+}
+
+// unknown is the error of a probe that has told nothing of the system, neither good nor bad.
+type unknown struct{ error }
+
+// refused returns an error if an action had no effect: its program or its HTTP call says so. Of a
+// probe, that is a result, unless a signal has ended its program.
+func refused(output any, action bool) error {
+	result, _ := output.(map[string]any)
+	status, _ := result["status"].(int)
+	if _, program := result["stdout"]; program && status < 0 {
+		return errors.New("a signal ended its program")
+	} else if program && status != 0 && action {
+		words := strings.TrimSpace(result["stderr"].(string))
+		return errors.New(strings.TrimSuffix(fmt.Sprintf("it ended with exit code %d: %s", status, words[strings.LastIndexByte(words, '\n')+1:]), ": "))
+	}
+	if status >= http.StatusBadRequest && action {
+		return fmt.Errorf("the answer was %d %s", status, http.StatusText(status))
+	}
+	return nil
+}
+
+func (r *run) tell(phase Phase, out *Run, ended bool) {
+	if r.cfg.Watch != nil {
+		r.cfg.Watch(phase, out, ended)
+	}
+}
+
+func (r *run) pause(ctx context.Context, v any) error {
+	d, err := r.seconds(v)
+	if d > 0 {
+		sched.Pause(ctx, r.cfg.Sched, d)
+	}
+	return err
+}
+
+// seconds returns a time of the experiment, 0 if it has none there.
+func (r *run) seconds(v any) (time.Duration, error) {
+	if v == nil {
+		return 0, nil
+	}
+	return experiment.Seconds(r.settings().Fill(v))
+}
+
+func (r *run) provide(ctx context.Context, a *experiment.Activity) (any, error) {
+	switch p := a.Provider; {
+	case a.Dry:
+		return nil, nil
+	case ctx.Err() != nil: // in the pause before it
+		return nil, context.Cause(ctx)
+	case p.Process != nil:
+		return r.process(ctx, p.Process)
+	case p.HTTP != nil:
+		return r.http(ctx, p.HTTP)
+	default:
+		return r.postern(ctx, p.Postern)
+	}
+}
+
+var errNoCluster = errors.New("no Postern cluster to act on")
+
+func (r *run) postern(ctx context.Context, p *experiment.Postern) (any, error) {
+	if p.Program != "" {
+		return map[string]any{"operation": p.Operation, "program": p.Program}, r.programs[p.Program].operate(ctx, p.Operation)
+	}
+	c := r.cfg.Cluster
+	if c == nil {
+		return nil, errNoCluster
+	}
+	if p.Guarantee > 0 {
+		holds, evidence, err := c.Holds(ctx, p.Guarantee)
+		if err == nil && !holds {
+			err = fmt.Errorf("guarantee %d is violated", p.Guarantee)
+		}
+		return map[string]any{"guarantee": p.Guarantee, "holds": holds, "evidence": evidence}, err
+	}
+	if p.Calls != "" {
+		return r.measure(ctx, p)
+	}
+	if p.Operation != "" {
+		names, err := c.Operate(ctx, p.Operation, p.Targets)
+		return map[string]any{"operation": p.Operation, "members": names}, err
+	}
+	broken, err := c.Break(ctx, p.Fault, p.For)
+	if err != nil {
+		return nil, err
+	}
+	return map[string]any{"fault": broken.String()}, nil
+}
+
+// measure returns a number for a tolerance, with one decimal. It waits for the calls that are under
+// way: those that hang are the ones that it is about.
+func (r *run) measure(ctx context.Context, p *experiment.Postern) (any, error) {
+	began := r.cfg.Sched.Now()
+	s := r.cfg.Cluster.Calls(p.Calls)
+	for ; s.Waiting > r.cfg.Sched.Now().Sub(began); s = r.cfg.Cluster.Calls(p.Calls) {
+		if sched.Pause(ctx, r.cfg.Sched, 20*time.Millisecond); ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+	}
+	number := s.ErrorRate()
+	switch {
+	case s.Calls == 0:
+		return nil, unknown{fmt.Errorf("there was no call to %s", p.Calls)}
+	case p.Quantile > 0:
+		number = s.Quantile(p.Quantile).Seconds() * 1000
+	}
+	return math.Ceil(number*10) / 10, nil
+}
+
+func trimLine(text string) string { return strings.TrimRight(text, "\r\n") }

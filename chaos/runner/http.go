@@ -1,0 +1,161 @@
+package runner
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"mime"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/chaos/experiment"
+)
+
+// http calls a URL. Any status is a result, not an error.
+func (r *run) http(ctx context.Context, p *experiment.HTTP) (any, error) {
+	target := fmt.Sprint(r.settings().Fill(p.URL))
+	method := strings.ToUpper(p.Method)
+	headers, _ := r.settings().Fill(p.Headers).(map[string]any)
+	arguments := r.settings().Fill(p.Arguments)
+	client, whole, err := r.client(p)
+	if err != nil {
+		return nil, err
+	}
+	defer client.CloseIdleConnections()
+	if whole > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, whole, fmt.Errorf("no answer within %v", whole))
+		defer cancel()
+	}
+	var last error
+	for attempt := 0; attempt <= p.Retries && ctx.Err() == nil; attempt++ {
+		req, err := request(ctx, method, target, headers, arguments)
+		if err != nil {
+			return nil, err
+		}
+		resp, err := client.Do(req)
+		if err != nil {
+			last = err
+			continue
+		}
+		return answer(resp)
+	}
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	return nil, last
+}
+
+// client returns a client with the time-outs of an activity, and the bound of the whole
+// call.
+func (r *run) client(p *experiment.HTTP) (client *http.Client, whole time.Duration, err error) {
+	dialer := &net.Dialer{}
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{InsecureSkipVerify: p.Insecure}, ForceAttemptHTTP2: true} //nolint:gosec // as the experiment asks
+	if both, ok := p.Timeout.([]any); ok {
+		if dialer.Timeout, err = r.seconds(both[0]); err == nil {
+			transport.ResponseHeaderTimeout, err = r.seconds(both[1])
+		}
+	} else {
+		whole, err = r.seconds(p.Timeout)
+	}
+	if err != nil {
+		return nil, 0, fmt.Errorf("the timeout: %w", err)
+	}
+	transport.DialContext = dialer.DialContext
+	if p.VPC != nil {
+		err = r.cfg.Inside.use(transport, fmt.Sprint(r.settings().Fill(p.VPC)))
+	}
+	return &http.Client{Transport: transport}, whole, err
+}
+
+func request(ctx context.Context, method, target string, headers map[string]any, arguments any) (*http.Request, error) {
+	var body io.Reader
+	kind := ""
+	for name, value := range headers {
+		if strings.EqualFold(name, "Content-Type") {
+			kind = fmt.Sprint(value)
+		}
+	}
+	fields, _ := arguments.(map[string]any)
+	form := url.Values{}
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		form.Add(name, fmt.Sprint(fields[name]))
+	}
+	switch {
+	case arguments == nil:
+	case method == http.MethodGet:
+		if u, err := url.Parse(target); err == nil && fields != nil {
+			query := u.Query()
+			maps.Copy(query, form)
+			u.RawQuery = query.Encode()
+			target = u.String()
+		}
+	case isJSON(kind):
+		b, err := json.Marshal(arguments)
+		if err != nil {
+			return nil, err
+		}
+		body = strings.NewReader(string(b))
+	case fields != nil:
+		body = strings.NewReader(form.Encode())
+		if kind == "" {
+			kind = "application/x-www-form-urlencoded"
+		}
+	default:
+		body = strings.NewReader(fmt.Sprint(arguments))
+	}
+	req, err := http.NewRequestWithContext(ctx, method, target, body)
+	if err != nil {
+		return nil, err
+	}
+	for name, value := range headers {
+		req.Header.Set(name, fmt.Sprint(value))
+		if strings.EqualFold(name, "Host") {
+			req.Host = fmt.Sprint(value)
+		}
+	}
+	if kind != "" {
+		req.Header.Set("Content-Type", kind)
+	}
+	return req, nil
+}
+
+func isJSON(contentType string) bool {
+	kind, _, _ := mime.ParseMediaType(contentType)
+	return kind == "application/json" || strings.HasSuffix(kind, "+json")
+}
+
+func answer(resp *http.Response) (any, error) {
+	defer resp.Body.Close()
+	var text limited
+	if _, err := io.Copy(&text, resp.Body); err != nil {
+		return nil, fmt.Errorf("read the answer: %w", err)
+	}
+	headers := map[string]any{}
+	for name, values := range resp.Header {
+		headers[name] = strings.Join(values, ", ")
+	}
+	return map[string]any{"status": resp.StatusCode, "headers": headers, "body": text.String()}, nil
+}
+
+// decoded returns a result in which a body of JSON is no text any more.
+func decoded(result any) any {
+	parts, _ := result.(map[string]any)
+	headers, _ := parts["headers"].(map[string]any)
+	kind, _ := headers["Content-Type"].(string)
+	text, _ := parts["body"].(string)
+	var body any
+	if !isJSON(kind) || json.Unmarshal([]byte(text), &body) != nil {
+		return result
+	}
+	out := maps.Clone(parts)
+	out["body"] = body
+	return out
+}

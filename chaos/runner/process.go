@@ -1,0 +1,124 @@
+package runner
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/chaos/experiment"
+)
+
+// maxOutput is how much a program may print into the journal.
+const maxOutput = 1 << 20
+
+// limited keeps the first bytes of an output.
+type limited struct {
+	bytes.Buffer
+	dropped int
+}
+
+func (l *limited) Write(p []byte) (int, error) {
+	keep := min(len(p), maxOutput-l.Len())
+	l.dropped += len(p) - keep
+	_, _ = l.Buffer.Write(p[:keep])
+	return len(p), nil
+}
+
+func (l *limited) String() string {
+	text := strings.ToValidUTF8(l.Buffer.String(), "\ufffd")
+	if l.dropped > 0 {
+		text += fmt.Sprintf("\n… %d more bytes", l.dropped)
+	}
+	return text
+}
+
+// process runs a program. A status other than 0 is a result, not an error.
+func (r *run) process(ctx context.Context, p *experiment.Process) (any, error) {
+	d, err := r.seconds(p.Timeout)
+	if err != nil {
+		return nil, fmt.Errorf("the timeout: %w", err)
+	}
+	if p.Timeout != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, d, fmt.Errorf("%v did not end within %v", r.settings().Fill(p.Path), d))
+		defer cancel()
+	}
+	cmd, err := r.command(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	var stdout, stderr limited
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	err = cmd.Run()
+	output := map[string]any{"status": cmd.ProcessState.ExitCode(), "stdout": stdout.String(), "stderr": stderr.String()}
+	var exit *exec.ExitError
+	switch {
+	case err == nil:
+		return output, nil
+	case ctx.Err() != nil:
+		return output, context.Cause(ctx)
+	case errors.As(err, &exit), errors.Is(err, exec.ErrWaitDelay):
+		return output, nil
+	}
+	return nil, err
+}
+
+// command prepares a program, which ends with ctx.
+func (r *run) command(ctx context.Context, p *experiment.Process) (*exec.Cmd, error) {
+	path := fmt.Sprint(r.settings().Fill(p.Path))
+	if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(path, "~/") {
+		path = filepath.Join(home, path[2:])
+	}
+	found, err := exec.LookPath(path)
+	if err != nil && !errors.Is(err, exec.ErrDot) {
+		return nil, err
+	}
+	line := []string{found}
+	switch arguments := r.settings().Fill(p.Arguments).(type) {
+	case string:
+		if line = []string{"/bin/sh", "-c", found + " " + arguments}; runtime.GOOS == "windows" {
+			line = []string{"cmd", "/C", found + " " + arguments}
+		}
+	case []any:
+		line = append(line, words(arguments)...)
+	}
+	if line, err = r.inside(p.VPC, line); err != nil {
+		return nil, err
+	}
+	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
+	cmd.Env = r.cfg.Environment
+	cmd.WaitDelay = time.Second // what it started may hold its output open
+	alone(cmd)
+	return cmd, nil
+}
+
+// words are the arguments of a program. Empty ones are left out, as Chaos Toolkit does:
+// an option without a value is written with one that is empty.
+func words(arguments []any) []string {
+	var out []string
+	for _, a := range arguments {
+		word := ""
+		switch a := a.(type) {
+		case nil:
+		case string:
+			word = a
+		case map[string]any, []any:
+			b, _ := json.Marshal(a) // which came from JSON
+			word = string(b)
+		default:
+			word = fmt.Sprint(a)
+		}
+		if word != "" {
+			out = append(out, word)
+		}
+	}
+	return out
+}

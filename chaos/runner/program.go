@@ -1,0 +1,178 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/posternhq/postern/chaos/experiment"
+)
+
+const (
+	// readyWithin is how long programs of the experiment have until the hypothesis holds.
+	readyWithin = 20 * time.Second
+	readyEvery  = 100 * time.Millisecond
+	// endsWithin is how long a program has after a request to end.
+	endsWithin = 5 * time.Second
+)
+
+// program is one that runs beside the whole experiment.
+type program struct {
+	*experiment.Program
+	run *run
+
+	turn sync.Mutex // of operations
+	cmd  *exec.Cmd
+	done chan struct{} // closed when cmd has ended
+	out  *Run
+	text [2]*limited
+}
+
+// startPrograms starts the programs of the experiment. end ends them, and writes what they
+// printed into the journal.
+func (r *run) startPrograms(ctx context.Context) (end func(), err error) {
+	r.programs = map[string]*program{}
+	end = func() {
+		for _, p := range r.programs {
+			p.turn.Lock()
+			p.stop(true)
+			p.turn.Unlock()
+		}
+	}
+	for _, one := range r.cfg.Experiment.Programs {
+		p := &program{Program: one, run: r}
+		if err := p.start(ctx); err != nil {
+			end()
+			return nil, fmt.Errorf("program %s: %w", one.Name, err)
+		}
+		r.programs[one.Name] = p
+	}
+	return end, nil
+}
+
+// start starts the program. It does not end with ctx, but with the experiment.
+func (p *program) start(ctx context.Context) error {
+	cmd, err := p.run.command(context.WithoutCancel(ctx), &p.Process)
+	if err != nil {
+		return err
+	}
+	p.text = [2]*limited{{}, {}}
+	cmd.Stdout, cmd.Stderr = p.text[0], p.text[1]
+	bound(cmd)
+	now := p.run.cfg.Sched.Now()
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	p.cmd, p.done = cmd, make(chan struct{})
+	p.out = &Run{name: p.Name, instant: now, Start: Time(now), Status: succeeded, Activity: map[string]any{
+		"type": "action", "name": p.Name, "background": true, "provider": map[string]any{"type": "process", "path": p.Path, "arguments": p.Arguments},
+	}}
+	p.run.tell(PhasePrograms, p.out, false)
+	go func() {
+		defer close(p.done)
+		_ = cmd.Wait() // the journal has its exit code
+	}()
+	return nil
+}
+
+func (p *program) ended() bool {
+	select {
+	case <-p.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// stop ends the program, if it runs, with all that it has started. Only with gently, it is
+// asked to end first.
+func (p *program) stop(gently bool) {
+	if p.out == nil {
+		return
+	}
+	crashed, asked := gently && p.ended(), false
+	if gently && !crashed {
+		_ = p.signal("resume") // a paused program can't end
+		if asked = p.signal("end") == nil; asked {
+			select {
+			case <-p.done:
+			case <-time.After(endsWithin):
+			}
+		}
+	}
+	_ = p.signal("kill") // also what it has left behind
+	<-p.done
+	out, now := p.out, p.run.cfg.Sched.Now()
+	state := p.cmd.ProcessState
+	out.Output = map[string]any{"status": state.ExitCode(), "stdout": p.text[0].String(), "stderr": p.text[1].String()}
+	why := ""
+	switch {
+	case crashed && !state.Success():
+		why = "it ended by itself: "
+	case asked && !obeyed(state):
+		why = "it was asked to end, and reported a failure: "
+	}
+	if why != "" {
+		out.Status, out.undone, out.Exception = failed, true, []string{why + state.String()}
+	}
+	out.End, out.Duration = Time(now), now.Sub(out.instant).Seconds()
+	p.run.change(func(j *Journal) { j.Programs = append(j.Programs, out) })
+	p.out = nil
+	p.run.tell(PhasePrograms, out, true)
+}
+
+// obeyed reports whether a program that was asked to end has nothing else to report. Shells and
+// runtimes exit with 128 and the number of the signal.
+func obeyed(state *os.ProcessState) bool {
+	status, _ := state.Sys().(syscall.WaitStatus)
+	return state.Success() || state.ExitCode() == 128+int(syscall.SIGTERM) || status.Signal() == syscall.SIGTERM || status.Signal() == syscall.SIGKILL
+}
+
+var errEnded = errors.New("the program has ended")
+
+// operate does one of experiment.Operations.
+func (p *program) operate(ctx context.Context, operation string) error {
+	p.turn.Lock()
+	defer p.turn.Unlock()
+	running := p.out != nil && !p.ended()
+	switch operation {
+	case "start", "restart":
+		if running && operation == "start" {
+			return p.signal("resume")
+		}
+		p.stop(true)
+		return p.start(ctx)
+	case "kill":
+		if !running {
+			return errEnded
+		}
+		p.stop(false)
+		return nil
+	}
+	if !running {
+		return errEnded
+	}
+	return p.signal(operation)
+}
+
+// ready waits until the hypothesis holds for the first time: programs need a moment to
+// begin. The check that counts follows.
+func (r *run) ready(ctx context.Context) {
+	began := r.cfg.Sched.Now()
+	for len(r.programs) > 0 && ctx.Err() == nil && r.cfg.Sched.Now().Sub(began) < readyWithin {
+		for _, p := range r.programs {
+			if p.ended() {
+				return
+			}
+		}
+		if r.check(ctx, PhaseReady).Met {
+			return
+		}
+		r.cfg.Sched.Wait(ctx, readyEvery)
+	}
+}

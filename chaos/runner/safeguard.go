@@ -1,0 +1,98 @@
+package runner
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/internal/sched"
+)
+
+// answersWithin is the time-out of safeguards that have none: one that hangs protects nobody.
+const answersWithin = 10 * time.Second
+
+// guard checks the safeguards: those for the start at once, and the others until end is
+// called, which waits for the last answers. The first that does not hold, or does not answer,
+// interrupts the experiment.
+func (r *run) guard(ctx context.Context, interrupt func(error)) (end func()) {
+	ctx, stop := context.WithCancel(ctx)
+	holds := func(s *experiment.Safeguard) bool {
+		result, met := r.probe(ctx, PhaseDuring, r.bounded(s.Probe))
+		if met || ctx.Err() != nil {
+			return met
+		}
+		r.change(func(j *Journal) {
+			if j.Stopped == nil {
+				j.Stopped = result
+				interrupt(fmt.Errorf("the safeguard %q does not hold", s.Probe.Name))
+			}
+		})
+		return false
+	}
+	var beside []*experiment.Safeguard
+	for _, s := range r.cfg.Experiment.Safeguards {
+		if s.Probe.Dry {
+			continue
+		}
+		if s.Every > 0 || s.Background {
+			beside = append(beside, s)
+		} else if !holds(s) {
+			break
+		}
+	}
+	group, done := sched.NewGroup(r.cfg.Sched, len(beside)), make(chan struct{})
+	for _, s := range beside {
+		group.Go(func() {
+			for holds(s) && s.Every > 0 && r.cfg.Sched.Wait(ctx, s.Every, done) == sched.Late { //nolint:revive // the condition does the work
+			}
+		})
+	}
+	return func() {
+		close(done)
+		group.Wait()
+		stop()
+	}
+}
+
+// bounded returns a probe that ends in time, whatever it asks.
+func (r *run) bounded(probe *experiment.Activity) *experiment.Activity {
+	out := *probe
+	if out.Provider.Process != nil {
+		p := *out.Provider.Process
+		p.Timeout = r.patience(p.Timeout)
+		out.Provider.Process = &p
+	}
+	if out.Provider.HTTP != nil {
+		p := *out.Provider.HTTP
+		p.Timeout = r.patience(p.Timeout)
+		out.Provider.HTTP = &p
+	}
+	if out.Tolerance != nil && out.Tolerance.Probe != nil {
+		t := *out.Tolerance
+		t.Probe = r.bounded(t.Probe)
+		out.Tolerance = &t
+	}
+	return &out
+}
+
+// patience returns the seconds of a time-out, or of the two of an HTTP call together. One that is
+// wrong stays, for the probe to report.
+func (r *run) patience(timeout any) any {
+	parts, ok := timeout.([]any)
+	if !ok {
+		parts = []any{timeout}
+	}
+	var all time.Duration
+	for _, part := range parts {
+		d, err := r.seconds(part)
+		if err != nil {
+			return timeout
+		}
+		all += d
+	}
+	if all <= 0 {
+		all = answersWithin
+	}
+	return all.Seconds()
+}

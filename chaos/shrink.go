@@ -1,0 +1,151 @@
+package chaos
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/posternhq/postern/chaos/experiment"
+)
+
+// errPasses means that there is nothing to shrink.
+var errPasses = errors.New("the experiment does not fail when it is repeated")
+
+// Shrink removes activities from the method of an experiment as long as it still fails,
+// and returns the text of the shortest one. The others begin when they did before. fails runs an
+// experiment with so many steps.
+func Shrink(ctx context.Context, text []byte, fails func(ctx context.Context, text []byte, steps int) (bool, error)) ([]byte, error) {
+	lenient := experiment.Options{SkipControls: true}
+	e, mistakes := lenient.Parse(text)
+	if len(mistakes) > 0 {
+		return nil, mistakes[0]
+	}
+	document, _ := e.Document.Any().(map[string]any)
+	method, _ := document["method"].([]any)
+	all := planned(e.Method)
+	with := func(steps []int) ([]byte, error) {
+		document["method"] = all.keep(method, steps)
+		return json.MarshalIndent(document, "", "  ")
+	}
+	try := func(steps []int) (bool, error) {
+		text, err := with(steps)
+		if err != nil {
+			return false, err
+		}
+		if _, mistakes := lenient.Parse(text); len(mistakes) > 0 {
+			return false, nil // a step refers to one that is gone
+		}
+		return fails(ctx, text, len(steps))
+	}
+	steps := make([]int, len(method))
+	for i := range steps {
+		steps[i] = i
+	}
+	failed, err := try(steps)
+	if err == nil && !failed {
+		err = errPasses
+	}
+	if err != nil {
+		return nil, err
+	}
+	// Halves first, then smaller parts, down to single steps.
+	for size := (len(steps) + 1) / 2; size > 0; {
+		removed := false
+		for at := 0; at < len(steps) && len(steps) > 1; {
+			rest := slices.Concat(steps[:at], steps[min(at+size, len(steps)):])
+			failed, err := try(rest)
+			if err != nil {
+				return nil, fmt.Errorf("after %d of the steps were left: %w", len(steps), err)
+			}
+			if failed && len(rest) > 0 {
+				steps, removed = rest, true
+			} else {
+				at += size
+			}
+		}
+		if size == 1 && !removed {
+			break
+		}
+		size = max(size/2, 1)
+	}
+	return with(steps)
+}
+
+// plan has the times of a method by its pauses, in seconds.
+type plan struct {
+	begins, leaves []float64 // of each step, and until when the next one waits for it
+	ends           float64
+}
+
+// planned returns nil if a pause is a setting, whose value only the run knows.
+func planned(method []*experiment.Activity) *plan {
+	p, now := &plan{}, 0.0
+	for _, a := range method {
+		before, known := a.Before.(float64)
+		after, too := a.After.(float64)
+		if a.Before != nil && !known || a.After != nil && !too {
+			return nil
+		}
+		begins, leaves := now+before, 0.0
+		p.ends = max(p.ends, begins+after)
+		if !a.Background { // nobody waits for those
+			leaves = begins + after
+			now = leaves
+		}
+		p.begins, p.leaves = append(p.begins, begins), append(p.leaves, leaves)
+	}
+	return p
+}
+
+// keep returns some steps of the method, with pauses in place of the others.
+func (p *plan) keep(method []any, steps []int) []any {
+	if p == nil {
+		return pausing(method, steps)
+	}
+	out, now := []any{}, 0.0
+	for n, i := range steps {
+		step, ok := method[i].(map[string]any)
+		if !ok {
+			out = append(out, method[i])
+			continue
+		}
+		step = maps.Clone(step)
+		pauses := map[string]any{}
+		if old, ok := step["pauses"].(map[string]any); ok {
+			maps.Copy(pauses, old)
+		}
+		pauses["before"] = milliseconds(p.begins[i] - now)
+		if n == len(steps)-1 {
+			pauses["after"] = milliseconds(p.ends - p.begins[i])
+		}
+		step["pauses"] = pauses
+		out, now = append(out, step), max(now, p.leaves[i])
+	}
+	return out
+}
+
+// pausing returns some steps of the method. Of the others with pauses, it keeps those alone, at a
+// probe that changes nothing.
+func pausing(method []any, steps []int) []any {
+	out := []any{}
+	for i := range method {
+		step, _ := method[i].(map[string]any)
+		if slices.Contains(steps, i) {
+			out = append(out, method[i])
+		} else if step["pauses"] != nil {
+			pause := map[string]any{"type": "probe", "name": "pause", "pauses": step["pauses"], "provider": map[string]any{"type": "postern", "errors": "all"}}
+			if step["background"] != nil {
+				pause["background"] = step["background"]
+			}
+			out = append(out, pause)
+		}
+	}
+	return out
+}
+
+// milliseconds rounds seconds, which sums make long.
+func milliseconds(seconds float64) float64 { return math.Round(seconds*1000) / 1000 }

@@ -1,0 +1,297 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/lab"
+	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/internal/fault"
+)
+
+// breaker breaks and mends the cluster, as package lab does with processes.
+type breaker struct {
+	*cluster
+	calls  *calls.Tally
+	judge  func(guarantee int) (holds bool, evidence any)
+	stir   func(d time.Duration) // makes clients work
+	held   map[int]*held
+	down   map[string]bool // killed or paused by an operation
+	serial int
+}
+
+// held is a fault in force.
+type held struct {
+	fault    fault.Fault
+	over     *event
+	recorded string // id of a fault of name servers, which is a record of the cluster
+}
+
+var _ runner.Cluster = (*breaker)(nil)
+
+// supported lists what a simulation can break. What is missing needs real programs,
+// sockets or machines.
+var supported = map[fault.Kind][]fault.Effect{
+	fault.Link:      {fault.Cut, fault.Blackhole, fault.Delay, fault.Loss, fault.Duplicate, fault.Reorder, fault.Corrupt, fault.Rate},
+	fault.Disk:      {fault.Slow, fault.Hang, fault.Full, fault.Torn, fault.Lost},
+	fault.Process:   {fault.Kill, fault.Pause},
+	fault.Clock:     {fault.Jump, fault.Rate},
+	fault.Snapshots: {fault.Corrupt, fault.Unsigned, fault.Old, fault.Uncompilable},
+	// Other processes refuse new connections with such a certificate.
+	fault.Certificate: {fault.Expired, fault.WrongName},
+	fault.DNS:         {fault.Down, fault.ServFail, fault.Lag},
+}
+
+// unsupported says why a fault can't be simulated, nil if it can.
+func unsupported(f fault.Fault) error {
+	if slices.Contains(supported[f.Kind], f.Effect) {
+		return nil
+	}
+	return fmt.Errorf("the fault %q needs real processes: run the experiment without --sim", f)
+}
+
+// Break implements runner.Cluster.
+func (b *breaker) Break(ctx context.Context, f fault.Fault, lasts time.Duration) (fault.Fault, error) {
+	var in fault.Fault
+	err := b.patiently(ctx, func() (err error) {
+		in, err = f.Resolve(b.describe())
+		return err
+	})
+	if err != nil {
+		return fault.Fault{}, err
+	}
+	if in.Kind == fault.Process {
+		if _, err := b.running(in.On); err != nil {
+			return fault.Fault{}, fmt.Errorf("%s: %w", in, err)
+		}
+	}
+	b.serial++
+	id := b.serial
+	members := slices.Compact(slices.Sorted(slices.Values(slices.Concat(in.On, in.To))))
+	if f.Kind == fault.DNS {
+		members = []string{history.Clients}
+	}
+	b.record.event(history.Line{Kind: history.Fault, Key: fmt.Sprint(id), Value: in.String(), Members: members})
+	h := &held{fault: in}
+	b.held[id] = h
+	if lasts > 0 {
+		h.over = b.world.at(b.world.now()+lasts, b.clients, func() { b.clients.begin(func() { b.heal(id) }) })
+	}
+	b.stir(stirred)
+	err = b.apply(ctx)
+	if in.Kind == fault.DNS {
+		h.recorded, err = b.nameServers(ctx, in)
+	}
+	if err != nil {
+		b.heal(id)
+		return fault.Fault{}, err
+	}
+	b.record.event(history.Line{Kind: history.Imposed, Key: fmt.Sprint(id)})
+	return in, nil
+}
+
+func (b *breaker) heal(id int) {
+	h := b.held[id]
+	if h == nil {
+		return
+	}
+	delete(b.held, id)
+	if h.over != nil {
+		h.over.do = nil
+	}
+	b.stir(stirred)
+	_ = b.apply(context.Background()) // what is left was possible before
+	if h.recorded != "" {
+		b.clear(h.recorded)
+	}
+	b.record.event(history.Line{Kind: history.Healed, Key: fmt.Sprint(id)})
+}
+
+// apply gives all members the faults that are in force.
+func (b *breaker) apply(ctx context.Context) error {
+	var links []fault.Fault
+	kill, pause := map[string]bool{}, map[string]bool{}
+	b.network.refused = map[string]bool{}
+	for _, id := range slices.Sorted(maps.Keys(b.held)) {
+		f := b.held[id].fault
+		switch f.Kind {
+		case fault.Link:
+			links = append(links, f)
+		case fault.Certificate:
+			for _, name := range f.On {
+				b.network.refused[name] = true
+			}
+		case fault.Process:
+			for _, name := range f.On {
+				if f.Effect == fault.Kill {
+					kill[name] = true
+				} else {
+					pause[name] = true
+				}
+			}
+		}
+	}
+	b.network.changed(links)
+	var errs []error
+	for _, m := range b.members {
+		switch {
+		case kill[m.name]:
+			b.kill(m)
+		case b.down[m.name]:
+		case m.process == nil:
+			errs = append(errs, b.start(m))
+		case pause[m.name]:
+			m.process.pause()
+		default:
+			m.process.resume()
+		}
+		b.faulty(m)
+	}
+	return errors.Join(errs...)
+}
+
+// faulty gives a member its own faults.
+func (l *cluster) faulty(m *member) {
+	if l.inForce == nil || m.process == nil {
+		return
+	}
+	var disk []fault.Fault
+	var snapshots []fault.Leased
+	ahead, rate := time.Duration(0), 1.0
+	for i, f := range l.inForce() {
+		concerned := slices.Contains(f.On, m.name)
+		switch {
+		case f.Kind == fault.Snapshots:
+			snapshots = append(snapshots, fault.Leased{ID: fmt.Sprint(i), Fault: f})
+		case !concerned:
+		case f.Kind == fault.Disk:
+			disk = append(disk, f)
+		case f.Kind == fault.Clock && f.Effect == fault.Jump:
+			ahead += f.Time
+		case f.Kind == fault.Clock:
+			rate *= f.Factor
+		}
+	}
+	p := m.process
+	if rate != 1 && p.rate == 0 {
+		p.rate, p.rated = rate, l.world.now()
+	} else if rate == 1 {
+		p.rate = 0
+	}
+	p.ahead = ahead
+	if m.disk != nil {
+		m.disk.changed(p, disk)
+	} else {
+		m.dir.faults = disk
+	}
+	if n := m.node; n != nil {
+		l.world.after(0, p, func() { n.faults.Hold(snapshots...) })
+	}
+}
+
+// Operate implements runner.Cluster.
+func (b *breaker) Operate(ctx context.Context, operation string, on fault.Targets) ([]string, error) {
+	var names []string
+	err := b.patiently(ctx, func() (err error) {
+		names, err = on.Resolve(b.describe())
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if operation == "kill" || operation == "pause" || operation == "resume" {
+		alive, err := b.running(names)
+		if len(alive) == 0 {
+			return nil, err
+		}
+		names = alive
+	}
+	b.stir(stirred)
+	for _, name := range names {
+		if !lab.Disturbs(operation) {
+			break
+		}
+		b.record.event(history.Line{Kind: history.Fault, Key: "process " + name, Value: "process " + name + " " + operation, Members: []string{name}})
+	}
+	for _, name := range names {
+		m := b.byName[name]
+		switch operation {
+		case "kill":
+			b.down[name] = true
+			b.kill(m)
+			continue
+		case "pause":
+			b.down[name] = true
+			m.process.pause()
+			continue
+		case "restart":
+			b.kill(m)
+			b.clients.Wait(ctx, restartTime)
+		}
+		delete(b.down, name)
+		if err := b.start(m); err != nil {
+			return nil, err
+		}
+		b.record.event(history.Line{Kind: history.Healed, Key: "process " + name})
+	}
+	return names, nil
+}
+
+// running returns those who run, and an error if not all do.
+func (b *breaker) running(names []string) (alive []string, err error) {
+	for _, name := range names {
+		if b.byName[name].process != nil {
+			alive = append(alive, name)
+		} else {
+			err = errors.Join(err, fmt.Errorf("%s does not run", name))
+		}
+	}
+	return alive, err
+}
+
+const (
+	// restartTime is how long a process needs to start.
+	restartTime = 300 * time.Millisecond
+	// stirred is how long clients work after something has happened.
+	stirred = 12 * time.Second
+	// electionPatience is how long a command waits for the role that it names.
+	electionPatience = 10 * time.Second
+)
+
+// patiently repeats a command while nobody has the role that it names.
+func (b *breaker) patiently(ctx context.Context, do func() error) error {
+	for began := b.world.now(); ; {
+		err := do()
+		if err == nil || b.world.now()-began > electionPatience || ctx.Err() != nil {
+			return err
+		}
+		b.clients.Wait(ctx, 100*time.Millisecond)
+	}
+}
+
+// Holds implements runner.Cluster.
+func (b *breaker) Holds(_ context.Context, guarantee int) (bool, any, error) {
+	holds, evidence := b.judge(guarantee)
+	return holds, evidence, nil
+}
+
+// Calls implements runner.Cluster.
+func (b *breaker) Calls(of string) calls.Stats { return b.calls.Of(of, b.record.Waiting()...) }
+
+// End implements runner.Cluster. It also starts what was killed or paused.
+func (b *breaker) End(ctx context.Context) error {
+	for _, id := range slices.Sorted(maps.Keys(b.held)) {
+		b.heal(id)
+	}
+	if len(b.down) == 0 {
+		return nil
+	}
+	_, err := b.Operate(ctx, "start", slices.Sorted(maps.Keys(b.down)))
+	return err
+}

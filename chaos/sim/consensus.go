@@ -1,0 +1,225 @@
+package sim
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/posternhq/postern/controlplane/api/rpc"
+	"github.com/posternhq/postern/controlplane/fsm"
+	"github.com/posternhq/postern/controlplane/state"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// The times of package cluster.
+const (
+	heartbeatTimeout = time.Second
+	heartbeatEvery   = heartbeatTimeout / 8
+	electionTimeout  = time.Second
+	diskTimeout      = 9 * electionTimeout / 5
+	readTimeout      = 5 * time.Second
+	// noticed is how long it takes to elect a new leader if the old one's process has ended.
+	noticed = 10 * time.Millisecond
+	// entriesUnderWay and entryTxns bound group commits.
+	entriesUnderWay = 3
+	entryTxns       = 64
+	// snapshotAfter is how many entries a log has before a raft snapshot replaces them.
+	snapshotAfter = 2000
+)
+
+// entry is one of the log. A new leader begins with one without data.
+type entry struct {
+	term uint64
+	data []byte
+}
+
+type role int
+
+const (
+	follower role = iota
+	candidate
+	leads
+)
+
+// consensus is a model of controlplane/cluster: Raft (Ongaro's thesis) with pre-votes,
+// read indexes and raft snapshots, as one state machine that reacts to messages, time-outs
+// and its disk. It has the interface that services, forwarding and the barrier need.
+type consensus struct {
+	p     *process
+	lab   *cluster
+	id    string
+	peers []string // the other nodes
+	disk  *disk
+	store *state.Store
+	fsm   *fsm.FSM
+
+	saved                // what was written, synced or not
+	synced        uint64 // the newest entry that is on disk
+	role          role
+	leader        string
+	commit        uint64
+	applied       uint64
+	heard         time.Duration // from a leader, by the steady clock
+	timeout       *event
+	votes         map[string]bool
+	next, match   map[string]uint64
+	sending       map[string]bool          // entries are under way to the peer
+	confirmed     map[string]uint64        // the newest round that the peer has answered
+	contact       map[string]time.Duration // when it did so
+	round         uint64
+	began         uint64 // index of this leader's first entry
+	changes       chan struct{}
+	rounds        chan struct{} // closed when a peer has answered a round
+	queue         []*proposal
+	under         int // own entries that are not committed
+	proposed      map[uint64][]*proposal
+	writingSince  time.Duration // 0: the disk is idle
+	preparing     bool          // asks for pre-votes
+	gated         bool          // its disk hangs
+	pendingWrites int
+}
+
+type proposal struct {
+	txn    *statev1.Txn
+	term   uint64
+	done   chan struct{}
+	result state.Result
+	err    error
+}
+
+var errNoLeader = status.Error(codes.Unavailable, "no leader answers: a majority of the control-plane nodes must be up")
+
+func newConsensus(l *cluster, p *process, d *disk, peers []string) (*consensus, error) {
+	c := &consensus{
+		p: p, lab: l, id: p.name, disk: d, store: state.New(), changes: make(chan struct{}), rounds: make(chan struct{}),
+		proposed: map[uint64][]*proposal{}, heard: p.world.steady, saved: d.kept,
+	}
+	for _, id := range peers {
+		if id != p.name {
+			c.peers = append(c.peers, id)
+		}
+	}
+	c.fsm = fsm.New(c.store, nil)
+	c.log = slices.Clone(d.kept.log)
+	c.synced = c.last()
+	d.refused = c.refused
+	if c.snapshot != nil {
+		if err := fsm.Read(bytes.NewReader(c.snapshot), c.store); err != nil {
+			return nil, fmt.Errorf("restore %s: %w", c.id, err)
+		}
+		c.commit, c.applied = c.base, c.base
+	}
+	c.expect(c.patience())
+	return c, nil
+}
+
+// last returns the index of the newest entry.
+func (c *consensus) last() uint64 { return c.base + uint64(len(c.log)) }
+
+// termOf returns the term of an entry that is in the log, or the last of the snapshot.
+func (c *consensus) termOf(index uint64) uint64 {
+	if index == c.base {
+		return c.baseTerm
+	}
+	return c.log[index-c.base-1].term
+}
+
+func (c *consensus) majority(n int) bool { return n > (len(c.peers)+1)/2 }
+
+// patience returns how long a follower waits for a leader.
+func (c *consensus) patience() time.Duration {
+	return heartbeatTimeout + time.Duration(c.p.world.random.Int64N(int64(electionTimeout)))
+}
+
+// expect sets when to look for a leader.
+func (c *consensus) expect(d time.Duration) {
+	if c.timeout != nil {
+		c.timeout.do = nil
+	}
+	c.timeout = c.p.world.after(d, c.p, c.late)
+}
+
+func (c *consensus) became(r role, leader string) {
+	if c.role == r && c.leader == leader {
+		return
+	}
+	was := c.role
+	c.role, c.leader = r, leader
+	close(c.changes)
+	c.changes = make(chan struct{})
+	if was == leads && r != leads {
+		c.abandon()
+	}
+}
+
+// abandon ends the proposals of a leader that leads no longer.
+func (c *consensus) abandon() {
+	for _, p := range c.queue {
+		p.end(state.Result{}, rpc.ErrNotLeader)
+	}
+	c.queue, c.under = nil, 0
+	indexes := make([]uint64, 0, len(c.proposed))
+	for index := range c.proposed {
+		indexes = append(indexes, index)
+	}
+	slices.Sort(indexes)
+	for _, index := range indexes {
+		for _, p := range c.proposed[index] {
+			p.end(state.Result{}, rpc.ErrUnknownOutcome)
+		}
+	}
+	clear(c.proposed)
+}
+
+func (p *proposal) end(result state.Result, err error) {
+	p.result, p.err = result, err
+	close(p.done)
+}
+
+// write changes the log or the vote, and calls then when that is on disk.
+func (c *consensus) write(change func(s *saved), then func()) {
+	change(&c.saved)
+	c.pendingWrites++
+	if c.writingSince == 0 {
+		c.writingSince = c.p.world.steady + 1
+	}
+	c.disk.save(c.p, change, func() {
+		if c.pendingWrites--; c.pendingWrites == 0 {
+			c.writingSince = 0
+		} else {
+			c.writingSince = c.p.world.steady + 1
+		}
+		c.gated = false
+		then()
+	})
+}
+
+// refused is told that the disk is full. Such a leader can't go on.
+func (c *consensus) refused() {
+	if c.role == leads {
+		c.became(follower, "")
+		c.expect(c.patience())
+	}
+}
+
+// hangs reports whether the disk has not finished a write for too long. Such a leader
+// would prevent an election, though it can't serve any request.
+func (c *consensus) hangs() bool {
+	return c.writingSince != 0 && c.p.world.steady-c.writingSince > diskTimeout
+}
+
+// meet takes a higher term.
+func (c *consensus) meet(term uint64) {
+	if term <= c.term {
+		return
+	}
+	c.write(func(s *saved) { s.term, s.vote = term, "" }, func() {})
+	if c.role != follower {
+		c.became(follower, "")
+		c.expect(c.patience())
+	}
+}

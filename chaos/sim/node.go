@@ -1,0 +1,207 @@
+package sim
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/posternhq/postern/controlplane/api/constraint"
+	"github.com/posternhq/postern/controlplane/api/rpc"
+	"github.com/posternhq/postern/controlplane/dnsfeed"
+	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/controlplane/publish"
+	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/service/admin"
+	"github.com/posternhq/postern/controlplane/service/apigateway"
+	"github.com/posternhq/postern/controlplane/service/dnschange"
+	"github.com/posternhq/postern/controlplane/service/ec2"
+	"github.com/posternhq/postern/controlplane/snapshot"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/clock"
+	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/sched"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
+	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
+	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
+)
+
+// node is a control-plane node: what package controlplane assembles, without its
+// listeners, and on the model of consensus.
+type node struct {
+	lab       *cluster
+	p         *process
+	consensus *consensus
+	rpc       *rpc.Server
+	barrier   *publish.Barrier
+	publisher *publish.Publisher
+	writes    service.Config
+	cutOff    bool
+	faults    *fault.Set
+}
+
+func (l *cluster) startNode(m *member) error {
+	p := m.process
+	c, err := newConsensus(l, p, m.disk, l.nodes)
+	if err != nil {
+		return err
+	}
+	n := &node{lab: l, p: p, consensus: c, faults: fault.NewSet(m.name)}
+	n.writes = service.Config{Cluster: c, Now: p.wall, Rand: l.randomness(), Sched: p}.WithDefaults()
+	peer := func(name string) (grpc.ClientConnInterface, error) { return channel{l, p, name}, nil }
+	n.rpc = rpc.New(rpc.Config{
+		Leadership: c,
+		Peer:       peer,
+		CutOff:     func() bool { return n.cutOff },
+		Validate:   constraint.Validate,
+		Logger:     l.record.log(p),
+		Sched:      p,
+		Rand:       l.randomness(),
+	})
+	n.barrier = publish.NewBarrier(publish.BarrierConfig{View: n.leaderView, Store: c.store, Term: c.Term, Faults: n.faults, Sched: p})
+	n.publisher, err = publish.New(publish.Config{
+		Node:  m.name,
+		Store: c.store,
+		Sources: map[syncv1.Domain]snapshot.Source{
+			syncv1.Domain_DOMAIN_EDGE: snapshot.NewBuilder(snapshot.Config{}),
+			syncv1.Domain_DOMAIN_DNS:  dnsfeed.NewBuilder(),
+		},
+		Signer:   seal{},
+		Register: n.register,
+		Barrier:  n.barrier,
+		Leader:   n.leaderConn,
+		Faults:   n.faults,
+		Sched:    p,
+		Logger:   l.record.log(p),
+	})
+	if err != nil {
+		return err
+	}
+	apigatewayv1.RegisterApiGatewayServer(n.rpc, apigateway.New(n.writes))
+	ec2v1.RegisterEC2Server(n.rpc, ec2.New(n.writes))
+	adminv1.RegisterAdminServer(n.rpc, admin.New(admin.Config{Config: n.writes, Membership: membership{consensus: c}, Places: n.barrier, Peer: peer, AllowReset: true}))
+	m.node, m.consensus, m.serves = n, c, n
+	ctx := context.Background()
+	p.Go(func() { _ = n.publisher.Run(ctx) })
+	p.Go(func() { n.follow(ctx) })
+	p.Go(func() { n.keepContact(ctx) })
+	p.Go(func() { n.upkeep(ctx) })
+	return nil
+}
+
+func (n *node) leaderView(ctx context.Context) (*state.View, error) {
+	if !n.consensus.IsLeader() {
+		return nil, publish.ErrNotLeader
+	}
+	return n.consensus.ReadView(ctx)
+}
+
+func (n *node) leaderConn() (conn grpc.ClientConnInterface, self bool) {
+	if n.consensus.IsLeader() {
+		return nil, true
+	}
+	id, _ := n.consensus.Leader()
+	if id == "" {
+		return nil, false
+	}
+	return channel{n.lab, n.p, id}, false
+}
+
+func (n *node) register(ctx context.Context, req *adminv1.RegisterPlacesRequest) error {
+	ctx = metadata.AppendToOutgoingContext(ctx, envelope.Role, "spiffe://postern/server/"+n.p.name)
+	_, err := adminv1.NewAdminClient(n.rpc.Conn()).RegisterPlaces(ctx, req)
+	return err
+}
+
+// follow tells the barrier when this node starts and stops leading.
+func (n *node) follow(ctx context.Context) {
+	for {
+		changed := n.consensus.LeadershipChanged()
+		n.barrier.SetLeading(n.consensus.IsLeader())
+		n.p.Wait(ctx, sched.Forever, changed)
+	}
+}
+
+const (
+	contactEvery  = time.Second
+	startPatience = 5 * time.Second
+	forgetEvery   = 10 * time.Second
+	upkeepEvery   = time.Minute
+)
+
+// keepContact notices when this node loses the leader, and tells its clients.
+func (n *node) keepContact(ctx context.Context) {
+	for patience := startPatience; ; patience = 3 * heartbeatTimeout {
+		changed := n.consensus.LeadershipChanged()
+		asking, cancel := sched.WithTimeout(ctx, n.p, patience, nil)
+		_, err := n.consensus.LatestIndex(asking)
+		cancel()
+		n.cutOff = err != nil
+		n.publisher.SetCutOff(n.cutOff)
+		pause := contactEvery
+		if id, _ := n.consensus.Leader(); err != nil && id != "" {
+			pause /= 10
+		}
+		n.p.Wait(ctx, pause, changed)
+	}
+}
+
+// upkeep deletes what nobody needs any more, while this node leads.
+func (n *node) upkeep(ctx context.Context) {
+	began, forgetting := n.p.Now(), n.writes
+	forgetting.Now = clock.Steady(n.writes.Now, func() time.Duration { return n.p.Now().Sub(began) })
+	for i := 0; ; i++ {
+		n.p.Wait(ctx, forgetEvery)
+		if !n.consensus.IsLeader() {
+			continue
+		}
+		attempt, cancel := sched.WithTimeout(ctx, n.p, upkeepEvery, nil)
+		_, _ = dnschange.Forget(attempt, forgetting) // the next attempt may succeed
+		if i%int(upkeepEvery/forgetEvery) == 0 {
+			_ = service.ClearTokens(attempt, n.writes)
+		}
+		cancel()
+	}
+}
+
+// call implements services.
+func (n *node) call(ctx context.Context, method string, in, out proto.Message, header *metadata.MD) error {
+	if method == healthv1.Health_Check_FullMethodName {
+		answer := out.(*healthv1.HealthCheckResponse)
+		asking, cancel := sched.WithTimeout(ctx, n.p, 500*time.Millisecond, nil)
+		defer cancel()
+		answer.Status = healthv1.HealthCheckResponse_SERVING
+		if _, err := n.consensus.ReadView(asking); err != nil || n.cutOff {
+			answer.Status = healthv1.HealthCheckResponse_NOT_SERVING
+		}
+		return nil
+	}
+	return n.rpc.Conn().Invoke(ctx, method, in, out, grpc.Header(header))
+}
+
+// stream implements services.
+func (n *node) stream(method string, s grpc.ServerStream) error {
+	switch method {
+	case syncv1.EdgeSync_Subscribe_FullMethodName:
+		return n.publisher.Subscribe(&grpc.GenericServerStream[syncv1.SubscribeRequest, syncv1.SubscribeResponse]{ServerStream: s})
+	case clusterv1.Peer_ReportPlaces_FullMethodName:
+		return n.barrier.ReportPlaces(&grpc.GenericServerStream[clusterv1.ReportPlacesRequest, clusterv1.ReportPlacesResponse]{ServerStream: s})
+	}
+	return status.Errorf(codes.Unimplemented, "a simulated node has no %s", method)
+}
+
+// membership is the consensus group as the admin service sees it. It does not change.
+type membership struct {
+	admin.Membership
+	consensus *consensus
+}
+
+func (m membership) IsLeader() bool               { return m.consensus.IsLeader() }
+func (m membership) Leader() (id, address string) { return m.consensus.Leader() }

@@ -1,0 +1,278 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"strconv"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/posternhq/postern/chaos/history"
+	clients "github.com/posternhq/postern/chaos/load"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
+	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
+)
+
+// shop is a REGIONAL API. Each deployment puts its number into two parts of the answer.
+type shop struct {
+	id, root string
+	turn     bool // a deployment is under way: each is several writes
+	number   int
+}
+
+// private is a PRIVATE API behind an endpoint, with a client in its VPC.
+type private struct {
+	api, endpoint string
+	from, eni     netip.Addr // as bound on one machine
+}
+
+func (p *private) name() string { return p.api + ".execute-api." + region + ".amazonaws.com" }
+
+// alias is a name that an association with the endpoint gives to a private API.
+type alias struct {
+	api        string
+	associated bool
+}
+
+func (l *load) aliasOf(a alias) string {
+	return a.api + "-" + l.private.endpoint + ".execute-api." + region + ".amazonaws.com"
+}
+
+// gate is a REGIONAL API whose policy changes with each deployment.
+type gate struct {
+	id     string
+	turn   bool
+	number int
+}
+
+const everyone = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*"}]}`
+
+// prepare makes the resources that the clients use.
+func (l *load) prepare(ctx context.Context) error {
+	node := l.byName[l.nodes[0]]
+	gateway := l.gateway(node)
+	committed, err := adminv1.NewAdminClient(l.conn(node)).UpdateSettings(ctx, &adminv1.UpdateSettingsRequest{Settings: clients.Settings()})
+	if err != nil {
+		return err
+	}
+	if l.lifetime, err = clients.LifetimeBy(committed.GetSettings()); err != nil {
+		return err
+	}
+	create := func(name, kind string) (*apigatewayv1.RestApi, error) {
+		in := &apigatewayv1.CreateRestApiRequest{Name: &name, EndpointConfiguration: &apigatewayv1.EndpointConfiguration{Types: &awsv1.StringList{Values: []string{kind}}}}
+		if kind == "PRIVATE" {
+			in.Policy = proto.String(everyone)
+		}
+		return gateway.CreateRestApi(ctx, in)
+	}
+	for i := range registers {
+		made, err := create(fmt.Sprint("register ", i), "REGIONAL")
+		if err != nil {
+			return err
+		}
+		l.registers = append(l.registers, made.GetId())
+	}
+	for i := range clients.Names - 1 {
+		made, err := create(fmt.Sprint("name ", i), "PRIVATE")
+		if err != nil {
+			return err
+		}
+		l.aliases = append(l.aliases, alias{api: made.GetId()})
+	}
+	for _, one := range []struct{ name, kind string }{{"shop", "REGIONAL"}, {"gate", "REGIONAL"}, {"private", "PRIVATE"}} {
+		made, err := create(one.name, one.kind)
+		if err != nil {
+			return err
+		}
+		api, root := made.GetId(), made.GetRootResourceId()
+		if _, err := gateway.PutMethod(ctx, &apigatewayv1.PutMethodRequest{RestApiId: api, ResourceId: root, HttpMethod: "GET", AuthorizationType: proto.String("NONE")}); err != nil {
+			return err
+		}
+		if _, err := gateway.PutMethodResponse(ctx, &apigatewayv1.PutMethodResponseRequest{
+			RestApiId: api, ResourceId: root, HttpMethod: "GET", StatusCode: "200",
+			ResponseParameters: &awsv1.BoolMap{Entries: map[string]bool{"method.response.header.x-number": false}},
+		}); err != nil {
+			return err
+		}
+		if _, err := gateway.PutIntegration(ctx, &apigatewayv1.PutIntegrationRequest{
+			RestApiId: api, ResourceId: root, ResourceMethod: "GET", Type: proto.String("MOCK"),
+			RequestTemplates: &awsv1.NullableStringMap{Entries: templates(`{"statusCode":200}`)},
+		}); err != nil {
+			return err
+		}
+		if err := l.put(ctx, node, api, root, 0); err != nil {
+			return err
+		}
+		if _, err := l.publish(ctx, node, api); err != nil {
+			return err
+		}
+		switch one.name {
+		case "shop":
+			l.shop.id, l.shop.root = api, root
+		case "gate":
+			l.gate.id = api
+		default:
+			l.private.api = api
+			l.aliases = append(l.aliases, alias{api: api})
+		}
+	}
+	l.shop.number = 0
+	l.deploy(ctx, &client{name: "deployer", at: node}, 0)
+	l.govern(ctx, &client{name: "governor", at: node}, governed)
+	if err := l.connect(ctx, node); err != nil {
+		return fmt.Errorf("connect the private API: %w", err)
+	}
+	_, err = l.wait(ctx, edges)
+	return err
+}
+
+func templates(text string) map[string]*awsv1.NullableString {
+	return map[string]*awsv1.NullableString{"application/json": {Value: &text}}
+}
+
+// put sets the number in the answers of the next deployment.
+func (l *load) put(ctx context.Context, node *member, api, root string, number int) error {
+	_, err := l.gateway(node).PutIntegrationResponse(ctx, &apigatewayv1.PutIntegrationResponseRequest{
+		RestApiId: api, ResourceId: root, HttpMethod: "GET", StatusCode: "200",
+		ResponseTemplates:  &awsv1.NullableStringMap{Entries: templates(fmt.Sprintf(`{"number":"%d"}`, number))},
+		ResponseParameters: &awsv1.StringMap{Entries: map[string]string{"method.response.header.x-number": fmt.Sprintf("'%d'", number)}},
+	})
+	return err
+}
+
+func (l *load) publish(ctx context.Context, node *member, api string) (header metadata.MD, err error) {
+	made, err := l.gateway(node).CreateDeployment(ctx, &apigatewayv1.CreateDeploymentRequest{RestApiId: api, StageName: proto.String("live")}, grpc.Header(&header))
+	if err == nil {
+		l.deployed[api] = append(l.deployed[api], made.GetId())
+	}
+	return header, err
+}
+
+// unpublish deletes an API's oldest deployment when it has enough.
+func (l *load) unpublish(ctx context.Context, node *member, api string) {
+	if all := l.deployed[api]; len(all) > enough {
+		l.deployed[api] = all[1:]
+		_, _ = l.gateway(node).DeleteDeployment(ctx, &apigatewayv1.DeleteDeploymentRequest{RestApiId: api, DeploymentId: all[0]})
+	}
+}
+
+func (l *load) deploy(ctx context.Context, c *client, n int) {
+	if n%5 != 0 || l.shop.turn {
+		return
+	}
+	l.shop.turn = true
+	defer func() { l.shop.turn = false }()
+	l.shop.number++
+	number := l.shop.number
+	// If this fails, the number may be in the next deployment, which sets another one.
+	if err := l.put(ctx, c.at, l.shop.id, l.shop.root, number); err != nil {
+		return
+	}
+	answered := l.record.Call(history.Line{Kind: history.Write, Client: c.name, Target: c.at.name, Key: "deployment/" + l.shop.id, Value: strconv.Itoa(number)})
+	header, err := l.publish(ctx, c.at, l.shop.id)
+	answered(func(line *history.Line) { ended(line, header, err) })
+	l.unpublish(ctx, c.at, l.shop.id)
+}
+
+// connect makes the endpoint of the private API, and a client in its VPC.
+func (l *load) connect(ctx context.Context, node *member) error {
+	ec2 := ec2v1.NewEC2Client(l.conn(node))
+	subnets, err := ec2.DescribeSubnets(ctx, &ec2v1.DescribeSubnetsRequest{}) // makes the default VPC
+	if err != nil {
+		return err
+	}
+	if len(subnets.GetSubnets()) == 0 {
+		return errors.New("the default VPC has no subnet")
+	}
+	subnet := subnets.GetSubnets()[0]
+	made, err := ec2.CreateVpcEndpoint(ctx, &ec2v1.CreateVpcEndpointRequest{
+		VpcEndpointType: proto.String("Interface"), VpcId: subnet.VpcId, SubnetIds: []string{subnet.GetSubnetId()},
+		ServiceName: proto.String("com.amazonaws." + region + ".execute-api"), PrivateDnsEnabled: proto.Bool(true),
+	})
+	if err != nil {
+		return err
+	}
+	l.private.endpoint = made.GetVpcEndpoint().GetVpcEndpointId()
+	client, err := adminv1.NewAdminClient(l.conn(node)).EnsureClient(ctx, &adminv1.EnsureClientRequest{Vpc: subnet.GetVpcId()})
+	if err != nil {
+		return err
+	}
+	if l.private.from, err = netip.ParseAddr(client.GetBindAddress()); err != nil {
+		return err
+	}
+	described, err := ec2.DescribeNetworkInterfaces(ctx, &ec2v1.DescribeNetworkInterfacesRequest{NetworkInterfaceIds: made.GetVpcEndpoint().GetNetworkInterfaceIds()})
+	if err != nil {
+		return err
+	}
+	if len(described.GetNetworkInterfaces()) == 0 {
+		return errors.New("the endpoint has no network interface")
+	}
+	vpc, err := netip.ParseAddr(described.GetNetworkInterfaces()[0].GetPrivateIpAddress())
+	if err != nil {
+		return err
+	}
+	// Loopback has the VPC's low 16 bits below the VPC's own part of 127.0.0.0/8.
+	low, high := vpc.As4(), l.private.from.As4()
+	l.private.eni = netip.AddrFrom4([4]byte{127, high[1], low[2], low[3]})
+	return nil
+}
+
+// associate associates a private API with the endpoint, or undoes it. The names that the
+// APIs have anyway must go on working.
+func (l *load) associate(ctx context.Context, c *client, n int) {
+	if n%5 != 0 || l.associating {
+		return
+	}
+	l.associating = true
+	defer func() { l.associating = false }()
+	a := &l.aliases[l.next]
+	l.next = (l.next + 1) % len(l.aliases)
+	operation, said := "add", "added"
+	if a.associated {
+		operation, said = "remove", "removed"
+	} else {
+		l.record.event(l.lifetime.Added(l.aliasOf(*a))) // it may be seen before the answer arrives
+	}
+	answered := l.record.Call(history.Line{Kind: history.Write, Client: c.name, Target: c.at.name, Key: history.Association + a.api, Value: said})
+	var header metadata.MD
+	_, err := l.gateway(c.at).UpdateRestApi(ctx, &apigatewayv1.UpdateRestApiRequest{
+		RestApiId: a.api, PatchOperations: patch(operation, "/endpointConfiguration/vpcEndpointIds", l.private.endpoint),
+	}, grpc.Header(&header))
+	answered(func(line *history.Line) { ended(line, header, err) })
+	if err == nil {
+		if a.associated {
+			l.record.event(l.lifetime.Gone(l.aliasOf(*a)))
+		}
+		a.associated = !a.associated
+	}
+}
+
+// governed is which of a client's operations change the gate's policy, so that it does not
+// happen together with a deployment of the shop.
+const governed = 3
+
+// govern gives the gate its next policy.
+func (l *load) govern(ctx context.Context, c *client, n int) {
+	g := &l.gate
+	if n%5 != governed || g.turn {
+		return
+	}
+	g.turn = true
+	defer func() { g.turn = false }()
+	g.number++
+	next := clients.Policies[g.number%len(clients.Policies)]
+	// If this fails, the policy may be in the next deployment, which sets another one.
+	if _, err := l.gateway(c.at).UpdateRestApi(ctx, &apigatewayv1.UpdateRestApiRequest{RestApiId: g.id, PatchOperations: patch("replace", "/policy", next.Text)}); err != nil {
+		return
+	}
+	answered := l.record.Call(history.Line{Kind: history.Write, Client: c.name, Target: c.at.name, Key: "policy/" + g.id, Value: next.Effect})
+	header, err := l.publish(ctx, c.at, g.id)
+	answered(func(line *history.Line) { ended(line, header, err) })
+	l.unpublish(ctx, c.at, g.id)
+}

@@ -1,0 +1,34 @@
+package sim
+
+import (
+	"io"
+	"log/slog"
+	"time"
+
+	"github.com/posternhq/postern/chaos/history"
+)
+
+// recorder writes the history, and the logs of the processes.
+type recorder struct {
+	*history.Recorder
+	world *world
+	logs  func(name string) io.Writer // nil: there are none
+}
+
+func (r *recorder) event(l history.Line) { r.Event(l) }
+
+// log returns the logger of a process, whose lines have virtual times.
+func (r *recorder) log(p *process) *slog.Logger {
+	if r.logs == nil {
+		return slog.New(slog.DiscardHandler)
+	}
+	now := func(_ []string, a slog.Attr) slog.Attr {
+		if a.Key == slog.TimeKey {
+			return slog.Time(a.Key, r.time())
+		}
+		return a
+	}
+	return slog.New(slog.NewJSONHandler(r.logs(p.name), &slog.HandlerOptions{Level: p, ReplaceAttr: now}))
+}
+
+func (r *recorder) time() time.Time { return epoch.Add(r.world.now()) }

@@ -1,0 +1,85 @@
+package sim
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/posternhq/postern/chaos"
+	"github.com/posternhq/postern/chaos/report"
+)
+
+// RunInto is Run with the same files in a new folder as after chaos.Run. command repeats it.
+func RunInto(ctx context.Context, cfg Config, out, command string) (*Result, error) {
+	if err := Check(cfg.Experiment); err != nil {
+		return nil, err
+	}
+	if err := os.Mkdir(out, 0o700); err != nil {
+		return nil, fmt.Errorf("folder of the results: %w", err)
+	}
+	record, err := chaos.CreateHistory(out)
+	if err != nil {
+		return nil, err
+	}
+	cfg.History = record
+	logs := &logs{folder: filepath.Join(out, "logs"), files: map[string]*bufio.Writer{}}
+	cfg.Log = logs.of
+	result, err := Run(ctx, cfg)
+	if err := errors.Join(err, logs.close()); err != nil {
+		return nil, err
+	}
+	return result, result.Write(out, report.Input{
+		Title: cfg.Experiment.Title, Description: cfg.Experiment.Description, Start: epoch, Command: command, Logs: logs.names(),
+	})
+}
+
+// logs are the log files of the processes.
+type logs struct {
+	folder string
+	files  map[string]*bufio.Writer
+	open   []io.Closer
+	err    error
+}
+
+func (l *logs) path(name string) string { return filepath.Join(l.folder, name+".log") }
+
+func (l *logs) of(name string) io.Writer {
+	if w := l.files[name]; w != nil {
+		return w
+	}
+	err := os.MkdirAll(l.folder, 0o700)
+	var f *os.File
+	if err == nil {
+		f, err = os.OpenFile(l.path(name), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	}
+	if err != nil {
+		l.err = errors.Join(l.err, err)
+		return io.Discard
+	}
+	l.open = append(l.open, f)
+	l.files[name] = bufio.NewWriter(f)
+	return l.files[name]
+}
+
+func (l *logs) names() map[string]string {
+	out := map[string]string{}
+	for name := range l.files {
+		out[name] = l.path(name)
+	}
+	return out
+}
+
+func (l *logs) close() error {
+	err := l.err
+	for _, w := range l.files {
+		err = errors.Join(err, w.Flush())
+	}
+	for _, f := range l.open {
+		err = errors.Join(err, f.Close())
+	}
+	return err
+}

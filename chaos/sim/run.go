@@ -1,0 +1,216 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/posternhq/postern/chaos"
+	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/check"
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/chaos/verdict"
+	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/sched"
+)
+
+// Config of a run. Only the experiment is required.
+type Config struct {
+	Experiment *experiment.Experiment
+	Variables  map[string]any
+	Seed       uint64
+	// Nodes, Edges and DNS are the sizes of the cluster; 0 are 3 nodes, 2 edges and a DNS
+	// server.
+	Nodes, Edges, DNS int
+	// Rate is how many operations each client begins in a second; 0 is DefaultRate.
+	Rate float64
+	// History gets the lines of the history; nil: nobody.
+	History io.WriteCloser
+	// Log returns where the log of a process goes; nil: nowhere.
+	Log func(name string) io.Writer
+	// Judged changes how the run is judged.
+	Judged verdict.Config
+	Watch  func(phase runner.Phase, r *runner.Run, ended bool)
+}
+
+// DefaultRate is the load of a simulation, which has no connections to keep busy.
+const DefaultRate = 2
+
+// Result of a run.
+type Result struct {
+	chaos.Result
+	// Lasted is how much virtual time has passed, and Skipped the part of it that was quiet.
+	Lasted, Skipped time.Duration
+}
+
+var (
+	errRejected = errors.New("an edge rejects a part of this version")
+	errStuck    = errors.New("nothing happens any more")
+)
+
+// Check returns why an experiment can't be simulated, nil if it can.
+func Check(e *experiment.Experiment) error {
+	if len(e.Programs) > 0 {
+		return fmt.Errorf("the program %s has no part in a simulation", e.Programs[0].Name)
+	}
+	activities := e.Activities()
+	for _, name := range slices.Sorted(maps.Keys(e.Configuration)) {
+		if p := e.Configuration[name].Probe; p != nil {
+			activities = append(activities, p)
+		}
+	}
+	for _, a := range activities {
+		var why error
+		switch p := a.Provider; {
+		case p.Process != nil:
+			why = fmt.Errorf("it runs the program %s, which has no part in a simulation", p.Process.Path)
+		case p.HTTP != nil:
+			why = fmt.Errorf("it calls %s, which has no part in a simulation", p.HTTP.URL)
+		case p.Postern.Fault.Kind != "":
+			why = unsupported(p.Postern.Fault)
+		}
+		if why != nil {
+			return fmt.Errorf("step %q can't be simulated: %w", a.Name, why)
+		}
+	}
+	return nil
+}
+
+// Run runs an experiment on a simulated cluster. It is done by the calling goroutine alone,
+// so several can run at once.
+func Run(ctx context.Context, cfg Config) (*Result, error) {
+	if err := Check(cfg.Experiment); err != nil {
+		return nil, err
+	}
+	or := func(n *int, other int) {
+		if *n == 0 {
+			*n = other
+		}
+	}
+	or(&cfg.Nodes, 3)
+	or(&cfg.Edges, 2)
+	or(&cfg.DNS, 1)
+	if cfg.Rate == 0 {
+		cfg.Rate = DefaultRate
+	}
+	w := newWorld(cfg.Seed)
+	l := newCluster(w, cfg.Nodes, cfg.Edges, cfg.DNS)
+	defer l.end()
+	judges := check.New(chaos.Bounds)
+	l.record = &recorder{world: w, logs: cfg.Log}
+	var tally calls.Tally
+	l.record.Recorder = history.New(cfg.History, l.record.time, func(l history.Line) { judges.Add(l); tally.Add(l) })
+	clients := &load{cluster: l, p: l.clients, rate: cfg.Rate, resumed: make(chan struct{}), deployed: map[string][]string{}, hashed: map[string]*hashed{}}
+	for _, name := range l.nodes {
+		clients.hashed[name] = &hashed{}
+	}
+	b := &breaker{cluster: l, calls: &tally, stir: clients.stir, held: map[int]*held{}, down: map[string]bool{}, judge: func(g int) (bool, any) {
+		v := judges.Verdict(g)
+		return v.Result != check.Violated, v
+	}}
+	l.stays = func(m *member) bool {
+		return b.down[m.name] || slices.ContainsFunc(l.inForce(), func(f fault.Fault) bool {
+			return f.Kind == fault.Process && f.Effect == fault.Kill && slices.Contains(f.On, m.name)
+		})
+	}
+	l.inForce = func() []fault.Fault {
+		var out []fault.Fault
+		for _, id := range slices.Sorted(maps.Keys(b.held)) {
+			out = append(out, b.held[id].fault)
+		}
+		return out
+	}
+	w.quiet = func() bool {
+		return len(b.held) == 0 && len(b.down) == 0 && clients.rests() && clients.busy == 0 && clients.settled
+	}
+
+	var journal *runner.Journal
+	var failed error
+	over := false
+	l.clients.Go(func() {
+		journal, failed = run(cfg, b, clients)
+		over = true
+	})
+	for n := 0; !over; n++ {
+		if n%1000 == 0 && ctx.Err() != nil {
+			return nil, errors.Join(context.Cause(ctx), l.record.Close())
+		}
+		if !w.step() {
+			return nil, errors.Join(errStuck, l.record.Close())
+		}
+	}
+	if err := errors.Join(failed, l.record.Close()); err != nil {
+		return nil, err
+	}
+	return &Result{Result: *chaos.Judge(cfg.Experiment, journal, judges, cfg.Judged), Lasted: w.now(), Skipped: w.skipped}, nil
+}
+
+const (
+	// preparing is how long the cluster may take to start, and its clients to prepare.
+	preparing = time.Minute
+	// warmUp is how long the load runs before the first activity.
+	warmUp = time.Second
+)
+
+// run is what the clients' process does: as chaos.Run does with real processes.
+func run(cfg Config, b *breaker, clients *load) (*runner.Journal, error) {
+	for _, m := range b.members {
+		if err := b.start(m); err != nil {
+			return nil, err
+		}
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	starting, cancel := sched.WithTimeout(ctx, b.clients, preparing, nil)
+	defer cancel()
+	for b.leader() == "" {
+		if b.clients.Wait(starting, 10*time.Millisecond) == sched.Ended {
+			return nil, errors.New("the cluster elects no leader")
+		}
+	}
+	if err := clients.prepare(starting); err != nil {
+		return nil, fmt.Errorf("prepare the load: %w", err)
+	}
+	clients.stir(stirred)
+	working := clients.run(ctx, cfg.Seed)
+	b.clients.Wait(ctx, warmUp)
+	journal, err := runner.Execute(ctx, runner.Config{Experiment: cfg.Experiment, Variables: cfg.Variables, Cluster: b, Watch: cfg.Watch, Sched: script{b.clients, clients}})
+	stop()
+	clients.stir(stirred)
+	working.Wait()
+	if err != nil {
+		return nil, err
+	}
+	places := all
+	if chaos.DelaysNames(cfg.Experiment) {
+		places = edges
+	}
+	clients.settle(context.Background(), 2*chaos.Bounds.Converges, places)
+	node := clients.byName[clients.nodes[0]]
+	for _, key := range clients.registers {
+		clients.readRegister(context.Background(), &client{name: history.Settle, at: node}, key)
+	}
+	return journal, clients.list(context.Background(), node)
+}
+
+// script is the time of the experiment. Before a long pause of it ends, the clients begin to
+// work again.
+type script struct {
+	*process
+	clients *load
+}
+
+// Wait implements sched.Scheduler.
+func (s script) Wait(ctx context.Context, d time.Duration, on ...<-chan struct{}) int {
+	if d > stirred {
+		early := s.alarm(d-wakes, func() { s.clients.stir(stirred) })
+		defer func() { early.do = nil }()
+	}
+	return s.process.Wait(ctx, d, on...)
+}

@@ -1,0 +1,116 @@
+package sim
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/posternhq/postern/chaos/check"
+	"github.com/posternhq/postern/chaos/experiment"
+)
+
+// Search is a search for seeds that violate a guarantee.
+type Search struct {
+	// Config is that of all runs, without the experiment and the seed.
+	Config Config
+	// First is the first seed, and Seeds is how many there are.
+	First uint64
+	Seeds int
+	// Experiment returns that of a seed.
+	Experiment func(seed uint64) (*experiment.Experiment, error)
+	// Progress is called now and then, by one goroutine at a time. It may be nil.
+	Progress func(Found)
+}
+
+// Found is what a search has found so far.
+type Found struct {
+	Seeds   int
+	Lasted  time.Duration // virtual time of all runs
+	Skipped time.Duration // the quiet part of it
+	// Results counts the verdicts on each guarantee, by its number.
+	Results [experiment.Guarantees + 1]map[check.Result]int
+	Failed  []Failure // by seed
+}
+
+// Failure is a seed for which something did not hold, or that could not show it.
+type Failure struct {
+	Seed     uint64          `json:"seed"`
+	Deviated bool            `json:"deviated"`
+	Verdicts []check.Verdict `json:"verdicts"` // the violated ones
+	// ExitCode is that of a run with this seed alone, and Why has its reasons.
+	ExitCode int      `json:"exit_code"`
+	Why      []string `json:"why"`
+}
+
+// Run tries all seeds, on all processors. An error means that a run could not be done.
+func (s Search) Run(ctx context.Context) (Found, error) {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	var found Found
+	for i := range found.Results {
+		found.Results[i] = map[check.Result]int{}
+	}
+	var mu sync.Mutex // guards found and next
+	next := 0
+	take := func() (seed uint64, ok bool) {
+		mu.Lock()
+		defer mu.Unlock()
+		if next == s.Seeds || ctx.Err() != nil {
+			return 0, false
+		}
+		next++
+		return s.First + uint64(next-1), true
+	}
+	var working sync.WaitGroup
+	for range min(runtime.GOMAXPROCS(0), s.Seeds) {
+		working.Go(func() {
+			for seed, ok := take(); ok; seed, ok = take() {
+				e, err := s.Experiment(seed)
+				var result *Result
+				if err == nil {
+					cfg := s.Config
+					cfg.Experiment, cfg.Seed = e, seed
+					result, err = Run(ctx, cfg)
+				}
+				if err != nil {
+					stop(fmt.Errorf("seed %d: %w", seed, err))
+					return
+				}
+				mu.Lock()
+				found.add(seed, result)
+				if s.Progress != nil {
+					s.Progress(found)
+				}
+				mu.Unlock()
+			}
+		})
+	}
+	working.Wait()
+	slices.SortFunc(found.Failed, func(a, b Failure) int { return cmp.Compare(a.Seed, b.Seed) })
+	return found, context.Cause(ctx)
+}
+
+func (f *Found) add(seed uint64, r *Result) {
+	f.Seeds++
+	f.Lasted += r.Lasted
+	f.Skipped += r.Skipped
+	failure := Failure{Seed: seed, Deviated: r.Journal.Deviated, ExitCode: r.Outcome.ExitCode}
+	for _, v := range r.Verdicts {
+		f.Results[v.Guarantee][v.Result]++
+		if v.Result == check.Violated {
+			failure.Verdicts = append(failure.Verdicts, v)
+		}
+	}
+	for _, finding := range r.Outcome.Findings {
+		if finding.ExitCode() > 0 {
+			failure.Why = append(failure.Why, finding.String())
+		}
+	}
+	if failure.ExitCode > 0 {
+		f.Failed = append(f.Failed, failure)
+	}
+}

@@ -1,0 +1,188 @@
+package sim
+
+import (
+	"bytes"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/posternhq/postern/chaos"
+	"github.com/posternhq/postern/chaos/check"
+	"github.com/posternhq/postern/chaos/experiment"
+)
+
+type kept struct{ bytes.Buffer }
+
+func (*kept) Close() error { return nil }
+
+func random(t testing.TB, seed uint64, lasts time.Duration) *experiment.Experiment {
+	t.Helper()
+	e, mistakes := experiment.Parse(chaos.Random(seed, lasts))
+	if len(mistakes) > 0 {
+		t.Fatal(mistakes[0])
+	}
+	return e
+}
+
+func complain(t testing.TB, r *Result) {
+	t.Helper()
+	for _, v := range r.Verdicts {
+		if v.Result == check.Violated {
+			t.Errorf("guarantee %d: %s", v.Guarantee, v.Why)
+			for _, l := range v.Evidence {
+				t.Log(l)
+			}
+		}
+	}
+}
+
+func TestSeedRepeatsHistory(t *testing.T) {
+	const seed = 4 // kills a leader while it handles a call
+	var first []byte
+	for range 2 {
+		var out kept
+		var logs bytes.Buffer
+		r, err := Run(t.Context(), Config{Experiment: random(t, seed, 10*time.Second), Seed: seed, History: &out, Log: func(string) io.Writer { return io.MultiWriter(t.Output(), &logs) }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		complain(t, r)
+		if strings.Contains(logs.String(), "panicked") {
+			t.Error("the log has the end of a killed task")
+		}
+		if first != nil && !bytes.Equal(first, out.Bytes()) {
+			t.Fatal("another history")
+		}
+		first = out.Bytes()
+	}
+	t.Log(len(first))
+}
+
+// What has no part in a simulation is refused, with the name of the step.
+func TestRefused(t *testing.T) {
+	for name, provider := range map[string]string{
+		"a program":     "{type: process, path: ls}",
+		"a call":        "{type: http, url: 'http://127.0.0.1:1/'}",
+		"of a machine":  "{type: postern, fault: process leader memory 1GB, for: 1s}",
+		"damaged files": "{type: postern, fault: disk leader flip 10%, for: 1s}",
+	} {
+		e, mistakes := experiment.Parse([]byte("title: t\nmethod:\n- {type: action, name: " + name + ", provider: " + provider + "}\n"))
+		if len(mistakes) > 0 {
+			t.Fatal(mistakes[0])
+		}
+		if _, err := Run(t.Context(), Config{Experiment: e}); err == nil || !strings.Contains(err.Error(), name) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// An hour without faults and load takes no time, and changes nothing.
+func TestQuietTimeIsSkipped(t *testing.T) {
+	e, mistakes := experiment.Parse([]byte(`
+title: t
+method:
+- {type: action, name: one, pauses: {after: 3600}, provider: {type: postern, fault: process leader kill, for: 5s}}
+- {type: action, name: two, pauses: {after: 5}, provider: {type: postern, fault: process leader kill, for: 5s}}
+`))
+	if len(mistakes) > 0 {
+		t.Fatal(mistakes[0])
+	}
+	r, err := Run(t.Context(), Config{Experiment: e, Seed: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	complain(t, r)
+	if r.Lasted < time.Hour || r.Lasted-r.Skipped > 3*time.Minute {
+		t.Errorf("%v of %v were skipped", r.Skipped, r.Lasted)
+	}
+}
+
+// What a simulation can't do, or what nobody answered, is no success.
+func TestDeadNodes(t *testing.T) {
+	e, mistakes := experiment.Parse([]byte(`
+title: t
+steady-state-hypothesis: {title: nodes answer, probes: [{type: probe, name: p99, tolerance: [0, 250], provider: {type: postern, latency: nodes p99}}]}
+method:
+- {type: action, name: kill, provider: {type: postern, cluster: kill n1}}
+- {type: action, name: kill it again, provider: {type: postern, cluster: kill n1}}
+- {type: action, name: pause it, provider: {type: postern, fault: process n1 pause, for: 2s}}
+- {type: action, name: kill the others, pauses: {after: 60}, provider: {type: postern, cluster: kill nodes}}
+`))
+	if len(mistakes) > 0 {
+		t.Fatal(mistakes[0])
+	}
+	r, err := Run(t.Context(), Config{Experiment: e, Seed: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := []string{`"nodes answer" deviated: after the method`, `"kill it again" was not done: n1 does not run`, `"pause it" was not done: process n1 pause: n1 does not run`}
+	for i, finding := range r.Outcome.Findings[:3] {
+		if !strings.Contains(finding.String(), want[i]) {
+			t.Errorf("%s, want %s", finding, want[i])
+		}
+	}
+	if r.Outcome.ExitCode != 1 {
+		t.Errorf("exit code %d", r.Outcome.ExitCode)
+	}
+}
+
+// A verdict neither blames the cluster for what a fault was asked to do, nor credits it with a fault
+// that had no time.
+func TestVerdictsOfFaults(t *testing.T) {
+	for _, c := range []struct {
+		step      string
+		code      int
+		guarantee int
+		want      check.Result
+		warning   string
+	}{
+		{"pauses: {after: 45}, provider: {type: postern, fault: dns ns1 lag 5s, for: 5s}", 0, 11, check.Held, ""},
+		{"pauses: {after: 45}, provider: {type: postern, fault: dns all lag 48h, for: 5s}", 0, 11, check.NotExercised, "did not wait for DNS servers"},
+		{"pauses: {after: 20}, provider: {type: postern, fault: clock dns1 jump +1h, for: 10s}", 0, 9, check.NotExercised, "did not wait for DNS servers"},
+		{"pauses: {before: 5, after: 20}, provider: {type: postern, fault: clock dns1 jump -1h, for: 10s}", 0, 9, check.NotExercised, ""},
+		{"pauses: {after: 10}, provider: {type: postern, fault: clock leader rate 5, for: 10s}", 0, 11, check.NotExercised, "did not wait for DNS servers"},
+		{"pauses: {after: 10}, provider: {type: postern, fault: clock leader rate 1.5, for: 10s}", 0, 11, check.Held, ""},
+		{"provider: {type: postern, fault: links leader followers cut, for: 20s}", 2, 2, check.NotExercised, ""},
+		{"provider: {type: postern, cluster: pause leader}", 0, 2, check.NotExercised, "ended with the experiment after 0.0 s"},
+		{"pauses: {after: 5}, provider: {type: postern, fault: links leader followers cut, for: 20s}", 0, 2, check.Held, "after 5.0 s instead of 20s"},
+	} {
+		e, mistakes := experiment.Parse([]byte("title: t\nmethod: [{type: action, name: it, " + c.step + "}]"))
+		if len(mistakes) > 0 {
+			t.Fatal(mistakes[0])
+		}
+		r, err := Run(t.Context(), Config{Experiment: e, Seed: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		warnings := strings.Join(r.Outcome.Warnings, " ")
+		if r.Outcome.ExitCode != c.code || r.Verdicts[c.guarantee-1].Result != c.want || !strings.Contains(warnings, c.warning) || (warnings == "") != (c.warning == "") {
+			t.Errorf("%s: guarantee %d %s; %s %s", c.step, c.guarantee, r.Verdicts[c.guarantee-1].Result, r.Outcome.Sentence, warnings)
+		}
+	}
+}
+
+// A hypothesis holds neither by calls that are still to fail, nor by a fault that had no time.
+func TestHypothesisOfErrors(t *testing.T) {
+	for step, want := range map[string]string{
+		"pauses: {after: 4}, provider: {type: postern, cluster: pause edges}": "Deviated",
+		"provider: {type: postern, cluster: pause n1}":                        "Nothing was tested",
+		"pauses: {after: 4}, provider: {type: postern, cluster: pause dns1}":  "Held",
+	} {
+		e, mistakes := experiment.Parse([]byte(`
+title: t
+runtime: {hypothesis: {strategy: after-method-only}}
+steady-state-hypothesis: {title: edges answer, probes: [{type: probe, name: errors, tolerance: [0, 1], provider: {type: postern, errors: edges}}]}
+method: [{type: action, name: it, ` + step + "}]"))
+		if len(mistakes) > 0 {
+			t.Fatal(mistakes[0])
+		}
+		r, err := Run(t.Context(), Config{Experiment: e, Seed: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r.Outcome.Headline != want || want == "Deviated" && !strings.Contains(r.Outcome.Sentence, "after the method") {
+			t.Errorf("%s: %s. %s", step, r.Outcome.Headline, r.Outcome.Sentence)
+		}
+	}
+}

@@ -1,0 +1,160 @@
+package sim
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	"github.com/posternhq/postern/controlplane/api/rpc"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/sched"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+type termKey struct{}
+
+// Propose implements service.Cluster.
+func (c *consensus) Propose(ctx context.Context, txn *statev1.Txn) (state.Result, error) {
+	if err := state.Check(txn); err != nil {
+		return state.Result{}, err
+	}
+	if c.role != leads || c.disk.full() {
+		return state.Result{}, rpc.ErrNotLeader
+	}
+	p := &proposal{txn: txn, done: make(chan struct{})}
+	p.term, _ = ctx.Value(termKey{}).(uint64)
+	c.queue = append(c.queue, p)
+	c.flush()
+	if c.p.Wait(ctx, sched.Forever, p.done) == sched.Ended {
+		return state.Result{}, status.FromContextError(ctx.Err()).Err()
+	}
+	return p.result, p.err
+}
+
+// ReadView implements service.Cluster.
+func (c *consensus) ReadView(ctx context.Context) (*state.View, error) {
+	ctx, cancel := sched.WithTimeout(ctx, c.p, readTimeout, errNoLeader)
+	defer cancel()
+	index, err := c.LatestIndex(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return c.WaitIndex(ctx, index)
+}
+
+// WriteView implements service.Cluster.
+func (c *consensus) WriteView(ctx context.Context) (*state.View, func(context.Context) context.Context, error) {
+	if term := c.term; c.role == leads && c.applied >= c.began {
+		return c.store.View(), func(ctx context.Context) context.Context { return context.WithValue(ctx, termKey{}, term) }, nil
+	}
+	v, err := c.ReadView(ctx)
+	return v, nil, err
+}
+
+// StaleView implements service.Cluster.
+func (c *consensus) StaleView() *state.View { return c.store.View() }
+
+// WaitIndex implements service.Cluster.
+func (c *consensus) WaitIndex(ctx context.Context, index uint64) (*state.View, error) {
+	for {
+		changed := c.store.Watch()
+		if v := c.store.View(); v.Index() >= index {
+			return v, nil
+		}
+		if c.p.Wait(ctx, sched.Forever, changed) == sched.Ended {
+			return nil, errNoLeader
+		}
+	}
+}
+
+// LatestIndex returns an index at or above that of every write acknowledged, by any node,
+// before the call.
+func (c *consensus) LatestIndex(ctx context.Context) (uint64, error) {
+	for pause := time.Millisecond; ; pause = min(2*pause, 20*time.Millisecond) {
+		if index, ok := c.readIndex(ctx); ok {
+			return index, nil
+		}
+		if c.p.Wait(ctx, pause) == sched.Ended {
+			return 0, errNoLeader
+		}
+	}
+}
+
+func (c *consensus) readIndex(ctx context.Context) (uint64, bool) {
+	if c.role == leads {
+		return c.leaderReadIndex(ctx)
+	}
+	m := c.lab.running(c.leader)
+	if c.leader == "" || m == nil {
+		return 0, false
+	}
+	link := c.lab.network.connect(c.p, m.process)
+	if link == nil {
+		return 0, false
+	}
+	ctx, cancel := sched.WithTimeout(ctx, c.p, 2*electionTimeout, nil)
+	defer cancel()
+	var index uint64
+	var ok bool
+	err := c.lab.exchange(ctx, link, overhead, func(ctx context.Context) {
+		if m.consensus.role == leads {
+			index, ok = m.consensus.leaderReadIndex(ctx)
+		}
+	})
+	return index, err == nil && ok
+}
+
+// leaderReadIndex returns the index of the leader's View, after a majority has accepted the
+// leader in a round that began later.
+func (c *consensus) leaderReadIndex(ctx context.Context) (uint64, bool) {
+	term := c.term
+	ctx, cancel := sched.WithTimeout(ctx, c.p, 2*electionTimeout, nil)
+	defer cancel()
+	for c.applied < c.began {
+		changed := c.rounds
+		if c.p.Wait(ctx, sched.Forever, changed) == sched.Ended || c.role != leads || c.term != term {
+			return 0, false
+		}
+	}
+	index := c.store.View().Index()
+	for round := c.confirm(); ; {
+		changed := c.rounds
+		votes := 1
+		for _, id := range c.peers {
+			if c.confirmed[id] >= round {
+				votes++
+			}
+		}
+		if c.role != leads || c.term != term {
+			return 0, false
+		}
+		if c.majority(votes) {
+			return index, true
+		}
+		if c.p.Wait(ctx, sched.Forever, changed) == sched.Ended {
+			return 0, false
+		}
+	}
+}
+
+// IsLeader implements rpc.Leadership.
+func (c *consensus) IsLeader() bool { return c.role == leads }
+
+// Leader implements rpc.Leadership. The address of a node is its name.
+func (c *consensus) Leader() (id, address string) { return c.leader, c.leader }
+
+// LeadershipChanged implements rpc.Leadership.
+func (c *consensus) LeadershipChanged() <-chan struct{} { return c.changes }
+
+// Term returns the current term.
+func (c *consensus) Term() uint64 { return c.term }
+
+// lost is told that the process of another node has ended, and with it its connections.
+func (c *consensus) lost(id string) {
+	if c.leader == id && c.role == follower {
+		c.leader = ""
+		c.heard = 0
+		c.expect(noticed + time.Duration(c.p.world.random.Int64N(int64(10*noticed))))
+	}
+}

@@ -1,0 +1,125 @@
+package verdict
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/posternhq/postern/chaos/runner"
+)
+
+// longest bounds what a sentence quotes. The journal has it whole.
+const longest = 160
+
+// Observed says what an activity gave, beside its tolerance if that was not met.
+func Observed(r *runner.Run) string {
+	tolerance := r.Tolerance()
+	if r.Dry() {
+		return "left out, because it is dry"
+	}
+	text := strings.Join(r.Exception, "; ")
+	if text == "" {
+		text = output(r.Output, tolerance)
+	}
+	if r.ToleranceMet != nil && !*r.ToleranceMet && tolerance != nil {
+		text += " instead of " + Expected(r)
+	}
+	return text
+}
+
+// Expected says what the tolerance of an activity accepts, "" without one.
+func Expected(r *runner.Run) string {
+	if r.Tolerance() == nil {
+		return ""
+	}
+	status, _ := r.Output.(map[string]any)
+	if list, ok := r.Tolerance().([]any); ok && len(list) == 2 && status["status"] == nil {
+		return quoted(list[0]) + " to " + quoted(list[1]) // of a status, it would be either
+	}
+	return expected(r.Tolerance())
+}
+
+// output is the part of a result that the tolerance is about.
+func output(v, tolerance any) string {
+	result, ok := v.(map[string]any)
+	if !ok {
+		return quoted(v)
+	}
+	if t, ok := tolerance.(map[string]any); ok {
+		if part, ok := result[fmt.Sprint(t["target"])]; ok {
+			return quoted(part)
+		}
+		return quoted(v)
+	}
+	if holds, ok := result["holds"].(bool); ok {
+		return map[bool]string{true: "holds", false: "violated"}[holds]
+	}
+	if broken, ok := result["fault"].(string); ok {
+		return broken
+	}
+	status, ok := result["status"]
+	if !ok {
+		return quoted(v)
+	}
+	if _, program := result["stdout"]; !program {
+		return fmt.Sprintf("status %v", status)
+	}
+	text := fmt.Sprintf("exit code %v", status)
+	if said := cmp.Or(strings.TrimSpace(fmt.Sprint(result["stderr"])), strings.TrimSpace(fmt.Sprint(result["stdout"]))); said != "" {
+		text += fmt.Sprintf(" (%s)", short(said))
+	}
+	return text
+}
+
+func expected(tolerance any) string {
+	switch t := tolerance.(type) {
+	case map[string]any:
+		if t["type"] == "probe" {
+			return fmt.Sprintf("what the probe %v accepts", t["name"])
+		}
+		return fmt.Sprintf("%v %s", t["type"], quoted(without(t, "type", "target")))
+	case []any:
+		words := make([]string, len(t))
+		for i := range t {
+			words[i] = quoted(t[i])
+		}
+		return strings.Join(words, " or ")
+	}
+	return quoted(tolerance)
+}
+
+// without returns the values of a map but for some keys: the value alone if only one is left.
+func without(m map[string]any, keys ...string) any {
+	rest := maps.Clone(m)
+	for _, k := range keys {
+		delete(rest, k)
+	}
+	for _, v := range rest {
+		if len(rest) == 1 {
+			return v
+		}
+	}
+	return rest
+}
+
+func quoted(v any) string {
+	if text, ok := v.(string); ok {
+		return fmt.Sprintf("%q", short(strings.TrimSpace(text)))
+	}
+	text, err := json.Marshal(v)
+	if err != nil {
+		return fmt.Sprint(v)
+	}
+	return short(string(text))
+}
+
+// short cuts a text at its last lines, which say most.
+func short(text string) string {
+	text = strings.Join(strings.Fields(text), " ")
+	if runes := []rune(text); len(runes) > longest {
+		return "…" + string(runes[len(runes)-longest:])
+	}
+	return text
+}

@@ -1,0 +1,319 @@
+// Package verdict says what a run came to, from its journal and the guarantees. The terminal,
+// the page, the journal, the JUnit file and the exit code all show this one story.
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/chaos/check"
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/runner"
+)
+
+// Result says what became of one thing that the run was to show.
+type Result string
+
+// The results.
+const (
+	Deviated     Result = "deviated"      // from a tolerance
+	Violated     Result = "violated"      // a guarantee
+	Failed       Result = "failed"        // a program or a process ended though nobody ended it
+	NeverHeld    Result = "never held"    // a hypothesis that was wrong before the first step
+	NotDone      Result = "not done"      // a step, or the whole run
+	NotChecked   Result = "not checked"   // a hypothesis, or a guarantee that a step asks for
+	Held         Result = "held"          //
+	NotExercised Result = "not exercised" // nothing was broken that could have broken it
+)
+
+// order is that in which findings matter to a reader.
+var order = []Result{Deviated, Violated, Failed, NeverHeld, NotDone, NotChecked, Held, NotExercised}
+
+// ExitCode is 1 for what speaks against the system, and 2 if the run could not show what it was
+// to show.
+func (r Result) ExitCode() int {
+	switch r {
+	case Deviated, Violated, Failed:
+		return 1
+	case NeverHeld, NotDone, NotChecked:
+		return 2
+	}
+	return 0
+}
+
+// Finding is one thing that the run was to show.
+type Finding struct {
+	// Kind is hypothesis, guarantee, step, program, safeguard or run.
+	Kind   string `json:"kind"`
+	Name   string `json:"name"`
+	Result Result `json:"result"`
+	// Why has what was observed, beside what was expected.
+	Why string `json:"why,omitempty"`
+	// Guarantee is the number of a guarantee. Its verdict has the evidence.
+	Guarantee int `json:"guarantee,omitempty"`
+}
+
+// Outcome is what a run came to.
+type Outcome struct {
+	// Headline are one or two words, and Sentence says what was asked and what came out.
+	Headline string `json:"headline"`
+	Sentence string `json:"sentence"`
+	ExitCode int    `json:"exit_code"`
+	// Findings begin with the hypothesis. The others are ordered by how much they matter.
+	Findings []Finding `json:"findings"`
+	// Warnings say why the run shows less than others.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// Config of a run that changes how it is judged.
+type Config struct {
+	// Drawn faults may find their member killed or paused by another one, so that they can't
+	// be done.
+	Drawn bool
+	// Running tells what is known before the end.
+	Running bool
+	// Warnings are those of the history.
+	Warnings []string
+}
+
+// Of judges a run.
+func Of(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict, cfg Config) Outcome {
+	var all []Finding
+	add := func(kind, name string, result Result, why string) {
+		all = append(all, Finding{Kind: kind, Name: name, Result: result, Why: why})
+	}
+	for _, v := range guarantees {
+		all = append(all, Finding{Kind: "guarantee", Name: v.Title, Result: Result(v.Result), Why: v.Why, Guarantee: v.Guarantee})
+	}
+	left := 0
+	for _, r := range slices.Concat(j.Run, j.Rollbacks) {
+		switch {
+		case r.ToleranceMet != nil && !*r.ToleranceMet:
+			add("step", r.Name(), Deviated, Observed(r))
+		case r.Undone() && cfg.Drawn:
+			left++
+		case r.Undone():
+			add("step", r.Name(), NotDone, Observed(r))
+		default:
+			output, _ := r.Output.(map[string]any)
+			if asked, ok := output["guarantee"].(int); ok && !cfg.Running && verdictOf(asked, guarantees).Result == check.NotExercised {
+				add("step", r.Name(), NotChecked, notExercised(verdictOf(asked, guarantees)))
+			}
+		}
+	}
+	if left > 0 {
+		cfg.Warnings = append(cfg.Warnings, fmt.Sprintf("%d of the %s could not be injected, as when another one has killed or paused their member. The steps say why.", left, counted(len(j.Run), "drawn fault")))
+	}
+	if stopped := j.Status == runner.Interrupted || j.Deviated && e.Runtime.FailFast; !stopped {
+		for i, r := range j.Run {
+			switch why, untested := cutShort(j, r); {
+			case untested && !slices.ContainsFunc(j.Run[i+1:], func(later *runner.Run) bool { return later.ToleranceMet != nil }):
+				add("step", r.Name(), NotDone, why)
+			case why != "":
+				cfg.Warnings = append(cfg.Warnings, fmt.Sprintf("Of the step %q, %s.", r.Name(), why))
+			}
+		}
+	}
+	for _, r := range j.Programs {
+		if r.Undone() {
+			add("program", r.Name(), Failed, Observed(r))
+		}
+	}
+	if j.Stopped != nil {
+		add("safeguard", j.Stopped.Name(), NotDone, Observed(j.Stopped)+", so the experiment was stopped")
+	} else if j.Status == runner.Interrupted {
+		how := "interrupted"
+		if j.StoppedBy != "" {
+			how = j.StoppedBy.Error()
+		}
+		add("run", e.Title, NotDone, fmt.Sprintf("it was %s after %.0f s", how, j.Duration))
+	}
+	slices.SortStableFunc(all, func(a, b Finding) int {
+		return cmp.Compare(slices.Index(order, a.Result), slices.Index(order, b.Result))
+	})
+	if e.Hypothesis != nil && len(e.Hypothesis.Probes) > 0 {
+		all = slices.Insert(all, 0, hypothesis(e, j, guarantees, cfg.Running))
+	}
+	out := tell(all)
+	out.Warnings = cfg.Warnings
+	if cfg.Running {
+		if len(all) == 0 {
+			out.Sentence = "nothing has failed."
+		}
+		out.Sentence = "So far: " + out.Sentence + " The guarantees are judged at the end."
+		if out.ExitCode != 1 {
+			out.Headline, out.ExitCode = "Running", 0
+		}
+	}
+	return out
+}
+
+// Brief is how long a fault must last until a cluster has surely noticed it.
+const Brief = time.Second
+
+// cutShort tells if the end of the experiment has ended the fault of a step early. untested is
+// whether the fault was to last for a time, of which it got next to nothing.
+func cutShort(j *runner.Journal, r *runner.Run) (why string, untested bool) {
+	lasted, wanted, ok := j.Lasted(r)
+	const advice = "the fault ended with the experiment after %.1f s%s; give it its time by pauses: {after: %.0f}"
+	switch {
+	case ok && wanted == 0 && lasted < Brief:
+		return fmt.Sprintf(advice, lasted.Seconds(), "", 5.0), false
+	case ok && (lasted < wanted-Brief || lasted < wanted/2):
+		return fmt.Sprintf(advice, lasted.Seconds(), " instead of "+wanted.String(), math.Ceil(wanted.Seconds())), lasted < Brief
+	}
+	return "", false
+}
+
+// hypothesis judges the hypothesis by all of its checks.
+func hypothesis(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict, running bool) Finding {
+	out := Finding{Kind: "hypothesis", Name: cmp.Or(e.Hypothesis.Title, "the hypothesis")}
+	none := "no check followed the first step"
+	if running {
+		none = "the first check goes on"
+	}
+	open := none // why the last check has told nothing, "" if it has
+	deviated := func(result Result, when string, s *runner.State) bool {
+		if s == nil {
+			return false
+		}
+		if open = ""; s.Met {
+			return false
+		}
+		last := s.Probes[len(s.Probes)-1]
+		open = fmt.Sprintf("%s, %s: %s", when, last.Name(), Observed(last))
+		if s.Deviated() {
+			out.Result, out.Why = result, open
+		}
+		return s.Deviated()
+	}
+	states := j.SteadyStates
+	if deviated(NeverHeld, "before the first step", states.Before) {
+		return out
+	}
+	if open == "" && !running {
+		open = none
+	}
+	for _, s := range states.During {
+		if deviated(Deviated, "during the method", s) {
+			return out
+		}
+	}
+	if deviated(Deviated, "after the method", states.After) || deviated(Deviated, "after the rollbacks", states.Recovered) {
+		return out
+	}
+	if out.Result = Held; open != "" {
+		out.Result, out.Why = NotChecked, open
+	}
+	for _, probe := range e.Hypothesis.Probes {
+		if p := probe.Provider.Postern; p != nil && p.Guarantee > 0 {
+			switch v := verdictOf(p.Guarantee, guarantees); {
+			case v.Result == check.Violated:
+				out.Result, out.Why = Deviated, fmt.Sprintf("guarantee %d was violated", p.Guarantee)
+				return out
+			case running: // a fault may still come
+			case v.Result == check.NotExercised:
+				out.Result, out.Why = NotChecked, notExercised(v)
+			}
+		}
+	}
+	broke := slices.ContainsFunc(j.Run, func(r *runner.Run) bool {
+		lasted, _, ok := j.Lasted(r)
+		return r.Broke() && (!ok || lasted >= Brief || r.Killed())
+	}) || states.Recovered != nil && slices.ContainsFunc(j.Rollbacks, (*runner.Run).Broke)
+	if out.Result == Held && !running && !broke {
+		out.Result, out.Why = NotExercised, "nothing was broken"
+		if slices.ContainsFunc(j.Run, (*runner.Run).Broke) {
+			out.Why += " for as long as a second"
+		}
+	}
+	return out
+}
+
+func notExercised(v check.Verdict) string {
+	return strings.TrimSuffix(fmt.Sprintf("guarantee %d was not exercised: %s", v.Guarantee, v.Why), ": ")
+}
+
+// verdictOf returns the verdict on a guarantee. Without a load, there are none.
+func verdictOf(guarantee int, all []check.Verdict) check.Verdict {
+	for _, v := range all {
+		if v.Guarantee == guarantee {
+			return v
+		}
+	}
+	return check.Verdict{Guarantee: guarantee, Result: check.NotExercised}
+}
+
+// tell makes the sentence of findings that are in order.
+func tell(all []Finding) Outcome {
+	out := Outcome{Headline: "Nothing was tested", Findings: all}
+	count := map[Result]int{}
+	var said []string
+	for i, f := range all {
+		if f.ExitCode() > 0 && (out.ExitCode == 0 || f.ExitCode() < out.ExitCode) {
+			out.ExitCode, out.Headline = f.ExitCode(), sentence(string(f.Result))
+		}
+		switch {
+		case f.Kind == "guarantee" && f.Result != Violated:
+			count[f.Result]++
+		case f.ExitCode() > 0 || i == 0:
+			said = append(said, f.String()+".")
+		}
+	}
+	if held := count[Held]; held > 0 {
+		said = append(said, counted(held, "guarantee")+" held.")
+	}
+	if n := count[NotExercised]; n > 0 {
+		said = append(said, counted(n, "guarantee")+" met no fault that could break them.")
+	}
+	if out.ExitCode == 0 && slices.ContainsFunc(all, func(f Finding) bool { return f.Result == Held }) {
+		out.Headline = "Held"
+	}
+	if len(said) == 0 {
+		said = []string{"Nothing was asked of this run: it has no hypothesis and no load."}
+	}
+	out.Sentence = strings.Join(said, " ")
+	return out
+}
+
+// ExitCode is that of the result.
+func (f Finding) ExitCode() int { return f.Result.ExitCode() }
+
+// String is the finding in a sentence without its full stop.
+func (f Finding) String() string {
+	text := fmt.Sprintf("%q %s", f.Name, f.Result)
+	switch f.Kind {
+	case "guarantee":
+		text = fmt.Sprintf("Guarantee %d, %s, was %s", f.Guarantee, f.Name, f.Result)
+	case "step", "program", "safeguard", "run":
+		verb := map[Result]string{Deviated: "deviated", NotDone: "was not done", NotChecked: "was not checked", Failed: "failed"}[f.Result]
+		if f.Kind == "safeguard" {
+			verb = "did not hold"
+		}
+		text = fmt.Sprintf("The %s %q %s", f.Kind, f.Name, verb)
+	case "hypothesis":
+		switch f.Result {
+		case NotChecked, NotExercised:
+			text = fmt.Sprintf("%q was %s", f.Name, f.Result)
+		case NeverHeld:
+			text = fmt.Sprintf("The hypothesis did not hold, %q", f.Name)
+		}
+	}
+	if f.Why != "" {
+		text += ": " + f.Why
+	}
+	return strings.TrimSuffix(text, ".")
+}
+
+func sentence(words string) string { return strings.ToUpper(words[:1]) + words[1:] }
+
+func counted(n int, thing string) string {
+	if n == 1 {
+		return "1 " + thing
+	}
+	return fmt.Sprintf("%d %ss", n, thing)
+}

@@ -1,0 +1,227 @@
+package verdict
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/check"
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/runner"
+)
+
+// Each run has one outcome, which the headline, the sentence and the exit code tell.
+func TestOf(t *testing.T) {
+	const step = "method: [{type: action, name: knock, provider: {type: process, path: 'true'}}]\n"
+	door := func(path string) string {
+		return "steady-state-hypothesis: {title: There is a door, probes: [{type: probe, name: door, tolerance: 0, provider: {type: process, path: " + path + "}}]}\n"
+	}
+	for name, c := range map[string]struct {
+		text     string
+		verdicts []check.Verdict
+		headline string
+		says     string
+		code     int
+	}{
+		"held":       {text: door("'true'") + step, headline: "Held", says: `"There is a door" held.`},
+		"never held": {text: door("'false'") + step, headline: "Never held", says: `The hypothesis did not hold, "There is a door": before the first step, door: exit code 1 instead of 0.`, code: 2},
+		"deviated": {
+			text:     "steady-state-hypothesis: {title: x, probes: [{type: probe, name: file, tolerance: 1, provider: {type: process, path: test, arguments: [-e, FILE]}}]}\nmethod: [{type: action, name: a, provider: {type: process, path: touch, arguments: [FILE]}}]",
+			headline: "Deviated", says: `"x" deviated: after the method, file: exit code 0 instead of 1.`, code: 1,
+		},
+		"step outside its tolerance": {
+			text:     "method: [{type: probe, name: look, tolerance: 3, provider: {type: process, path: sh, arguments: [-c, 'echo no >&2; exit 4']}}]",
+			headline: "Deviated", says: `The step "look" deviated: exit code 4 (no) instead of 3.`, code: 1,
+		},
+		"errors of calls": {
+			text:     "method: [{type: probe, name: calls, tolerance: [0, 1], provider: {type: postern, errors: edges}}]",
+			headline: "Deviated", says: `The step "calls" deviated: 50 instead of 0 to 1.`, code: 1,
+		},
+		"no calls": {
+			text:     "method: [{type: probe, name: calls, tolerance: [0, 1], provider: {type: postern, errors: edge9}}]",
+			headline: "Not done", says: `The step "calls" was not done: there was no call to edge9.`, code: 2,
+		},
+		"hypothesis without calls": {
+			text:     "steady-state-hypothesis: {title: x, probes: [{type: probe, name: fast, tolerance: [0, 250], provider: {type: postern, latency: edge9 p99}}]}\n" + step,
+			headline: "Not checked", says: `"x" was not checked: before the first step, fast: there was no call to edge9.`, code: 2,
+		},
+		"step that exits with 7": {
+			text:     "method: [{type: action, name: add, provider: {type: process, path: sh, arguments: [-c, 'echo no proxy >&2; exit 7']}}]",
+			headline: "Not done", says: `The step "add" was not done: it ended with exit code 7: no proxy.`, code: 2,
+		},
+		"probe without its program": {text: "method: [{type: probe, name: look, provider: {type: process, path: no-such-program}}]", headline: "Not done", says: `"look" was not done`, code: 2},
+		"probe without an answer": {
+			text:     door("'true'") + "method: [{type: action, name: a, provider: {type: process, path: 'true'}}, {type: probe, name: shop, provider: {type: process, path: sleep, timeout: 0.1, arguments: [60]}}]",
+			headline: "Not done", says: `"There is a door" held. The step "shop" was not done: sleep did not end within 100ms.`, code: 2,
+		},
+		"probe that a signal ends": {text: "method: [{type: probe, name: p, provider: {type: process, path: sh, arguments: [-c, 'kill -9 $$$']}}]", headline: "Not done", says: `The step "p" was not done: a signal ended its program.`, code: 2},
+		"guarantee in the method":  {text: "method: [{type: probe, name: g, provider: {type: postern, guarantee: 3}}]", headline: "Deviated", says: `The step "g" deviated: guarantee 3 is violated.`, code: 1},
+		"guarantee in the method that nothing broke": {
+			text: "method: [{type: probe, name: g, provider: {type: postern, guarantee: 2}}]", verdicts: []check.Verdict{{Guarantee: 2, Result: check.NotExercised}},
+			headline: "Not checked", says: `The step "g" was not checked: guarantee 2 was not exercised`, code: 2,
+		},
+		"fault in the rollbacks": {text: door("'true'") + "method: []\nrollbacks: [{type: action, name: a, provider: {type: process, path: 'true'}}]", headline: "Held", says: `"There is a door" held.`},
+		"dry fault":              {text: door("'true'") + "method: [{type: action, name: kill, dry: true, provider: {type: postern, cluster: kill n1}}]", headline: "Nothing was tested", says: `"There is a door" was not exercised: nothing was broken.`},
+		"look around":            {text: door("'true'") + "method: [{type: probe, name: look, provider: {type: process, path: 'false'}}]", headline: "Nothing was tested", says: "nothing was broken."},
+		"program that reports a failure at its end": {
+			text:     "method: [{type: action, name: wait, provider: {type: process, path: sh, arguments: [-c, 'while [ ! -e FILE ]; do sleep 0.01; done']}}]\nextensions: [{name: postern, programs: [{name: shop, path: sh, arguments: [-c, 'trap \"exit 5\" TERM; touch FILE; while :; do sleep 0.01; done']}]}]",
+			headline: "Failed", says: `The program "shop" failed: it was asked to end, and reported a failure: exit status 5.`, code: 1,
+		},
+		"program that dies": {
+			text:     "method: [{type: probe, name: wait, provider: {type: process, path: sleep, arguments: [0.2]}}]\nextensions: [{name: postern, programs: [{name: shop, path: sh, arguments: [-c, exit 3]}]}]",
+			headline: "Failed", says: `The program "shop" failed: it ended by itself: exit status 3.`, code: 1,
+		},
+		"safeguard": {
+			text: "controls: [{name: s, provider: {type: python, module: chaosaddons.controls.safeguards, arguments: {probes: [{type: probe, name: enough, tolerance: 0, provider: {type: process, path: 'false'}}]}}}]\n" + step,
+			says: `The safeguard "enough" did not hold: exit code 1 instead of 0, so the experiment was stopped.`, headline: "Not done", code: 2,
+		}, "safeguard that hangs": {
+			text: "controls: [{name: s, provider: {type: python, module: chaosaddons.controls.safeguards, arguments: {probes: [{type: probe, name: enough, frequency: 0.1, tolerance: 0, provider: {type: process, path: sleep, timeout: 0.2, arguments: [60]}}]}}}]\n" + step,
+			says: `The safeguard "enough" did not hold: sleep did not end within 200ms instead of 0, so the experiment was stopped.`, headline: "Not done", code: 2,
+		},
+
+		"violated": {
+			text: door("'true'") + step, verdicts: []check.Verdict{{Guarantee: 2, Title: "reads are fresh", Result: check.Violated, Why: "an old value"}, {Guarantee: 3, Result: check.Held}},
+			headline: "Violated", says: `"There is a door" held. Guarantee 2, reads are fresh, was violated: an old value. 1 guarantee held.`, code: 1,
+		},
+		"nothing to break": {
+			text:     "steady-state-hypothesis: {title: fresh, probes: [{type: probe, name: g, provider: {type: postern, guarantee: 2}}]}\n" + step,
+			verdicts: []check.Verdict{{Guarantee: 2, Result: check.NotExercised}},
+			headline: "Not checked", says: `"fresh" was not checked: guarantee 2 was not exercised`, code: 2,
+		},
+		"nothing": {text: step, headline: "Nothing was tested"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e, mistakes := experiment.Parse([]byte("title: t\n" + strings.ReplaceAll(c.text, "FILE", t.TempDir()+"/file")))
+			if len(mistakes) > 0 {
+				t.Fatal(mistakes)
+			}
+			j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: quiet{}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			o := Of(e, j, c.verdicts, Config{})
+			if o.Headline != c.headline || !strings.Contains(o.Sentence, c.says) || o.ExitCode != c.code {
+				t.Errorf("exit code %d, %s: %s", o.ExitCode, o.Headline, o.Sentence)
+			}
+		})
+	}
+}
+
+// An interrupted run shows nothing, whatever was going on.
+func TestInterrupted(t *testing.T) {
+	const (
+		wait  = "provider: {type: process, path: sleep, arguments: [60]}"
+		knock = "method: [{type: action, name: knock, provider: {type: process, path: 'true'}}]\n"
+	)
+	for name, text := range map[string]string{
+		"an action":                  "method: [{type: action, name: wait, " + wait + "}]",
+		"a step with a tolerance":    "method: [{type: probe, name: wait, tolerance: 0, " + wait + "}]",
+		"the probe of a tolerance":   "method: [{type: probe, name: look, tolerance: {type: probe, name: wait, " + wait + "}, provider: {type: process, path: 'true'}}]",
+		"the pause before a measure": "method: [{type: probe, name: last, provider: {type: postern, errors: edges}}, {type: probe, name: look, pauses: {before: 60}, tolerance: 0, provider: {type: postern, errors: edges}}]",
+		"the check after rollbacks": "steady-state-hypothesis: {title: x, probes: [{type: probe, name: wait, tolerance: 0, provider: {type: process, path: sh, arguments: [-c, 'test ! -e FILE || sleep 60']}}]}\n" +
+			knock + "rollbacks: [{type: action, name: undo, provider: {type: process, path: touch, arguments: [FILE]}}]",
+	} {
+		t.Run(name, func(t *testing.T) {
+			e, mistakes := experiment.Parse([]byte("title: t\n" + strings.ReplaceAll(text, "FILE", t.TempDir()+"/file")))
+			if len(mistakes) > 0 {
+				t.Fatal(mistakes)
+			}
+			ctx, stop := context.WithCancel(t.Context())
+			defer stop()
+			j, err := runner.Execute(ctx, runner.Config{Experiment: e, Cluster: quiet{}, Watch: func(phase runner.Phase, r *runner.Run, ended bool) {
+				if !ended && (phase == runner.PhaseMethod && r.Name() != "knock" || phase == runner.PhaseRecovered) {
+					time.AfterFunc(50*time.Millisecond, stop)
+				}
+			}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if o := Of(e, j, nil, Config{}); o.ExitCode != 2 || j.Deviated || !strings.Contains(o.Sentence, "was interrupted after 0 s") {
+				t.Errorf("exit code %d, %s: %s", o.ExitCode, o.Headline, o.Sentence)
+			}
+		})
+	}
+}
+
+// A safeguard that stops a good measurement does not make it a bad one.
+func TestSafeguardStopsMeasurement(t *testing.T) {
+	e, mistakes := experiment.Parse([]byte(strings.ReplaceAll(`title: t
+controls: [{name: s, provider: {type: python, module: chaosaddons.controls.safeguards, arguments: {probes: [{type: probe, name: day, frequency: 0.05, tolerance: 1, provider: {type: process, path: test, arguments: [-e, FILE]}}]}}}]
+method:
+- {type: action, name: night falls, provider: {type: process, path: touch, arguments: [FILE]}}
+- {type: probe, name: orders flow, tolerance: 0, provider: {type: process, path: sleep, arguments: [60]}}`, "FILE", t.TempDir()+"/file")))
+	if len(mistakes) > 0 {
+		t.Fatal(mistakes)
+	}
+	j, err := runner.Execute(t.Context(), runner.Config{Experiment: e})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if o := Of(e, j, nil, Config{}); o.ExitCode != 2 || !strings.Contains(o.Sentence, `The safeguard "day" did not hold`) {
+		t.Errorf("exit code %d, %s: %s", o.ExitCode, o.Headline, o.Sentence)
+	}
+}
+
+// Whoever stops a run is named, and it rolls back. Before the end, the hypothesis is what it was so
+// far.
+func TestStopped(t *testing.T) {
+	e, mistakes := experiment.Parse([]byte(`title: t
+steady-state-hypothesis: {title: x, probes: [{type: probe, name: p, tolerance: 0, provider: {type: process, path: 'true'}}]}
+method: [{type: action, name: wait, provider: {type: process, path: sleep, arguments: [60]}}]
+rollbacks: [{type: action, name: undo, provider: {type: process, path: 'true'}}]`))
+	if len(mistakes) > 0 {
+		t.Fatal(mistakes)
+	}
+	ctx, stop := context.WithCancelCause(t.Context())
+	j, err := runner.Execute(ctx, runner.Config{Experiment: e, Changed: func(j runner.Journal) {
+		o := Of(e, &j, nil, Config{Running: true})
+		if j.Status == runner.Completed && (o.ExitCode != 0 || o.Headline != "Running" || !strings.HasPrefix(o.Sentence, `So far: "x" held.`)) {
+			t.Errorf("exit code %d, %s: %s", o.ExitCode, o.Headline, o.Sentence)
+		}
+		stop(runner.StoppedBy("me"))
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if o := Of(e, j, nil, Config{}); o.ExitCode != 2 || !strings.Contains(o.Sentence, "was stopped by me after 0 s") || len(j.Rollbacks) != 1 {
+		t.Errorf("exit code %d, %s: %s; %d rollbacks", o.ExitCode, o.Headline, o.Sentence, len(j.Rollbacks))
+	}
+}
+
+// quiet is a cluster whose guarantees have held so far, but for the third.
+type quiet struct{ runner.Cluster }
+
+func (quiet) Calls(of string) calls.Stats {
+	if of == "edge9" {
+		return calls.Stats{}
+	}
+	return calls.Stats{Calls: 2, Failed: 1}
+}
+
+func (quiet) Holds(_ context.Context, guarantee int) (bool, any, error) {
+	return guarantee != 3, nil, nil
+}
+func (quiet) End(context.Context) error { return nil }
+
+// A drawn fault that another one has made impossible is no failure, and is told.
+func TestDrawn(t *testing.T) {
+	e, _ := experiment.Parse([]byte("title: t\nmethod: [{type: action, name: a, provider: {type: process, path: 'false'}}, {type: action, name: b, provider: {type: process, path: 'true'}}]"))
+	j, err := runner.Execute(t.Context(), runner.Config{Experiment: e})
+	if err != nil {
+		t.Fatal(err)
+	}
+	out := Of(e, j, nil, Config{Drawn: true})
+	if out.ExitCode != 0 || len(out.Warnings) != 1 || !strings.HasPrefix(out.Warnings[0], "1 of the 2 drawn faults could not") {
+		t.Errorf("%+v", out)
+	}
+}
+
+// Drawn faults have no hypothesis, and their guarantees no verdict before the end.
+func TestRunningWithoutHypothesis(t *testing.T) {
+	o := Of(&experiment.Experiment{}, &runner.Journal{}, nil, Config{Running: true})
+	if want := "So far: nothing has failed. The guarantees are judged at the end."; o.Headline != "Running" || o.Sentence != want {
+		t.Errorf("%s: %s, want %s", o.Headline, o.Sentence, want)
+	}
+}

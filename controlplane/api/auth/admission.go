@@ -1,0 +1,84 @@
+package auth
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/tap"
+
+	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/internal/aws/sigv4"
+	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
+)
+
+// maxUnauthenticated limits the gRPC calls in flight that had no valid signature
+// when they began. Each can hold a message of some megabytes in memory.
+const maxUnauthenticated = 32
+
+// Tap sees a gRPC call when only its headers have arrived. It limits the calls of
+// unauthenticated callers, and makes the call's envelope: interceptors would get a copy of the
+// headers, which costs more than all else here. HTTP/2 has their keys in lower case.
+func (g *Guard) Tap(ctx context.Context, call *tap.Info) (context.Context, error) {
+	if err := g.admit(ctx, call.FullMethodName, call.Header); err != nil {
+		return ctx, err
+	}
+	stamp(ctx, call.Header)
+	return envelope.Within(ctx, call.Header), nil
+}
+
+// TapHTTP limits gRPC calls like Tap, for a gRPC server that is the handler of an HTTP server.
+func (g *Guard) TapHTTP(next http.Handler) http.Handler {
+	if g.cfg.Open {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		md := metadata.MD{}
+		for name, values := range r.Header {
+			md.Set(name, values...)
+		}
+		if err := g.admit(r.Context(), r.URL.Path, md); err != nil {
+			// A gRPC response without a message has its status in the headers.
+			w.Header().Set("Content-Type", "application/grpc")
+			w.Header().Set("Grpc-Status", strconv.Itoa(int(status.Code(err))))
+			w.Header().Set("Grpc-Message", status.Convert(err).Message())
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// admit limits the calls of unauthenticated callers. gRPC reads a call's message
+// before any interceptor runs, so without a limit anyone who reaches a listener
+// could exhaust the node's memory with messages that never end. admit needs only
+// the headers. It admits every call with a certificate of the cluster or a valid signature, as of
+// this node's newest View, and up to maxUnauthenticated others, which count until ctx ends. The
+// interceptors authenticate all calls again, by a linearizable View if there is a
+// leader. admit does not block. The error is a gRPC status with the code
+// ResourceExhausted.
+func (g *Guard) admit(ctx context.Context, fullMethod string, md map[string][]string) error {
+	if g.cfg.Open || certified(ctx) || g.signed(fullMethod, md) {
+		return nil
+	}
+	if g.unauthenticated.Add(1) > maxUnauthenticated {
+		g.unauthenticated.Add(-1)
+		return status.Error(codes.ResourceExhausted, "too many unauthenticated calls in flight: try again")
+	}
+	context.AfterFunc(ctx, func() { g.unauthenticated.Add(-1) })
+	return nil
+}
+
+// signed reports whether a call has a valid signature as of this node's newest View.
+func (g *Guard) signed(fullMethod string, md map[string][]string) bool {
+	r := Request{Request: SignedRequest(fullMethod, md), Protocol: awsv1.Protocol_KIND_REST_JSON, Service: SigningName}
+	v := new(sigv4.Verifier)
+	claim, err := v.Parse(r.Request)
+	if err != nil {
+		return false
+	}
+	_, refused := g.verify(g.cfg.Latest(), r, v, claim, scopeOf(claim))
+	return refused == nil
+}

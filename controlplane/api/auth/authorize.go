@@ -1,0 +1,173 @@
+package auth
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/controlplane/model/identity"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/internal/aws/partition"
+	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// Caller is the authenticated caller of a request, with the policies that applied
+// at that time. It is immutable.
+type Caller struct {
+	*identity.Holder
+	held identity.Held
+	view *state.View // in which the caller was authenticated
+	// stale means that view may be old, because the call asked for a stale answer.
+	stale bool
+}
+
+// free lists the operations that need no permission, and AssumeRole, which the STS
+// service authorizes itself, because the role's trust policy has a say.
+var free = map[string]bool{"sts:GetCallerIdentity": true, "sts:GetSessionToken": true, "sts:AssumeRole": true, "postern:CreateConsoleLink": true, "postern:UseConsoleLink": true}
+
+// ownAccount lists Postern's own operations that identities of every account can be
+// allowed: they change only the caller's own resources, and reveal nothing of other
+// accounts. All others are for the account that runs the cluster.
+var ownAccount = map[string]bool{"postern:Wait": true, "postern:EnsureClient": true, "postern:KeepServer": true, "postern:RemoveServer": true, "postern:ListServers": true, "postern:GetSettings": true, "postern:ReadLogs": true, "postern:ExplainConnection": true, "postern:ExplainDecision": true, "postern:ListDecisions": true, "postern:TryPolicy": true}
+
+// judge authorizes a call, and records a refusal.
+func (g *Guard) judge(ctx context.Context, c *Caller, method protoreflect.MethodDescriptor, req proto.Message) *apierr.Error {
+	refused := g.allow(ctx, c, method, req)
+	if refused != nil {
+		g.refused(ctx, denied, slog.String("principal", c.ARN()), slog.String("source", envelope.Get(ctx, envelope.Source)), slog.String("why", refused.Message))
+	}
+	return refused
+}
+
+// allow evaluates the caller's policies for all actions of a request. It returns
+// nil if they are allowed, or a refusal in AWS's words.
+func (g *Guard) allow(ctx context.Context, c *Caller, method protoreflect.MethodDescriptor, req proto.Message) *apierr.Error {
+	where := lookup{Account: c.Account, Region: envelope.Get(ctx, envelope.Region), View: c.view, Caller: c.Holder.In(envelope.Get(ctx, envelope.Region))}
+	where.imports = where.definition(req)
+	where.functionURL = envelope.IsFunctionURL(ctx)
+	for _, action := range actionsOf(method, req, where) {
+		if free[action.Name] {
+			continue
+		}
+		if c.unproven() && (strings.HasPrefix(action.Name, "iam:") || action.Name == "postern:CreateAccount") {
+			return apierr.New(apierr.KindUnauthenticated, flawCodes[protocolOf(method)][unknownKey], "The security token included in the request is invalid.")
+		}
+		if strings.HasPrefix(action.Name, "postern:") && !ownAccount[action.Name] && c.Account != identity.Operator(c.view) {
+			return apierr.New(apierr.KindAccessDenied, "", "%s affects all accounts: only identities of the account that runs the cluster can have this permission", action.Name)
+		}
+		for _, resource := range action.Resources {
+			r := g.request(ctx, where, action.Name, resource)
+			where.describe(r, req)
+			if refused := c.permit(r, method); refused != nil {
+				return refused
+			}
+		}
+	}
+	roles, service := where.passedRoles(req)
+	for _, given := range roles {
+		arn, role := where.storedRole(given)
+		if owner := accountIn(arn); envelope.IsAccount(owner) && owner != c.Account {
+			return apierr.New(apierr.KindAccessDenied, "", "Cross-account pass role is not allowed.")
+		}
+		r := g.request(ctx, where, passRole, arn)
+		describePassing(r, role, service)
+		if refused := c.permit(r, method); refused != nil {
+			return refused
+		}
+	}
+	return nil
+}
+
+// request returns an action on a resource as policies see it, with the condition keys that all services have.
+func (g *Guard) request(ctx context.Context, where lookup, action, resource string) *policy.Request {
+	r := &policy.Request{Action: action, Resource: []byte(partition.Of(where.Region).Local(resource)), Time: g.cfg.Now()}
+	envelope.Describe(ctx, r)
+	where.Caller.Describe(r)
+	r.Set(policy.KeyResourceAccount, where.owner(resource))
+	return r
+}
+
+// owner returns the account that a resource belongs to. That is the caller's, unless the ARN names another account
+// or another account's bucket.
+func (w lookup) owner(resource string) string {
+	if path, ok := strings.CutPrefix(resource, bucketPrefix); ok {
+		name, _, _ := strings.Cut(path, "/")
+		bucket := w.View.Get(state.Key{Type: statev1.Type_TYPE_BUCKET, ID: name}).GetBucket()
+		return cmp.Or(bucket.GetAccount(), w.Account)
+	}
+	return cmp.Or(accountIn(resource), w.Account)
+}
+
+// accountIn returns the account of an ARN, or "" if the ARN has none.
+func accountIn(arn string) string {
+	if parts := strings.SplitN(arn, ":", 6); len(parts) == 6 {
+		return parts[4]
+	}
+	return ""
+}
+
+// permit evaluates the caller's policies for one action on one resource, and returns the refusal if there is one.
+func (c *Caller) permit(r *policy.Request, method protoreflect.MethodDescriptor) *apierr.Error {
+	if o := c.outcome(r); !o.Allowed() {
+		return denial(protocolOf(method), r.Principal.ARN, r.Action, string(r.Resource), o)
+	}
+	if arn, o := c.deniedSynonym(r); arn != "" {
+		return denial(protocolOf(method), r.Principal.ARN, r.Action, arn, o)
+	}
+	return nil
+}
+
+func (c *Caller) outcome(r *policy.Request) policy.Outcome {
+	all := c.held.Ask(r)
+	all.SameAccount = true // The control plane evaluates no resource-based policies.
+	return all.Outcome()
+}
+
+// unproven reports whether the credentials are temporary ones that a user, or the
+// root user, obtained without MFA. Like AWS, the guard refuses them for all of IAM,
+// and so for creating accounts. Otherwise, someone who has an access key for a
+// moment could gain permanent access. GetSessionToken refuses them, too.
+func (c *Caller) unproven() bool {
+	return c.Session != nil && c.Role == nil && c.Session.GetMfaAt() == 0
+}
+
+func protocolOf(method protoreflect.MethodDescriptor) awsv1.Protocol_Kind {
+	service := method.Parent().(protoreflect.ServiceDescriptor)
+	protocol, _ := proto.GetExtension(service.Options(), awsv1.E_Protocol).(*awsv1.Protocol)
+	if protocol == nil {
+		return awsv1.Protocol_KIND_REST_JSON // Postern's own services use the codes of REST-JSON
+	}
+	return protocol.GetKind()
+}
+
+// why holds the phrases that end AWS's refusals, by the kind of policy that
+// decided: without an allow, and with an explicit deny.
+var why = map[policy.Source][2]string{
+	policy.SourceIdentity: {"no identity-based policy allows", "an identity-based policy"},
+	policy.SourceBoundary: {"no permissions boundary allows", "a permissions boundary"},
+	policy.SourceSession:  {"no session policy allows", "a session policy"},
+}
+
+func denial(kind awsv1.Protocol_Kind, arn, action, resource string, o policy.Outcome) *apierr.Error {
+	words, known := why[o.Source]
+	if !known {
+		words = why[policy.SourceIdentity]
+	}
+	suffix := " because " + words[0] + " the " + action + " action"
+	if o.Effect == policy.ExplicitDeny {
+		suffix = " with an explicit deny in " + words[1]
+	}
+	text := "User: " + arn + " is not authorized to perform: " + action + " on resource: " + resource + suffix
+	if kind == awsv1.Protocol_KIND_EC2_QUERY {
+		text = "You are not authorized to perform this operation. " + text
+	}
+	return apierr.New(apierr.KindAccessDenied, "", "%s", text)
+}

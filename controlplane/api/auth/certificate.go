@@ -1,0 +1,157 @@
+package auth
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/pki"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
+)
+
+// restricted lists the services that only the holders of certain certificates may call.
+var restricted = []struct {
+	prefix string
+	roles  []pki.Role
+}{
+	{"/postern.cluster.v1.Peer/", []pki.Role{pki.RoleServer}},
+	{"/postern.sync.v1.EdgeSync/", []pki.Role{pki.RoleEdge, pki.RoleDNS}},
+}
+
+// RoleOf returns the role and the id in the caller's verified certificate. ok is false if it has
+// none.
+func RoleOf(ctx context.Context) (role pki.Role, id string, ok bool) {
+	p, found := peer.FromContext(ctx)
+	if !found {
+		return "", "", false
+	}
+	info, found := p.AuthInfo.(credentials.TLSInfo)
+	if !found {
+		return "", "", false
+	}
+	return pki.RoleOf(info.State)
+}
+
+// CheckRevoked returns an error if the caller's certificate was revoked after it had been issued.
+func (g *Guard) CheckRevoked(ctx context.Context) error {
+	p, found := peer.FromContext(ctx)
+	if !found {
+		return nil
+	}
+	info, found := p.AuthInfo.(credentials.TLSInfo)
+	role, id, ok := pki.RoleOf(info.State)
+	if !found || !ok {
+		return nil
+	}
+	at := g.cfg.Latest().Settings().GetRevoked()[string(role)+"/"+id]
+	if at == 0 || pki.Issued(info.State.PeerCertificates[0]).Unix() > at {
+		return nil
+	}
+	return status.Errorf(codes.PermissionDenied, "the certificate of %s %s was revoked at %s (postern admin revoke): issue another one", role, id, time.Unix(at, 0).UTC().Format(time.RFC3339))
+}
+
+func certified(ctx context.Context) bool {
+	_, _, ok := RoleOf(ctx)
+	return ok
+}
+
+// checkRole decides what the caller's certificate decides. Nodes may call everything, because what
+// they forward was authorized where it arrived. Where callers are authorized, edges and DNS servers
+// may call their stream and the removal of their own places. The request is nil for a stream.
+func (g *Guard) checkRole(ctx context.Context, method string, req any) error {
+	role, id, known := RoleOf(ctx)
+	if req != nil { // a stream ends with a message, see controlplane.authorizePlaces
+		if err := g.CheckRevoked(ctx); err != nil {
+			return err
+		}
+	}
+	for _, r := range restricted {
+		if !strings.HasPrefix(method, r.prefix) {
+			continue
+		}
+		if known && slices.Contains(r.roles, role) {
+			return nil
+		}
+		return status.Errorf(codes.PermissionDenied, "%s requires a certificate of role %v", method, r.roles)
+	}
+	if g.cfg.Open || !known || role == pki.RoleServer || strings.HasPrefix(method, "/grpc.health.v1.Health/") {
+		return nil
+	}
+	if r, is := req.(*adminv1.RemovePlaceRequest); is {
+		place := g.cfg.Latest().Get(state.Key{Type: statev1.Type_TYPE_PLACE, ID: r.GetId()}).GetPlace()
+		if place.GetCarrier() == id || place == nil && r.GetId() == id {
+			return nil
+		}
+	}
+	return status.Errorf(codes.PermissionDenied, "a certificate of role %s may not call %s", role, method)
+}
+
+// CheckPlaces lets an edge or a DNS server subscribe to its own domain only, and only under the id in
+// its certificate.
+func CheckPlaces(ctx context.Context, domain syncv1.Domain, carrier string) error {
+	want := pki.RoleEdge
+	if domain == syncv1.Domain_DOMAIN_DNS {
+		want = pki.RoleDNS
+	}
+	if role, id, ok := RoleOf(ctx); !ok || role != want || id != carrier {
+		return status.Errorf(codes.PermissionDenied, "the certificate is not that of %s %q", want, carrier)
+	}
+	return nil
+}
+
+// stamp writes into the metadata of a call where it came from. A call that a node
+// forwards already has this from the node where it arrived. What any other client
+// says about its own origin is removed.
+func stamp(ctx context.Context, md metadata.MD) {
+	role, id, known := RoleOf(ctx)
+	if known && role == pki.RoleServer && len(md[envelope.Forwarded]) > 0 {
+		return
+	}
+	for _, key := range envelope.Trusted {
+		delete(md, key)
+	}
+	if known {
+		md[envelope.Role] = []string{pki.Name(role, id)}
+	}
+	if p, ok := peer.FromContext(ctx); ok {
+		if p.Addr != nil {
+			md[envelope.Source] = []string{p.Addr.String()}
+		}
+		if _, secure := p.AuthInfo.(credentials.TLSInfo); secure {
+			md[envelope.Secure] = []string{"true"}
+		}
+	}
+	if region := md[envelope.Region]; len(region) == 0 || region[len(region)-1] == "" {
+		// Set the default here, before policies are evaluated: they must see the
+		// region of the call.
+		md[envelope.Region] = []string{envelope.DefaultRegion}
+	}
+	if agent := md["user-agent"]; len(agent) > 0 {
+		md[envelope.UserAgent] = agent[:1:1]
+	}
+}
+
+// origin returns the context of a gRPC call with its envelope, which says where the call
+// came from. Servers with a tap have done this when the headers arrived.
+func origin(ctx context.Context) context.Context {
+	if envelope.Has(ctx) {
+		return ctx
+	}
+	md, _ := metadata.FromIncomingContext(ctx) // a copy, with keys in lower case
+	if md == nil {
+		md = metadata.MD{}
+	}
+	stamp(ctx, md)
+	return envelope.With(ctx, md)
+}

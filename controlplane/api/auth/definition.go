@@ -1,0 +1,75 @@
+package auth
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/posternhq/postern/controlplane/service/apigateway/openapi"
+	"github.com/posternhq/postern/dataplane/policy"
+	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+)
+
+// definition returns what the OpenAPI definition in a request says. It returns nil for a request
+// without one, and for a definition that cannot be parsed, which the service will refuse.
+func (w lookup) definition(req proto.Message) *openapi.API {
+	var text []byte
+	switch r := req.(type) {
+	case *apigatewayv1.ImportRestApiRequest:
+		text = r.GetBody()
+	case *apigatewayv1.PutRestApiRequest:
+		text = r.GetBody()
+	default:
+		return nil
+	}
+	d, err := openapi.Parse(text, w.Account, w.Region)
+	if err != nil {
+		return nil
+	}
+	// Errors do not make the result nil: the service reads the definition with other options, and may accept it.
+	return d.API(openapi.Options{NoDocumentation: true})
+}
+
+// describeImport sets the condition keys of single calls that could have made what an import does.
+// Those of methods and authorizers have the values of all.
+func (w lookup) describeImport(r *policy.Request, req proto.Message) {
+	if w.imports == nil {
+		return
+	}
+	said := w.imports.Content
+	a := said.GetRestApi()
+	put, again := req.(*apigatewayv1.PutRestApiRequest)
+	if merges := again && put.GetMode() != "overwrite"; a.DisableExecuteApiEndpoint != nil || !merges { // a merge keeps what the definition lacks
+		r.SetContext("apigateway:Request/DisableExecuteApiEndpoint", boolean(a.GetDisableExecuteApiEndpoint()))
+	}
+	if a.Name != nil {
+		r.SetContext("apigateway:Request/ApiName", a.GetName())
+	}
+	if m, ok := req.(*apigatewayv1.ImportRestApiRequest); ok {
+		r.SetContext("apigateway:Request/EndpointType", cmp.Or(m.GetEndpointConfigurationTypes(), "EDGE"))
+	}
+	values := map[string]map[string]bool{}
+	add := func(key, value string) {
+		if values[key] == nil {
+			values[key] = map[string]bool{}
+		}
+		values[key][value] = true
+	}
+	for _, resource := range said.GetResources() {
+		for _, m := range resource.GetResourceMethods() {
+			add("RouteAuthorizationType", m.GetAuthorizationType())
+			add("ApiKeyRequired", boolean(m.GetApiKeyRequired()))
+		}
+	}
+	for _, m := range said.GetAuthorizers() {
+		add("AuthorizerType", m.GetType())
+		if m.AuthorizerUri != nil {
+			add("AuthorizerUri", m.GetAuthorizerUri())
+		}
+	}
+	for key, all := range values {
+		r.SetContext("apigateway:Request/"+key, slices.Sorted(maps.Keys(all))...)
+	}
+}

@@ -1,0 +1,181 @@
+package auth
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/internal/aws/sigv4"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
+)
+
+// A gRPC call is signed as the request POST https://postern/METHOD to the service
+// "postern". The signature does not cover the message. The metadata has
+// authorization, x-amz-date and, for a session, x-amz-security-token. Client and
+// server both use these definitions.
+const (
+	// SigningName is the service in the scope of a signed gRPC call.
+	SigningName = "postern"
+	signedHost  = "postern"
+)
+
+// SignedRequest returns the HTTP request that represents a gRPC call, both for
+// signing it and for verifying its signature. The keys of md must be in lower case.
+func SignedRequest(fullMethod string, md map[string][]string) *http.Request {
+	r := &http.Request{
+		Method: http.MethodPost, Host: signedHost,
+		URL:    &url.URL{Scheme: "https", Host: signedHost, Path: fullMethod},
+		Header: http.Header{"X-Amz-Content-Sha256": {sigv4.Unsigned}},
+	}
+	for _, key := range []string{"Authorization", "X-Amz-Date", "X-Amz-Security-Token"} {
+		if values := md[strings.ToLower(key)]; len(values) > 0 {
+			r.Header[key] = values
+		}
+	}
+	return r
+}
+
+// unguarded lists the services that need no signature, because they reveal nothing.
+var unguarded = []string{"/grpc.health.v1.Health/", "/grpc.reflection."}
+
+// authenticate verifies the signature of a gRPC call and returns a context with its
+// caller.
+func (g *Guard) authenticate(ctx context.Context, fullMethod string) (context.Context, error) {
+	for _, prefix := range unguarded {
+		if strings.HasPrefix(fullMethod, prefix) {
+			return ctx, nil
+		}
+	}
+	r := Request{
+		Request: SignedRequest(fullMethod, envelope.Metadata(ctx)), Protocol: awsv1.Protocol_KIND_REST_JSON, Service: SigningName,
+		Leaderless: fullMethod == adminv1.Admin_Status_FullMethodName, // operators need it most then
+	}
+	r.AsksFor(envelope.Get(ctx, envelope.Consistency), envelope.Get(ctx, envelope.MinIndex))
+	c, _, refused := g.Authenticate(ctx, r)
+	if refused != nil {
+		if refused.Code == "MissingAuthenticationTokenException" {
+			refused.Message = "the call is not signed: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY must hold an access key of the cluster"
+		}
+		return nil, refused
+	}
+	return With(ctx, c), nil
+}
+
+// enter returns the context of a call that came over the network, with its envelope and, if it was
+// signed, its caller. The request is nil for a stream.
+func (g *Guard) enter(ctx context.Context, fullMethod string, req any) (context.Context, error) {
+	if err := g.checkRole(ctx, fullMethod, req); err != nil {
+		return nil, err
+	}
+	ctx = origin(ctx)
+	if g.cfg.Open || certified(ctx) {
+		return ctx, nil
+	}
+	if err := refuseContent(fullMethod, req); err != nil {
+		return nil, err
+	}
+	return g.authenticate(ctx, fullMethod)
+}
+
+// Unary is the interceptor of calls over the network. A certificate of the cluster or a signature
+// authenticates their callers.
+func (g *Guard) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+	ctx, err := g.enter(ctx, info.FullMethod, req)
+	if err != nil {
+		return nil, err
+	}
+	return handler(ctx, req)
+}
+
+// Stream is like Unary, for streams. It also authorizes them, as calls about no resource, because
+// their first message has not arrived yet.
+func (g *Guard) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+	ctx, err := g.enter(stream.Context(), info.FullMethod, nil)
+	if err != nil {
+		return err
+	}
+	if c := callerOf(ctx); c != nil {
+		m := methodOf(info.FullMethod)
+		if m == nil {
+			return apierr.Unsupported("unknown method %s", info.FullMethod)
+		}
+		kind, err := protoregistry.GlobalTypes.FindMessageByName(m.Input().FullName())
+		if err != nil {
+			return apierr.Internal("request of %s: %v", info.FullMethod, err)
+		}
+		if refused := g.judge(ctx, c, m, kind.New().Interface()); refused != nil {
+			return refused
+		}
+		ctx = asCaller(ctx, c.Holder)
+	}
+	return handler(srv, envelope.Stream(ctx, stream))
+}
+
+// Authorize is the interceptor of all calls, those from HTTP and from this process, too. It authorizes
+// those of authenticated callers, and writes the caller into the envelope of the call. Calls without a
+// caller are the cluster's own and pass, as do those that another node forwards. A service that calls
+// another one for its caller passes the access key on, and the key's owner is judged as of now.
+func (g *Guard) Authorize(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+	if g.cfg.Open {
+		if len(envelope.Metadata(ctx)[envelope.Forwarded]) == 0 {
+			ctx = g.identify(ctx)
+		}
+		return handler(ctx, req)
+	}
+	c, key := callerOf(ctx), envelope.Get(ctx, envelope.AccessKey)
+	if c == nil && (key == "" || len(envelope.Metadata(ctx)[envelope.Forwarded]) > 0) {
+		return handler(ctx, req)
+	}
+	m := methodOf(info.FullMethod)
+	message, ok := req.(proto.Message)
+	if m == nil || !ok {
+		return nil, apierr.Unsupported("unknown method %s", info.FullMethod)
+	}
+	if op, _ := proto.GetExtension(m.Options(), awsv1.E_Operation).(*awsv1.Operation); c == nil || c.stale && op.GetWrite() {
+		if c != nil {
+			key = c.AccessKeyID
+		}
+		var refused *apierr.Error
+		if c, refused = g.renewed(ctx, key, protocolOf(m)); refused != nil {
+			return nil, refused
+		}
+	}
+	if refused := g.judge(ctx, c, m, message); refused != nil {
+		return nil, refused
+	}
+	return handler(asCaller(ctx, c.Holder), req)
+}
+
+var methods sync.Map // full method → protoreflect.MethodDescriptor
+
+// methodOf finds an operation by its full name, /package.Service/Method. It returns
+// nil if there is none.
+func methodOf(fullMethod string) protoreflect.MethodDescriptor {
+	if m, ok := methods.Load(fullMethod); ok {
+		return m.(protoreflect.MethodDescriptor)
+	}
+	service, name, _ := strings.Cut(strings.TrimPrefix(fullMethod, "/"), "/")
+	found, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(service))
+	if err != nil {
+		return nil
+	}
+	s, ok := found.(protoreflect.ServiceDescriptor)
+	if !ok {
+		return nil
+	}
+	m := s.Methods().ByName(protoreflect.Name(name))
+	if m != nil {
+		methods.Store(fullMethod, m)
+	}
+	return m
+}

@@ -1,0 +1,32 @@
+package auth
+
+import (
+	"context"
+
+	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/controlplane/model/identity"
+)
+
+// identify determines the caller of a request where nobody is authenticated. If the request has an
+// existing access key, the key's owner is the caller, whatever else the request says. Otherwise,
+// the request belongs to the account that it names.
+//
+// Nothing is verified, so inactive and expired keys identify their owners, too.
+func (g *Guard) identify(ctx context.Context) context.Context {
+	given := envelope.Get(ctx, envelope.AccessKey)
+	if !identity.IsAccessKeyID(given) {
+		return ctx
+	}
+	// This node may not have applied yet what another node committed a moment ago.
+	h, _ := identity.Find(g.cfg.Latest(), given, g.cfg.Now())
+	if h == nil && envelope.Get(ctx, envelope.Consistency) != "stale" {
+		// Without a leader, the request belongs to the account that it names.
+		if v, err := g.cfg.View(ctx); err == nil {
+			h, _ = identity.Find(v, given, g.cfg.Now())
+		}
+	}
+	if h == nil {
+		return ctx
+	}
+	return asCaller(ctx, h)
+}

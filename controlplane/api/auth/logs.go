@@ -1,0 +1,36 @@
+package auth
+
+import (
+	"cmp"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/partition"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// logsActions returns the operation on the group and the stream that a request names. AWS's ARN of a
+// group ends in the name of a stream, which may be empty.
+func logsActions(w lookup, name string, _ protoreflect.MethodDescriptor, req proto.Message) []action {
+	m := req.ProtoReflect()
+	group := cmp.Or(text(m, "log_group_name"), text(m, "log_group_identifier"), text(m, "resource_arn"))
+	prefix := partition.ARN("logs", w.Region, w.Account, "log-group:")
+	group = strings.TrimSuffix(strings.TrimPrefix(group, prefix), ":*")
+	return []action{{name, []string{prefix + group + ":log-stream:" + text(m, "log_stream_name")}}}
+}
+
+// groupSynonyms returns the ARN of a group without the part for a stream, as DescribeLogGroups also has it.
+func groupSynonyms(_, arn string) []string {
+	if group, ok := strings.CutSuffix(arn, ":log-stream:"); ok {
+		return []string{group}
+	}
+	return nil
+}
+
+func groupOf(w lookup, resource string) []state.Key {
+	group, _, _ := strings.Cut(strings.TrimPrefix(resource, "log-group:"), ":")
+	return []state.Key{w.key(statev1.Type_TYPE_LOG_GROUP, group)}
+}

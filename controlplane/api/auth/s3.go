@@ -1,0 +1,80 @@
+package auth
+
+import (
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
+)
+
+// bucketPrefix begins the ARNs of buckets and objects.
+const bucketPrefix = "arn:aws:s3:::"
+
+// s3Names are the operations whose actions have other names.
+var s3Names = map[protoreflect.Name]string{
+	"ListBuckets":             "ListAllMyBuckets",
+	"HeadBucket":              "ListBucket",
+	"ListObjects":             "ListBucket",
+	"DeleteObjects":           "DeleteObject",
+	"CreateMultipartUpload":   "PutObject",
+	"UploadPart":              "PutObject",
+	"CompleteMultipartUpload": "PutObject",
+	"ListParts":               "ListMultipartUploadParts",
+}
+
+// s3Actions returns the operation on the bucket or the objects that a request names. ARNs of
+// buckets have neither region nor account.
+func s3Actions(_ lookup, name string, method protoreflect.MethodDescriptor, req proto.Message) []action {
+	if other := s3Names[method.Name()]; other != "" {
+		name = "s3:" + other
+	}
+	m := req.ProtoReflect()
+	bucket := bucketPrefix + text(m, "bucket")
+	switch r := req.(type) {
+	case *s3v1.ListBucketsRequest:
+		return []action{{name, []string{"*"}}}
+	case *s3v1.GetBucketSettingRequest:
+		name = "s3:Get" + r.GetSetting()
+	case *s3v1.PutBucketSettingRequest:
+		name = "s3:Put" + r.GetSetting()
+		if r.GetSetting() == "BucketPolicy" && r.GetDocument() == "" {
+			name = "s3:DeleteBucketPolicy" // the only one whose deletion is an action
+		}
+	case *s3v1.PutObjectRequest:
+		if r.Tags != nil {
+			name = "s3:PutObjectTagging"
+		}
+	case *s3v1.DeleteObjectsRequest:
+		var all []string
+		for _, key := range r.GetKeys() {
+			all = append(all, bucket+"/"+key)
+		}
+		if len(all) == 0 {
+			all = []string{bucket + "/*"}
+		}
+		return []action{{name, all}}
+	}
+	if key := text(m, "key"); key != "" {
+		bucket += "/" + key
+	}
+	return []action{{name, []string{bucket}}}
+}
+
+// refuseContent refuses a client's gRPC call that names stored content by its hash. Only a node that has received the
+// content may do so. A client could otherwise put any object or function of any account into its own bucket.
+func refuseContent(fullMethod string, req any) error {
+	message, ok := req.(proto.Message)
+	if !ok || !strings.HasPrefix(fullMethod, "/postern.s3.") {
+		return nil
+	}
+	var refused error
+	eachMessage(message.ProtoReflect(), func(m protoreflect.Message) {
+		if _, ok := m.Interface().(*s3v1.Object); ok {
+			refused = apierr.New(apierr.KindAccessDenied, "", "Objects cannot be written over gRPC: use the HTTP protocol of S3")
+		}
+	})
+	return refused
+}

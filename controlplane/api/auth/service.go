@@ -1,0 +1,78 @@
+package auth
+
+import (
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/posternhq/postern/dataplane/policy"
+)
+
+// terms is how policies speak of the operations of one service.
+type terms struct {
+	// actions returns the actions of a request, whose operation has the given name in
+	// policies.
+	actions func(w lookup, name string, method protoreflect.MethodDescriptor, req proto.Message) []action
+	// describe sets condition keys.
+	describe func(w lookup, r *policy.Request, req proto.Message)
+	// synonyms returns the other ARNs of an action's resource. It is nil if each resource has only one.
+	synonyms func(action, arn string) []string
+}
+
+// services has the terms of each service by its signing name. Services without a row,
+// such as Postern's own, have no resources in policies.
+var services = map[string]terms{
+	"apigateway": {
+		actions: apiGatewayActions,
+		describe: func(w lookup, r *policy.Request, req proto.Message) {
+			requestTags(r, req.ProtoReflect())
+			w.describeAPI(r, req)
+		},
+	},
+	"cloudcontrolapi": {actions: cloudControlActions, describe: onlyTags},
+	"cloudformation":  {actions: stackActions, describe: describeStack},
+	"ec2": {
+		actions:  ec2Actions,
+		describe: func(w lookup, r *policy.Request, req proto.Message) { w.describeEC2(r, req.ProtoReflect()) },
+	},
+	"ecr": {actions: ecrActions, describe: onlyTags},
+	"iam": {
+		actions: identityActions,
+		describe: func(w lookup, r *policy.Request, req proto.Message) {
+			requestTags(r, req.ProtoReflect())
+			w.describeIAM(r, req.ProtoReflect())
+		},
+		synonyms: inOtherPartitions,
+	},
+	"logs":   {actions: logsActions, describe: tagged(groupOf), synonyms: groupSynonyms},
+	"lambda": {actions: lambdaActions, describe: describeFunction, synonyms: functionSynonyms},
+	"route53": {
+		actions: func(_ lookup, name string, _ protoreflect.MethodDescriptor, req proto.Message) []action {
+			return []action{{name, route53Resources(req)}}
+		},
+		describe: func(lookup, *policy.Request, proto.Message) {}, // no policy can refer to its tags
+		synonyms: inOtherPartitions,
+	},
+	"route53resolver": {actions: resolverActions, describe: tagged(resolverKeys)},
+	"s3":              {actions: s3Actions, describe: onlyTags, synonyms: inOtherPartitions},
+	"ssm":             {actions: ssmActions, describe: describeParameters, synonyms: pathSynonyms},
+	"sts":             {actions: identityActions, describe: onlyTags},
+}
+
+func identityActions(w lookup, name string, _ protoreflect.MethodDescriptor, req proto.Message) []action {
+	return []action{{name, w.namedResources(req.ProtoReflect())}}
+}
+
+func onlyTags(_ lookup, r *policy.Request, req proto.Message) { requestTags(r, req.ProtoReflect()) }
+
+// termsOf returns the terms of a service by its signing name.
+func termsOf(service string) terms {
+	if t, ok := services[service]; ok {
+		return t
+	}
+	return terms{
+		actions: func(_ lookup, name string, _ protoreflect.MethodDescriptor, _ proto.Message) []action {
+			return []action{{name, []string{"*"}}}
+		},
+		describe: onlyTags,
+	}
+}

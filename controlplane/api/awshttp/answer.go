@@ -1,0 +1,110 @@
+package awshttp
+
+import (
+	"bytes"
+	"net/http"
+	"strconv"
+	"time"
+
+	"google.golang.org/grpc/metadata"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/envelope"
+	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
+)
+
+const (
+	contentJSON = "application/json"
+	contentXML  = "text/xml;charset=UTF-8"
+)
+
+// write sends a complete answer. Its content is known before, so it has a
+// Content-Length and never breaks off because of an error on this side.
+func write(w http.ResponseWriter, status int, contentType string, body []byte) {
+	header := w.Header()
+	if len(body) > 0 {
+		header.Set("Content-Type", contentType)
+	}
+	if status != http.StatusNoContent {
+		header.Set("Content-Length", strconv.Itoa(len(body)))
+	}
+	w.WriteHeader(status)
+	_, _ = w.Write(body) // the client may be gone
+}
+
+// setServerHeaders turns header metadata of an RPC into HTTP headers.
+func setServerHeaders(header http.Header, md metadata.MD) {
+	for _, key := range []string{envelope.Version, envelope.Warning} {
+		for _, value := range md.Get(key) {
+			header.Add(key, value)
+		}
+	}
+}
+
+// fail answers with an error in the format of a protocol. The message of an
+// internal error is not sent: it goes to the log, with the request's id.
+func (g *Gateway) fail(w http.ResponseWriter, r *http.Request, c *call, protocol *awsv1.Protocol, e *apierr.Error) {
+	status, code := e.Answer(protocol.GetKind())
+	message := e.Message
+	if e.Kind == apierr.KindInternal {
+		g.logger.ErrorContext(r.Context(), "request failed inside", "request_id", c.requestID, "code", code, "error", e.Message,
+			"method", r.Method, "path", r.URL.Path)
+		message = "An internal error has occurred; the log has it under request id " + c.requestID
+	}
+	if e.Kind == apierr.KindTooMany || e.Kind == apierr.KindUnavailable {
+		w.Header().Set("Retry-After", strconv.Itoa(max(1, int(e.RetryAfter/time.Second))))
+	}
+	if protocol.GetKind() == awsv1.Protocol_KIND_REST_JSON {
+		setExact(w.Header(), "x-amzn-ErrorType", code)
+		body := []byte(`{"message":`)
+		if protocol.GetUpperMembers() { // Lambda, whose errors say who is to blame, and spell the message in two ways
+			body = []byte(`{"Type":"User","message":`)
+			if status >= http.StatusInternalServerError {
+				body = []byte(`{"Type":"Service","Message":`)
+			} else if code == "ResourceNotFoundException" {
+				body = []byte(`{"Type":"User","Message":`)
+			}
+		}
+		body = append(body, appendJSONString(nil, message)...)
+		write(w, status, contentJSON, append(body, '}'))
+		return
+	}
+	if protocol.GetKind() == awsv1.Protocol_KIND_JSON {
+		write(w, status, contentAWSJSON, appendTypedError(nil, code, "Message", message))
+		return
+	}
+	var b bytes.Buffer
+	b.WriteString(xmlHeader)
+	if protocol.GetKind() == awsv1.Protocol_KIND_EC2_QUERY {
+		b.WriteString("<Response><Errors><Error>")
+		writeXMLTextElement(&b, "Code", code)
+		writeXMLTextElement(&b, "Message", message)
+		b.WriteString("</Error></Errors>")
+		writeXMLTextElement(&b, "RequestID", c.requestID)
+		b.WriteString("</Response>")
+	} else {
+		party := "Sender"
+		if status >= http.StatusInternalServerError {
+			party = "Receiver"
+		}
+		b.WriteString("<ErrorResponse" + namespace(protocol) + "><Error>")
+		writeXMLTextElement(&b, "Type", party)
+		writeXMLTextElement(&b, "Code", code)
+		writeXMLTextElement(&b, "Message", message)
+		b.WriteString("</Error>")
+		writeXMLTextElement(&b, "RequestId", c.requestID)
+		b.WriteString("</ErrorResponse>")
+	}
+	write(w, status, contentXML, b.Bytes())
+}
+
+func namespace(protocol *awsv1.Protocol) string {
+	if ns := protocol.GetXmlNamespace(); ns != "" {
+		return ` xmlns="` + ns + `"`
+	}
+	return ""
+}
+
+// setExact sets a header in AWS's capitalization, which net/http would change.
+// Header names are case-insensitive, but people grep for them.
+func setExact(header http.Header, name, value string) { header[name] = []string{value} }

@@ -1,0 +1,36 @@
+package awshttp
+
+import (
+	"net/http"
+
+	"github.com/posternhq/postern/internal/httpguard"
+)
+
+// checkBrowser returns an error for a request that a page of another site made a browser send. If
+// signatures are verified, all requests pass: such a page can't sign, and may use a presigned URL.
+func (g *Gateway) checkBrowser(r *http.Request) error {
+	if g.auth != nil {
+		return nil
+	}
+	if err := httpguard.CheckSite(r); err != nil {
+		return err
+	}
+	return httpguard.CheckHost(r)
+}
+
+// checkHost returns an error for a host name that another site may have pointed at this machine. With
+// authentication any name is accepted, because that site has neither signatures nor sessions.
+func (g *Gateway) checkHost(r *http.Request) error {
+	if g.auth != nil {
+		return nil
+	}
+	return httpguard.CheckHost(r)
+}
+
+// admitted reports whether a check has passed, and otherwise refuses the request.
+func admitted(w http.ResponseWriter, check error) bool {
+	if check != nil {
+		httpguard.Refuse(w, check)
+	}
+	return check == nil
+}

@@ -1,0 +1,92 @@
+package awshttp
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/internal/aws/awsmodel"
+	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
+)
+
+// codec is what the services of all protocols have.
+type codec struct {
+	g          *Gateway
+	protocol   *awsv1.Protocol
+	operations map[string]*operation
+	known      *awsmodel.Service // with the operations that AWS has and Postern lacks
+}
+
+func newCodec(g *Gateway, row row) (codec, error) {
+	desc := row.file.Services().Get(0)
+	operations, err := operationsOf(desc)
+	return codec{g, protocolOf(desc), operations, awsmodel.ByID(row.id)}, err
+}
+
+func (c codec) wire() *awsv1.Protocol { return c.protocol }
+
+// operation is one RPC.
+type operation struct {
+	name    string
+	method  string // full gRPC name
+	in, out protoreflect.MessageType
+	status  int  // of a successful answer
+	empty   bool // the answer has no body
+}
+
+// operationsOf returns the operations of a service by their names.
+func operationsOf(desc protoreflect.ServiceDescriptor) (map[string]*operation, error) {
+	all := map[string]*operation{}
+	methods := desc.Methods()
+	for i := range methods.Len() {
+		m := methods.Get(i)
+		in, err := protoregistry.GlobalTypes.FindMessageByName(m.Input().FullName())
+		if err != nil {
+			return nil, fmt.Errorf("request of %s: %w", m.FullName(), err)
+		}
+		out, err := protoregistry.GlobalTypes.FindMessageByName(m.Output().FullName())
+		if err != nil {
+			return nil, fmt.Errorf("answer of %s: %w", m.FullName(), err)
+		}
+		name := string(m.Name())
+		options, _ := proto.GetExtension(m.Options(), awsv1.E_Operation).(*awsv1.Operation)
+		op := &operation{name: name, method: fullMethod(m), in: in, out: out, status: int(options.GetStatus()), empty: options.GetEmpty()}
+		op.status = cmp.Or(op.status, http.StatusOK)
+		all[name] = op
+	}
+	return all, nil
+}
+
+func fullMethod(m protoreflect.MethodDescriptor) string {
+	return "/" + string(m.Parent().FullName()) + "/" + string(m.Name())
+}
+
+func protocolOf(desc protoreflect.ServiceDescriptor) *awsv1.Protocol {
+	protocol, _ := proto.GetExtension(desc.Options(), awsv1.E_Protocol).(*awsv1.Protocol)
+	return protocol
+}
+
+// invoke calls the service, and sets the headers of its answer.
+func (g *Gateway) invoke(header http.Header, r *http.Request, c *call, op *operation, in protoreflect.Message) (protoreflect.Message, *apierr.Error) {
+	var md metadata.MD
+	out := op.out.New()
+	err := g.conn.Invoke(metadata.NewOutgoingContext(r.Context(), c.metadata()), op.method, in.Interface(), out.Interface(), grpc.Header(&md))
+	setServerHeaders(header, md)
+	if err != nil {
+		return nil, apierr.FromGRPC(err)
+	}
+	return out, nil
+}
+
+// lacking is the error for an operation, or a member of a request, that AWS has and Postern
+// lacks.
+func lacking(operation string) *apierr.Error {
+	return apierr.Unsupported("Postern does not implement %s", operation)
+}

@@ -1,0 +1,295 @@
+package awshttp
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+)
+
+// readJSON reads a REST-JSON body into a message as AWS does: members that AWS doesn't know are
+// ignored, null means that a member is absent, and an empty body is an empty
+// structure.
+func readJSON(data []byte, into protoreflect.Message) *apierr.Error {
+	if len(bytes.TrimSpace(data)) == 0 {
+		return nil
+	}
+	if values := countValues(data); values > maxValues {
+		return apierr.New(apierr.KindTooLarge, "", "The request body has more than %d values", maxValues)
+	}
+	if !utf8.Valid(data) { // the decoder would replace letters without a word
+		return serialization("Could not parse the request body as JSON: it is not UTF-8")
+	}
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.UseNumber()
+	var value any
+	err := decoder.Decode(&value)
+	if err == nil {
+		// Nothing may follow the first value.
+		if _, err = decoder.Token(); err == nil {
+			err = errors.New("more than one value")
+		} else if errors.Is(err, io.EOF) {
+			err = nil
+		}
+	}
+	if err != nil {
+		return serialization("Could not parse the request body as JSON: %v", err)
+	}
+	return readStructure(into, value)
+}
+
+// maxValues limits the memory that a body takes: a parsed value needs many times
+// the two bytes that it may have in the body. AWS's own limits on lists and maps
+// are far below.
+const maxValues = 200_000
+
+// countValues estimates the number of values in a JSON text.
+func countValues(data []byte) int {
+	n, quoted := 1, false
+	for i := 0; i < len(data); i++ {
+		switch c := data[i]; {
+		case quoted && c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+		case !quoted && (c == ',' || c == '[' || c == '{'):
+			n++
+		}
+	}
+	return n
+}
+
+func serialization(format string, args ...any) *apierr.Error {
+	return apierr.New(apierr.KindSerialization, "", format, args...)
+}
+
+func readStructure(into protoreflect.Message, value any) *apierr.Error {
+	s := shapeOf(into.Descriptor())
+	if s.inner != nil {
+		return readMember(into, s.inner, value)
+	}
+	if value == nil {
+		return nil
+	}
+	object, err := object(value)
+	if err != nil {
+		return err
+	}
+	for _, m := range s.lacking {
+		switch v := object[m.json].(type) {
+		case nil:
+		case bool, string: // most SDKs leave such values out, some don't
+			if v != false && v != "" {
+				return lacking(m.json)
+			}
+		default:
+			return lacking(m.json)
+		}
+	}
+	for _, m := range s.members {
+		if err := readMember(into, m, object[m.json]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func readMember(into protoreflect.Message, m *member, value any) *apierr.Error {
+	if value == nil {
+		return nil
+	}
+	switch {
+	case m.desc.IsMap():
+		return readMap(into.Mutable(m.desc).Map(), m.desc.MapValue(), value)
+	case m.desc.IsList():
+		return readList(into.Mutable(m.desc).List(), m.desc, value)
+	case m.desc.Message() != nil:
+		return readStructure(into.Mutable(m.desc).Message(), value)
+	}
+	v, err := readScalar(m.desc, value)
+	if err != nil {
+		return err
+	}
+	into.Set(m.desc, v)
+	return nil
+}
+
+func readMap(into protoreflect.Map, desc protoreflect.FieldDescriptor, value any) *apierr.Error {
+	object, err := object(value)
+	if err != nil {
+		return err
+	}
+	// In the order of keys, so that the same error is reported every time.
+	for _, key := range slices.Sorted(maps.Keys(object)) {
+		v, err := readElement(into.NewValue, desc, object[key])
+		if err != nil {
+			return err
+		}
+		if v.IsValid() {
+			into.Set(protoreflect.ValueOfString(key).MapKey(), v)
+		}
+	}
+	return nil
+}
+
+func readList(into protoreflect.List, desc protoreflect.FieldDescriptor, value any) *apierr.Error {
+	array, ok := value.([]any)
+	if !ok {
+		return wrongType(value)
+	}
+	for _, entry := range array {
+		v, err := readElement(into.NewElement, desc, entry)
+		if err != nil {
+			return err
+		}
+		if v.IsValid() {
+			into.Append(v)
+		}
+	}
+	return nil
+}
+
+// readElement reads an entry of a list or map. A null entry is left out (the Value
+// is invalid), unless the type of the entry has a value for null.
+func readElement(fresh func() protoreflect.Value, desc protoreflect.FieldDescriptor, value any) (protoreflect.Value, *apierr.Error) {
+	if desc.Message() == nil {
+		if value == nil {
+			return protoreflect.Value{}, nil
+		}
+		return readScalar(desc, value)
+	}
+	if value == nil && !shapeOf(desc.Message()).nullable() {
+		return protoreflect.Value{}, nil
+	}
+	v := fresh()
+	return v, readStructure(v.Message(), value)
+}
+
+func object(value any) (map[string]any, *apierr.Error) {
+	if object, ok := value.(map[string]any); ok {
+		return object, nil
+	}
+	return nil, wrongType(value)
+}
+
+// wrongType is AWS's error for a value of an unexpected kind.
+func wrongType(value any) *apierr.Error {
+	switch value.(type) {
+	case map[string]any:
+		return serialization("Start of structure or map found where not expected")
+	case []any:
+		return serialization("Start of list found where not expected")
+	}
+	return serialization("Unexpected field type")
+}
+
+// javaClass returns the Java type that AWS's errors name for a JSON value.
+func javaClass(value any) string {
+	switch value.(type) {
+	case string:
+		return "java.lang.String"
+	case bool:
+		return "java.lang.Boolean"
+	}
+	return "com.amazon.coral.value.json.numbers.TruncatingBigNumber"
+}
+
+// inconvertible is AWS's message; the article is wrong in the original.
+func inconvertible(value any, to string) *apierr.Error {
+	return serialization("class %s can not be converted to an %s", javaClass(value), to)
+}
+
+// readScalar converts one JSON value. As in AWS's readers, a string may stand for a
+// number or boolean, but only a string is accepted for a string.
+func readScalar(desc protoreflect.FieldDescriptor, value any) (protoreflect.Value, *apierr.Error) {
+	switch value.(type) {
+	case map[string]any, []any:
+		return protoreflect.Value{}, wrongType(value)
+	}
+	switch desc.Kind() {
+	case protoreflect.StringKind:
+		if text, ok := value.(string); ok {
+			return protoreflect.ValueOfString(text), nil
+		}
+		return protoreflect.Value{}, inconvertible(value, "String")
+	case protoreflect.BoolKind:
+		switch v := value.(type) {
+		case bool:
+			return protoreflect.ValueOfBool(v), nil
+		case string:
+			if b, ok := parseBool(v); ok {
+				return protoreflect.ValueOfBool(b), nil
+			}
+		}
+		return protoreflect.Value{}, inconvertible(value, "Boolean")
+	case protoreflect.Int32Kind:
+		if n, ok := wholeNumber(value); ok && n >= math.MinInt32 && n <= math.MaxInt32 {
+			return protoreflect.ValueOfInt32(int32(n)), nil
+		}
+		return protoreflect.Value{}, inconvertible(value, "Integer")
+	case protoreflect.Int64Kind:
+		if n, ok := wholeNumber(value); ok {
+			return protoreflect.ValueOfInt64(n), nil
+		}
+		return protoreflect.Value{}, inconvertible(value, "Long")
+	case protoreflect.DoubleKind:
+		if n, err := strconv.ParseFloat(numberText(value), 64); err == nil && !math.IsNaN(n) && !math.IsInf(n, 0) {
+			return protoreflect.ValueOfFloat64(n), nil
+		}
+		return protoreflect.Value{}, inconvertible(value, "Double")
+	case protoreflect.BytesKind:
+		if text, ok := value.(string); ok {
+			if data, err := base64.StdEncoding.DecodeString(text); err == nil {
+				return protoreflect.ValueOfBytes(data), nil
+			}
+		}
+		return protoreflect.Value{}, inconvertible(value, "ByteBuffer")
+	}
+	return protoreflect.Value{}, apierr.Internal("no reading of %s, a %v", desc.FullName(), desc.Kind())
+}
+
+func parseBool(text string) (value, ok bool) {
+	switch {
+	case strings.EqualFold(text, "true"):
+		return true, true
+	case strings.EqualFold(text, "false"):
+		return false, true
+	}
+	return false, false
+}
+
+// numberText returns the text of a number or string, or "" for any other value.
+func numberText(value any) string {
+	switch v := value.(type) {
+	case json.Number:
+		return string(v)
+	case string:
+		return v
+	}
+	return ""
+}
+
+// wholeNumber returns a number without its fraction, as AWS's reader does. It
+// refuses numbers that are out of range.
+func wholeNumber(value any) (int64, bool) {
+	text := numberText(value)
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return n, true
+	}
+	f, err := strconv.ParseFloat(text, 64)
+	if err != nil || math.IsNaN(f) || f < math.MinInt64 || f >= math.MaxInt64 {
+		return 0, false
+	}
+	return int64(f), true
+}

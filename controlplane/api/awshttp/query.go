@@ -1,0 +1,84 @@
+package awshttp
+
+import (
+	"bytes"
+	"cmp"
+	"net/http"
+	"net/url"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
+)
+
+// queryService serves one service of a query protocol: form in, XML out. It is
+// driven by the service's descriptor; no operation has code of its own.
+type queryService struct{ codec }
+
+func (s *queryService) claims(r *http.Request, action string) bool {
+	return r.URL.Path == "/" && (s.operations[action] != nil || s.known.Has(action))
+}
+
+func (s *queryService) serve(w http.ResponseWriter, r *http.Request, c *call, values url.Values, data []byte) {
+	body, err := s.answer(w.Header(), r, c, values)
+	if err != nil {
+		s.g.fail(w, r, c, s.protocol, err)
+		return
+	}
+	if action := values.Get("Action"); s.protocol.GetSigningName() == "iam" && (action == "CreateRole" || action == "DeleteRole") {
+		// A server of functions refuses those whose role it doesn't know.
+		s.g.forward.Repeat(r, data, "lambda")
+	}
+	write(w, http.StatusOK, contentXML, body)
+}
+
+func (s *queryService) answer(header http.Header, r *http.Request, c *call, values url.Values) ([]byte, *apierr.Error) {
+	name := values.Get("Action")
+	op := s.operations[name]
+	switch {
+	case name == "":
+		return nil, apierr.New(apierr.KindInvalid, "MissingAction", "The request must contain the parameter Action")
+	case op == nil && s.known.Has(name):
+		return nil, lacking(name)
+	case op == nil:
+		return nil, apierr.New(apierr.KindInvalid, "InvalidAction", "The action %s is not valid for this web service.", name)
+	}
+	tree, bad := newForm(values)
+	if bad != nil {
+		return nil, bad
+	}
+	in := op.in.New()
+	if bad := tree.read(in, ""); bad != nil {
+		return nil, bad
+	}
+	out, err := s.g.invoke(header, r, c, op, in)
+	if err != nil {
+		return nil, err
+	}
+	return s.document(op, c, out), nil
+}
+
+// document writes the answer. EC2 has the members directly below the root, after
+// the request id. The older query protocol wraps them, and has the request id last.
+func (s *queryService) document(op *operation, c *call, out protoreflect.Message) []byte {
+	var b bytes.Buffer
+	root := cmp.Or(shapeOf(out.Descriptor()).xmlRoot, op.name+"Response")
+	b.WriteString(xmlHeader)
+	b.WriteString("<" + root + namespace(s.protocol) + ">")
+	if s.protocol.GetKind() == awsv1.Protocol_KIND_EC2_QUERY {
+		writeXMLTextElement(&b, "requestId", c.requestID)
+		writeXML(&b, out)
+	} else {
+		if out.Descriptor().Fields().Len() > 0 {
+			b.WriteString("<" + op.name + "Result>")
+			writeXML(&b, out)
+			b.WriteString("</" + op.name + "Result>")
+		}
+		b.WriteString("<ResponseMetadata>")
+		writeXMLTextElement(&b, "RequestId", c.requestID)
+		b.WriteString("</ResponseMetadata>")
+	}
+	b.WriteString("</" + root + ">")
+	return b.Bytes()
+}

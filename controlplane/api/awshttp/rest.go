@@ -1,0 +1,187 @@
+package awshttp
+
+import (
+	"bytes"
+	"cmp"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
+)
+
+// restService serves one service whose operations are identified by method and path. It is
+// driven by the service's descriptor; no operation has code of its own.
+type restService struct {
+	codec
+	routes []*route
+	// unknown is the answer to a request line that AWS does not know either.
+	unknown *apierr.Error
+}
+
+func newRESTService(c codec, row row) (*restService, error) {
+	s := &restService{codec: c, unknown: row.unknown}
+	methods := row.file.Services().Get(0).Methods()
+	for i := range methods.Len() {
+		m := methods.Get(i)
+		r, err := newRoute(m, s.operations[string(m.Name())])
+		if err != nil {
+			return nil, err
+		}
+		s.routes = append(s.routes, r)
+	}
+	sortRoutes(s.routes)
+	return s, nil
+}
+
+// claims goes by the version, too, with which the paths of some services begin.
+func (s *restService) claims(r *http.Request, _ string) bool {
+	if strings.HasPrefix(r.URL.Path, "/"+s.protocol.GetVersion()+"/") {
+		return true
+	}
+	if found, _ := s.find(r, r.URL.Query()); found != nil {
+		return true
+	}
+	return s.known.Match(r) != ""
+}
+
+// find returns the route of a request, with the values of the members in its path, or nil if there
+// is none.
+func (s *restService) find(r *http.Request, query url.Values) (*route, []string) {
+	path := r.URL.EscapedPath()
+	if s.isXML() {
+		path = strings.TrimSuffix(path, "/") // only some clients send it
+	}
+	segments := strings.Split(strings.TrimPrefix(path, "/"), "/")
+	for _, to := range s.routes {
+		if values, ok := to.match(r.Method, segments, query); ok {
+			return to, values
+		}
+	}
+	return nil, nil
+}
+
+func (s *restService) isXML() bool { return s.protocol.GetKind() == awsv1.Protocol_KIND_REST_XML }
+
+func (s *restService) serve(w http.ResponseWriter, r *http.Request, c *call, query url.Values, data []byte) {
+	contentType := contentXML
+	if !s.isXML() {
+		contentType = contentJSON
+		setExact(w.Header(), "x-amz-apigw-id", newAPIGatewayID())
+	}
+	op, out, err := s.answer(w.Header(), r, c, query, data)
+	if err != nil {
+		s.g.fail(w, r, c, s.protocol, err)
+		return
+	}
+	shape, status := shapeOf(out.Descriptor()), op.status
+	for _, m := range shape.headers {
+		if out.Has(m.desc) {
+			w.Header().Set(m.header, out.Get(m.desc).String())
+		}
+	}
+	if shape.status != nil && out.Has(shape.status) {
+		status = int(out.Get(shape.status).Int())
+	}
+	write(w, status, cmp.Or(w.Header().Get("Content-Type"), contentType), s.document(op, out))
+}
+
+func (s *restService) answer(header http.Header, r *http.Request, c *call, query url.Values, data []byte) (*operation, protoreflect.Message, *apierr.Error) {
+	to, path := s.find(r, query)
+	if to == nil {
+		return nil, nil, s.lacking(r)
+	}
+	in, err := s.read(to, path, query, r.Header, data)
+	if err != nil {
+		return nil, nil, err
+	}
+	out, err := s.g.invoke(header, r, c, to.operation, in)
+	return to.operation, out, err
+}
+
+// lacking returns the error for a request line that no RPC serves.
+func (s *restService) lacking(r *http.Request) *apierr.Error {
+	if name := s.known.Match(r); name != "" && s.operations[name] == nil {
+		return lacking(name)
+	}
+	if other, name := s.g.sibling(r, s.protocol.GetSigningName()); other != nil {
+		return apierr.Unsupported("Postern does not implement %s of %s%s", name, other.Name, forwardHint)
+	}
+	return s.unknown
+}
+
+// read returns the request of an operation. Its members are in the path, the query, headers and the
+// body; the path wins.
+func (s *restService) read(to *route, path []string, query url.Values, header http.Header, data []byte) (protoreflect.Message, *apierr.Error) {
+	in := to.in.New()
+	var err *apierr.Error
+	switch {
+	case to.file != nil:
+		in.Set(to.file, protoreflect.ValueOfBytes(data))
+	case to.Body == "*" && s.isXML():
+		err = readXML(data, s.protocol.GetXmlNamespace(), in)
+	case to.Body == "*":
+		err = readJSON(data, in)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range to.query {
+		if err := readQuery(in, m, query[m.json]); err != nil {
+			return nil, err
+		}
+	}
+	for _, m := range shapeOf(in.Descriptor()).headers {
+		if value := header.Get(m.header); value != "" {
+			in.Set(m.desc, protoreflect.ValueOfString(value))
+		}
+	}
+	for _, segment := range to.Path {
+		if segment.Field != nil {
+			in.Set(segment.Field, protoreflect.ValueOfString(path[0]))
+			path = path[1:]
+		}
+	}
+	return in, nil
+}
+
+// readQuery reads a member from the values that it has in a query.
+func readQuery(into protoreflect.Message, m *member, values []string) *apierr.Error {
+	if len(values) > 1 && !m.desc.IsList() {
+		return apierr.BadRequest("The parameter %s may only be specified once", m.json)
+	}
+	for _, text := range values {
+		value, must := parseScalar(m.desc, text)
+		switch {
+		case must != "":
+			return apierr.BadRequest("Invalid value for parameter %s", m.json)
+		case m.desc.IsList():
+			into.Mutable(m.desc).List().Append(value)
+		default:
+			into.Set(m.desc, value)
+		}
+	}
+	return nil
+}
+
+// document writes the body of an answer.
+func (s *restService) document(op *operation, out protoreflect.Message) []byte {
+	shape := shapeOf(out.Descriptor())
+	switch {
+	case op.empty:
+		return nil
+	case shape.payload != nil:
+		return out.Get(shape.payload).Bytes()
+	case !s.isXML():
+		return appendJSON(nil, out)
+	}
+	var b bytes.Buffer
+	root := cmp.Or(shape.xmlRoot, op.name+"Response")
+	b.WriteString(xmlHeader + "<" + root + namespace(s.protocol) + ">")
+	writeXML(&b, out)
+	b.WriteString("</" + root + ">")
+	return b.Bytes()
+}

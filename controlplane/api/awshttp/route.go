@@ -1,0 +1,112 @@
+package awshttp
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/posternhq/postern/controlplane/api/httprule"
+)
+
+// route is the request line of an operation, and where a request has those members that are not
+// in its path.
+type route struct {
+	*operation
+	*httprule.Rule
+	query []*member // sent in the query
+	// file is the member that is the body as it is, nil for most operations.
+	file protoreflect.FieldDescriptor
+}
+
+// newRoute returns the route of an RPC.
+func newRoute(m protoreflect.MethodDescriptor, op *operation) (*route, error) {
+	r := &route{operation: op, Rule: httprule.Of(m)}
+	if r.Rule == nil {
+		return nil, fmt.Errorf("%s has no google.api.http annotation", m.FullName())
+	}
+	placed := map[protoreflect.FieldDescriptor]bool{} // members that are in the path or the body
+	for _, s := range r.Path {
+		placed[s.Field] = true
+		if strings.HasPrefix(s.Text, "{") && (s.Field == nil || s.Field.Kind() != protoreflect.StringKind || s.Field.IsList()) {
+			return nil, fmt.Errorf("%s: %s in its path is no string of the request", m.FullName(), s.Text)
+		}
+	}
+	in := shapeOf(m.Input())
+	r.query = slices.Clone(in.inQuery)
+	if r.Body != "*" {
+		if r.Body != "" {
+			if r.file = m.Input().Fields().ByName(protoreflect.Name(r.Body)); r.file == nil || r.file.Kind() != protoreflect.BytesKind {
+				return nil, fmt.Errorf("%s: its body %q is no bytes of the request", m.FullName(), r.Body)
+			}
+			placed[r.file] = true
+		}
+		for _, member := range in.members {
+			if !placed[member.desc] {
+				r.query = append(r.query, member)
+			}
+		}
+	}
+	for _, member := range r.query {
+		if member.desc.Message() != nil {
+			return nil, fmt.Errorf("%s: %s can't be in a query", m.FullName(), member.desc.Name())
+		}
+	}
+	return r, nil
+}
+
+// sortRoutes puts the more specific routes first: those with a part of the query, then those
+// with more literal text.
+func sortRoutes(all []*route) {
+	literals := func(r *route) (n int) {
+		for _, s := range r.Path {
+			if s.Field == nil {
+				n++
+			}
+		}
+		return n
+	}
+	slices.SortStableFunc(all, func(a, b *route) int {
+		return cmp.Or(cmp.Compare(len(b.Query), len(a.Query)), cmp.Compare(literals(b), literals(a)))
+	})
+}
+
+// match returns the values of the members in a path, in the order of the segments. ok is false if the
+// request line is not that of the route. The path is split before it is decoded, so that an encoded
+// slash ends no segment.
+func (r *route) match(method string, path []string, query url.Values) (values []string, ok bool) {
+	if method != r.Method || len(path) < len(r.Path) {
+		return nil, false
+	}
+	for i, s := range r.Path {
+		switch {
+		case s.Field == nil:
+			if path[i] != s.Text {
+				return nil, false
+			}
+		case s.Rest:
+			value, err := url.PathUnescape(strings.Join(path[i:], "/"))
+			return append(values, value), err == nil && r.asks(query)
+		default:
+			value, err := url.PathUnescape(path[i])
+			// No id has a slash, and AWS refuses it.
+			if err != nil || value == "" || strings.Contains(value, "/") {
+				return nil, false
+			}
+			values = append(values, value)
+		}
+	}
+	return values, len(path) == len(r.Path) && r.asks(query)
+}
+
+// asks reports whether a query has the part that tells the operation from others.
+func (r *route) asks(query url.Values) bool {
+	if r.Query == "" {
+		return true
+	}
+	name, value, _ := strings.Cut(r.Query, "=")
+	return slices.Contains(query[name], value)
+}

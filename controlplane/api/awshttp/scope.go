@@ -1,0 +1,127 @@
+package awshttp
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/google/uuid"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/internal/tracing"
+)
+
+// call is what is known about a request before its operation is: who asks, and for
+// what.
+type call struct {
+	// service is the signing name, "" if the request is not signed.
+	service         string
+	accessKey       string
+	account, region string
+	source          string // address of the client
+	secure          bool   // over TLS
+	userAgent       string
+	requestID       string
+	consistency     string
+	minIndex        string
+	invocation      string
+	traceparent     string
+}
+
+// newCall reads the credential scope of a request. It does not verify the
+// signature: that is up to Gateway.authenticate, and under auth "none" every
+// signature is accepted.
+func newCall(r *http.Request, query url.Values) (*call, *apierr.Error) {
+	c := &call{
+		account:     envelope.DefaultAccount,
+		region:      envelope.DefaultRegion,
+		requestID:   uuid.NewString(),
+		source:      r.RemoteAddr,
+		secure:      r.TLS != nil,
+		userAgent:   printable(r.UserAgent()),
+		consistency: printable(r.Header.Get(envelope.Consistency)),
+		minIndex:    printable(r.Header.Get(envelope.MinIndex)),
+		invocation:  printable(r.Header.Get("Amz-Sdk-Invocation-Id")),
+		traceparent: printable(r.Header.Get(tracing.Parent)),
+	}
+	accessKey, region, service, ok := credentialScope(r.Header.Get("Authorization"), query)
+	if !ok {
+		return c, nil
+	}
+	c.service, c.accessKey = service, printable(accessKey)
+	if envelope.IsAccount(accessKey) {
+		c.account = accessKey
+	}
+	if region != "" {
+		if !envelope.IsRegion(region) {
+			return c, apierr.New(apierr.KindUnauthenticated, "InvalidSignatureException", "Credential should be scoped to a valid region.")
+		}
+		c.region = region
+	}
+	return c, nil
+}
+
+// credentialScope splits the credential in an Authorization header such as
+// `AWS4-HMAC-SHA256 Credential=KEY/20260101/us-west-2/ec2/aws4_request, …`
+// or in the query parameter of a presigned URL.
+//
+// A URL that was presigned for S3 by version 2 of the signature, as boto3 does by default, has no
+// scope. Where signatures are verified, it is refused later.
+func credentialScope(authorization string, query url.Values) (accessKey, region, service string, ok bool) {
+	if query.Has("AWSAccessKeyId") && query.Has("Expires") && !query.Has("Action") {
+		return query.Get("AWSAccessKeyId"), "", "s3", true
+	}
+	credential := query.Get("X-Amz-Credential")
+	if rest, found := strings.CutPrefix(authorization, "AWS4-HMAC-SHA256"); found {
+		_, rest, _ = strings.Cut(rest, "Credential=")
+		credential, _, _ = strings.Cut(rest, ",")
+		credential = strings.TrimSpace(credential)
+	}
+	parts := strings.Split(credential, "/")
+	if len(parts) < 5 || parts[len(parts)-1] != "aws4_request" {
+		return "", "", "", false
+	}
+	// From the end: an access key may contain slashes, the scope can't.
+	n := len(parts)
+	return strings.Join(parts[:n-4], "/"), parts[n-3], parts[n-2], true
+}
+
+// metadata returns the metadata that every RPC carries.
+func (c *call) metadata() metadata.MD {
+	md := metadata.MD{}
+	for _, pair := range [...][2]string{
+		{envelope.Account, c.account}, {envelope.Region, c.region}, {envelope.RequestID, c.requestID}, {envelope.Source, c.source},
+		{envelope.AccessKey, c.accessKey}, {envelope.UserAgent, c.userAgent}, {envelope.Consistency, c.consistency},
+		{envelope.MinIndex, c.minIndex}, {envelope.Invocation, c.invocation}, {tracing.Parent, c.traceparent},
+	} {
+		if pair[1] != "" {
+			md[pair[0]] = pair[1:]
+		}
+	}
+	if c.secure {
+		md.Set(envelope.Secure, "true")
+	}
+	return md
+}
+
+// printable returns s if gRPC metadata can carry it, else "".
+func printable(s string) string {
+	for i := range len(s) {
+		if s[i] < ' ' || s[i] > '~' {
+			return ""
+		}
+	}
+	return s
+}
+
+// newAPIGatewayID returns the opaque value of x-amz-apigw-id: 15 characters
+// and a padding sign.
+func newAPIGatewayID() string {
+	var b [11]byte
+	_, _ = rand.Read(b[:])
+	return base64.URLEncoding.EncodeToString(b[:])
+}

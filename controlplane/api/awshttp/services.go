@@ -1,0 +1,197 @@
+package awshttp
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/internal/aws/awsmodel"
+	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
+	cloudcontrolv1 "github.com/posternhq/postern/proto/postern/cloudcontrol/v1"
+	cloudformationv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
+	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
+	ecrv1 "github.com/posternhq/postern/proto/postern/ecr/v1"
+	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
+	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
+	logsv1 "github.com/posternhq/postern/proto/postern/logs/v1"
+	route53v1 "github.com/posternhq/postern/proto/postern/route53/v1"
+	route53resolverv1 "github.com/posternhq/postern/proto/postern/route53resolver/v1"
+	ssmv1 "github.com/posternhq/postern/proto/postern/ssm/v1"
+	stsv1 "github.com/posternhq/postern/proto/postern/sts/v1"
+)
+
+// row is one service of AWS. Its signing name, protocol and operations are in the .proto file.
+type row struct {
+	id   string // in package awsmodel
+	file protoreflect.FileDescriptor
+	// unknown is the answer to a request line that AWS does not know either. Only REST protocols
+	// have it.
+	unknown *apierr.Error
+	// yields is for a service that Postern has only as far as tools need it to deploy APIs. A server
+	// in --other-services that gets its requests, by name or not, has all of it, and the user's data.
+	yields bool
+}
+
+// rows lists the services. A request without a signature is for the first that claims it.
+var rows = []row{
+	{
+		id: "apigateway", file: apigatewayv1.File_postern_apigateway_v1_apigateway_proto,
+		unknown: apierr.New(apierr.KindAccessDenied, "", "Unable to determine service/operation name to be authorized"),
+	},
+	{
+		id: "route53", file: route53v1.File_postern_route53_v1_route53_proto,
+		unknown: apierr.New(apierr.KindNotFound, "UnknownOperationException", "The requested operation is not known"),
+	},
+	{
+		id: "lambda", file: lambdav1.File_postern_lambda_v1_lambda_proto, yields: true,
+		unknown: apierr.New(apierr.KindNotFound, "UnknownOperationException", "The requested operation is not known"),
+	},
+	{id: "route53resolver", file: route53resolverv1.File_postern_route53resolver_v1_route53resolver_proto},
+	{id: "ecr", file: ecrv1.File_postern_ecr_v1_ecr_proto, yields: true},
+	{id: "logs", file: logsv1.File_postern_logs_v1_logs_proto, yields: true},
+	{id: "ssm", file: ssmv1.File_postern_ssm_v1_ssm_proto, yields: true},
+	{id: "sts", file: stsv1.File_postern_sts_v1_sts_proto},
+	{id: "iam", file: iamv1.File_postern_iam_v1_iam_proto},
+	{id: "cloudformation", file: cloudformationv1.File_postern_cloudformation_v1_cloudformation_proto, yields: true},
+	{id: "cloudcontrol", file: cloudcontrolv1.File_postern_cloudcontrol_v1_cloudcontrol_proto, yields: true},
+	{id: "ec2", file: ec2v1.File_postern_ec2_v1_ec2_proto},
+}
+
+// The services that get a request without a signature if no service claims it.
+const (
+	defaultService = "apigateway"
+	defaultQuery   = "ec2"
+)
+
+// service serves the requests of one service of AWS.
+type service interface {
+	wire() *awsv1.Protocol
+	// claims reports whether the service has the operation that a request asks for, on AWS at
+	// least. The action is that of a query protocol, and "" before the body is read.
+	claims(r *http.Request, action string) bool
+	// serve answers a request. The values are those of its query and form.
+	serve(w http.ResponseWriter, r *http.Request, c *call, values url.Values, data []byte)
+}
+
+// register makes the services of all rows.
+func (g *Gateway) register(rows []row) error {
+	g.services, g.siblings = map[string][]service{}, map[string][]*awsmodel.Service{}
+	rows = slices.DeleteFunc(slices.Clone(rows), func(r row) bool {
+		return r.yields && g.forward.Has(protocolOf(r.file.Services().Get(0)).GetSigningName())
+	})
+	for _, row := range rows {
+		c, err := newCodec(g, row)
+		if err != nil {
+			return err
+		}
+		var s service
+		switch kind := c.protocol.GetKind(); kind {
+		case awsv1.Protocol_KIND_REST_JSON, awsv1.Protocol_KIND_REST_XML:
+			s, err = newRESTService(c, row)
+		case awsv1.Protocol_KIND_QUERY, awsv1.Protocol_KIND_EC2_QUERY:
+			s = &queryService{c}
+		case awsv1.Protocol_KIND_JSON:
+			s = &jsonService{c}
+		default:
+			err = fmt.Errorf("%s: no codec for %v", row.file.Path(), kind)
+		}
+		if err != nil {
+			return err
+		}
+		name := s.wire().GetSigningName()
+		g.services[name] = append(g.services[name], s)
+		g.order = append(g.order, s)
+	}
+	for name := range g.services {
+		g.siblings[name] = slices.DeleteFunc(awsmodel.Signed(name), func(other *awsmodel.Service) bool {
+			return slices.ContainsFunc(rows, func(row row) bool { return row.id == other.ID })
+		})
+	}
+	return nil
+}
+
+// served returns the signing names of the services, in words.
+func (g *Gateway) served() string {
+	names := slices.Sorted(maps.Keys(g.services))
+	last := len(names) - 1
+	return strings.Join(names[:last], ", ") + " and " + names[last]
+}
+
+// signed returns the service that a request with a signing name is for, or nil if none has the name.
+// Services can share a name, as the two versions of API Gateway do. If none of them claims the
+// request, the first one answers it.
+func (g *Gateway) signed(name string, r *http.Request, action string) service {
+	all := g.services[name]
+	if len(all) == 0 {
+		return nil
+	}
+	if len(all) > 1 {
+		if i := slices.IndexFunc(all, func(s service) bool { return s.claims(r, action) }); i > 0 {
+			return all[i]
+		}
+	}
+	return all[0]
+}
+
+// sibling returns the service of AWS, and its operation, that a REST request is for if Postern serves
+// only others with the same signing name. Else it returns nil.
+func (g *Gateway) sibling(r *http.Request, name string) (*awsmodel.Service, string) {
+	for _, s := range g.siblings[name] {
+		if operation := s.Match(r); operation != "" {
+			return s, operation
+		}
+	}
+	return nil, ""
+}
+
+// unsigned returns the service that a request without a signature is for.
+func (g *Gateway) unsigned(r *http.Request, action string) service {
+	for _, s := range g.order {
+		if s.claims(r, action) {
+			return s
+		}
+	}
+	if r.URL.Path == "/" && action != "" {
+		return g.services[defaultQuery][0]
+	}
+	return g.services[defaultService][0]
+}
+
+// dispatch hands a request to its service.
+func (g *Gateway) dispatch(w http.ResponseWriter, r *http.Request, c *call, protocol *awsv1.Protocol, values url.Values, data []byte) {
+	action := values.Get("Action")
+	if c.service == "" {
+		g.unsigned(r, action).serve(w, r, c, values, data)
+		return
+	}
+	s := g.signed(c.service, r, action)
+	if s == nil {
+		g.fail(w, r, c, protocol, apierr.Unsupported("Postern does not serve %q; it has %s", c.service, g.served()))
+		return
+	}
+	s.serve(w, r, c, values, data)
+}
+
+// protocol returns the protocol for the answer to a request that is refused before
+// its service is known, or whose service does not exist here.
+func (g *Gateway) protocol(c *call, r *http.Request, query url.Values) *awsv1.Protocol {
+	form := query.Has("Action") || isForm(r)
+	switch {
+	case len(g.services[c.service]) > 0:
+		return g.signed(c.service, r, query.Get("Action")).wire()
+	case c.service != "" && form:
+		return &awsv1.Protocol{Kind: awsv1.Protocol_KIND_QUERY}
+	case c.service != "":
+		return g.services[defaultService][0].wire()
+	case r.URL.Path == "/" && form:
+		return g.services[defaultQuery][0].wire()
+	}
+	return g.unsigned(r, "").wire()
+}

@@ -1,0 +1,152 @@
+package awshttp
+
+import (
+	"cmp"
+	"strings"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
+)
+
+// shape is what the codecs know about a message: its members, by the name that each
+// protocol gives them.
+type shape struct {
+	// inner is the only member of a message that is written as this member alone,
+	// else nil.
+	inner *member
+	// members are in the order of their field numbers, without internal ones and
+	// those outside the body.
+	members []*member
+	query   map[string]*member
+	headers []*member
+	// inQuery are the members that are in the query of a request with a body.
+	inQuery []*member
+	// lacking are members that AWS has and Postern lacks.
+	lacking []*member
+	xmlRoot string
+	// payload is the member that is the whole body of an answer, else nil.
+	payload protoreflect.FieldDescriptor
+	// status is the member that is the HTTP status of an answer, else nil.
+	status protoreflect.FieldDescriptor
+}
+
+// xmlMember returns the member with the name of an XML element, or nil if there is
+// none.
+func (s *shape) xmlMember(name string) *member {
+	for _, m := range s.members {
+		if m.xml == name {
+			return m
+		}
+	}
+	return nil
+}
+
+// member is one field of a message.
+type member struct {
+	desc  protoreflect.FieldDescriptor
+	json  string
+	query string
+	xml   string
+	item  string
+	flat  bool
+	// always: an empty list is written, too.
+	always bool
+	// sparse: an empty list is not written in XML.
+	sparse bool
+	// header is the name of the header that carries the member. It is then in no body.
+	header string
+}
+
+// shapes caches *shape by message descriptor. The number of messages is fixed, so
+// nothing is ever dropped.
+var shapes sync.Map
+
+func shapeOf(desc protoreflect.MessageDescriptor) *shape {
+	if s, ok := shapes.Load(desc); ok {
+		return s.(*shape)
+	}
+	s, _ := shapes.LoadOrStore(desc, newShape(desc))
+	return s.(*shape)
+}
+
+func newShape(desc protoreflect.MessageDescriptor) *shape {
+	options, _ := proto.GetExtension(desc.Options(), awsv1.E_Shape).(*awsv1.Shape)
+	// The older query services use the same names in answers as in requests.
+	protocol := protocolFor(desc)
+	kind := protocol.GetKind()
+	older := kind == awsv1.Protocol_KIND_QUERY
+	fields := desc.Fields()
+	s := &shape{query: make(map[string]*member, fields.Len()), xmlRoot: options.GetXmlRoot()}
+	for i := range fields.Len() {
+		fd := fields.Get(i)
+		m, _ := proto.GetExtension(fd.Options(), awsv1.E_Member).(*awsv1.Member)
+		if m.GetInternal() {
+			continue
+		}
+		name, element, item := fd.JSONName(), fd.JSONName(), "item"
+		if kind == awsv1.Protocol_KIND_JSON && !protocol.GetLowerMembers() || protocol.GetUpperMembers() {
+			name = cmp.Or(m.GetQuery(), upperFirst(name))
+		}
+		if older {
+			element, item = upperFirst(name), "member"
+		}
+		f := &member{
+			desc:   fd,
+			json:   name,
+			query:  cmp.Or(m.GetQuery(), upperFirst(name)),
+			xml:    cmp.Or(m.GetXml(), element),
+			item:   cmp.Or(m.GetItem(), item),
+			flat:   m.GetFlat(),
+			always: m.GetAlways(),
+			sparse: older && !m.GetAlways(),
+			header: m.GetHeader(),
+		}
+		if m.GetLacking() {
+			s.lacking = append(s.lacking, f)
+			continue
+		}
+		if f.header != "" {
+			s.headers = append(s.headers, f)
+			continue
+		}
+		if m.GetInQuery() {
+			s.inQuery = append(s.inQuery, f)
+			continue
+		}
+		if m.GetStatus() {
+			s.status = fd
+			continue
+		}
+		if m.GetPayload() {
+			s.payload = fd
+		}
+		s.members = append(s.members, f)
+		s.query[f.query] = f
+	}
+	if options.GetTransparent() && len(s.members) == 1 {
+		s.inner = s.members[0]
+	}
+	return s
+}
+
+// protocolFor returns the protocol of the service that a message belongs to, if that depends on
+// the service. The messages of such services are in the same file.
+func protocolFor(desc protoreflect.MessageDescriptor) *awsv1.Protocol {
+	if services := desc.ParentFile().Services(); services.Len() > 0 {
+		return protocolOf(services.Get(0))
+	}
+	return nil
+}
+
+// nullable reports whether a message can be null, because it stands for an optional
+// scalar.
+func (s *shape) nullable() bool {
+	return s.inner != nil && !s.inner.desc.IsList() && !s.inner.desc.IsMap()
+}
+
+func upperFirst(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
+
+func lowerFirst(s string) string { return strings.ToLower(s[:1]) + s[1:] }

@@ -1,0 +1,199 @@
+// Package forward passes requests on to the servers of those AWS services that Postern
+// does not serve, such as LocalStack or moto, so that clients need one endpoint URL only.
+//
+// Requests arrive as they were signed, with their Host header, and neither requests nor
+// responses are held in memory. Nothing is verified here: that is up to the target.
+//
+// A Forwarder is immutable after New and safe for concurrent use.
+package forward
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/posternhq/postern/internal/aws/awsmodel"
+	"github.com/posternhq/postern/internal/netx"
+)
+
+// Config of a Forwarder.
+type Config struct {
+	Targets    Targets
+	Network    netx.Network          // nil: the host's
+	Logger     *slog.Logger          // nil: discards
+	Registerer prometheus.Registerer // nil: no metrics
+}
+
+// Forwarder passes requests on to their targets.
+type Forwarder struct {
+	targets  Targets
+	proxy    *httputil.ReverseProxy
+	logger   *slog.Logger
+	broken   sync.Map // hosts of targets whose last request failed
+	requests *prometheus.CounterVec
+	seconds  *prometheus.HistogramVec
+}
+
+const (
+	// connectPatience limits how long a target may take to accept a connection. Answers
+	// may take any time: to receive messages is a long poll.
+	connectPatience = 5 * time.Second
+	// continuePatience is how long a client that asks whether to send its body waits for
+	// the target.
+	continuePatience = time.Second
+	// idleConns is how many unused connections are kept to each target.
+	idleConns = 64
+	idleTime  = time.Minute
+	// pseudonym names Postern in the header Via (RFC 9110, 7.6.3).
+	pseudonym = "postern"
+)
+
+// errLoop says that a request came back.
+var errLoop = errors.New("it leads back to Postern")
+
+// New returns a Forwarder, or nil if there are no targets.
+func New(cfg Config) *Forwarder {
+	if len(cfg.Targets) == 0 {
+		return nil
+	}
+	if cfg.Network == nil {
+		cfg.Network = netx.Host()
+	}
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	f := &Forwarder{
+		targets: cfg.Targets,
+		logger:  cfg.Logger,
+		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "postern_elsewhere_requests_total", Help: "Requests passed on to the servers of other services, by service and HTTP status.",
+		}, []string{"service", "status"}),
+		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name: "postern_elsewhere_request_seconds", Help: "Time until such a request was answered completely.",
+			Buckets: prometheus.ExponentialBuckets(0.001, 2, 16),
+		}, []string{"service"}),
+	}
+	if cfg.Registerer != nil {
+		cfg.Registerer.MustRegister(f.requests, f.seconds)
+	}
+	f.proxy = &httputil.ReverseProxy{
+		Rewrite: rewrite,
+		Transport: &http.Transport{
+			DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+				ctx, cancel := context.WithTimeout(ctx, connectPatience)
+				defer cancel()
+				return cfg.Network.Dial(ctx, network, address)
+			},
+			DisableCompression:    true, // the client gets what it asked for
+			ExpectContinueTimeout: continuePatience,
+			MaxIdleConnsPerHost:   idleConns,
+			IdleConnTimeout:       idleTime,
+		},
+		FlushInterval: -1, // events arrive one by one
+		ModifyResponse: func(answer *http.Response) error {
+			if _, was := f.broken.LoadAndDelete(answer.Request.URL.Host); was {
+				f.logger.Info("the server of other services answers again", "target", answer.Request.URL.Host)
+			}
+			return nil
+		},
+		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) { passedOn(r).failed = err },
+		ErrorLog:     slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
+	}
+	return f
+}
+
+// passed is one request on its way.
+type passed struct {
+	target *url.URL
+	failed error // before there was an answer
+}
+
+type passedKey struct{}
+
+func passedOn(r *http.Request) *passed { return r.Context().Value(passedKey{}).(*passed) }
+
+// rewrite changes nothing that clients sign.
+func rewrite(r *httputil.ProxyRequest) {
+	target := passedOn(r.In).target
+	r.Out.URL.Scheme, r.Out.URL.Host = target.Scheme, target.Host
+	for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"} {
+		if values := r.In.Header[name]; values != nil {
+			r.Out.Header[name] = values
+		}
+	}
+	r.Out.Header.Add("Via", "1.1 "+pseudonym)
+}
+
+// Has reports whether a service has a target. It is false for a nil Forwarder.
+func (f *Forwarder) Has(service string) bool { return f != nil && f.targets.of(service) != nil }
+
+// Named reports whether a service has a target of its own.
+func (f *Forwarder) Named(service string) bool { return f != nil && f.targets[service] != nil }
+
+// Serve passes a request on and writes the answer. It returns an error, and has written
+// nothing, if the target gave no answer.
+func (f *Forwarder) Serve(w http.ResponseWriter, r *http.Request, service string) error {
+	start := time.Now()
+	p := &passed{target: f.targets.of(service)}
+	status := &recorder{ResponseWriter: w}
+	defer func() { f.observe(r, service, p, status.code, time.Since(start)) }()
+	for _, via := range r.Header.Values("Via") {
+		if strings.Contains(via, " "+pseudonym) {
+			p.failed = errLoop
+			return fmt.Errorf("the server of other services at %s: %w", p.target, p.failed)
+		}
+	}
+	f.proxy.ServeHTTP(status, r.WithContext(context.WithValue(r.Context(), passedKey{}, p)))
+	if p.failed != nil {
+		return fmt.Errorf("the server of other services at %s gave no answer: %w", p.target, p.failed)
+	}
+	return nil
+}
+
+func (f *Forwarder) observe(r *http.Request, service string, p *passed, code int, took time.Duration) {
+	if len(awsmodel.Signed(service)) == 0 {
+		service = "unknown" // the client chose the name
+	}
+	level, message := slog.LevelDebug, "passed a request on"
+	switch {
+	case r.Context().Err() != nil && p.failed != nil:
+		message = "a client left before its request was answered elsewhere"
+	case p.failed != nil:
+		code, message = http.StatusServiceUnavailable, "the server of other services gave no answer"
+		if _, known := f.broken.LoadOrStore(p.target.Host, true); !known {
+			level = slog.LevelWarn
+		}
+	}
+	f.requests.WithLabelValues(service, strconv.Itoa(code)).Inc()
+	f.seconds.WithLabelValues(service).Observe(took.Seconds())
+	about := []any{"service", service, "target", p.target.String(), "method", r.Method, "path", r.URL.Path, "status", code, "took", took}
+	if p.failed != nil {
+		about = append(about, "error", p.failed)
+	}
+	f.logger.Log(r.Context(), level, message, about...)
+}
+
+// recorder remembers the status of an answer.
+type recorder struct {
+	http.ResponseWriter
+	code int
+}
+
+func (w *recorder) WriteHeader(code int) {
+	w.code = code
+	w.ResponseWriter.WriteHeader(code)
+}
+
+// Unwrap is for http.ResponseController.
+func (w *recorder) Unwrap() http.ResponseWriter { return w.ResponseWriter }

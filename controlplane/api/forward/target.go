@@ -1,0 +1,71 @@
+package forward
+
+import (
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/internal/aws/awsmodel"
+)
+
+// Targets are the servers that requests are passed on to, by signing name. The one of ""
+// gets what no other is for.
+type Targets map[string]*url.URL
+
+// UnmarshalText adds targets such as "http://127.0.0.1:5000,s3=http://127.0.0.1:9000".
+func (t *Targets) UnmarshalText(text []byte) error {
+	if *t == nil {
+		*t = Targets{}
+	}
+	for word := range strings.SplitSeq(string(text), ",") {
+		if err := t.add(strings.TrimSpace(word)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t Targets) add(word string) error {
+	service, address, named := strings.Cut(word, "=")
+	if !named {
+		service, address = "", word
+	}
+	if named && len(awsmodel.Signed(service)) == 0 {
+		return fmt.Errorf("%q: requests to services of AWS are signed for names such as s3, dynamodb or sqs, and %q is none", word, service)
+	}
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
+		return fmt.Errorf("%q: must be the URL of a server, such as http://127.0.0.1:5000, or SERVICE=URL", word)
+	}
+	if *u != (url.URL{Scheme: u.Scheme, Host: u.Host}) && *u != (url.URL{Scheme: u.Scheme, Host: u.Host, Path: "/"}) {
+		return fmt.Errorf("%q: must have no more than scheme, host and port, because clients have signed the rest", word)
+	}
+	if known := t[service]; known != nil {
+		return fmt.Errorf("%q: the same requests already go to %s", word, known)
+	}
+	t[service] = &url.URL{Scheme: u.Scheme, Host: u.Host}
+	return nil
+}
+
+// String returns the text from which the targets can be read again.
+func (t Targets) String() string {
+	var words []string
+	for _, service := range slices.Sorted(maps.Keys(t)) {
+		word := t[service].String()
+		if service != "" {
+			word = service + "=" + word
+		}
+		words = append(words, word)
+	}
+	return strings.Join(words, ",")
+}
+
+// of returns the target of a service, nil if it has none.
+func (t Targets) of(service string) *url.URL {
+	if u := t[service]; u != nil {
+		return u
+	}
+	return t[""]
+}

@@ -1,0 +1,323 @@
+package cloudformation
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/template"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/partition"
+	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+const noChanges = "The submitted information didn't contain changes. Submit different information to create a change set."
+
+// changeSetOf returns a Finder of change sets by their ARN, or by their name and that of their stack.
+func changeSetOf(stack string) service.Finder {
+	return func(v *state.View, c service.Caller, name string) (*statev1.Record, error) {
+		prefix := ""
+		if !strings.HasPrefix(name, "arn:") {
+			if stack == "" {
+				return nil, invalid("StackName must be specified if ChangeSetName is not specified as an ARN.")
+			}
+			r, err := stackNamed(v, c, stack)
+			if err != nil {
+				return nil, err
+			}
+			prefix = idOf(state.KeyOf(r.GetKey())) + "/" + name + "/"
+		}
+		var newest *statev1.Record
+		for r := range v.List(statev1.Type_TYPE_CHANGE_SET, c.Account, c.Region, prefix) {
+			set := r.GetChangeSet().GetDescribed() // a name may be that of spent ones, too
+			if (prefix != "" || set.GetChangeSetId() == name) && set.GetCreationTime() >= newest.GetChangeSet().GetDescribed().GetCreationTime() {
+				newest = r
+			}
+		}
+		if newest != nil {
+			return newest, nil
+		}
+		return nil, apierr.New(apierr.KindNotFound, "ChangeSetNotFound", "ChangeSet [%s] does not exist", name)
+	}
+}
+
+// deployedScope returns the scope of what a stack is made of, nil if it has nothing.
+func deployedScope(c service.Caller, stack *statev1.Stack) *template.Scope {
+	if stack.GetCurrent() == nil {
+		return nil
+	}
+	before, err := stored(c, stack.GetStack(), stack.GetCurrent())
+	if err != nil {
+		return nil
+	}
+	return before
+}
+
+// changes returns what a version would change of a stack. none means nothing at all, not even of the
+// outputs, the tags, the metadata and the deletion policies, which make no change of their own.
+func (s *Server) changes(ctx context.Context, stack *statev1.Stack, existing map[string]*statev1.StackResource, scope *template.Scope, version *statev1.StackVersion) (changes []*cfnv1.Change, none bool, err error) {
+	maps.DeleteFunc(existing, func(id string, r *statev1.StackResource) bool {
+		anew := r.GetStatus() == "DELETE_FAILED" && scope.Template.Resources[id] != nil
+		return anew || r.GetState().GetPhysicalId() == "" || r.GetStatus() == deleteComplete // its creation has failed, or a detection has found it gone
+	})
+	before := deployedScope(service.CallerOf(ctx), stack)
+	if before != nil {
+		none = tree.Same(before.Template.Body["Outputs"], scope.Template.Body["Outputs"]) && tree.Same(besides(before), besides(scope)) &&
+			proto.Equal(&statev1.StackVersion{Tags: version.GetTags()}, &statev1.StackVersion{Tags: stack.GetCurrent().GetTags()})
+		scope.Outside = template.Discreet(func(function string, argument any) (any, error) {
+			if v, err := s.lookUp(envelope.ForCaller(ctx))(function, argument); err == nil {
+				return v, nil
+			}
+			return tree.Unknown{}, nil // the deployment tells why
+		})
+		before.Outside = scope.Outside
+	}
+	for _, r := range existing { // whose template may have changed under its URL
+		none = none && r.GetType() != resource.NestedStack
+	}
+	changes, err = plan(scope, before, existing, version.GetTags())
+	return changes, none && err == nil && len(changes) == 0 && strings.HasSuffix(stack.GetStack().GetStackStatus(), "_COMPLETE"), err
+}
+
+// besides returns what a template says besides properties, as far as it is known without its resources.
+func besides(s *template.Scope) any {
+	all := []any{s.Template.Body["Outputs"]}
+	for _, id := range slices.Sorted(maps.Keys(s.Template.Resources)) {
+		d := s.Template.Resources[id]
+		all = append(all, d.DeletionPolicy, d.UpdateReplacePolicy, d.Metadata)
+	}
+	v, _ := s.Evaluate(all) // the deployment tells of mistakes
+	return v
+}
+
+func errExists(req *cfnv1.CreateChangeSetRequest) error {
+	return invalid("Stack [%s] already exists and cannot be created again with the changeSet [%s].", req.GetStackName(), req.GetChangeSetName())
+}
+
+// CreateChangeSet implements the service.
+func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSetRequest) (*cfnv1.CreateChangeSetResponse, error) {
+	v, err := s.awaitEnd(ctx, req.GetStackName(), patience)
+	if err != nil {
+		return nil, err
+	}
+	c := service.CallerOf(ctx)
+	kind := cmp.Or(req.GetChangeSetType(), "UPDATE")
+	r := find(v, c, req.GetStackName())
+	fresh := r == nil || r.GetStack().GetStack().GetStackStatus() == reviewInProgress
+	switch {
+	case kind == "CREATE" && !fresh:
+		return nil, errExists(req)
+	case kind == "UPDATE" && r == nil:
+		return nil, invalid("Stack [%s] does not exist", req.GetStackName())
+	case kind != "CREATE" && !fresh:
+		if _, err := updatable(v, c, req.GetStackName()); err != nil {
+			return nil, err
+		}
+	}
+	key, stack := s.new(c, req.GetStackName())
+	if r != nil {
+		key, stack = state.KeyOf(r.GetKey()), r.GetStack()
+	}
+	actor, err := s.actorOf(ctx, v, req.GetRoleArn(), stack)
+	if err != nil {
+		return nil, err
+	}
+	if r == nil {
+		stack.Stack.RoleArn = actor.role
+	}
+	existing, hasDrifted := resourcesOf(v, key), false
+	if req.GetDeploymentMode() == revertDrift && !fresh {
+		_, found, err := s.detect(ctx, req.GetStackName(), req.GetRoleArn(), nil)
+		if err != nil {
+			return nil, err
+		}
+		for _, drift := range found {
+			if r := existing[drift.GetLogicalResourceId()]; r != nil {
+				r.Drift = drift
+			}
+		}
+		hasDrifted = len(asFound(existing)) > 0
+	}
+	version, scope, err := s.version(ctx, actor, stack, req)
+	var changes []*cfnv1.Change
+	var none bool
+	var failure error // which clients learn from the change set
+	if late, ok := errors.AsType[*transformError](err); ok {
+		failure, err = late.error, nil
+	} else if err == nil {
+		changes, none, err = s.changes(actor.context(ctx), stack, existing, scope, version)
+		if failure = s.exported(ctx, scope); none && !hasDrifted {
+			failure = invalid(noChanges)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	var imported map[string]string
+	if kind == "IMPORT" {
+		if imported, err = imports(scope.Template, req.GetResourcesToImport(), changes); err != nil {
+			return nil, err
+		}
+	}
+	set := &cfnv1.DescribeChangeSetResponse{
+		ChangeSetName: req.ChangeSetName, ChangeSetId: new(partition.ARN("cloudformation", c.Region, c.Account, "changeSet/"+req.GetChangeSetName()+"/"+s.cfg.UUID())),
+		StackId: stack.GetStack().StackId, StackName: stack.GetStack().StackName, Description: req.Description, CreationTime: new(s.now()), Parameters: hidden(scope.Template, version.GetParameters()),
+		ExecutionStatus: new("AVAILABLE"), Status: new("CREATE_COMPLETE"), NotificationArns: req.GetNotificationArns(), RollbackConfiguration: &cfnv1.RollbackConfiguration{},
+		Capabilities: version.GetCapabilities(), Tags: version.GetTags(), IncludeNestedStacks: new(req.GetIncludeNestedStacks()), Changes: changes,
+		OnStackFailure: req.OnStackFailure, DeploymentMode: req.DeploymentMode,
+	}
+	if failure != nil {
+		set.Status, set.ExecutionStatus, set.StatusReason = new("FAILED"), new("UNAVAILABLE"), new(apierr.FromGRPC(failure).Message)
+	}
+	return service.Write(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller, req *cfnv1.CreateChangeSetRequest) (*service.Decision[*cfnv1.CreateChangeSetResponse], error) {
+		if r := v.Get(key); r != nil {
+			if other, err := changeSetOf(set.GetStackId())(v, c, req.GetChangeSetName()); err == nil && other.GetChangeSet().GetDescribed().GetExecutionStatus() == "AVAILABLE" {
+				return nil, apierr.New(apierr.KindInvalid, "AlreadyExistsException", "ChangeSet %s cannot be created due to a mismatch with existing attribute Template", req.GetChangeSetName())
+			}
+		}
+		made := set.GetChangeSetId()
+		of := c.Key(statev1.Type_TYPE_CHANGE_SET, idOf(key)+"/"+req.GetChangeSetName()+"/"+made[strings.LastIndex(made, "/")+1:])
+		record := state.NewRecord(of, &statev1.ChangeSet{Described: set, Version: version, Type: kind, Imported: imported, RoleArn: req.GetRoleArn()})
+		answer := &cfnv1.CreateChangeSetResponse{Id: set.ChangeSetId, StackId: set.StackId}
+		if v.Get(key) == nil {
+			if find(v, c, req.GetStackName()) != nil {
+				return nil, errExists(req)
+			}
+			return service.Decided(s.begin(v, key, proto.CloneOf(stack), reviewInProgress, record), answer), nil
+		}
+		return service.Decided(&statev1.Txn{Guards: []*statev1.Guard{service.Absent(of)}, Puts: []*statev1.Record{record}}, answer), nil
+	})
+}
+
+// DescribeChangeSet implements the service.
+func (s *Server) DescribeChangeSet(ctx context.Context, req *cfnv1.DescribeChangeSetRequest) (*cfnv1.DescribeChangeSetResponse, error) {
+	_, _, r, err := service.Read(ctx, s.cfg.Config, changeSetOf(req.GetStackName()), req.GetChangeSetName())
+	if err != nil {
+		return nil, err
+	}
+	set := proto.CloneOf(r.GetChangeSet().GetDescribed())
+	if !req.GetIncludePropertyValues() {
+		for _, c := range set.GetChanges() {
+			c.ResourceChange.BeforeContext, c.ResourceChange.AfterContext = nil, nil
+			for _, d := range c.GetResourceChange().GetDetails() {
+				d.Target.Path, d.Target.BeforeValue, d.Target.AfterValue, d.Target.AttributeChangeType = nil, nil, nil, nil
+			}
+		}
+	}
+	return set, nil
+}
+
+// ExecuteChangeSet implements the service.
+func (s *Server) ExecuteChangeSet(ctx context.Context, req *cfnv1.ExecuteChangeSetRequest) (*cfnv1.ExecuteChangeSetResponse, error) {
+	operation := s.operation(req.GetClientRequestToken())
+	operation.RetainExceptOnCreate = req.GetRetainExceptOnCreate()
+	defer s.wake()
+	return service.Change(ctx, s.cfg.Config, req, service.On(changeSetOf(req.GetStackName()), req.GetChangeSetName(), func(v *state.View, c service.Caller, r *statev1.Record) (*service.Decision[*cfnv1.ExecuteChangeSetResponse], error) {
+		set := r.GetChangeSet()
+		if err := executable(set.GetDescribed()); err != nil {
+			return nil, err
+		}
+		of := find(v, c, set.GetDescribed().GetStackId())
+		stack := proto.CloneOf(of.GetStack())
+		status := updateInProgress
+		if stack.Stack.GetStackStatus() == reviewInProgress {
+			status = createInProgress
+		} else if _, err := updatable(v, c, set.GetDescribed().GetStackId()); err != nil {
+			return nil, err
+		}
+		if set.GetType() == "IMPORT" {
+			status, operation.Imported = importInProgress, set.GetImported()
+		}
+		failure := set.GetDescribed().GetOnStackFailure()
+		operation.DisableRollback = req.GetDisableRollback() || req.GetDeploymentConfig().GetDisableRollback() || failure == "DO_NOTHING"
+		operation.DeleteOnFailure = failure == "DELETE" && status == createInProgress
+		stack.Stack.ChangeSetId, stack.Stack.DisableRollback = set.GetDescribed().ChangeSetId, new(operation.DisableRollback)
+		stack.Stack.LastUpdatedTime = new(s.now())
+		actor, err := s.actorOf(ctx, v, set.GetRoleArn(), stack)
+		if err != nil {
+			return nil, err
+		}
+		actor.assign(stack, operation)
+		key := state.KeyOf(of.GetKey())
+		txn, err := s.deploy(v, key, stack, set.GetVersion(), operation, status)
+		if err == nil && set.GetDescribed().GetDeploymentMode() == revertDrift {
+			for _, r := range asFound(resourcesOf(v, key)) {
+				txn.Puts = append(txn.Puts, resourceRecord(key, r))
+			}
+		}
+		return service.Decided(txn, &cfnv1.ExecuteChangeSetResponse{}), err
+	}))
+}
+
+func executable(set *cfnv1.DescribeChangeSetResponse) error {
+	which, status := "execution status", set.GetExecutionStatus()
+	switch status {
+	case "AVAILABLE":
+		return nil
+	case "UNAVAILABLE":
+		which, status = "status", set.GetStatus()
+	}
+	return apierr.New(apierr.KindInvalid, "InvalidChangeSetStatus", "ChangeSet [%s] cannot be executed in its current %s of [%s]", set.GetChangeSetId(), which, status)
+}
+
+// obsolete returns the change sets of a stack after another deployment: they were made for what the
+// stack was. That with the id executed was the deployment. Those that earlier deployments have left go.
+func obsolete(v *state.View, stack state.Key, executed string) (puts []*statev1.Record, deletes []*statev1.Key) {
+	for r := range v.List(statev1.Type_TYPE_CHANGE_SET, stack.Account, stack.Region, idOf(stack)+"/") {
+		if isSpent(r.GetChangeSet().GetDescribed()) {
+			deletes = append(deletes, r.GetKey())
+			continue
+		}
+		set := proto.CloneOf(r.GetChangeSet())
+		set.Described.ExecutionStatus = new("OBSOLETE")
+		if set.GetDescribed().GetChangeSetId() == executed {
+			set.Described.ExecutionStatus = new("EXECUTE_COMPLETE")
+		}
+		puts = append(puts, state.NewRecord(state.KeyOf(r.GetKey()), set))
+	}
+	return puts, deletes
+}
+
+func isSpent(set *cfnv1.DescribeChangeSetResponse) bool {
+	return tree.HasWord("EXECUTE_COMPLETE OBSOLETE", set.GetExecutionStatus())
+}
+
+// DeleteChangeSet implements the service.
+func (s *Server) DeleteChangeSet(ctx context.Context, req *cfnv1.DeleteChangeSetRequest) (*cfnv1.DeleteChangeSetResponse, error) {
+	return service.Write(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller, req *cfnv1.DeleteChangeSetRequest) (*service.Decision[*cfnv1.DeleteChangeSetResponse], error) {
+		r, err := changeSetOf(req.GetStackName())(v, c, req.GetChangeSetName())
+		if e := apierr.FromGRPC(err); e != nil && e.Kind == apierr.KindNotFound {
+			return service.Decided[*cfnv1.DeleteChangeSetResponse](nil, &cfnv1.DeleteChangeSetResponse{}), nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		return service.Decided(service.Removed(r), &cfnv1.DeleteChangeSetResponse{}), nil
+	})
+}
+
+// ListChangeSets implements the service.
+func (s *Server) ListChangeSets(ctx context.Context, req *cfnv1.ListChangeSetsRequest) (*cfnv1.ListChangeSetsResponse, error) {
+	v, of, err := s.stackOf(ctx, req.GetStackName(), 0, stackNamed)
+	if err != nil {
+		return nil, err
+	}
+	key, answer := state.KeyOf(of.GetKey()), &cfnv1.ListChangeSetsResponse{}
+	for r := range v.List(statev1.Type_TYPE_CHANGE_SET, key.Account, key.Region, idOf(key)+"/") {
+		if set := r.GetChangeSet().GetDescribed(); !isSpent(set) {
+			answer.Summaries = append(answer.Summaries, like(&cfnv1.ChangeSetSummary{}, set))
+		}
+	}
+	return answer, nil
+}

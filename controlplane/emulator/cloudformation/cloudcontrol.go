@@ -1,0 +1,143 @@
+package cloudformation
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"iter"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/state"
+	ccv1 "github.com/posternhq/postern/proto/postern/cloudcontrol/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// Control is AWS Cloud Control API for the resources of stacks: `cdk deploy --hotswap` changes them
+// by it. The stack doesn't notice, so that the next deployment changes them again.
+type Control struct {
+	ccv1.UnimplementedCloudControlServer
+	*Server
+}
+
+// resourceOf returns a Finder of resources of a type by their physical ids, or the names at the ends of ARNs.
+func resourceOf(kind string) service.Finder {
+	return func(v *state.View, c service.Caller, id string) (*statev1.Record, error) {
+		for r := range resourcesWith(v, c, kind, nil) {
+			if strings.HasSuffix(":"+r.GetStackResource().GetState().GetPhysicalId(), ":"+id) {
+				return r, nil
+			}
+		}
+		return nil, noSuchResource(kind, id)
+	}
+}
+
+// resourcesWith returns the resources of all stacks that have a type, and some properties.
+func resourcesWith(v *state.View, c service.Caller, kind string, with values) iter.Seq[*statev1.Record] {
+	return func(yield func(*statev1.Record) bool) {
+		for r := range v.List(statev1.Type_TYPE_STACK_RESOURCE, c.Account, c.Region, "") {
+			found := r.GetStackResource()
+			if found.GetType() != kind || found.GetState().GetPhysicalId() == "" {
+				continue
+			}
+			if (with == nil || tree.Same(with, tree.Only(tree.Decode(found.GetState().GetProperties()), tree.Keys(with)...))) && !yield(r) {
+				return
+			}
+		}
+	}
+}
+
+// propertiesOf returns those that a stack has given a resource, none if no stack has it with some of them.
+func (s *Server) propertiesOf(ctx context.Context, kind, physical string, with values) values {
+	for r := range resourcesWith(s.cfg.Cluster.StaleView(), service.CallerOf(ctx), kind, with) {
+		if found := r.GetStackResource().GetState(); found.GetPhysicalId() == physical {
+			return tree.Decode(found.GetProperties())
+		}
+	}
+	return nil
+}
+
+func noSuchResource(kind, id string) error {
+	return apierr.New(apierr.KindNotFound, "ResourceNotFoundException", "No stack has a resource of type %s with identifier %s", kind, id)
+}
+
+// as returns the context in which a request acts as the role that it passes, or else as its caller. The role of
+// the resource's stack is not used: Cloud Control knows nothing of stacks.
+func (c Control) as(ctx context.Context, v *state.View, role string) (context.Context, error) {
+	actor, err := c.actorOf(ctx, v, role, nil)
+	if err != nil {
+		return nil, apierr.New(apierr.KindInvalid, "InvalidCredentialsException", "%s", apierr.FromGRPC(err).Message)
+	}
+	return actor.context(ctx), nil
+}
+
+// GetResource implements the service.
+func (c Control) GetResource(ctx context.Context, req *ccv1.GetResourceRequest) (*ccv1.GetResourceResponse, error) {
+	v, _, found, err := service.Read(ctx, c.cfg.Config, resourceOf(req.GetTypeName()), req.GetIdentifier())
+	if err != nil {
+		return nil, err
+	}
+	ctx, err = c.as(ctx, v, req.GetRoleArn())
+	if err != nil {
+		return nil, err
+	}
+	state := found.GetStackResource().GetState()
+	if gone, err := c.step(ctx, found.GetStackResource()).IsGone(state); gone || err != nil { // its service decides who may read it
+		return nil, cmp.Or(err, noSuchResource(req.GetTypeName(), req.GetIdentifier()))
+	}
+	all := tree.String(tree.Merged(tree.Decode(state.GetAttributes()), tree.Decode(state.GetProperties())))
+	return &ccv1.GetResourceResponse{TypeName: req.TypeName, ResourceDescription: &ccv1.ResourceDescription{Identifier: req.Identifier, Properties: &all}}, nil
+}
+
+// UpdateResource implements the service.
+func (c Control) UpdateResource(ctx context.Context, req *ccv1.UpdateResourceRequest) (*ccv1.UpdateResourceResponse, error) {
+	v, _, found, err := service.Read(ctx, c.cfg.Config, resourceOf(req.GetTypeName()), req.GetIdentifier())
+	if err != nil {
+		return nil, err
+	}
+	ctx, err = c.as(ctx, v, req.GetRoleArn())
+	if err != nil {
+		return nil, err
+	}
+	r := found.GetStackResource()
+	var patches []struct {
+		Op, Path string
+		Value    any
+	}
+	d := json.NewDecoder(strings.NewReader(req.GetPatchDocument()))
+	d.UseNumber()
+	if err := d.Decode(&patches); err != nil {
+		return nil, apierr.New(apierr.KindInvalid, "InvalidRequestException", "PatchDocument is no JSON patch: %v", err)
+	}
+	now := tree.Decode(r.GetState().GetProperties())
+	for _, p := range patches {
+		name := strings.TrimPrefix(p.Path, "/")
+		switch {
+		case strings.Contains(name, "/"):
+			return nil, apierr.Unsupported("Postern changes properties as a whole, not %s", p.Path)
+		case p.Op == "remove":
+			delete(now, name)
+		default:
+			now[name] = p.Value
+		}
+	}
+	now, strange, err := resource.SchemaOf(r.GetType()).Typed(now)
+	if strange != nil {
+		err = invalid("The type has no properties %v", strange)
+	}
+	if err != nil {
+		return nil, apierr.New(apierr.KindInvalid, "InvalidRequestException", "%s", apierr.FromGRPC(err).Message)
+	}
+	if change := resource.Compare(r.GetType(), r.GetState(), now); change.Replaces {
+		return nil, apierr.New(apierr.KindInvalid, "NotUpdatableException", "The change of %v replaces the resource, which only a deployment of its stack can do", change.Properties)
+	}
+	if err := c.step(ctx, r).Update(r.GetState(), now); err != nil {
+		return nil, err
+	}
+	return &ccv1.UpdateResourceResponse{ProgressEvent: &ccv1.ProgressEvent{
+		TypeName: req.TypeName, Identifier: req.Identifier, RequestToken: new(c.cfg.UUID()), Operation: new("UPDATE"), OperationStatus: new("SUCCESS"),
+	}}, nil
+}

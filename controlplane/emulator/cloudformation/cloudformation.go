@@ -1,0 +1,197 @@
+// Package cloudformation implements AWS CloudFormation: it makes, changes and deletes the
+// resources that templates declare.
+//
+// The package template has the language, and resource the calls for each type. This one has stacks:
+//
+//   - version.go: a template with its parameters, ready to be deployed
+//   - role.go: whose permissions an operation has
+//   - plan.go: what a deployment would change
+//   - run.go: operations. They run on the leader, write down each step, and go on where they were
+//     if another node leads. apply.go has the way forward, rollback.go and undo.go the way back, and delete.go
+//     deletions and cleanups.
+package cloudformation
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
+	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/state"
+	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// values are properties, or another map of decoded JSON.
+type values = map[string]any
+
+func invalid(format string, args ...any) error {
+	return apierr.New(apierr.KindInvalid, "ValidationError", format, args...)
+}
+
+// Config configures the service.
+type Config struct {
+	service.Config
+	// Conn reaches the services that make resources.
+	Conn grpc.ClientConnInterface
+	// URL returns the address of this node's API, which functions reach.
+	URL func() string
+	// Object returns the content of an object in a bucket, for templates and definitions.
+	Object func(ctx context.Context, bucket, key, version string, limit int64) ([]byte, error)
+	APIs   resource.Checkpoints
+}
+
+// Server is the service. Run carries out what its operations begin.
+type Server struct {
+	cfnv1.UnimplementedCloudFormationServer
+	cfg       Config
+	resources *resource.Client
+
+	begun   chan struct{} // has a value after an operation has begun
+	mu      sync.Mutex
+	running map[state.Key]bool
+}
+
+// New returns the service.
+func New(cfg Config) *Server {
+	cfg.Config = cfg.WithDefaults()
+	s := &Server{cfg: cfg, begun: make(chan struct{}, 1), running: map[state.Key]bool{}}
+	s.resources = &resource.Client{Config: cfg.Config, Conn: cfg.Conn, URL: cfg.URL, Read: cfg.Object, APIs: cfg.APIs, Stack: s.ended, Resume: s.resumePaused, Properties: s.propertiesOf}
+	return s
+}
+
+// step prepares calls of a request's caller for a resource.
+func (s *Server) step(ctx context.Context, r *statev1.StackResource) *resource.Step {
+	return s.resources.Step(envelope.ForCaller(ctx), resource.Operation{ID: s.cfg.UUID()}, r.GetType(), r.GetLogicalId())
+}
+
+func (s *Server) now() string { return service.Timestamp(s.cfg.Now()) }
+
+// idOf returns the UUID of a stack.
+func idOf(key state.Key) string { return key.ID[strings.Index(key.ID, "/")+1:] }
+
+// find returns a stack by its name or its ARN. Deleted ones only have an ARN.
+func find(v *state.View, c service.Caller, name string) *statev1.Record {
+	arn, id := "", name
+	if _, rest, ok := strings.Cut(name, ":stack/"); ok {
+		arn, id = name, rest
+	}
+	var found *statev1.Record
+	for r := range v.List(statev1.Type_TYPE_STACK, c.Account, c.Region, strings.SplitN(id, "/", 2)[0]+"/") {
+		stack := r.GetStack().GetStack()
+		if arn != "" && stack.GetStackId() == arn || arn == "" && stack.GetStackStatus() != deleteComplete {
+			found = r
+		}
+	}
+	return found
+}
+
+// missing returns a Finder of stacks with the words for one that isn't there: AWS has two.
+func missing(words string) service.Finder {
+	return func(v *state.View, c service.Caller, name string) (*statev1.Record, error) {
+		if r := find(v, c, name); r != nil {
+			return r, nil
+		}
+		return nil, invalid(words, name)
+	}
+}
+
+var (
+	existing   = missing("Stack with id %s does not exist")
+	stackNamed = missing("Stack [%s] does not exist")
+)
+
+// stackOf returns the stack that a request names, as awaitEnd finds it.
+func (s *Server) stackOf(ctx context.Context, name string, patience time.Duration, find service.Finder) (*state.View, *statev1.Record, error) {
+	v, err := s.awaitEnd(ctx, name, patience)
+	if err != nil {
+		return nil, nil, err
+	}
+	r, err := find(v, service.CallerOf(ctx), name)
+	return v, r, err
+}
+
+func noResource(id, stack string) error {
+	return invalid("Resource %s does not exist for stack %s", id, stack)
+}
+
+// The statuses that decide what may follow.
+const (
+	reviewInProgress     = "REVIEW_IN_PROGRESS"
+	createInProgress     = "CREATE_IN_PROGRESS"
+	updateInProgress     = "UPDATE_IN_PROGRESS"
+	importInProgress     = "IMPORT_IN_PROGRESS"
+	deleteInProgress     = "DELETE_IN_PROGRESS"
+	deleteComplete       = "DELETE_COMPLETE"
+	rollbackComplete     = "ROLLBACK_COMPLETE"
+	updateCleanup        = "UPDATE_COMPLETE_CLEANUP_IN_PROGRESS"
+	updateRollbackFailed = "UPDATE_ROLLBACK_FAILED"
+	rollbackCleanup      = "UPDATE_ROLLBACK_COMPLETE_CLEANUP_IN_PROGRESS"
+)
+
+func inProgress(status string) bool {
+	return strings.HasSuffix(status, "_IN_PROGRESS") && status != reviewInProgress
+}
+
+// patience is how long a call that describes a stack waits for an operation to end: the AWS CLI
+// asks again only after 30 seconds.
+const patience = 10 * time.Second
+
+// awaitEnd returns a View in which a stack has no operation under way, or the newest one.
+func (s *Server) awaitEnd(ctx context.Context, name string, patience time.Duration) (*state.View, error) {
+	v, err := service.View(ctx, s.cfg.Config)
+	patient, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for err == nil {
+		if find(v, service.CallerOf(ctx), name).GetStack().GetOperation() == nil {
+			break
+		}
+		next, waitErr := s.cfg.Cluster.WaitIndex(patient, v.Index()+1)
+		if waitErr != nil {
+			break
+		}
+		v = next
+	}
+	return v, err
+}
+
+// lastEvent returns when the last event of a stack was, in milliseconds.
+func lastEvent(v *state.View, stack state.Key) (at int64) {
+	for r := range v.List(statev1.Type_TYPE_STACK_EVENT, stack.Account, stack.Region, idOf(stack)+"/") {
+		_, digits, _ := strings.Cut(r.GetKey().GetId(), "/")
+		at, _ = strconv.ParseInt(digits, 10, 64) // as event has written them
+	}
+	return at
+}
+
+func resourceKey(stack state.Key, id string) state.Key {
+	return state.Key{Type: statev1.Type_TYPE_STACK_RESOURCE, Account: stack.Account, Region: stack.Region, ID: idOf(stack) + "/" + id}
+}
+
+func resourceRecord(stack state.Key, r *statev1.StackResource) *statev1.Record {
+	return state.NewRecord(resourceKey(stack, r.GetLogicalId()), proto.CloneOf(r))
+}
+
+// resourceEvent says what has happened to a resource, or to the one that it has replaced.
+func resourceEvent(r *statev1.StackResource, physical, status string) *cfnv1.StackEvent {
+	e := &cfnv1.StackEvent{LogicalResourceId: new(r.GetLogicalId()), PhysicalResourceId: new(physical), ResourceType: new(r.GetType()), ResourceStatus: new(status)}
+	if declared := r.GetState().GetDeclared(); declared != "" {
+		e.ResourceProperties = new(declared)
+	}
+	return e
+}
+
+// event returns a record of what happened to a stack or one of its resources.
+func event(key state.Key, at int64, e *cfnv1.StackEvent) *statev1.Record {
+	e.Timestamp = new(service.Timestamp(time.UnixMilli(at)))
+	return state.NewRecord(state.Key{Type: statev1.Type_TYPE_STACK_EVENT, Account: key.Account, Region: key.Region, ID: fmt.Sprintf("%s/%015d", idOf(key), at)}, e)
+}

@@ -1,0 +1,170 @@
+package cloudformation
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/state"
+	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// detect detects the drift of some resources of a stack, all if none are named, and keeps what it finds.
+// It reads the resources as the given role, if there is one.
+func (s *Server) detect(ctx context.Context, name, role string, ids []string) (id string, found []*cfnv1.StackResourceDrift, err error) {
+	v, r, err := s.stackOf(ctx, name, 0, existing)
+	if err != nil {
+		return "", nil, err
+	}
+	stack := shownStack(r)
+	if stack.GetStackStatus() == deleteComplete {
+		return "", nil, invalid("Stack with id %s does not exist", name)
+	}
+	if strings.HasSuffix(stack.GetStackStatus(), "_IN_PROGRESS") {
+		return "", nil, invalid("Stack [%s] is in %s state; its drift can be detected when that has ended", stack.GetStackName(), stack.GetStackStatus())
+	}
+	t, err := templateOf(cmp.Or(r.GetStack().GetCurrent(), r.GetStack().GetNext()))
+	if err != nil {
+		return "", nil, err
+	}
+	actor, err := s.actorOf(ctx, v, role, r.GetStack())
+	if err != nil {
+		return "", nil, err
+	}
+	key := state.KeyOf(r.GetKey())
+	all := resourcesOf(v, key)
+	if len(ids) == 0 {
+		ids = slices.Sorted(maps.Keys(all))
+		ids = slices.DeleteFunc(ids, func(id string) bool { return t.Resources[id] == nil }) // what an update could not delete
+	}
+	for _, id := range ids {
+		if all[id] == nil || t.Resources[id] == nil {
+			return "", nil, noResource(id, stack.GetStackName())
+		}
+		one, err := s.step(actor.context(ctx), all[id]).Drift(all[id].GetState(), t.Resources[id].Properties)
+		if err != nil {
+			return "", nil, err
+		}
+		one.StackId, one.Timestamp = stack.StackId, new(s.now())
+		found = append(found, one)
+	}
+	id = s.cfg.UUID()
+	_, err = service.Commit(ctx, s.cfg.Config, func(v *state.View) (*statev1.Txn, error) {
+		now, resources := v.Get(key), resourcesOf(v, key)
+		if now == nil || inProgress(shownStack(now).GetStackStatus()) {
+			return nil, invalid("Stack [%s] has changed while its drift was detected", name)
+		}
+		stack := proto.CloneOf(now.GetStack())
+		txn := &statev1.Txn{Guards: []*statev1.Guard{service.Guard(now)}, Puts: []*statev1.Record{state.NewRecord(key, stack)}}
+		for _, one := range found {
+			if of := resources[one.GetLogicalResourceId()]; of != nil {
+				of.Drift = one
+				txn.Puts = append(txn.Puts, resourceRecord(key, of))
+			}
+		}
+		status := "IN_SYNC"
+		if drifted(resources) > 0 {
+			status = "DRIFTED"
+		}
+		stack.DriftDetection, stack.Stack.DriftInformation = id, &cfnv1.StackDriftInformation{StackDriftStatus: new(status), LastCheckTimestamp: new(s.now())}
+		return txn, nil
+	})
+	return id, found, err
+}
+
+func drifted(resources map[string]*statev1.StackResource) (n int32) {
+	for _, r := range resources {
+		if status := r.GetDrift().GetStackResourceDriftStatus(); status == "MODIFIED" || status == "DELETED" {
+			n++
+		}
+	}
+	return n
+}
+
+// revertDrift is the mode of a change set that begins with the resources as they are, not as the stack has left them.
+const revertDrift = "REVERT_DRIFT"
+
+// asFound makes resources what the last detection has found, and returns those that have drifted. A rollback
+// still goes back to what their template says.
+func asFound(resources map[string]*statev1.StackResource) (changed []*statev1.StackResource) {
+	for _, r := range resources {
+		switch r.GetDrift().GetStackResourceDriftStatus() {
+		case "DELETED":
+			r.Status = deleteComplete
+		case "MODIFIED":
+			properties, declared, actual := tree.Decode(r.GetState().GetProperties()), tree.Decode(r.GetState().GetDeclared()), tree.Decode(r.GetDrift().GetActualProperties())
+			for _, d := range r.GetDrift().GetPropertyDifferences() {
+				name := strings.Split(d.GetPropertyPath(), "/")[1]
+				for _, of := range []values{properties, declared} {
+					delete(of, name)
+					maps.Copy(of, tree.Only(actual, name))
+				}
+			}
+			r.Before = cmp.Or(r.GetBefore(), proto.CloneOf(r.GetState()))
+			r.State.Properties, r.State.Declared = tree.String(properties), tree.String(declared)
+		default:
+			continue
+		}
+		r.Drift, changed = nil, append(changed, r)
+	}
+	return changed
+}
+
+// DetectStackDrift implements the service. It answers when the detection has ended.
+func (s *Server) DetectStackDrift(ctx context.Context, req *cfnv1.DetectStackDriftRequest) (*cfnv1.DetectStackDriftResponse, error) {
+	id, _, err := s.detect(ctx, req.GetStackName(), "", req.GetLogicalResourceIds())
+	return &cfnv1.DetectStackDriftResponse{StackDriftDetectionId: &id}, err
+}
+
+// DetectStackResourceDrift implements the service.
+func (s *Server) DetectStackResourceDrift(ctx context.Context, req *cfnv1.DetectStackResourceDriftRequest) (*cfnv1.DetectStackResourceDriftResponse, error) {
+	_, found, err := s.detect(ctx, req.GetStackName(), "", []string{req.GetLogicalResourceId()})
+	if err != nil {
+		return nil, err
+	}
+	return &cfnv1.DetectStackResourceDriftResponse{StackResourceDrift: found[0]}, nil
+}
+
+// DescribeStackDriftDetectionStatus implements the service.
+func (s *Server) DescribeStackDriftDetectionStatus(ctx context.Context, req *cfnv1.DescribeStackDriftDetectionStatusRequest) (*cfnv1.DescribeStackDriftDetectionStatusResponse, error) {
+	v, err := service.View(ctx, s.cfg.Config)
+	if err != nil {
+		return nil, err
+	}
+	c := service.CallerOf(ctx)
+	for r := range v.List(statev1.Type_TYPE_STACK, c.Account, c.Region, "") {
+		if r.GetStack().GetDriftDetection() == req.GetStackDriftDetectionId() {
+			drift := shownStack(r).GetDriftInformation()
+			return &cfnv1.DescribeStackDriftDetectionStatusResponse{
+				StackId: shownStack(r).StackId, StackDriftDetectionId: req.StackDriftDetectionId, StackDriftStatus: drift.StackDriftStatus, DetectionStatus: new("DETECTION_COMPLETE"),
+				DriftedStackResourceCount: new(drifted(resourcesOf(v, state.KeyOf(r.GetKey())))), Timestamp: drift.LastCheckTimestamp,
+			}, nil
+		}
+	}
+	return nil, invalid("Drift detection with id %s does not exist, or a later one has replaced it", req.GetStackDriftDetectionId())
+}
+
+// DescribeStackResourceDrifts implements the service.
+func (s *Server) DescribeStackResourceDrifts(ctx context.Context, req *cfnv1.DescribeStackResourceDriftsRequest) (*cfnv1.DescribeStackResourceDriftsResponse, error) {
+	v, r, err := s.stackOf(ctx, req.GetStackName(), 0, existing)
+	if err != nil {
+		return nil, err
+	}
+	answer := &cfnv1.DescribeStackResourceDriftsResponse{}
+	all := resourcesOf(v, state.KeyOf(r.GetKey()))
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		r := all[id]
+		status := r.GetDrift().GetStackResourceDriftStatus()
+		if filters := req.GetStackResourceDriftStatusFilters(); status != "" && (len(filters) == 0 && status != "NOT_CHECKED" || slices.Contains(filters, status)) {
+			answer.StackResourceDrifts = append(answer.StackResourceDrifts, r.GetDrift())
+		}
+	}
+	return answer, nil
+}

@@ -1,0 +1,66 @@
+package cloudformation
+
+import (
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/template"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
+)
+
+// imports returns the physical ids of resources that exist already and become those of a stack. The
+// template may change nothing else.
+func imports(t *template.Template, given []*cfnv1.ResourceToImport, changes []*cfnv1.Change) (map[string]string, error) {
+	physical := map[string]string{}
+	for _, r := range given {
+		id, kind := r.GetLogicalResourceId(), r.GetResourceType()
+		switch {
+		case t.Resources[id] == nil || t.Resources[id].Type != kind:
+			return nil, invalid("The template has no resource %s of type %s, which ResourcesToImport names", id, kind)
+		case !resource.IsImportable(kind):
+			return nil, invalid("ResourceTypes [%s] are not supported for Import", kind)
+		case tree.Map(tree.Map(t.Body["Resources"])[id])["DeletionPolicy"] == nil:
+			return nil, invalid("The following resources to import [%s] must have DeletionPolicy attribute specified in the template.", id)
+		}
+		for name, value := range r.GetResourceIdentifier() {
+			if physical[id] == "" || name != "RestApiId" { // which names the API that has it
+				physical[id] = value
+			}
+		}
+		if physical[id] == "" {
+			return nil, invalid("ResourceIdentifier of %s is missing; it is [%s]", id, strings.Join(resource.SchemaOf(kind).Identifier, ", "))
+		}
+	}
+	var others []string
+	for _, c := range changes {
+		change := c.GetResourceChange()
+		id := physical[change.GetLogicalResourceId()]
+		if id == "" || change.GetAction() != "Add" {
+			others = append(others, change.GetLogicalResourceId())
+			continue
+		}
+		change.Action, change.PhysicalResourceId = new("Import"), new(id)
+	}
+	if len(others) > 0 {
+		return nil, invalid("You have modified resources [%s] in your template that are not being imported. Update, create or delete operations cannot be executed during import operations.", strings.Join(others, ", "))
+	}
+	return physical, nil
+}
+
+// imported ends an import. One that has failed leaves the resources as they are, without the stack.
+func (o *operationRun) imported(why string) {
+	if why == "" {
+		o.stack.Current, o.stack.Next = o.stack.GetNext(), nil
+		o.stack.Stack.LastUpdatedTime = new(o.server.now())
+		o.turn("IMPORT_COMPLETE", "", true)
+		return
+	}
+	for id := range o.stack.GetOperation().GetImported() {
+		if r := o.resources[id]; r != nil {
+			o.forget(r, resourceEvent(r, r.GetState().GetPhysicalId(), "IMPORT_ROLLBACK_COMPLETE"))
+		}
+	}
+	o.stack.Next = nil
+	o.turn("IMPORT_ROLLBACK_COMPLETE", why, true)
+}

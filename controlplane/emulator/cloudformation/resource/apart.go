@@ -1,0 +1,89 @@
+package resource
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+)
+
+// isApart reports whether a property is among those apart.
+func (r row) isApart(name string) bool {
+	return slices.ContainsFunc(strings.Fields(r.apart), func(part string) bool { return part == name || strings.HasPrefix(part, name+":") })
+}
+
+// setApart sets the properties that have operations of their own.
+func (s *Step) setApart() {
+	for part := range strings.FieldsSeq(s.row.apart) {
+		words := strings.Split(part+"::", ":")
+		set, unset, _ := strings.Cut(words[1], "/")
+		now := s.values
+		if name := words[0]; unset == "" && now[name] == nil && s.old[name] != nil {
+			now = tree.Merged(now, values{name: initial(name, s.old[name])})
+		}
+		calls := func(operation string, of values) []any { return s.requests(operation, words[0], words[2], of) }
+		for _, in := range tree.Lacking(calls(unset, s.values), calls(unset, s.old)) {
+			if words[2] == "IpPermissions" && s.undoing && !s.restoring && !s.authorized[unset+tree.String(in)] {
+				continue // the step has not come to this rule, or has found it there
+			}
+			s.runBut(s.service()+"."+unset, in.(values), s.isUndone)
+		}
+		for _, in := range tree.Lacking(calls(set, s.old), calls(set, now)) {
+			s.runBut(s.service()+"."+set, in.(values), func(err error) bool {
+				if !isDuplicate(err) || !s.undoing && !s.restoring {
+					return false
+				}
+				s.duplicate = err
+				return true
+			})
+			if words[2] == "IpPermissions" && s.err == nil {
+				s.authorized[unset+tree.String(in)] = true
+			}
+		}
+	}
+}
+
+// requests returns what an operation takes for each value of a property.
+func (s *Step) requests(operation, property, member string, of values) (all []any) {
+	if operation == "" || of[property] == nil {
+		return nil
+	}
+	input := s.input(operation)
+	if s.err != nil {
+		return nil
+	}
+	if member == "" && fieldOf(input, property) != nil {
+		member = property
+	}
+	with := *s
+	with.values = maps.Clone(of)
+	maps.DeleteFunc(with.values, func(name string, _ any) bool { return s.row.isApart(name) })
+	for _, v := range tree.List(of[property]) {
+		if member == "IpPermissions" {
+			v = permission(v)
+		}
+		if member != "" {
+			v = values{member: v}
+		}
+		in := tree.Merged(with.known(), v)
+		maps.DeleteFunc(in, func(name string, _ any) bool { return fieldOf(input, name) == nil })
+		all = append(all, in)
+	}
+	return all
+}
+
+// unset takes a resource from what uses it.
+func unset(s *Step) {
+	s.old, s.values = s.values, tree.Only(s.values, "AssumeRolePolicyDocument") // which a role can't lack
+	s.setApart()
+}
+
+// release removes a resource that nothing may use then.
+func release(s *Step) {
+	unset(s)
+	s.do("Delete"+s.noun(), nil)
+}
+
+func isDuplicate(err error) bool { return strings.HasSuffix(apierr.FromGRPC(err).Code, "Duplicate") }

@@ -1,0 +1,262 @@
+package resource
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+)
+
+// RestAPI is the type that has a Definition.
+const RestAPI = "AWS::ApiGateway::RestApi"
+
+func operation(op, path string, value any) any {
+	o := values{"Op": op, "Path": path}
+	if value != nil {
+		o["Value"] = value
+	}
+	return o
+}
+
+var escaped = strings.NewReplacer("~", "~0", "/", "~1")
+
+// patch returns the operations that make one value of another at a path.
+func patch(path string, before, now any) (out []any) {
+	switch {
+	case tree.Same(before, now):
+		return nil
+	case tree.HasWord("/policy /schema /properties", path):
+		return []any{operation("replace", path, tree.Or(now, initial(path[1:], "")))}
+	case tree.HasWord("/quota /throttle /canarySettings /accessLogSettings", path) && now == nil:
+		return []any{operation("remove", path, nil)}
+	case path == "/apiStages":
+		return stagePatches(before, now)
+	case path == "/stageKeys":
+		return patch("/stages", stageNames(before), stageNames(now))
+	case path == "/methodSettings":
+		return settingPatches(before, now)
+	case path == "/endpointConfiguration":
+		return endpointPatches(path, tree.Map(before), tree.Map(now))
+	}
+	name := path[strings.LastIndex(path, "/")+1:]
+	switch tree.Or(now, before).(type) {
+	case map[string]any:
+		a, b := tree.Map(before), tree.Map(now)
+		verbatim := name == "variables" || strings.HasSuffix(name, "Templates") || strings.HasSuffix(name, "Parameters") || strings.HasSuffix(name, "Overrides") // the user has chosen the keys
+		for _, key := range tree.Keys(a, b) {
+			switch at := path + "/" + escaped.Replace(key); {
+			case !verbatim:
+				out = append(out, patch(path+"/"+strings.ToLower(key[:1])+key[1:], a[key], b[key])...)
+			case b[key] == nil:
+				out = append(out, operation("remove", at, nil))
+			case !tree.Same(a[key], b[key]):
+				out = append(out, operation("replace", at, b[key]))
+			}
+		}
+	case []any:
+		change := func(op string, items []any) {
+			for _, v := range items {
+				if word, _ := tree.Text(v); path == "/binaryMediaTypes" {
+					out = append(out, operation(op, path+"/"+escaped.Replace(word), nil))
+				} else {
+					out = append(out, operation(op, path, word))
+				}
+			}
+		}
+		change("remove", tree.Lacking(tree.List(now), tree.List(before)))
+		change("add", tree.Lacking(tree.List(before), tree.List(now)))
+	default:
+		return []any{operation("replace", path, tree.Or(now, initial(name, before)))}
+	}
+	return out
+}
+
+// endpointPatches changes the type of an API between the removal and the addition of endpoints, which
+// only a private one can have.
+func endpointPatches(path string, before, now values) []any {
+	was, is := tree.List(before["VpcEndpointIds"]), tree.List(now["VpcEndpointIds"])
+	kept := tree.Common(was, is)
+	out := patch(path+"/vpcEndpointIds", was, kept)
+	kind := append(tree.List(now["Types"]), "EDGE")[0]
+	if !tree.Same(before["Types"], now["Types"]) {
+		out = append(out, operation("replace", path+"/types/0", kind))
+	}
+	if kind != "PRIVATE" { // which has no other one than dualstack
+		was := before["IpAddressType"]
+		if slices.Contains(tree.List(before["Types"]), "PRIVATE") {
+			was = "dualstack"
+		}
+		out = append(out, patch(path+"/ipAddressType", was, now["IpAddressType"])...)
+	} else if now["IpAddressType"] != nil {
+		out = append(out, patch(path+"/ipAddressType", before["IpAddressType"], now["IpAddressType"])...)
+	}
+	return append(out, patch(path+"/vpcEndpointIds", kept, is)...)
+}
+
+// stageNames returns the stages of an API key as its service names them.
+func stageNames(keys any) (names []any) {
+	for _, key := range tree.List(keys) {
+		names = append(names, fmt.Sprintf("%v/%v", tree.Map(key)["RestApiId"], tree.Map(key)["StageName"]))
+	}
+	return names
+}
+
+func planStage(stage any) string {
+	return fmt.Sprintf("%v:%v", tree.Map(stage)["ApiId"], tree.Map(stage)["Stage"])
+}
+
+// stagePatches replaces the stages of a usage plan that differ, each with the limits of its methods.
+func stagePatches(before, now any) (out []any) {
+	for _, stage := range tree.Lacking(tree.List(now), tree.List(before)) {
+		out = append(out, operation("remove", "/apiStages", planStage(stage)))
+	}
+	for _, stage := range tree.Lacking(tree.List(before), tree.List(now)) {
+		out = append(out, operation("add", "/apiStages", planStage(stage)))
+		if limits := tree.Map(stage)["Throttle"]; limits != nil {
+			out = append(out, operation("add", "/apiStages/"+planStage(stage)+"/throttle", limits))
+		}
+	}
+	return out
+}
+
+func createAPI(s *Step) {
+	body := s.definition()
+	if body == "" {
+		s.make("CreateRestApi", nil)
+		return
+	}
+	in := tree.Merged(values{"Body": body, "FailOnWarnings": s.values["FailOnWarnings"]}, s.values["Parameters"])
+	if endpoint, ok := s.values["EndpointConfiguration"].(map[string]any); ok {
+		in["EndpointConfigurationTypes"], in["VpcEndpointIds"] = tree.Joined(endpoint["Types"]), tree.Joined(endpoint["VpcEndpointIds"])
+	}
+	s.learn(s.run("apigateway.ImportRestApi", in))
+	// The other properties win over what the definition says.
+	s.old = tree.Only(s.values, "EndpointConfiguration", "Body", "BodyS3Location")
+	if endpoint := s.old["EndpointConfiguration"]; endpoint != nil {
+		s.old["EndpointConfiguration"] = tree.Only(tree.Map(endpoint), "Types", "VpcEndpointIds")
+	}
+}
+
+// definition returns the OpenAPI document of an API, "" if it has none.
+func (s *Step) definition() (text string) {
+	if at, ok := s.values["BodyS3Location"].(map[string]any); ok {
+		text, s.err = s.client.Object(s.ctx, tree.String(at["Bucket"]), tree.String(at["Key"]), tree.String(tree.Or(at["Version"], "")))
+	} else if s.values["Body"] != nil {
+		text = tree.String(s.values["Body"])
+	}
+	return text
+}
+
+func updateAPI(s *Step) {
+	if s.old["Description"] != nil && s.values["Description"] == nil { // only that of an API can't be empty
+		s.do("UpdateRestApi", values{"PatchOperations": operation("remove", "/description", nil)})
+		s.old = tree.Merged(s.old, values{"Description": nil})
+	}
+	// The way back is the setting Definition: to import the former one would not undo a merge, and would delete the parts of others.
+	if changed := s.changed(); !s.restoring && !s.undoing && (slices.Contains(changed, "Body") || slices.Contains(changed, "BodyS3Location")) {
+		if body := s.definition(); body != "" {
+			s.redefined(s.do("PutRestApi", values{"Body": body, "Mode": tree.Or(s.values["Mode"], "overwrite")}))
+		}
+	}
+	s.old = tree.Merged(s.old, values{"Body": s.values["Body"], "BodyS3Location": s.values["BodyS3Location"]})
+	s.change("UpdateRestApi")
+}
+
+// The policy of an API and the role of the account are read as the patches that set them, since an empty one counts.
+func readPolicy(s *Step) string {
+	return tree.String(operation("replace", "/policy", s.do("GetRestApi", nil).Get("policy")))
+}
+
+func readLogRole(s *Step) string {
+	arn := s.do("GetAccount", nil).Get("cloudwatch_role_arn")
+	if arn != "" { // the account keeps the ARN of a role that is deleted, but can't be given it again
+		if _, err := s.call("iam.GetRole", values{"RoleName": arn[strings.LastIndex(arn, "/")+1:]}); IsNotFound(err) {
+			return ""
+		}
+	}
+	return tree.String(operation("replace", "/cloudwatchRoleArn", arn))
+}
+
+func patching(operation string) func(s *Step, was, now string) {
+	return func(s *Step, was, _ string) { s.do(operation, values{"PatchOperations": tree.Decode(was)}) }
+}
+
+func readDefinition(s *Step) string {
+	var checkpoint []byte
+	checkpoint, s.err = s.client.APIs.Save(s.ctx, s.text("RestApiId"))
+	return string(checkpoint)
+}
+
+func writeDefinition(s *Step, was, _ string) {
+	empty := values{"openapi": "3.0.1", "info": values{"title": "", "version": ""}, "paths": values{}}
+	if s.do("PutRestApi", values{"Body": empty, "Mode": "merge"}); s.err == nil { // the caller may replace definitions
+		s.err = s.client.APIs.Restore(s.ctx, s.text("RestApiId"), []byte(was))
+	}
+}
+
+// redefined takes the properties of an API after a new definition, which may have set any: those of the
+// template are to be set again. Of its lists, what only the definition has put there stays.
+func (s *Step) redefined(is Answer) {
+	ours := func(name string, before, now values, of Answer) []any {
+		return tree.Common(tree.List(of[plainName(name)]), slices.Concat(tree.List(before[name]), tree.List(now[name])))
+	}
+	before, now := tree.Map(s.old["EndpointConfiguration"]), tree.Map(s.values["EndpointConfiguration"])
+	endpoint, _ := is["endpointconfiguration"].(Answer)
+	s.old = values{
+		"Tags": s.old["Tags"], "BinaryMediaTypes": ours("BinaryMediaTypes", s.old, s.values, is),
+		"EndpointConfiguration": tree.Merged(before, values{"VpcEndpointIds": ours("VpcEndpointIds", before, now, endpoint)}),
+	}
+}
+
+func createMethod(s *Step) {
+	s.do("PutMethod", nil)
+	s.learn(nil)
+	at := tree.Only(s.values, "RestApiId", "ResourceId", "HttpMethod")
+	for _, response := range tree.List(s.values["MethodResponses"]) {
+		s.run("apigateway.PutMethodResponse", tree.Merged(at, response))
+	}
+	integration, ok := s.values["Integration"].(map[string]any)
+	if !ok {
+		return
+	}
+	in := tree.Merged(at, integration)
+	delete(in, "IntegrationResponses")
+	delete(in, "IntegrationHttpMethod")
+	in["HttpMethod"], in["ResourceMethod"] = integration["IntegrationHttpMethod"], at["HttpMethod"]
+	s.run("apigateway.PutIntegration", in)
+	for _, response := range tree.List(integration["IntegrationResponses"]) {
+		s.run("apigateway.PutIntegrationResponse", tree.Merged(at, response))
+	}
+}
+
+// linked returns the stages of two lists that a plan has: it loses one that is deleted. If both name one, the former counts.
+func (s *Step) linked(before, now any) (all []any) {
+	plan, err := s.call("apigateway.GetUsagePlan", values{"UsagePlanId": s.physical})
+	if err != nil { // whatever is wrong shows in the next call
+		return tree.List(before)
+	}
+	has := map[string]bool{}
+	for _, stage := range plan.List("api_stages") {
+		has[planStage(stage.only("ApiId", "Stage"))] = true
+	}
+	for _, stage := range slices.Concat(tree.List(before), tree.List(now)) {
+		if name := planStage(stage); has[name] {
+			all, has[name] = append(all, stage), false
+		}
+	}
+	return all
+}
+
+func beginPlan(s *Step) {
+	if before, now := s.old["ApiStages"], s.values["ApiStages"]; !tree.Same(before, now) {
+		s.old = tree.Merged(s.old, values{"ApiStages": s.linked(before, now)})
+	}
+}
+
+func removePlan(s *Step) {
+	if stages := patch("/apiStages", s.linked(s.values["ApiStages"], nil), nil); len(stages) > 0 {
+		s.drop("apigateway.UpdateUsagePlan", values{"UsagePlanId": s.physical, "PatchOperations": stages})
+	}
+	s.do("DeleteUsagePlan", nil)
+}

@@ -1,0 +1,41 @@
+package resource
+
+import (
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// Attribute returns what Fn::GetAtt gives for one of the resources of a stack or, without an attribute, what Ref gives.
+func Attribute(all map[string]*statev1.StackResource, id, attribute string) (any, error) {
+	kind, state := all[id].GetType(), all[id].GetState()
+	if kind == "AWS::EC2::VPC" && attribute == "Ipv6CidrBlocks" {
+		return ipv6Blocks(all, state.GetPhysicalId()), nil
+	}
+	if attribute == "" {
+		if properties := tree.Decode(state.GetProperties()); kind == "AWS::EC2::SecurityGroup" && properties["VpcId"] == nil {
+			return properties["GroupName"], nil
+		}
+		return state.GetPhysicalId(), nil
+	}
+	if _, ok := SchemaOf(kind).Attributes[attribute]; ok {
+		if v := tree.Decode(state.GetProperties())[attribute]; v != nil {
+			return v, nil
+		}
+	}
+	if v, ok := tree.Decode(state.GetAttributes())[attribute]; ok {
+		return v, nil
+	}
+	if kind == NestedStack {
+		return nil, apierr.BadRequest("Output '%s' not found in stack '%s'", strings.TrimPrefix(attribute, "Outputs."), state.GetPhysicalId())
+	}
+	if IsCustom(kind) {
+		return nil, apierr.BadRequest("CustomResource attribute error: Vendor response doesn't contain %s attribute in object %s", attribute, id)
+	}
+	if !IsSupported(kind) || tree.Decode(state.GetAttributes())[leftOutMark] != nil {
+		return invented(id, state, attribute), nil
+	}
+	return nil, apierr.BadRequest("Resource type %s does not support attribute {%s}.", kind, attribute)
+}

@@ -1,0 +1,212 @@
+package resource
+
+import (
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/internal/pattern"
+)
+
+// Warning begins what a service says besides its answer. Events have it, the descriptions of resources don't.
+const Warning = "Warning: "
+
+// call calls an operation of a service, such as ec2.CreateVpc, as the one who began the
+// operation of the stack would. A repeated step gets the answer of the first one.
+func (s *Step) call(operation string, in values) (Answer, error) {
+	s.calls++
+	method, err := methodOf(operation)
+	if err != nil {
+		return nil, err
+	}
+	request, response := dynamicpb.NewMessage(method.Input()), dynamicpb.NewMessage(method.Output())
+	if err := fill(request, in); err != nil {
+		return nil, err
+	}
+	writes := !reads().MatchString(string(method.Name()))
+	if writes && s.beforeWrite != nil {
+		if err := s.beforeWrite(s, operation, in); err != nil {
+			return nil, err
+		}
+	}
+	md, _ := metadata.FromOutgoingContext(s.ctx)
+	md.Set(envelope.Invocation, fmt.Sprintf("%s/%s/%d", s.operation.ID, s.id, s.calls))
+	ctx := metadata.NewOutgoingContext(s.ctx, md)
+	var said metadata.MD
+	if err := s.client.Conn.Invoke(ctx, fmt.Sprintf("/%s/%s", method.Parent().FullName(), method.Name()), request, response, grpc.Header(&said)); err != nil {
+		return nil, apierr.FromGRPC(err)
+	}
+	for _, text := range said[envelope.Warning] {
+		s.tell(Warning + text)
+	}
+	s.wrote = s.wrote || writes
+	return answerOf(response), nil
+}
+
+// run calls an operation unless one before it has failed: err is the first failure.
+func (s *Step) run(operation string, in values) Answer {
+	if s.err != nil {
+		return nil
+	}
+	var response Answer
+	response, s.err = s.call(operation, in)
+	return response
+}
+
+// drop calls an operation that removes something, which may be gone already.
+func (s *Step) drop(operation string, in values) { s.runBut(operation, in, IsNotFound) }
+
+// runBut is run for an operation of which some errors are none.
+func (s *Step) runBut(operation string, in values, harmless func(error) bool) {
+	if s.err != nil {
+		return
+	}
+	if s.run(operation, in); s.err != nil && harmless(s.err) {
+		s.err = nil
+	}
+}
+
+var reads = pattern.Lazy(`^(Get|List|Describe)`)
+
+func methodOf(operation string) (protoreflect.MethodDescriptor, error) {
+	service, name, _ := strings.Cut(operation, ".")
+	found, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName("postern." + service + ".v1." + serviceNames[service]))
+	if err != nil {
+		return nil, apierr.Unsupported("Postern has no service %s", service)
+	}
+	methods := found.(protoreflect.ServiceDescriptor).Methods()
+	for i := range methods.Len() {
+		if strings.EqualFold(string(methods.Get(i).Name()), name) { // the type VPC has the operation CreateVpc
+			return methods.Get(i), nil
+		}
+	}
+	return nil, apierr.Unsupported("Postern has no operation %s", operation)
+}
+
+var serviceNames = map[string]string{
+	"apigateway": "ApiGateway", "cloudformation": "CloudFormation", "ec2": "EC2", "ecr": "ECR", "iam": "IAM", "lambda": "Lambda", "logs": "Logs", "route53": "Route53", "s3": "S3", "ssm": "SSM",
+}
+
+// plainName is the same for the name of a property and for that of the field that has it.
+func plainName(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
+
+func fieldOf(d protoreflect.MessageDescriptor, name string) protoreflect.FieldDescriptor {
+	for i := range d.Fields().Len() {
+		if f := d.Fields().Get(i); plainName(string(f.Name())) == plainName(name) {
+			return f
+		}
+	}
+	return nil
+}
+
+// fill sets the fields of a message.
+func fill(m protoreflect.Message, in values) error {
+	for name, v := range in {
+		if v == nil {
+			continue
+		}
+		f := fieldOf(m.Descriptor(), name)
+		if f == nil {
+			return apierr.Unsupported("Postern has no %s in %s", name, strings.TrimSuffix(string(m.Descriptor().Name()), "Request"))
+		}
+		if err := set(m, f, v); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func set(m protoreflect.Message, f protoreflect.FieldDescriptor, v any) error {
+	if f.IsMap() {
+		entries := m.Mutable(f).Map()
+		for key, item := range tree.Map(v) {
+			value, err := valueOf(entries.NewValue, f.MapValue(), item)
+			if err != nil {
+				return err
+			}
+			entries.Set(protoreflect.ValueOfString(key).MapKey(), value)
+		}
+		return nil
+	}
+	if f.IsList() {
+		items := tree.List(v)
+		if words, ok := v.([]string); ok {
+			items = tree.Words(words)
+		} else if f.Kind() == protoreflect.MessageKind && fieldOf(f.Message(), "Key") != nil {
+			items = tree.TagList(v)
+		}
+		list := m.Mutable(f).List()
+		for _, item := range items {
+			value, err := valueOf(list.NewElement, f, item)
+			if err != nil {
+				return err
+			}
+			list.Append(value)
+		}
+		return nil
+	}
+	value, err := valueOf(func() protoreflect.Value { return m.NewField(f) }, f, v)
+	if err == nil {
+		m.Set(f, value)
+	}
+	return err
+}
+
+// valueOf converts a value to the type of a field.
+func valueOf(empty func() protoreflect.Value, f protoreflect.FieldDescriptor, v any) (protoreflect.Value, error) {
+	if f.Kind() == protoreflect.MessageKind {
+		value := empty()
+		m := value.Message()
+		in, ok := v.(map[string]any)
+		_, isList := v.([]any)
+		if only := m.Descriptor().Fields().Get(0); isTransparent(m) || isList && only.IsList() || !ok && m.Descriptor().Fields().Len() == 1 { // it stands for its only field
+			return value, set(m, only, v)
+		}
+		if !ok {
+			return value, fmt.Errorf("%s must be an object", f.Name())
+		}
+		return value, fill(m, in)
+	}
+	word, scalar := tree.Text(v)
+	if !scalar { // a document, which services take as text
+		out, err := json.Marshal(v)
+		if err != nil {
+			return protoreflect.Value{}, err
+		}
+		word = string(out)
+	}
+	var value any
+	var err error
+	switch f.Kind() {
+	case protoreflect.StringKind:
+		return protoreflect.ValueOfString(word), nil
+	case protoreflect.BytesKind:
+		return protoreflect.ValueOfBytes([]byte(word)), nil
+	case protoreflect.BoolKind:
+		value, err = strconv.ParseBool(strings.ToLower(word))
+	case protoreflect.Int32Kind:
+		var n int64
+		n, err = strconv.ParseInt(word, 10, 32)
+		value = int32(n)
+	case protoreflect.Int64Kind:
+		value, err = strconv.ParseInt(word, 10, 64)
+	case protoreflect.DoubleKind:
+		value, err = strconv.ParseFloat(word, 64)
+	default:
+		err = fmt.Errorf("%s has the type %v", f.Name(), f.Kind())
+	}
+	if err != nil {
+		return protoreflect.Value{}, apierr.BadRequest("%s: %q is not a valid value", f.Name(), word)
+	}
+	return protoreflect.ValueOf(value), nil
+}

@@ -1,0 +1,200 @@
+package resource
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/controlplane/service"
+	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
+)
+
+const customResource = "AWS::CloudFormation::CustomResource"
+
+// patience returns how long an answer may take: the seconds of a property, or an hour, as on AWS.
+func (s *Step) patience(property string) time.Duration {
+	if n, err := strconv.Atoi(s.text(property)); err == nil {
+		return time.Duration(n) * time.Second
+	}
+	return time.Hour
+}
+
+// unwanted returns an error if nobody waits for the resource any more.
+func (s *Step) unwanted() error {
+	if s.operation.Unwanted != nil && s.operation.Unwanted() {
+		return apierr.BadRequest("Resource creation cancelled")
+	}
+	return nil
+}
+
+// asCluster makes a call that is not the caller's.
+func (s *Step) asCluster(operation string, in values) Answer {
+	of := s.ctx
+	defer func() { s.ctx = of }()
+	s.ctx = ownContext(of)
+	return s.run(operation, in)
+}
+
+func ownContext(ctx context.Context) context.Context {
+	return envelope.As(ctx, map[string]string{envelope.Account: service.LetterboxAccount})
+}
+
+// letterbox makes a letterbox and returns its key and the URL for answers. It is gone when the
+// operation has ended.
+func (s *Step) letterbox(name string) (key, address string) {
+	if s.asCluster("s3.CreateBucket", values{"Bucket": service.Letterboxes}); s.err != nil && strings.Contains(apierr.FromGRPC(s.err).Code, "Already") {
+		s.err = nil
+	}
+	key = s.operation.ID + "/" + s.id + name
+	secret := s.client.Pick("0123456789abcdef", 32)
+	made := s.asCluster("s3.PutObject", values{"Bucket": service.Letterboxes, "Key": key, "Object": values{"Headers": values{service.LetterboxSecret: secret}}})
+	if s.err != nil {
+		return "", ""
+	}
+	secret = made.Get("object.headers." + service.LetterboxSecret) // another node that led before may have made it
+	return key, s.client.URL() + service.LetterboxPath + key + "/" + secret
+}
+
+// readLetter returns the answer in a letterbox, which is empty until one has arrived.
+func (s *Step) readLetter(key string) ([]byte, error) {
+	ctx := ownContext(s.ctx)
+	found, err := s3v1.NewS3Client(s.client.Conn).GetObject(ctx, &s3v1.GetObjectRequest{Bucket: service.Letterboxes, Key: key})
+	if err != nil {
+		return nil, err
+	}
+	if text := found.GetObject().GetHeaders()[service.Letter]; text != "" {
+		return base64.StdEncoding.DecodeString(text)
+	}
+	// A node of an earlier version stores the answer as the content of the object.
+	return s.client.Read(ctx, service.Letterboxes, key, "", 1<<20)
+}
+
+// letter reads an answer, if there is one.
+func (s *Step) letter(key string, into any) bool {
+	content, err := s.readLetter(key)
+	switch {
+	case len(content) > service.MaxLetter:
+		err = apierr.BadRequest("Response object is too long.")
+	case len(content) > 0 && json.Unmarshal(content, into) != nil:
+		err = apierr.BadRequest("Invalid Response object: %.200q", content)
+	}
+	s.err = cmp.Or(s.err, err)
+	return s.err == nil && len(content) > 0
+}
+
+// custom has a function make, change or delete a resource. The function puts its answer where it is
+// told.
+func custom(request string) func(*Step) {
+	return func(s *Step) {
+		if request == "Update" && !tree.Same(s.old["ServiceToken"], s.values["ServiceToken"]) {
+			s.err = apierr.BadRequest("Modifying service token is not allowed.")
+			return
+		}
+		key, address := s.letterbox("/" + request)
+		if s.err != nil {
+			return
+		}
+		id := uuid.NewSHA1(uuid.Nil, []byte(address)).String()
+		event := map[string]any{
+			"RequestType": request, "RequestId": id, "ResponseURL": address,
+			"StackId": s.operation.StackID, "ResourceType": s.kind, "LogicalResourceId": s.id, "ResourceProperties": tree.Shown(s.values),
+		}
+		if s.physical != "" {
+			event["PhysicalResourceId"] = s.physical
+		}
+		if request == "Update" {
+			event["OldResourceProperties"] = tree.Shown(s.old)
+		}
+		failure := s.handle(tree.String(event)) // after which there is no answer to wait for
+		var said struct {
+			Status, Reason, PhysicalResourceId string //nolint:revive // as functions write it
+			Data                               values
+		}
+		began := time.Now()
+		s.await(func() bool {
+			if s.letter(key, &said) || s.err != nil {
+				return true
+			}
+			if s.err = cmp.Or(failure, s.unwanted()); s.err == nil && time.Since(began) > s.patience("ServiceTimeout") {
+				s.err = apierr.BadRequest("CloudFormation did not receive a response from your Custom Resource. Please check your logs for requestId [%s].", id)
+			}
+			return false
+		})
+		switch {
+		case s.err != nil:
+		case !tree.HasWord("SUCCESS FAILED", said.Status):
+			s.err = apierr.BadRequest("Invalid Response object: '%s' is not a valid ResponseStatus", said.Status)
+		case said.Status == "FAILED":
+			s.physical = cmp.Or(s.physical, said.PhysicalResourceId) // which is deleted if this was to create it
+			s.err = apierr.BadRequest("Received response status [FAILED] from custom resource. Message returned: %s (RequestId: %s)", said.Reason, id)
+		case said.PhysicalResourceId == "":
+			s.err = apierr.BadRequest("Invalid PhysicalResourceId")
+		default:
+			s.physical, s.attributes = said.PhysicalResourceId, said.Data
+		}
+	}
+}
+
+// handle has the function of a custom resource handle an event.
+func (s *Step) handle(event string) error {
+	said, err := s.call("lambda.Invoke", values{"FunctionName": s.values["ServiceToken"], "Payload": event})
+	if err != nil || said.Get("function_error") == "" {
+		return err
+	}
+	var why struct{ ErrorMessage string }
+	_ = json.Unmarshal([]byte(said.Get("payload")), &why) // anything may be said of a failure
+	return apierr.BadRequest("The function of the custom resource failed: %s", why.ErrorMessage)
+}
+
+func createHandle(s *Step) {
+	_, s.physical = s.letterbox(service.Signals)
+	s.attributes = values{"Id": s.physical}
+}
+
+// awaitSignals waits for those that a condition needs.
+func awaitSignals(s *Step) {
+	_, key, ok := strings.Cut(s.text("Handle"), service.LetterboxPath)
+	key, _, ends := strings.Cut(key, service.Signals+"/")
+	if !ok || !ends {
+		s.err = apierr.BadRequest("Handle must be the Ref of an AWS::CloudFormation::WaitConditionHandle")
+		return
+	}
+	wanted, patience := 1, s.patience("Timeout")
+	if n, err := strconv.Atoi(s.text("Count")); err == nil {
+		wanted = n
+	}
+	key += service.Signals
+	s.physical = key
+	data := map[string]string{}
+	began := time.Now()
+	s.await(func() bool {
+		found := s.asCluster("s3.ListObjects", values{"Bucket": service.Letterboxes, "Prefix": key + "/", "Max": 1000})
+		if s.err != nil {
+			return false
+		}
+		for _, entry := range found.List("entries") {
+			var said struct{ Status, Reason, UniqueId, Data string } //nolint:revive // as senders write it
+			if !s.letter(entry.Get("name"), &said) {
+				return false
+			}
+			if said.Status != "SUCCESS" {
+				s.err = apierr.BadRequest("WaitCondition received failed message: '%s' for uniqueId: %s", said.Reason, said.UniqueId)
+			}
+			data[said.UniqueId] = said.Data
+		}
+		if s.err = cmp.Or(s.err, s.unwanted()); len(data) < wanted && time.Since(began) > patience {
+			s.err = apierr.BadRequest("WaitCondition timed out. Received %d conditions when expecting %d", len(data), wanted)
+		}
+		return len(data) >= wanted
+	})
+	s.attributes = values{"Data": tree.String(data)}
+}

@@ -1,0 +1,242 @@
+package resource
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+	"github.com/posternhq/postern/controlplane/service"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+func vpcAttributes(s *Step) {
+	if s.attributes["DefaultSecurityGroup"] != nil {
+		return
+	}
+	s.attributes = tree.Merged(s.attributes, s.defaultsOf(s.physical))
+	s.attributes["CidrBlockAssociations"] = []any{s.read().Get("cidr_block_associations.0.association_id")}
+}
+
+// defaultsOf returns what a VPC has from its beginning.
+func (s *Step) defaultsOf(vpc string) values {
+	own := values{"Name": "vpc-id", "Values": []any{vpc}}
+	groups := s.run("ec2.DescribeSecurityGroups", values{"Filters": []any{own, values{"Name": "group-name", "Values": []any{"default"}}}})
+	acls := s.run("ec2.DescribeNetworkAcls", values{"Filters": []any{own, values{"Name": "default", "Values": []any{"true"}}}})
+	return values{"DefaultSecurityGroup": groups.Get("security_groups.0.group_id"), "DefaultNetworkAcl": acls.Get("network_acls.0.network_acl_id")}
+}
+
+func createBlock(s *Step) {
+	made := s.do("AssociateVpcCidrBlock", nil)
+	s.physical = made.Get("ipv6_cidr_block_association.association_id") + made.Get("cidr_block_association.association_id")
+	s.attributes = values{"Id": s.physical, "Ipv6CidrBlock": made.Get("ipv6_cidr_block_association.ipv6_cidr_block")}
+}
+
+// ipv6Blocks returns those that other resources have given to a VPC.
+func ipv6Blocks(all map[string]*statev1.StackResource, vpc string) []any {
+	blocks := []any{}
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		if r := all[id]; r.GetType() == "AWS::EC2::VPCCidrBlock" && tree.Decode(r.GetState().GetProperties())["VpcId"] == vpc {
+			if block, _ := tree.Text(tree.Decode(r.GetState().GetAttributes())["Ipv6CidrBlock"]); block != "" {
+				blocks = append(blocks, block)
+			}
+		}
+	}
+	return blocks
+}
+
+// subnetBlock gives a subnet the IPv6 block of its template, in the place of the one that it has. It keeps the id of
+// the association: a node that takes the step again would read that of the new one.
+func subnetBlock(s *Step) {
+	const association = "Ipv6CidrBlockAssociation"
+	block := s.values["Ipv6CidrBlock"]
+	current := func() string { return s.read().Get("ipv6_cidr_block_associations.0.association_id") }
+	if !tree.Same(s.old["Ipv6CidrBlock"], block) {
+		if id := tree.Or(s.attributes[association], current()); id != "" { // an imported subnet lacks the attribute
+			s.drop("ec2.DisassociateSubnetCidrBlock", values{"AssociationId": id})
+		}
+		if block != nil {
+			s.do("AssociateSubnetCidrBlock", nil)
+		}
+	}
+	if s.err == nil && block == nil {
+		s.attributes[association] = ""
+	} else if s.err == nil {
+		s.attributes[association] = current()
+	}
+	s.attributes["Ipv6CidrBlocks"], s.attributes["NetworkAclAssociationId"] = append([]any{}, tree.List(block)...), ""
+}
+
+// currentACL returns the association of a subnet with a network ACL, of which it always has one, and that ACL.
+func (s *Step) currentACL() (association string, acl Answer) {
+	filter := values{"Name": "association.subnet-id", "Values": []any{s.values["SubnetId"]}}
+	for _, acl := range s.run("ec2.DescribeNetworkAcls", values{"Filters": []any{filter}}).List("network_acls") {
+		for _, one := range acl.List("associations") {
+			if one.Get("subnet_id") == s.text("SubnetId") {
+				return one.Get("network_acl_association_id"), acl
+			}
+		}
+	}
+	s.run("ec2.DescribeSubnets", tree.Only(s.values, "SubnetId=SubnetIds")) // which says that there is no such subnet
+	return "", nil
+}
+
+func readACL(s *Step) string {
+	association, acl := s.currentACL()
+	return acl.Get("network_acl_id") + " " + association
+}
+
+// writeACL can't give the association its former id.
+func writeACL(s *Step, was, now string) {
+	former, _, _ := strings.Cut(was, " ")
+	current, association, _ := strings.Cut(now, " ")
+	if s.physical = association; current != former {
+		s.values["NetworkAclId"] = former
+		associateACL(s)
+	}
+}
+
+func associateACL(s *Step) {
+	association, _ := s.currentACL()
+	if made := s.do("ReplaceNetworkAclAssociation", values{"AssociationId": association}); s.err == nil {
+		s.physical = made.Get("new_association_id")
+		s.learn(nil)
+	}
+}
+
+func updateACL(s *Step) {
+	if tree.Same(s.old["SubnetId"], s.values["SubnetId"]) { // which has no moment with the default ACL, and nothing to take back
+		associateACL(s)
+	} else {
+		again(s)
+	}
+}
+
+func dissociateACL(s *Step) {
+	_, acl := s.currentACL()
+	s.drop("ec2.ReplaceNetworkAclAssociation", values{"AssociationId": s.physical, "NetworkAclId": s.defaultsOf(acl.Get("vpc_id"))["DefaultNetworkAcl"]})
+}
+
+func routeAttributes(s *Step) {
+	_, s.attributes["CidrBlock"], _ = strings.Cut(s.physical, "|")
+}
+
+func releaseAddress(s *Step) { s.run("ec2.ReleaseAddress", tree.Only(s.attributes, "AllocationId")) }
+
+// gateway returns the end of the operations that attach a gateway, and what CloudFormation calls it.
+func (s *Step) gateway() (noun, kind string) {
+	if s.text("InternetGatewayId") == "" {
+		return "VpnGateway", "VGW"
+	}
+	return "InternetGateway", "IGW"
+}
+
+func attach(s *Step) {
+	noun, kind := s.gateway()
+	s.do("Attach"+noun, nil)
+	s.physical, s.attributes = kind+"|"+s.text("VpcId"), values{"AttachmentType": kind}
+}
+
+func detach(s *Step) {
+	noun, _ := s.gateway()
+	s.do("Detach"+noun, nil)
+}
+
+func createEndpoint(s *Step) { s.make("CreateVpcEndpoint", addressing(s.values)) }
+
+// addressing returns those options of an endpoint for which CloudFormation has other words than EC2.
+func addressing(of values) values {
+	words := values{"not-specified": nil, "NotSpecified": nil, "OnlyInboundResolver": true, "AllResolvers": false}
+	translated := func(from values) values {
+		out := maps.Clone(from)
+		for name, v := range out {
+			if word, ok := words[tree.String(v)]; ok {
+				out[name] = word
+			}
+		}
+		return out
+	}
+	out := translated(tree.Only(of, "IpAddressType", "DnsOptions"))
+	if options, ok := out["DnsOptions"].(values); ok {
+		out["DnsOptions"] = translated(options)
+	}
+	return out
+}
+
+func updateEndpoint(s *Step) {
+	in := values{"VpcEndpointId": s.physical}
+	for _, name := range s.changes() {
+		switch name {
+		case "SubnetIds", "SecurityGroupIds", "RouteTableIds":
+			before, now := tree.List(s.old[name]), tree.List(s.values[name])
+			in["Add"+name], in["Remove"+name] = tree.Lacking(before, now), tree.Lacking(now, before)
+		default:
+			if name == "PolicyDocument" && s.values[name] == nil {
+				in["ResetPolicy"] = true
+			} else {
+				in[name] = tree.Or(s.values[name], initial(name, s.old[name]))
+			}
+		}
+	}
+	s.run("ec2.ModifyVpcEndpoint", tree.Merged(in, addressing(in)))
+}
+
+// endpointAttributes reads those that an endpoint has only when clients can use it.
+func endpointAttributes(s *Step) {
+	is := s.read()
+	if is == nil {
+		return
+	}
+	s.learn(is)
+	entries := []any{}
+	for _, e := range is.List("dns_entrys") {
+		entries = append(entries, e.Get("hosted_zone_id")+":"+e.Get("dns_name"))
+	}
+	s.attributes["DnsEntries"], s.attributes["NetworkInterfaceIds"] = entries, append([]any{}, tree.List(is["networkinterfaceids"])...)
+}
+
+// peer connects two VPCs. One of another account has to accept that itself.
+func peer(s *Step) {
+	s.make("CreateVpcPeeringConnection", nil)
+	if is := s.do("DescribeVpcPeeringConnections", nil).List("vpc_peering_connections"); len(is) > 0 && is[0].Get("status.code") == "failed" {
+		s.err = apierr.BadRequest("%s", is[0].Get("status.message"))
+	} else if owner := s.text("PeerOwnerId"); owner == "" || owner == service.CallerOf(s.ctx).Account {
+		s.do("AcceptVpcPeeringConnection", nil)
+	} else {
+		s.tell("The account " + owner + " has to accept it")
+	}
+}
+
+func createFlowLog(s *Step) {
+	made := s.do("CreateFlowLogs", nil)
+	if s.physical = made.Get("flow_log_ids.0"); s.err == nil && s.physical == "" {
+		s.err = apierr.BadRequest("%s", made.Get("unsuccessful.0.error.message"))
+	}
+	s.learn(nil)
+}
+
+func createPrefixList(s *Step) {
+	s.make("CreateManagedPrefixList", values{"MaxEntries": s.maxEntries()})
+}
+
+func (s *Step) maxEntries() any {
+	return tree.Or(s.values["MaxEntries"], max(1, len(tree.List(s.values["Entries"]))))
+}
+
+// updatePrefixList first removes and last adds entries, so that they fit whatever becomes of MaxEntries. It asks
+// which there are, as it may have to take back a half of that.
+func updatePrefixList(s *Step) {
+	if !tree.Same(s.old["AddressFamily"], s.values["AddressFamily"]) {
+		s.err = apierr.BadRequest("AddressFamily can't be changed: give the list another logical id")
+	}
+	var gone []any
+	for _, entry := range s.do("GetManagedPrefixListEntries", nil).List("entries") {
+		if cidr := entry.Get("cidr"); !slices.ContainsFunc(tree.List(s.values["Entries"]), func(v any) bool { return tree.Map(v)["Cidr"] == cidr }) {
+			gone = append(gone, values{"Cidr": cidr})
+		}
+	}
+	for _, in := range []values{{"RemoveEntries": gone}, {"PrefixListName": s.values["PrefixListName"], "MaxEntries": s.maxEntries()}, {"AddEntries": s.values["Entries"]}} {
+		s.learnAttributes(s.run("ec2.ModifyManagedPrefixList", tree.Merged(in, values{"PrefixListId": s.physical})))
+	}
+}

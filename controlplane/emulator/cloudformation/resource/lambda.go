@@ -1,0 +1,68 @@
+package resource
+
+import (
+	"archive/zip"
+	"bytes"
+	"cmp"
+	_ "embed"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+)
+
+// What functions with inline code find beside it.
+var (
+	//go:embed response.js
+	responseJS string
+	//go:embed response.py
+	responsePython string
+)
+
+func permit(s *Step) {
+	s.physical = s.operation.StackName + "-" + s.id + "-" + s.random()
+	s.make("AddPermission", nil)
+}
+
+func publishLayer(s *Step) {
+	s.make("PublishLayerVersion", values{"Content": tree.Only(tree.Map(s.values["Content"]), "S3Bucket", "S3Key", "S3ObjectVersion")})
+}
+
+func removeLayer(s *Step) {
+	s.do("DeleteLayerVersion", values{"VersionNumber": s.physical[strings.LastIndex(s.physical, ":")+1:]})
+}
+
+func createFunction(s *Step) { s.make("CreateFunction", values{"Code": s.code()}) }
+
+func updateFunction(s *Step) {
+	if changed := s.changed(); slices.Contains(changed, "Code") || slices.Contains(changed, "Architectures") {
+		s.do("UpdateFunctionCode", tree.Merged(s.code(), values{"Architectures": tree.Or(s.values["Architectures"], initial("Architectures", nil))}))
+		s.old = tree.Merged(s.old, values{"Code": s.values["Code"], "Architectures": s.values["Architectures"]})
+	}
+	s.change("UpdateFunctionConfiguration")
+}
+
+// code returns where the code of a function is. A source text becomes an archive, with the module
+// that answers custom resources beside it.
+func (s *Step) code() values {
+	code, _ := s.values["Code"].(map[string]any)
+	source, ok := tree.Text(code["ZipFile"])
+	if !ok {
+		return tree.Only(code, "S3Bucket", "S3Key", "S3ObjectVersion", "ImageUri")
+	}
+	files := [][2]string{{"index.js", source}, {"cfn-response.js", responseJS}}
+	if strings.HasPrefix(s.text("Runtime"), "python") {
+		files = [][2]string{{"index.py", source}, {"cfnresponse.py", responsePython}}
+	}
+	var archive bytes.Buffer
+	w := zip.NewWriter(&archive)
+	for _, file := range files {
+		f, err := w.Create(file[0])
+		if err == nil {
+			_, err = f.Write([]byte(file[1]))
+		}
+		s.err = cmp.Or(s.err, err)
+	}
+	s.err = cmp.Or(s.err, w.Close())
+	return values{"ZipFile": archive.String()}
+}

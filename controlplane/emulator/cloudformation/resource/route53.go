@@ -1,0 +1,87 @@
+package resource
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+)
+
+func createZone(s *Step) {
+	vpcs := tree.List(s.values["VPCs"])
+	in := values{"CallerReference": s.operation.ID + s.id, "HostedZoneConfig": tree.Merged(values{"PrivateZone": len(vpcs) > 0}, s.values["HostedZoneConfig"])}
+	s.old = tree.Merged(s.values, values{"HostedZoneTags": nil}) // which an operation of its own sets
+	if len(vpcs) > 0 {
+		in["VPC"], s.old["VPCs"] = vpcs[0], vpcs[:1]
+	}
+	made := s.do("CreateHostedZone", in)
+	s.physical = strings.TrimPrefix(made.Get("hosted_zone.id"), "/hostedzone/")
+	s.learn(made)
+	s.attributes["NameServers"] = append([]any{}, tree.List(s.attributes["NameServers"])...) // private zones have none
+}
+
+func describeZone(s *Step) {
+	s.do("UpdateHostedZoneComment", values{"Comment": tree.Map(s.values["HostedZoneConfig"])["Comment"]})
+}
+
+// recordSets returns those of a resource: itself, or all of a group.
+func (s *Step) recordSets(of values) []any {
+	if s.noun() == "RecordSet" {
+		return []any{of}
+	}
+	return tree.List(of["RecordSets"])
+}
+
+func createRecords(s *Step) {
+	s.learn(nil)
+	s.records(nil, s.recordSets(s.values))
+}
+
+func updateRecords(s *Step) { s.records(s.recordSets(s.old), s.recordSets(s.values)) }
+
+func removeRecords(s *Step) { s.records(s.recordSets(s.values), nil) }
+
+// records replaces some record sets by others, all at once, in the zone that a resource names. It overwrites none but those.
+func (s *Step) records(before, now []any) {
+	identity := func(v any) string {
+		set := tree.Map(v)
+		return fmt.Sprintln(strings.ToLower(strings.TrimSuffix(tree.String(set["Name"]), ".")), set["Type"], set["SetIdentifier"])
+	}
+	lacking := func(list, from []any) []any {
+		has := map[string]bool{}
+		for _, v := range list {
+			has[identity(v)] = true
+		}
+		return slices.DeleteFunc(slices.Clone(from), func(v any) bool { return has[identity(v)] })
+	}
+	added := lacking(before, now)
+	changes := slices.Concat(recordChanges("DELETE", lacking(now, before)), recordChanges("CREATE", added), recordChanges("UPSERT", lacking(added, now)))
+	if len(changes) == 0 {
+		return
+	}
+	zone := s.values["HostedZoneId"]
+	if zone == nil {
+		found := s.run("route53.ListHostedZonesByName", values{"dnsname": s.values["HostedZoneName"]})
+		zone = strings.TrimPrefix(found.Get("hosted_zones.0.id"), "/hostedzone/")
+	}
+	s.run("route53.ChangeResourceRecordSets", values{"Id": zone, "ChangeBatch": values{"Changes": changes}})
+}
+
+func recordChanges(action string, sets []any) (changes []any) {
+	for _, v := range sets {
+		set := tree.Only(tree.Map(v), "Name", "Type", "SetIdentifier", "Weight", "Region", "GeoLocation", "Failover", "MultiValueAnswer", "TTL", "HealthCheckId", "AliasTarget")
+		if alias, ok := set["AliasTarget"].(map[string]any); ok {
+			set["AliasTarget"] = tree.Merged(values{"EvaluateTargetHealth": false}, alias)
+		}
+		var data []any
+		for _, value := range tree.List(tree.Map(v)["ResourceRecords"]) {
+			data = append(data, values{"Value": value})
+		}
+		if data != nil {
+			set["ResourceRecords"] = data
+		}
+		changes = append(changes, values{"Action": action, "ResourceRecordSet": set})
+	}
+	return changes
+}

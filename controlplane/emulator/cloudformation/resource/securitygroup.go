@@ -1,0 +1,104 @@
+package resource
+
+import (
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+)
+
+// permission returns a rule of a security group as EC2 takes it.
+func permission(v any) []any {
+	rule := tree.Map(v)
+	for _, peer := range []struct{ member, names string }{
+		{"IpRanges", "CidrIp"}, {"Ipv6Ranges", "CidrIpv6"}, {"PrefixListIds", "SourcePrefixListId=PrefixListId DestinationPrefixListId=PrefixListId"},
+		{"UserIdGroupPairs", `SourceSecurityGroupId=GroupId DestinationSecurityGroupId=GroupId SourceSecurityGroupName=GroupName
+			SourceSecurityGroupOwnerId=UserId`},
+	} {
+		if other := tree.Only(rule, strings.Fields(peer.names)...); len(other) > 0 {
+			out := tree.Only(rule, "IpProtocol", "FromPort", "ToPort")
+			out[peer.member] = []any{tree.Merged(other, tree.Only(rule, "Description"))}
+			return []any{out}
+		}
+	}
+	return nil
+}
+
+func createGroup(s *Step) {
+	if s.make("CreateSecurityGroup", nil); s.err != nil {
+		return
+	}
+	s.attributes["VpcId"] = s.values["VpcId"]
+	if s.text("VpcId") == "" {
+		s.attributes["VpcId"] = s.run("ec2.DescribeSecurityGroups", values{"GroupIds": s.physical}).Get("security_groups.0.vpc_id")
+	}
+}
+
+func createRule(s *Step) {
+	noun := s.noun()
+	in := tree.Only(s.values, "GroupId", "GroupName")
+	in["IpPermissions"] = permission(s.values)
+	s.physical = s.run("ec2.Authorize"+noun, in).Get("security_group_rules.0.security_group_rule_id")
+	s.attributes = values{"Id": s.physical}
+}
+
+// allEgress is the rule that each group begins with. Whatever rule a template gives the group takes its place.
+var allEgress = values{"IpProtocol": "-1", "CidrIp": "0.0.0.0/0"}
+
+func describeRule(s *Step) {
+	in := tree.Only(s.values, "GroupId", "GroupName")
+	in["IpPermissions"] = permission(s.values)
+	s.run("ec2.UpdateSecurityGroupRuleDescriptions"+strings.TrimPrefix(s.noun(), "SecurityGroup"), in)
+}
+
+func removeRule(s *Step) {
+	noun := s.noun()
+	in := tree.Only(s.values, "GroupId", "GroupName")
+	in["SecurityGroupRuleIds"] = s.physical
+	s.run("ec2.Revoke"+noun, in)
+}
+
+// takeAllEgress revokes the first rule of a group, unless it is one that a template gives it.
+func (s *Step) takeAllEgress(group string) {
+	filter := values{"Name": "group-id", "Values": []any{group}}
+	found, _ := s.call("ec2.DescribeSecurityGroupRules", values{"Filters": []any{filter}}) // which AWS doesn't need the right for
+	for _, rule := range found.List("security_group_rules") {
+		if rule.Get("is_egress") == "true" && rule.Get("ip_protocol") == "-1" && rule.Get("cidr_ipv4") == "0.0.0.0/0" &&
+			len(s.client.Properties(s.ctx, "AWS::EC2::SecurityGroupEgress", rule.Get("security_group_rule_id"), nil)) > 0 {
+			return
+		}
+	}
+	s.drop("ec2.RevokeSecurityGroupEgress", values{"GroupId": group, "IpPermissions": permission(allEgress)})
+}
+
+func beginGroup(s *Step) {
+	if s.old["SecurityGroupEgress"] == nil && s.values["SecurityGroupEgress"] != nil && !s.restoring && !s.undoing {
+		s.takeAllEgress(s.physical)
+	}
+}
+
+func createEgress(s *Step) {
+	if group := s.client.Properties(s.ctx, "AWS::EC2::SecurityGroup", s.text("GroupId"), nil); len(group) > 0 && group["SecurityGroupEgress"] == nil {
+		s.takeAllEgress(s.text("GroupId"))
+	}
+	createRule(s)
+}
+
+// readAllEgress returns that rule if a group has it. Only the undo log gives it back: the end of a rule must not open its group.
+func readAllEgress(s *Step) string {
+	for _, group := range s.do("DescribeSecurityGroups", nil).List("security_groups") {
+		for _, rule := range group.List("ip_permissions_egress") {
+			for _, to := range rule.List("ip_ranges") {
+				if rule.Get("ip_protocol") == "-1" && to.Get("cidr_ip") == "0.0.0.0/0" {
+					return tree.String(tree.Merged(allEgress, values{"Description": to["description"]}))
+				}
+			}
+		}
+	}
+	return ""
+}
+
+func writeAllEgress(s *Step, was, now string) {
+	if now == "" {
+		s.do("AuthorizeSecurityGroupEgress", values{"IpPermissions": permission(tree.Decode(was))})
+	}
+}

@@ -1,0 +1,99 @@
+package resource
+
+import (
+	"encoding/xml"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/internal/aws/partition"
+)
+
+// Tagged adds the tags of the stack to the properties of a resource that can have some. Its own win.
+func Tagged(kind string, now, tags values) values {
+	property := SchemaOf(kind).Tags.Property
+	if property == "" {
+		return now
+	}
+	all, out := tree.Merged(tags, tree.Map(now[property])), maps.Clone(now)
+	if out[property] = any(all); SchemaOf(kind).Tags.Variant != "map" {
+		out[property] = tree.TagList(all)
+	}
+	return out
+}
+
+// retag changes the tags of a resource by the operations that its service has for that.
+func (s *Step) retag() {
+	property := SchemaOf(s.kind).Tags.Property
+	before, now := tree.Map(s.old[property]), tree.Map(s.values[property])
+	of, noun := s.service(), s.noun()
+	if tree.Same(before, now) {
+		return
+	}
+	var gone []string
+	for _, key := range tree.Keys(before) {
+		if _, kept := now[key]; !kept {
+			gone = append(gone, key)
+		}
+	}
+	add, remove := "TagResource", "UntagResource"
+	in, added, removed := values{}, values{"Tags": now}, values{"TagKeys": gone}
+	switch of {
+	case "apigateway":
+		in["ResourceArn"] = s.physical
+		if !strings.HasPrefix(s.physical, "arn:") {
+			path := "/" + strings.ToLower(noun) + "s/" + s.physical
+			if noun == "Stage" {
+				path = "/restapis/" + s.text("RestApiId") + "/stages/" + s.physical
+			}
+			in["ResourceArn"] = partition.ARN(of, service.CallerOf(s.ctx).Region, "", path)
+		}
+	case "ec2":
+		add, remove = "CreateTags", "DeleteTags"
+		in["ResourceIds"] = tree.Or(s.attributes[s.row.id], s.physical)
+		removed = values{"Tags": tree.TagList(tree.Only(before, gone...))}
+	case "ecr":
+		in["ResourceArn"] = s.attributes["Arn"]
+	case "iam":
+		add, remove, in[noun+"Name"] = "Tag"+noun, "Untag"+noun, s.physical
+	case "lambda":
+		in["Resource"] = s.attributes["Arn"]
+	case "logs":
+		in["ResourceArn"] = s.arn("logs", "log-group:"+s.physical)
+	case "route53":
+		add, remove = "ChangeTagsForResource", "ChangeTagsForResource"
+		in["ResourceType"], in["ResourceId"] = "hostedzone", s.physical
+		added, removed = values{"AddTags": now}, values{"RemoveTagKeys": gone}
+	case "s3":
+		s.run("s3.PutBucketSetting", values{"Bucket": s.physical, "Setting": "BucketTagging", "Document": tagging(now)})
+		return
+	case "ssm":
+		add, remove = "AddTagsToResource", "RemoveTagsFromResource"
+		in["ResourceType"], in["ResourceId"] = "Parameter", s.physical
+	default:
+		return
+	}
+	if len(gone) > 0 {
+		s.run(of+"."+remove, tree.Merged(in, removed))
+	}
+	if len(now) > 0 {
+		s.run(of+"."+add, tree.Merged(in, added))
+	}
+}
+
+// tagging returns the document with the tags of a bucket.
+func tagging(tags map[string]any) string {
+	type tag struct{ Key, Value string }
+	document := struct {
+		XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ Tagging"`
+		Tags    []tag    `xml:"TagSet>Tag"`
+	}{}
+	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		value, _ := tree.Text(tags[key])
+		document.Tags = append(document.Tags, tag{key, value})
+	}
+	out, _ := xml.Marshal(document) // which has only texts
+	return string(out)
+}

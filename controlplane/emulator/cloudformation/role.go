@@ -1,0 +1,96 @@
+package cloudformation
+
+import (
+	"context"
+	"maps"
+
+	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/controlplane/model/identity"
+	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/partition"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// The names under which CloudFormation assumes a service role.
+const (
+	servicePrincipal = "cloudformation.amazonaws.com"
+	sessionName      = "AWSCloudFormation"
+)
+
+// actor is the identity with whose permissions a request reads and changes resources.
+type actor struct {
+	role   *string           // The ARN of the service role, or nil if the caller acts itself.
+	caller map[string]string // The metadata of the calls to other services.
+}
+
+// actorOf returns the actor of a request about a stack, which may be nil. That is the first of: the role
+// that the request passes, the role of an outer stack that makes the request, the role of the stack, and
+// the caller. The guard has checked that the caller may pass the role.
+func (s *Server) actorOf(ctx context.Context, v *state.View, passed string, stack *statev1.Stack) (actor, error) {
+	c := service.CallerOf(ctx)
+	arn := passed
+	if arn == "" && identity.IsServiceRole(c.AccessKeyID) {
+		outer, _ := identity.Find(v, c.AccessKeyID, s.cfg.Now())
+		if outer == nil {
+			return actor{}, invalid("The role of %s has been deleted", c.ARN)
+		}
+		arn = partition.Of(c.Region).Local(identity.RoleARN(c.Account, outer.Role.GetPath(), outer.Role.GetName()))
+	}
+	if arn == "" {
+		arn = stack.GetStack().GetRoleArn()
+	}
+	if arn == "" {
+		return actor{caller: callerOf(ctx)}, nil
+	}
+	role := identity.ServiceRole{
+		Service: servicePrincipal,
+		Session: sessionName,
+		Account: c.Account,
+		Region:  c.Region,
+		ARN:     arn,
+	}
+	session := role.Assume(v, s.cfg.Now())
+	if session == nil {
+		return actor{}, invalid("Role %s is invalid or cannot be assumed", arn)
+	}
+	return actor{role: &arn, caller: map[string]string{
+		envelope.Account:   c.Account,
+		envelope.Region:    c.Region,
+		envelope.AccessKey: session.AccessKeyID,
+		envelope.Principal: session.ARN(),
+		envelope.UserID:    session.UserID(),
+		envelope.UserAgent: servicePrincipal,
+		envelope.Secure:    "true",
+	}}, nil
+}
+
+// context returns the context in which a request calls other services as the actor.
+func (a actor) context(ctx context.Context) context.Context {
+	if a.role == nil {
+		return ctx
+	}
+	return envelope.As(withoutValues{ctx}, a.caller)
+}
+
+// withoutValues is a context without the values of its parent. One of those is the authenticated caller of
+// the request, whom the guard would prefer to the role.
+type withoutValues struct{ context.Context }
+
+// Value implements context.Context.
+func (withoutValues) Value(any) any { return nil }
+
+// assign makes the actor carry out an operation. The stack remembers the role for later operations.
+func (a actor) assign(stack *statev1.Stack, operation *statev1.StackOperation) {
+	stack.Stack.RoleArn = a.role
+	operation.Caller = a.caller
+}
+
+// bookkeeping returns the context in which an operation writes the records of its stack. It names the
+// actor for the audit log, but has no access key: an operation whose role or key is deleted must still
+// record that its steps fail.
+func bookkeeping(ctx context.Context, operation *statev1.StackOperation) context.Context {
+	caller := maps.Clone(operation.GetCaller())
+	delete(caller, envelope.AccessKey)
+	return envelope.As(ctx, caller)
+}

@@ -1,0 +1,107 @@
+package serverless
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+)
+
+// event is one of those that call a function.
+type event struct {
+	*resource
+	name       string // in Events
+	id         string // of what it becomes
+	properties object
+	to         callee
+
+	path, method, stage string // of an API
+}
+
+func (v *event) fail(format string, args ...any) {
+	v.resource.fail("Event with id ["+v.name+"] is invalid. "+format, args...)
+}
+
+// addEvents lets APIs and buckets call the function. Postern has no other source of events: what belongs to
+// those is named, so that the engine treats it as all that Postern lacks.
+func (r *resource) addEvents(to callee) {
+	events, _ := r.properties["Events"].(object)
+	for _, name := range slices.Sorted(maps.Keys(events)) {
+		given, _ := events[name].(object)
+		properties, _ := given["Properties"].(object)
+		v := &event{resource: r, name: name, id: r.id + name, properties: properties, to: to}
+		kind, _ := given["Type"].(string)
+		if text := check(kind, properties); text != "" && (kind == "Api" || kind == "S3") {
+			r.expansion.fail(v.id, "%s", text)
+			return
+		}
+		switch kind {
+		case "":
+			r.expansion.fail(v.id, "Event has no Type.")
+		case "Api":
+			v.addMethod()
+		case "S3":
+			v.notify()
+		default:
+			if !slices.Contains(foreignEvents, kind) {
+				r.expansion.fail(v.id, "Resource dict has missing or invalid value for key Type. Event Type is: %s.", kind)
+				return
+			}
+			if kind == "HttpApi" && properties["ApiId"] == nil { // which outputs may name
+				r.made["ServerlessHttpApi"] = object{"Type": foreignType(kind)}
+			}
+			r.add(v.id, foreignType(kind), r.inherited(), properties)
+		}
+	}
+}
+
+// foreignEvents and foreignResources are the types that SAM has and Postern lacks.
+var (
+	foreignEvents = []string{
+		"AlexaSkill", "CloudWatchEvent", "CloudWatchLogs", "Cognito", "DocumentDB", "DynamoDB", "EventBridgeRule", "HttpApi",
+		"IoTRule", "Kinesis", "MQ", "MSK", "SNS", "SQS", "Schedule", "ScheduleV2", "SelfManagedKafka",
+	}
+	foreignResources = []string{
+		"CapacityProvider", "Connector", "GraphQLApi", "HttpApi", "SimpleTable", "StateMachine", "WebSocketApi",
+	}
+)
+
+// foreignType returns the type of what AWS makes of an event or a resource of SAM that Postern lacks.
+func foreignType(kind string) string {
+	switch kind {
+	case "Schedule", "CloudWatchEvent", "EventBridgeRule":
+		return "AWS::Events::Rule"
+	case "SNS":
+		return "AWS::SNS::Subscription"
+	case "SQS", "Kinesis", "DynamoDB":
+		return "AWS::Lambda::EventSourceMapping"
+	case "SimpleTable":
+		return "AWS::DynamoDB::Table"
+	}
+	return typePrefix + kind
+}
+
+// permit lets a service call the function, and returns the id of the permission.
+func (v *event) permit(service, suffix string, source object) string {
+	if !isAlphanumeric(suffix) {
+		suffix = digest(suffix)
+	}
+	id := v.id + "Permission" + suffix
+	v.resource.permit(id, v.to.name, service, source)
+	return id
+}
+
+// notify makes a bucket of the template call the function.
+func (v *event) notify() {
+	bucket, ok := v.resources[idOf(v.properties["Bucket"])].(object)
+	if !ok {
+		v.fail("S3 events must reference an S3 bucket in the same template.")
+		return
+	}
+	permission := v.permit("s3.amazonaws.com", "", object{"SourceAccount": ref("AWS::AccountId")})
+	appendTo(bucket, "DependsOn", permission)
+	for _, name := range tree.List(v.properties["Events"]) {
+		call := object{"Function": v.to.arn, "Event": name, "Filter": v.properties["Filter"]}
+		appendTo(child(child(bucket, "Properties"), "NotificationConfiguration"), "LambdaConfigurations", call)
+	}
+}

@@ -1,0 +1,227 @@
+package serverless
+
+import (
+	"bytes"
+	"crypto/sha1"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+	"github.com/posternhq/postern/internal/pattern"
+)
+
+func ref(id string) object { return object{"Ref": id} }
+
+func attribute(id, name string) object { return object{"Fn::GetAtt": list{id, name}} }
+
+func sub(text string, variables object) object {
+	if len(variables) == 0 {
+		return object{"Fn::Sub": text}
+	}
+	return object{"Fn::Sub": list{text, variables}}
+}
+
+// isFunction tells whether a value is left to CloudFormation, such as {"Ref": "Name"}.
+func isFunction(v any) bool {
+	o, ok := v.(object)
+	if !ok || len(o) != 1 {
+		return false
+	}
+	for name := range o {
+		return name == "Ref" || strings.HasPrefix(name, "Fn::")
+	}
+	return false
+}
+
+// isSet is the translator's idea of a property that says something: neither absent, nor false, zero or empty.
+func isSet(v any) bool {
+	switch v := v.(type) {
+	case list:
+		return len(v) > 0
+	case object:
+		return len(v) > 0
+	case json.Number:
+		return v != "0"
+	}
+	return v != nil && v != false && v != ""
+}
+
+// given returns a property that says something, or nil: what is nil isn't in the outcome.
+func given(v any) any {
+	if isSet(v) {
+		return v
+	}
+	return nil
+}
+
+// only returns the members with some names.
+func only(from object, names string) object {
+	o := object{}
+	for name := range strings.FieldsSeq(names) {
+		if v := from[name]; v != nil {
+			o[name] = v
+		}
+	}
+	return o
+}
+
+// rewrite returns a copy of a value in which each map is what change makes of it, inner ones first.
+func rewrite(v any, change func(object) any) any {
+	switch v := v.(type) {
+	case list:
+		c := slices.Clone(v)
+		for i, each := range v {
+			c[i] = rewrite(each, change)
+		}
+		return c
+	case object:
+		c := make(object, len(v))
+		for name, each := range v {
+			c[name] = rewrite(each, change)
+		}
+		return change(c)
+	}
+	return v
+}
+
+func withoutNil(o object) any {
+	maps.DeleteFunc(o, func(_ string, v any) bool { return v == nil })
+	return o
+}
+
+func clone(v any) any { return rewrite(v, func(o object) any { return o }) }
+
+// unknown returns the first key of a map that isn't among some names, or "".
+func unknown(o object, names string) string {
+	for _, name := range slices.Sorted(maps.Keys(o)) {
+		if !slices.Contains(strings.Fields(names), name) {
+			return name
+		}
+	}
+	return ""
+}
+
+func tagList(tags object) list {
+	var l list
+	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		value := tree.Or(tags[key], "")
+		l = append(l, object{"Key": key, "Value": value})
+	}
+	return l
+}
+
+const idDigits = 10 // of a hash at the end of a logical id
+
+// digest returns the end of a logical id that changes with a value.
+func digest(v any) string {
+	if !isSet(v) {
+		return ""
+	}
+	return hash(v)[:idDigits]
+}
+
+// hash is that of AWS's translator, but for letters that JSON can escape.
+func hash(v any) string {
+	text, ok := v.(string)
+	if !ok {
+		var b bytes.Buffer
+		encoder := json.NewEncoder(&b)
+		encoder.SetEscapeHTML(false)
+		_ = encoder.Encode(rewrite(v, withoutNil)) // which JSON gave
+		text = strings.TrimSuffix(b.String(), "\n")
+	}
+	sum := sha1.Sum([]byte(text))
+	return hex.EncodeToString(sum[:])
+}
+
+// isAlphanumeric tells whether a name can be a part of a logical id.
+func isAlphanumeric(s string) bool {
+	return s != "" && strings.IndexFunc(s, func(r rune) bool {
+		return (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
+	}) < 0
+}
+
+var variable = pattern.Lazy(`\$\{([A-Za-z0-9.]+|AWS::[A-Z][A-Za-z]*)\}`)
+
+// substitute replaces the variables in an Fn::Sub, if the map is one.
+func substitute(o object, change func(name string) string) {
+	replace := func(text string) string {
+		return variable().ReplaceAllStringFunc(text, func(found string) string { return change(found[2 : len(found)-1]) })
+	}
+	switch v := o["Fn::Sub"].(type) {
+	case string:
+		o["Fn::Sub"] = replace(v)
+	case list:
+		if text, ok := first(v).(string); ok {
+			v[0] = replace(text)
+		}
+	}
+}
+
+func first(l list) any {
+	if len(l) == 0 {
+		return nil
+	}
+	return l[0]
+}
+
+// resolve puts the values of parameters in the place of their references.
+func (e *expansion) resolve(v any) any {
+	return rewrite(v, func(o object) any {
+		if name, ok := o["Ref"].(string); ok && len(o) == 1 && e.parameters[name] != nil {
+			return clone(e.parameters[name])
+		}
+		substitute(o, func(name string) string {
+			if value, ok := e.parameters[name].(string); ok {
+				return value
+			}
+			return "${" + name + "}"
+		})
+		return o
+	})
+}
+
+// relink changes references to what SAM names otherwise than the outcome: "Function.Alias", or a layer.
+func (e *expansion) relink(o object) any {
+	withoutNil(o)
+	if name, ok := o["Ref"].(string); ok {
+		o["Ref"] = e.target(name)
+	}
+	substitute(o, func(name string) string { return "${" + e.target(name) + "}" })
+	// Both ["Function.Alias", "Arn"] and ["Function", "Alias.Arn"] are in use.
+	if parts, _ := o["Fn::GetAtt"].(list); len(parts) == 2 {
+		whole := fmt.Sprint(parts[0], ".", parts[1])
+		if to := e.target(whole); to != whole {
+			id, name, _ := strings.Cut(to, ".")
+			o["Fn::GetAtt"] = list{id, name}
+		}
+	}
+	switch ids := o["DependsOn"].(type) {
+	case string:
+		o["DependsOn"] = e.target(ids)
+	case list:
+		for i := range ids {
+			if id, ok := ids[i].(string); ok {
+				ids[i] = e.target(id)
+			}
+		}
+	}
+	return o
+}
+
+// target returns what "Id", "Id.Attribute" or "Id.Property.Attribute" is called in the outcome.
+func (e *expansion) target(name string) string {
+	id, rest, _ := strings.Cut(name, ".")
+	if to := e.renamed[id]; to != "" {
+		return to + strings.TrimPrefix(name, id)
+	}
+	property, _, _ := strings.Cut(rest, ".")
+	if to := e.derived[id+"."+property]; to != "" {
+		return to + strings.TrimPrefix(name, id+"."+property)
+	}
+	return name
+}

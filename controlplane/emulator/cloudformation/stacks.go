@@ -1,0 +1,348 @@
+package cloudformation
+
+import (
+	"context"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/template"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/partition"
+	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// new returns a stack that has nothing yet.
+func (s *Server) new(c service.Caller, name string) (state.Key, *statev1.Stack) {
+	id := s.cfg.UUID()
+	key := c.Key(statev1.Type_TYPE_STACK, name+"/"+id)
+	return key, &statev1.Stack{Stack: &cfnv1.Stack{
+		StackId: new(partition.ARN("cloudformation", c.Region, c.Account, "stack/"+name+"/"+id)), StackName: new(name), CreationTime: new(s.now()),
+		RollbackConfiguration: &cfnv1.RollbackConfiguration{}, DisableRollback: new(false), EnableTerminationProtection: new(false),
+		DriftInformation: &cfnv1.StackDriftInformation{StackDriftStatus: new("NOT_CHECKED")},
+	}}
+}
+
+// operation returns a new operation, which has yet to be assigned to an actor.
+func (s *Server) operation(token string) *statev1.StackOperation {
+	return &statev1.StackOperation{Id: s.cfg.UUID(), Token: token}
+}
+
+// callerOf returns the metadata with which an operation makes calls for the caller of a request.
+func callerOf(ctx context.Context) map[string]string {
+	caller := map[string]string{}
+	for key, values := range envelope.Metadata(ctx) {
+		own := key == envelope.Invocation || key == envelope.RequestID || key == envelope.Forwarded // of this call alone
+		if strings.HasPrefix(key, "x-postern-") && !own && len(values) > 0 {
+			caller[key] = values[len(values)-1]
+		}
+	}
+	return caller
+}
+
+// begin returns the transaction that gives a stack an operation.
+func (s *Server) begin(v *state.View, key state.Key, stack *statev1.Stack, status string, puts ...*statev1.Record) *statev1.Txn {
+	was := stack.GetStack().GetStackStatus()
+	if (stack.Attempt != nil || strings.Contains(was, "FAILED") || strings.Contains(was, "ROLLBACK")) && !strings.Contains(status, "CLEANUP") {
+		stack.Attempt = new(s.cfg.UUID())
+	}
+	stack.Stack.StackStatus, stack.Stack.StackStatusReason = new(status), new("User Initiated")
+	e := s.stackEvent(stack)
+	at := max(s.cfg.Now().UnixMilli(), lastEvent(v, key)+1, afterParent(v, key, stack.GetStack()))
+	guarded := key
+	if v.Get(key) == nil {
+		guarded = claimKey(key, stack.GetStack().GetStackName())
+		puts = append(puts, state.NewRecord(guarded, e))
+	}
+	puts = append(puts, state.NewRecord(key, stack), event(key, at, e))
+	return &statev1.Txn{Guards: []*statev1.Guard{{Key: guarded.Proto(), ModifyIndex: v.Get(guarded).GetModifyIndex()}}, Puts: puts}
+}
+
+// claimKey is where the first event of a stack is also kept. Each new stack has a key of its own: this one
+// keeps two from taking one name at once.
+func claimKey(stack state.Key, name string) state.Key {
+	stack.Type, stack.ID = statev1.Type_TYPE_STACK_EVENT, "name/"+name
+	return stack
+}
+
+// wake lets Run begin what was just committed.
+func (s *Server) wake() {
+	select {
+	case s.begun <- struct{}{}:
+	default:
+	}
+}
+
+// deploy returns the transaction that begins to make of a stack what a version says. The change sets that
+// were made for what the stack was are obsolete then.
+func (s *Server) deploy(v *state.View, key state.Key, stack *statev1.Stack, version *statev1.StackVersion, operation *statev1.StackOperation, status string) (*statev1.Txn, error) {
+	t, err := templateOf(version)
+	if err != nil {
+		return nil, err
+	}
+	show(stack.GetStack(), t, version)
+	stack.Next, stack.Operation = version, operation
+	puts, deletes := obsolete(v, key, stack.GetStack().GetChangeSetId())
+	txn := s.begin(v, key, stack, status, puts...)
+	txn.Deletes = deletes
+	return txn, nil
+}
+
+// show makes the description of a stack that of a version.
+func show(shown *cfnv1.Stack, t *template.Template, version *statev1.StackVersion) {
+	shown.Description, shown.Parameters = optional(t.Body, "Description"), hidden(t, version.GetParameters())
+	shown.Capabilities, shown.Tags, shown.NotificationArns = version.GetCapabilities(), version.GetTags(), version.GetNotificationArns()
+}
+
+// hidden returns parameters without the values that nobody may see.
+func hidden(t *template.Template, all []*cfnv1.Parameter) []*cfnv1.Parameter {
+	var out []*cfnv1.Parameter
+	for _, p := range all {
+		p = proto.CloneOf(p)
+		if t.IsSecret(p.GetParameterKey()) {
+			p.ParameterValue = new("****")
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// CreateStack implements the service.
+func (s *Server) CreateStack(ctx context.Context, req *cfnv1.CreateStackRequest) (*cfnv1.CreateStackResponse, error) {
+	if req.DisableRollback != nil && req.OnFailure != nil {
+		return nil, invalid("Either DisableRollback or OnFailure can be specified, not both.")
+	}
+	v, err := service.View(ctx, s.cfg.Config)
+	if err != nil {
+		return nil, err
+	}
+	actor, err := s.actorOf(ctx, v, req.GetRoleArn(), nil)
+	if err != nil {
+		return nil, err
+	}
+	key, stack := s.new(service.CallerOf(ctx), req.GetStackName())
+	version, _, err := s.version(ctx, actor, stack, req)
+	if err != nil {
+		return nil, apierr.FromGRPC(err)
+	}
+	policy, err := s.policyText(ctx, req.GetStackPolicyBody(), req.GetStackPolicyUrl(), " to be applied after stack creation")
+	if err != nil {
+		return nil, err
+	}
+	operation := s.operation(req.GetClientRequestToken())
+	operation.DisableRollback = req.GetDisableRollback() || req.GetDeploymentConfig().GetDisableRollback() || req.GetOnFailure() == "DO_NOTHING"
+	operation.DeleteOnFailure, operation.RetainExceptOnCreate = req.GetOnFailure() == "DELETE", req.GetRetainExceptOnCreate()
+	defer s.wake()
+	return service.Write(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller, req *cfnv1.CreateStackRequest) (*service.Decision[*cfnv1.CreateStackResponse], error) {
+		stack, key := proto.CloneOf(stack), key
+		if r := find(v, c, req.GetStackName()); r != nil {
+			if r.GetStack().GetStack().GetStackStatus() != reviewInProgress {
+				return nil, apierr.New(apierr.KindInvalid, "AlreadyExistsException", "Stack [%s] already exists", req.GetStackName())
+			}
+			stack, key = proto.CloneOf(r.GetStack()), state.KeyOf(r.GetKey())
+		}
+		stack.Stack.DisableRollback, stack.Stack.EnableTerminationProtection = new(operation.DisableRollback), new(req.GetEnableTerminationProtection())
+		stack.Policy, stack.Stack.TimeoutInMinutes = policy, req.TimeoutInMinutes
+		if err := nest(v, c, stack.Stack, req.ParentId); err != nil {
+			return nil, err
+		}
+		actor.assign(stack, operation)
+		txn, err := s.deploy(v, key, stack, version, operation, createInProgress)
+		return service.Decided(txn, &cfnv1.CreateStackResponse{StackId: stack.Stack.StackId}), err
+	})
+}
+
+// updatable returns a stack that an update may change.
+func updatable(v *state.View, c service.Caller, name string) (*statev1.Record, error) {
+	r, err := stackNamed(v, c, name)
+	if err != nil {
+		return nil, err
+	}
+	stack := r.GetStack().GetStack()
+	switch status := stack.GetStackStatus(); {
+	case r.GetStack().GetOperation() != nil, status == reviewInProgress, status == deleteComplete, status == rollbackComplete, status == "ROLLBACK_FAILED", status == updateRollbackFailed, status == "DELETE_FAILED":
+		return nil, invalid("Stack:%s is in %s state and can not be updated.", stack.GetStackId(), status)
+	}
+	return r, nil
+}
+
+// UpdateStack implements the service.
+func (s *Server) UpdateStack(ctx context.Context, req *cfnv1.UpdateStackRequest) (*cfnv1.UpdateStackResponse, error) {
+	v, r, err := s.stackOf(ctx, req.GetStackName(), patience, updatable)
+	if err != nil {
+		return nil, err
+	}
+	old := r.GetStack()
+	actor, err := s.actorOf(ctx, v, req.GetRoleArn(), old)
+	if err != nil {
+		return nil, err
+	}
+	version, scope, err := s.version(ctx, actor, old, req)
+	if err != nil {
+		return nil, apierr.FromGRPC(err)
+	}
+	_, none, err := s.changes(actor.context(ctx), old, resourcesOf(v, state.KeyOf(r.GetKey())), scope, version)
+	if none && (actor.role == nil || *actor.role == old.GetStack().GetRoleArn()) {
+		err = invalid(resource.NoUpdates)
+	}
+	if err != nil {
+		return nil, err
+	}
+	operation := s.operation(req.GetClientRequestToken())
+	operation.DisableRollback = req.GetDisableRollback() || req.GetDeploymentConfig().GetDisableRollback()
+	if operation.Policy, err = s.policyText(ctx, req.GetStackPolicyDuringUpdateBody(), req.GetStackPolicyDuringUpdateUrl(), ""); err != nil {
+		return nil, err
+	}
+	if operation.NextPolicy, err = s.policyText(ctx, req.GetStackPolicyBody(), req.GetStackPolicyUrl(), ""); err != nil {
+		return nil, err
+	}
+	defer s.wake()
+	return service.Change(ctx, s.cfg.Config, req, service.On(updatable, req.GetStackName(), func(v *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*cfnv1.UpdateStackResponse], error) {
+		stack := proto.CloneOf(r.GetStack())
+		// Another update may have given the stack another role meanwhile.
+		actor, err := s.actorOf(ctx, v, req.GetRoleArn(), stack)
+		if err != nil {
+			return nil, err
+		}
+		actor.assign(stack, operation)
+		txn, err := s.deploy(v, state.KeyOf(r.GetKey()), stack, version, operation, updateInProgress)
+		return service.Decided(txn, &cfnv1.UpdateStackResponse{StackId: stack.Stack.StackId}), err
+	}))
+}
+
+// DeleteStack implements the service.
+func (s *Server) DeleteStack(ctx context.Context, req *cfnv1.DeleteStackRequest) (*cfnv1.EmptyResponse, error) {
+	if _, err := s.awaitEnd(ctx, req.GetStackName(), patience); err != nil {
+		return nil, err
+	}
+	operation := s.operation(req.GetClientRequestToken())
+	operation.Retained = req.GetRetainResources()
+	defer s.wake()
+	return service.Write(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller, req *cfnv1.DeleteStackRequest) (*service.Decision[*cfnv1.EmptyResponse], error) {
+		r := find(v, c, req.GetStackName())
+		answer := &cfnv1.EmptyResponse{}
+		if r == nil || r.GetStack().GetStack().GetStackStatus() == deleteComplete {
+			return service.Decided[*cfnv1.EmptyResponse](nil, answer), nil
+		}
+		stack := proto.CloneOf(r.GetStack())
+		key := state.KeyOf(r.GetKey())
+		switch status := stack.Stack.GetStackStatus(); {
+		case isProtected(v, c, stack.Stack):
+			return nil, invalid("Stack [%s] cannot be deleted while TerminationProtection is enabled", stack.Stack.GetStackName())
+		case status == deleteInProgress:
+			return service.Decided[*cfnv1.EmptyResponse](nil, answer), nil
+		case len(req.GetRetainResources()) > 0 && status != "DELETE_FAILED":
+			return nil, invalid("Invalid operation on stack [%s]. When you delete a stack, specify which resources to retain only when the stack is in the DELETE_FAILED state.", stack.Stack.GetStackId())
+		case req.GetDeletionMode() == "FORCE_DELETE_STACK" && status != "DELETE_FAILED":
+			return nil, invalid("Invalid operation on stack [%s]. You can activate DeletionMode FORCE_DELETE_STACK in a delete stack operation only when the stack is in the DELETE_FAILED state.", stack.Stack.GetStackId())
+		case stack.GetOperation() != nil && status != createInProgress:
+			return nil, invalid("Stack [%s] cannot be deleted while in status %s", stack.Stack.GetStackId(), status)
+		}
+		actor, err := s.actorOf(ctx, v, req.GetRoleArn(), stack)
+		if err != nil {
+			return nil, err
+		}
+		if why := s.inUse(v, c, stack.Stack.GetOutputs(), nil); why != "" {
+			status := stack.Stack.StackStatus
+			txn := s.begin(v, key, stack, deleteInProgress) // and no more than that, as on AWS
+			stack.Stack.StackStatus, stack.Stack.StackStatusReason = status, new(why)
+			txn.Puts = append(txn.Puts, event(key, max(s.cfg.Now().UnixMilli(), lastEvent(v, key)+1)+1, s.stackEvent(stack)))
+			return service.Decided(txn, answer), nil
+		}
+		if req.GetDeletionMode() == "FORCE_DELETE_STACK" {
+			for id, r := range resourcesOf(v, key) {
+				if r.GetStatus() == "DELETE_FAILED" {
+					operation.Retained = append(operation.Retained, id)
+				}
+			}
+		}
+		actor.assign(stack, operation)
+		stack.Operation = operation
+		return service.Decided(s.begin(v, key, stack, deleteInProgress), answer), nil
+	})
+}
+
+// UpdateTerminationProtection implements the service.
+func (s *Server) UpdateTerminationProtection(ctx context.Context, req *cfnv1.UpdateTerminationProtectionRequest) (*cfnv1.UpdateTerminationProtectionResponse, error) {
+	return service.Edit(ctx, s.cfg.Config, req, existing, req.GetStackName(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*cfnv1.UpdateTerminationProtectionResponse, error) {
+		if stack := shownStack(r); stack.RootId != nil {
+			return nil, invalid("Stack [%s] is a nested one: TerminationProtection is set on its root, %s", stack.GetStackName(), stack.GetRootId())
+		}
+		shownStack(r).EnableTerminationProtection = req.EnableTerminationProtection
+		return &cfnv1.UpdateTerminationProtectionResponse{StackId: shownStack(r).StackId}, nil
+	})
+}
+
+// SetStackPolicy implements the service.
+func (s *Server) SetStackPolicy(ctx context.Context, req *cfnv1.SetStackPolicyRequest) (*cfnv1.EmptyResponse, error) {
+	policy, err := s.policyText(ctx, req.GetStackPolicyBody(), req.GetStackPolicyUrl(), "")
+	if err != nil {
+		return nil, err
+	}
+	return service.Edit(ctx, s.cfg.Config, req, existing, req.GetStackName(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*cfnv1.EmptyResponse, error) {
+		r.GetStack().Policy = policy
+		return &cfnv1.EmptyResponse{}, nil
+	})
+}
+
+// CancelUpdateStack implements the service. What is under way ends first, then all is rolled back.
+func (s *Server) CancelUpdateStack(ctx context.Context, req *cfnv1.CancelUpdateStackRequest) (*cfnv1.EmptyResponse, error) {
+	return service.Edit(ctx, s.cfg.Config, req, existing, req.GetStackName(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*cfnv1.EmptyResponse, error) {
+		if shownStack(r).GetStackStatus() != updateInProgress {
+			return nil, invalid("CancelUpdateStack cannot be called from current stack status")
+		}
+		r.GetStack().Operation.Cancelled = true
+		return &cfnv1.EmptyResponse{}, nil
+	})
+}
+
+// ContinueUpdateRollback implements the service.
+func (s *Server) ContinueUpdateRollback(ctx context.Context, req *cfnv1.ContinueUpdateRollbackRequest) (*cfnv1.ContinueUpdateRollbackResponse, error) {
+	operation := s.operation(req.GetClientRequestToken())
+	operation.Retained = req.GetResourcesToSkip()
+	_, err := s.rollBack(ctx, req, operation, updateRollbackFailed)
+	return &cfnv1.ContinueUpdateRollbackResponse{}, err
+}
+
+// RollbackStack implements the service.
+func (s *Server) RollbackStack(ctx context.Context, req *cfnv1.RollbackStackRequest) (*cfnv1.RollbackStackResponse, error) {
+	operation := s.operation(req.GetClientRequestToken())
+	operation.RetainExceptOnCreate = req.GetRetainExceptOnCreate()
+	return s.rollBack(ctx, req, operation, "CREATE_FAILED UPDATE_FAILED UPDATE_ROLLBACK_FAILED")
+}
+
+// rollBackRequest is a request of ContinueUpdateRollback or RollbackStack.
+type rollBackRequest interface {
+	proto.Message
+	GetStackName() string
+	GetRoleArn() string
+}
+
+// rollBack rolls back a stack whose operation has failed, with one of some statuses.
+func (s *Server) rollBack(ctx context.Context, req rollBackRequest, operation *statev1.StackOperation, from string) (*cfnv1.RollbackStackResponse, error) {
+	defer s.wake()
+	return service.Change(ctx, s.cfg.Config, req, service.On(stackNamed, req.GetStackName(), func(v *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*cfnv1.RollbackStackResponse], error) {
+		stack := proto.CloneOf(r.GetStack())
+		status := stack.Stack.GetStackStatus()
+		if !tree.HasWord(from, status) {
+			return nil, invalid("Stack:%s is in %s state and can not be rolled back.", stack.Stack.GetStackId(), status)
+		}
+		actor, err := s.actorOf(ctx, v, req.GetRoleArn(), stack)
+		if err != nil {
+			return nil, err
+		}
+		actor.assign(stack, operation)
+		stack.Operation = operation
+		next := "UPDATE_ROLLBACK_IN_PROGRESS"
+		if stack.GetCurrent() == nil {
+			next = "ROLLBACK_IN_PROGRESS"
+		}
+		return service.Decided(s.begin(v, state.KeyOf(r.GetKey()), stack, next), &cfnv1.RollbackStackResponse{StackId: stack.Stack.StackId}), nil
+	}))
+}

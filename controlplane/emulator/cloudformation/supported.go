@@ -1,0 +1,164 @@
+package cloudformation
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/template"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+	"github.com/posternhq/postern/controlplane/service"
+	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
+)
+
+// skipUnknown is the tag of a stack that leaves out the resources that Postern lacks.
+const skipUnknown = "postern:skip-unknown"
+
+// maxNested is the number of resources in a stack and all those inside it.
+const maxNested = 2500
+
+// survey collects the resources and properties that a stack and its nested stacks cannot have.
+type survey struct {
+	server *Server
+	ctx    context.Context
+	count  int   // count is the number of resources so far.
+	weight int   // weight is the size of the templates so far.
+	err    error // err is set if a limit is exceeded.
+
+	lacking      typeFindings // AWS has these types, and Postern does not.
+	unrecognized typeFindings // AWS does not have these types either.
+	properties   []string     // These are the paths of properties that AWS does not have.
+}
+
+// typeFindings are resources whose types cannot be created.
+type typeFindings struct {
+	types     []string
+	resources []string
+}
+
+func (f *typeFindings) add(id, kind string) {
+	f.types = append(f.types, kind)
+	f.resources = append(f.resources, id+" ("+kind+")")
+}
+
+// message returns AWS's message, followed by a sentence that begins with reason and lists the resources.
+func (f *typeFindings) message(reason string) string {
+	types := slices.Compact(slices.Sorted(slices.Values(f.types)))
+	return fmt.Sprintf("Template format error: Unrecognized resource types: [%s]. %s %s.",
+		strings.Join(types, ", "), reason, strings.Join(f.resources, ", "))
+}
+
+// supported reports everything that a stack cannot have, before anything is created. A stack can
+// leave out the types that only Postern lacks. What AWS would refuse is always refused.
+func (s *Server) supported(ctx context.Context, scope *template.Scope, tags []*cfnv1.Tag) error {
+	found := &survey{server: s, ctx: ctx}
+	found.add(scope, "")
+	if found.err != nil {
+		return found.err
+	}
+	var messages []string
+	if found.unrecognized.types != nil {
+		messages = append(messages, found.unrecognized.message("Check the spelling, because AWS does not have the types of"))
+	}
+	if found.properties != nil {
+		messages = append(messages, fmt.Sprintf("Property validation failure: [Encountered unsupported properties: [%s]]. "+
+			"Check the spelling, because AWS does not have these properties.", strings.Join(found.properties, ", ")))
+	}
+	if found.lacking.types != nil && !s.skipsUnknown(tags) {
+		messages = append(messages, found.lacking.message("Postern lacks those of"),
+			"To leave these resources out, tag the stack with "+skipUnknown+"=true or start Postern with --skip-unknown.")
+	}
+	if messages == nil {
+		return nil
+	}
+	return invalid("%s Nothing was created.", strings.Join(messages, " "))
+}
+
+func (s *Server) skipsUnknown(tags []*cfnv1.Tag) bool {
+	return s.cfg.Cluster.StaleView().Settings().GetSkipUnknown() ||
+		slices.ContainsFunc(tags, func(t *cfnv1.Tag) bool { return t.GetKey() == skipUnknown && t.GetValue() == "true" })
+}
+
+// add surveys the resources of a template. It leaves other errors to the deployment.
+func (x *survey) add(scope *template.Scope, prefix string) {
+	x.weight += template.Weight(scope.Template.Body)
+	x.err = cmp.Or(x.err, scope.CheckEvaluatedSize())
+	for _, id := range slices.Sorted(maps.Keys(scope.Template.Resources)) {
+		x.count++
+		if !x.withinLimits() {
+			return
+		}
+		d := scope.Template.Resources[id]
+		evaluated, _ := scope.Evaluate(d.Properties)
+		properties, strange, _ := resource.SchemaOf(d.Type).Typed(tree.Map(evaluated))
+		switch {
+		case resource.IsSupported(d.Type):
+		case scope.IsFromSAM(id): // The transform has checked the type, and the properties are SAM's.
+			x.lacking.add(prefix+id, d.Type)
+		case resource.CanExistOnAWS(d.Type):
+			x.lacking.add(prefix+id, d.Type)
+			strange = resource.PropertiesUnknownToAWS(d.Type, properties)
+		default:
+			x.unrecognized.add(prefix+id, d.Type)
+		}
+		for _, path := range strange {
+			x.properties = append(x.properties, prefix+id+"."+path)
+		}
+		if d.Type == resource.NestedStack {
+			x.addNested(scope, properties, prefix+id+".")
+		}
+	}
+}
+
+// addNested surveys a nested stack, if its template can be read before the deployment.
+func (x *survey) addNested(parent *template.Scope, properties values, prefix string) {
+	address, known := properties["TemplateURL"].(string)
+	if !known {
+		return
+	}
+	body, err := x.server.templateText(x.ctx, "", address)
+	if err != nil {
+		return
+	}
+	x.weight += len(body)
+	t, err := template.Parse(body)
+	if err != nil {
+		return
+	}
+	name := tree.String(parent.Parameters["AWS::StackName"])
+	x.add(x.server.foreseen(x.ctx, t, name, tree.Map(properties["Parameters"])), prefix)
+}
+
+// withinLimits reports whether the survey can continue, and sets x.err if it cannot.
+func (x *survey) withinLimits() bool {
+	switch {
+	case x.err != nil:
+	case x.count > maxNested:
+		x.err = invalid("The stack and those inside it have more than %d resources: does one include itself?", maxNested)
+	case x.weight > template.MaxEvaluated:
+		x.err = invalid("The templates of the stack and its nested stacks exceed %d MiB: does one include itself?", template.MaxEvaluated>>20)
+	}
+	return x.err == nil
+}
+
+// foreseen returns the scope of a template of whose parameters some are not known. It has only the resources that
+// are certain.
+func (s *Server) foreseen(ctx context.Context, t *template.Template, stack string, given values) *template.Scope {
+	scope := scopeOf(service.CallerOf(ctx), &cfnv1.Stack{StackName: &stack}, t, nil)
+	for name, declared := range t.Parameters {
+		scope.Parameters[name] = tree.Unknown{}
+		if value, known := tree.Text(tree.Or(given[name], declared["Default"])); known && !strings.HasPrefix(t.ParameterType(name), "AWS::SSM::") {
+			scope.Parameters[name] = t.ParameterValue(name, value)
+		}
+	}
+	if _, err := scope.Transform(s.included(ctx)); err != nil {
+		scope.Template = &template.Template{}
+	} else if scope.ApplyConditions() != nil { // which may depend on what isn't made yet
+		maps.DeleteFunc(scope.Template.Resources, func(_ string, d *template.Resource) bool { return d.Condition != "" })
+	}
+	return scope
+}

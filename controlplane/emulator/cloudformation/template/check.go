@@ -1,0 +1,185 @@
+package template
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+	"github.com/posternhq/postern/internal/pattern"
+)
+
+// Check finds the mistakes of a template that need no values, when its transforms are done. Templates that
+// stacks have already are not checked again.
+func (t *Template) Check() error {
+	for _, check := range []func() error{t.checkHead, t.CheckDeclarations, t.CheckReferences} {
+		if err := check(); err != nil {
+			return err
+		}
+	}
+	_, err := t.Order()
+	return err
+}
+
+func (t *Template) checkHead() error {
+	description, isText := tree.Text(tree.Or(t.Body["Description"], ""))
+	shared := slices.DeleteFunc(tree.Keys(tree.Map(t.Body["Parameters"])), func(name string) bool { return t.Resources[name] == nil })
+	switch version := tree.Or(t.Body["AWSTemplateFormatVersion"], "2010-09-09"); {
+	case version != "2010-09-09":
+		return badFormat("%v is not a supported value for AWSTemplateFormatVersion.", version)
+	case !isText:
+		return badFormat("Every Description member must be a string.")
+	case len(description) > 1024:
+		return badFormat("'Description' length is greater than 1024.")
+	case len(shared) > 0:
+		return templateError("all resources and parameters must have unique names. Common name(s):[%s]", strings.Join(shared, ", "))
+	}
+	return nil
+}
+
+// declarations are the sections that declare something, with their limits, and AWS's words for breaking them.
+var declarations = []struct {
+	noun             string
+	most             int
+	tooMany          string
+	members, unknown string
+	check            func(t *Template, name string, d values) error
+}{
+	{"Parameter", 200, "Parameter count %d is greater than max allowed %d",
+		"Type Default Description NoEcho AllowedValues AllowedPattern MinLength MaxLength MinValue MaxValue ConstraintDescription",
+		"Invalid template parameter property '%s'", (*Template).checkParameter},
+	{"Resource", maxResources, tooManyResources,
+		"Type Properties DependsOn Condition DeletionPolicy UpdateReplacePolicy CreationPolicy UpdatePolicy Metadata Description Version",
+		"Invalid template resource property '%s'", (*Template).checkResource},
+	{"Output", 200, "Outputs count %d is greater than max allowed %d",
+		"Value Description Condition Export",
+		"Invalid outputs property : [%s]", (*Template).checkOutput},
+}
+
+var alphanumeric = pattern.Lazy(`^[A-Za-z0-9]+$`)
+
+// CheckDeclarations finds mistakes in the members of parameters, resources and outputs.
+func (t *Template) CheckDeclarations() error {
+	for _, section := range declarations {
+		all := tree.Map(t.Body[section.noun+"s"])
+		if len(all) > section.most {
+			return badFormat(section.tooMany, len(all), section.most)
+		}
+		for _, name := range tree.Keys(all) {
+			if !alphanumeric().MatchString(name) {
+				return badFormat("%s name %s is non alphanumeric.", section.noun, name)
+			}
+			d := tree.Map(all[name])
+			for _, member := range tree.Keys(d) {
+				if !tree.HasWord(section.members, member) {
+					return invalid(section.unknown, member)
+				}
+			}
+			if condition, ok := d["Condition"].(string); !ok && d["Condition"] != nil {
+				return badFormat("Every Condition member must be a string.")
+			} else if ok && t.conditions[condition] == nil {
+				return badFormat("Unresolved condition dependency %s in the %ss block of the template", condition, section.noun)
+			}
+			if err := section.check(t, name, d); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (*Template) checkParameter(_ string, d values) error {
+	_, isText := tree.Text(tree.Or(d["Default"], ""))
+	switch kind := d["Type"]; {
+	case kind == nil:
+		return badFormat("Every Parameters object must contain a Type member.")
+	case !isParameterType(fmt.Sprint(kind)):
+		return badFormat("Unrecognized parameter type: %v", kind)
+	case !isText:
+		return badFormat("Every Default member must be a string.")
+	}
+	return nil
+}
+
+func (*Template) checkResource(id string, d values) error {
+	for _, policy := range [][2]string{{"DeletionPolicy", "Delete Retain RetainExceptOnCreate Snapshot"}, {"UpdateReplacePolicy", "Delete Retain Snapshot"}} {
+		if value, ok := d[policy[0]].(string); ok && !tree.HasWord(policy[1], value) {
+			return badFormat("Unrecognized %s %s for resource %s", policy[0], value, id)
+		}
+	}
+	if _, isMap := d["DependsOn"].(values); isMap {
+		return badFormat("DependsOn must be a string or list of strings.")
+	}
+	if slices.ContainsFunc(tree.List(d["DependsOn"]), func(on any) bool { _, ok := tree.Text(on); return !ok }) {
+		return badFormat("Every DependsOn value must be a string.")
+	}
+	return nil
+}
+
+func (t *Template) checkOutput(name string, d values) error {
+	export, isMap := d["Export"].(values)
+	switch {
+	case d["Value"] == nil:
+		return badFormat("Every Outputs member must contain a Value object")
+	case d["Export"] == nil:
+	case !isMap:
+		return badFormat("Output %s is malformed. The Export field of every Outputs member must be a Map.", name)
+	case t.refersTo(export["Name"], t.isResource):
+		return badFormat("Output %s is malformed. The Name field of Export must not depend on any resources, imported values, or Fn::GetAZs.", name)
+	default:
+		if literal, ok := tree.Text(tree.Or(export["Name"], "")); ok {
+			return CheckExportName(name, literal)
+		}
+	}
+	return nil
+}
+
+var exportName = pattern.Lazy(`^[A-Za-z0-9:-]+$`)
+
+// CheckExportName checks the name under which an output is exported.
+func CheckExportName(output, name string) error {
+	if exportName().MatchString(name) {
+		return nil
+	}
+	return badFormat("Output %s is malformed. The Name field of every Export member must be specified and consist only of alphanumeric characters, colons, or hyphens.", output)
+}
+
+// pseudo are the names that need no declaration.
+const pseudo = "AWS::AccountId AWS::NoValue AWS::NotificationARNs AWS::Partition AWS::Region AWS::StackId AWS::StackName AWS::URLSuffix"
+
+// CheckReferences finds what is mentioned but not declared, and mistakes in functions.
+func (t *Template) CheckReferences() (mistake error) {
+	for _, section := range []string{"Conditions", "Rules", "Resources", "Outputs"} {
+		all, missing := tree.Map(t.Body[section]), values{}
+		var used []any
+		for _, name := range tree.Keys(all) {
+			if section != "Resources" {
+				used = append(used, all[name])
+				continue
+			}
+			used = append(used, t.Resources[name].Properties)
+			for _, on := range t.Resources[name].dependsOn {
+				if t.Resources[on] == nil {
+					missing[on] = true
+				}
+			}
+		}
+		mistake = cmp.Or(mistake, t.Mentions(used, func(r Reference) {
+			isResource := t.Resources[r.ID] != nil && tree.HasWord("Resources Outputs", section)
+			if !isResource && (r.Attribute != "" || t.Parameters[r.ID] == nil && !tree.HasWord(pseudo, r.ID)) {
+				missing[r.ID] = true
+			}
+		}))
+		switch ids := strings.Join(tree.Keys(missing), ", "); {
+		case len(missing) == 0:
+		case section == "Rules":
+			return badFormat("Rules block references undeclared parameters: [%s]", ids)
+		case section == "Conditions":
+			return badFormat("Unresolved dependencies [%s]. Cannot reference resources in the Conditions block of the template", ids)
+		default:
+			return badFormat("Unresolved resource dependencies [%s] in the %s block of the template", ids, section)
+		}
+	}
+	return mistake
+}

@@ -1,0 +1,311 @@
+package template
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+	"github.com/posternhq/postern/internal/pattern"
+)
+
+// noValue is AWS::NoValue: whatever has it is as if it weren't there.
+type noValue struct{}
+
+// Scope has all that the functions of a template refer to.
+type Scope struct {
+	Template   *Template
+	Parameters map[string]any // their values, and those of pseudo parameters
+	// Resolve returns an attribute of a resource; "" is its reference.
+	Resolve func(id, attribute string) (any, error)
+	Outside LookUp
+
+	// visit, if it isn't nil, is told of all that a value refers to. Whatever depends on that is unknown then.
+	visit            func(Reference)
+	resourcesVisited int
+
+	// beforeSAM is the template as the SAM transform received it. Transform sets it.
+	beforeSAM *Template
+
+	produced int // produced is the Weight of all results of functions in this evaluation.
+	depth    int // depth counts the functions and conditions that are being evaluated.
+
+	conditions map[string]string // "true" or "false"
+	err        error             // the first mistake of what is being evaluated
+}
+
+// NewScope returns the scope of a template whose resources are not known.
+func NewScope(t *Template, parameters values) *Scope {
+	return &Scope{Template: t, Parameters: parameters, conditions: map[string]string{}, Resolve: notMade}
+}
+
+func notMade(_, _ string) (any, error) { return tree.Unknown{}, nil }
+
+// Evaluate returns a value without functions.
+func (s *Scope) Evaluate(v any) (any, error) {
+	s.err = nil
+	s.produced = 0
+	result := s.value(v)
+	return result, s.err
+}
+
+// fail keeps the first mistake of what is being evaluated.
+func (s *Scope) fail(err error) any {
+	s.err = cmp.Or(s.err, err)
+	return nil
+}
+
+func (s *Scope) holds(condition string) bool {
+	if known, ok := s.conditions[condition]; known != "" {
+		return known == "true"
+	} else if ok {
+		s.fail(templateError("Found circular condition dependency of %s", condition))
+		return false
+	}
+	declared, ok := s.Template.conditions[condition]
+	if !ok {
+		s.fail(templateError("unresolved condition dependency %s in Fn::If", condition))
+		return false
+	}
+	if s.visit != nil {
+		return true
+	}
+	defer s.leave()
+	if !s.enter() {
+		return false
+	}
+	s.conditions[condition] = "" // under way
+	word, _ := tree.Text(s.truth(declared))
+	if word != "true" && word != "false" {
+		s.fail(badFormat("Conditions can only be boolean operations on parameters and other conditions"))
+	}
+	if s.conditions[condition] = word; s.err != nil {
+		delete(s.conditions, condition)
+	}
+	return word == "true"
+}
+
+// truth evaluates an operand of a condition. Only there {Condition: NAME} is a function.
+func (s *Scope) truth(v any) any {
+	if name, ok := tree.Map(v)["Condition"].(string); ok {
+		return s.holds(name)
+	}
+	return s.value(v)
+}
+
+// function returns the name and the argument if a value is a call.
+func function(v any) (name string, argument any) {
+	if m, ok := v.(map[string]any); ok && len(m) == 1 {
+		for key, argument := range m {
+			if key == "Ref" || strings.HasPrefix(key, "Fn::") {
+				return key, argument
+			}
+		}
+	}
+	return "", nil
+}
+
+func (s *Scope) value(v any) any {
+	if name, argument := function(v); name != "" {
+		defer s.leave()
+		if !s.enter() {
+			return tree.Unknown{}
+		}
+		result := s.call(name, argument)
+		if !s.spend(Weight(result)) {
+			return tree.Unknown{}
+		}
+		if word, ok := result.(string); ok {
+			return s.dynamic(word)
+		}
+		return result
+	}
+	switch v := v.(type) {
+	case string:
+		return s.dynamic(v)
+	case []any:
+		list := make([]any, 0, len(v))
+		for _, item := range v {
+			if value := s.value(item); value != (noValue{}) {
+				list = append(list, value)
+			}
+		}
+		return list
+	case map[string]any:
+		m := make(map[string]any, len(v))
+		for _, key := range slices.Sorted(maps.Keys(v)) {
+			if value := s.value(v[key]); value != (noValue{}) {
+				m[key] = value
+			}
+		}
+		return m
+	}
+	return v
+}
+
+// call evaluates a function.
+func (s *Scope) call(name string, argument any) any {
+	switch name {
+	case "Ref":
+		id, ok := argument.(string)
+		if !ok {
+			return s.fail(templateError("every Ref object must have a single String value."))
+		}
+		if id == "AWS::NoValue" {
+			return noValue{}
+		}
+		if v, ok := s.Parameters[id]; ok {
+			return v
+		}
+		return s.of(id, "")
+	case "Fn::GetAtt":
+		id, attribute, ok := attributeOf(argument)
+		if !ok {
+			return s.fail(templateError("every Fn::GetAtt object requires two non-empty parameters, the resource name and the resource attribute"))
+		}
+		word, _ := tree.Text(s.value(attribute))
+		return s.of(id, word)
+	case "Fn::If":
+		branch := s.branch(argument)
+		if s.visit != nil {
+			s.value(argument)
+			return tree.Unknown{}
+		}
+		return s.value(branch)
+	case "Fn::Equals": // in which no value is the empty text
+		if list := arguments(argument, 2); list[0] != nil {
+			argument = []any{orEmpty(s.truth(list[0])), orEmpty(s.truth(list[1]))}
+		}
+	case "Fn::And", "Fn::Or", "Fn::Not":
+		operands, _ := argument.([]any)
+		operands = slices.Clone(operands)
+		for i := range operands {
+			operands[i] = s.truth(operands[i])
+		}
+		argument = operands
+	case "Fn::ImportValue":
+		before := s.resourcesVisited
+		if argument = s.value(argument); s.resourcesVisited > before {
+			return s.fail(templateError("the attribute in Fn::ImportValue must not depend on any resources, imported values, or Fn::GetAZs"))
+		}
+	case "Fn::Sub":
+		return s.substitute(argument)
+	}
+	f, known := functions[name]
+	if !known && !tree.HasWord(outsideFunctions, name) {
+		return s.fail(unsupportedFunction(name))
+	}
+	value := s.value(argument)
+	if tree.HasUnknown(value) || s.err != nil || !known && s.Outside == nil {
+		return tree.Unknown{}
+	}
+	if !known {
+		v, err := s.Outside(name, value)
+		s.fail(err)
+		return v
+	}
+	if value = f.call(s, value); value == nil {
+		s.fail(templateError("%s", f.usage))
+	}
+	return value
+}
+
+// branch returns the one that an Fn::If chooses.
+func (s *Scope) branch(argument any) any {
+	list := arguments(argument, 3)
+	if list[0] == nil {
+		return s.fail(templateError("Fn::If requires a list argument with three elements"))
+	}
+	condition, ok := tree.Text(list[0])
+	if !ok {
+		return s.fail(templateError("Fn::If requires a list argument with the first element being a condition"))
+	}
+	if s.holds(condition) {
+		return list[1]
+	}
+	return list[2]
+}
+
+func orEmpty(v any) any {
+	if v == (noValue{}) {
+		return ""
+	}
+	return v
+}
+
+func unsupportedFunction(name string) error {
+	return invalid("Template Error: Encountered unsupported function: %s", name)
+}
+
+// tooLong fails the evaluation if a function makes more text than a template may have: functions inside each
+// other can double it at each level.
+func (s *Scope) tooLong(length int) bool {
+	if length > MaxSize {
+		s.fail(templateError("a function makes a text of more than %d bytes", MaxSize))
+	}
+	return length > MaxSize
+}
+
+// of returns an attribute of a resource that exists.
+func (s *Scope) of(id, attribute string) any {
+	if s.visit != nil {
+		if s.visit(Reference{id, attribute}); s.Template.Resources[id] != nil {
+			s.resourcesVisited++
+		}
+		return tree.Unknown{}
+	}
+	if s.Template.Resources[id] == nil {
+		return s.fail(badFormat("Unresolved resource dependencies [%s] in the Resources block of the template", id))
+	}
+	v, err := s.Resolve(id, attribute)
+	s.fail(err)
+	return v
+}
+
+var inText = pattern.Lazy(`\$\{(!?)([^}]*)\}`)
+
+func (s *Scope) substitute(argument any) any {
+	if _, alone := argument.(string); alone {
+		argument = []any{argument, values{}}
+	}
+	pattern, isText := arguments(argument, 2)[0].(string)
+	given, isMap := arguments(argument, 2)[1].(values)
+	if !isText || !isMap {
+		return s.fail(templateError("One or more Fn::Sub intrinsic functions don't specify expected arguments. " +
+			"Specify a string as first argument, and an optional second argument to specify a mapping of values to replace in the string"))
+	}
+	own, open, length := values{}, false, 0
+	for _, name := range tree.Keys(given) {
+		own[name] = s.value(given[name])
+	}
+	out := inText().ReplaceAllStringFunc(pattern, func(found string) string {
+		parts := inText().FindStringSubmatch(found)
+		if parts[1] != "" { // ${!Literal}
+			return "${" + parts[2] + "}"
+		}
+		var v any
+		name := strings.TrimSpace(parts[2])
+		if mine, ok := own[name]; ok {
+			v = mine
+		} else if id, attribute, ok := strings.Cut(name, "."); ok {
+			v = s.of(id, attribute)
+		} else {
+			v = s.call("Ref", name)
+		}
+		word, ok := tree.Text(orEmpty(v))
+		if tree.HasUnknown(v) {
+			open = true
+		} else if !ok {
+			s.fail(templateError("variable %s in Fn::Sub expression does not resolve to a string", name))
+		}
+		if length += len(word); s.tooLong(length) || s.exhausted() {
+			return ""
+		}
+		return word
+	})
+	if open {
+		return tree.Unknown{}
+	}
+	return out
+}

@@ -1,0 +1,74 @@
+package template
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+	"github.com/posternhq/postern/internal/pattern"
+)
+
+// outsideFunctions are those that look beyond the template. The last three are for rules.
+const outsideFunctions = "Fn::GetAZs Fn::GetStackOutput Fn::ImportValue Fn::RefAll Fn::ValueOf Fn::ValueOfAll"
+
+// LookUp answers the functions that look beyond the stack.
+type LookUp func(function string, argument any) (any, error)
+
+var dynamic = pattern.Lazy(`\{\{resolve:(ssm|ssm-secure|secretsmanager):([^}]+)\}\}`)
+
+// dynamic resolves the references to other services inside a text.
+func (s *Scope) dynamic(text string) any {
+	if s.Outside == nil || !strings.Contains(text, "{{resolve:") {
+		return text
+	}
+	return dynamic().ReplaceAllStringFunc(text, func(found string) string {
+		if s.exhausted() {
+			return ""
+		}
+		parts := dynamic().FindStringSubmatch(found)
+		v, err := s.Outside(parts[1], parts[2])
+		s.fail(err)
+		s.spend(Weight(v))
+		return fmt.Sprint(v)
+	})
+}
+
+// Imports returns the names that a template imports.
+func (s *Scope) Imports() (names []string) {
+	blind := *s
+	blind.Resolve = notMade
+	blind.Outside = func(function string, argument any) (any, error) {
+		if function == "Fn::ImportValue" {
+			names = append(names, tree.String(argument))
+		}
+		return tree.Unknown{}, nil
+	}
+	_, _ = blind.Evaluate(tree.Only(s.Template.Body, "Resources", "Outputs")) // the deployment tells of mistakes
+	return names
+}
+
+// Discreet leaves references to secrets as they are written, for what is shown to others.
+func Discreet(outside LookUp) LookUp {
+	return func(function string, argument any) (any, error) {
+		if function == "ssm-secure" || function == "secretsmanager" {
+			return "{{resolve:" + function + ":" + tree.String(argument) + "}}", nil
+		}
+		return outside(function, argument)
+	}
+}
+
+// Masked returns the scope in which secrets are stars, and references to them stay as they are written.
+func (s *Scope) Masked() *Scope {
+	masked := *s
+	masked.Parameters = maps.Clone(s.Parameters)
+	if s.Outside != nil {
+		masked.Outside = Discreet(s.Outside)
+	}
+	for name := range s.Template.Parameters {
+		if s.Template.IsSecret(name) {
+			masked.Parameters[name] = s.Template.ParameterValue(name, "****")
+		}
+	}
+	return &masked
+}

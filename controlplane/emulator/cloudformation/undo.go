@@ -1,0 +1,152 @@
+package cloudformation
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/state"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// The steps of a rollback undo resources, and so lose what one of them has taken over: an inline policy of the same
+// name, a stage, the parts of an API. So the value that such a setting has is written to an undo log before the first
+// call that changes it, and put back when all steps are taken. The log of a stack covers those inside it, too. It
+// outlasts failures, and ends with the first operation that doesn't fail.
+
+// lineage returns the stack, and those around it whose operations its own is a part of.
+func (o *operationRun) lineage() []*statev1.Record {
+	v := o.server.cfg.Cluster.StaleView()
+	all := []*statev1.Record{v.Get(o.key)}
+	for {
+		outer := find(v, service.CallerOf(o.ctx), shownStack(all[len(all)-1]).GetParentId())
+		if outer.GetStack().GetOperation() == nil {
+			return all
+		}
+		all = append(all, outer)
+	}
+}
+
+// remember writes a setting to the logs of the stacks that are being deployed, unless they have it. With ofStep, it
+// also keeps and returns the value before this step: a leader that takes the step again would read what the step has set.
+func (o *operationRun) remember(u *resource.Undo, ofStep bool) (before []byte, err error) {
+	lineage := o.lineage()
+	for _, stack := range lineage {
+		u.StackIds = append(u.StackIds, shownStack(stack).GetStackId())
+	}
+	if ofStep {
+		step := proto.CloneOf(u)
+		step.Dormant = true
+		before, err = o.log(lineage[0], o.id+u.GetLogicalId(), step)
+	}
+	for _, stack := range lineage {
+		if err == nil {
+			_, err = o.log(stack, "", proto.CloneOf(u))
+		}
+	}
+	return before, err
+}
+
+// log returns the value of an entry, which it makes if the stack is being deployed. A name tells it from others of its setting.
+func (o *operationRun) log(stack *statev1.Record, name string, u *resource.Undo) (value []byte, err error) {
+	if status := shownStack(stack).GetStackStatus(); status != createInProgress && status != updateInProgress {
+		return nil, nil
+	}
+	key := state.KeyOf(stack.GetKey())
+	key.Type, key.ID = statev1.Type_TYPE_STACK_UNDO, fmt.Sprintf("%s/%x", idOf(key), sha256.Sum256([]byte(u.GetSetting()+u.GetKey()+name)))
+	known := o.server.cfg.Cluster.StaleView().Get(key).GetStackUndo()
+	if u.Value = known.GetValue(); known == nil {
+		u.Value, _, err = o.server.resources.Value(o.ctx, u)
+	}
+	if err == nil && (known == nil || known.GetDormant() && !u.GetDormant()) {
+		o.put(state.NewRecord(key, u))
+	}
+	return u.GetValue(), cmp.Or(err, o.err)
+}
+
+// undoLog returns the entries of a stack, the last one first.
+func (o *operationRun) undoLog(stack state.Key) []*statev1.Record {
+	all := o.server.cfg.Cluster.StaleView().List(statev1.Type_TYPE_STACK_UNDO, stack.Account, stack.Region, idOf(stack)+"/")
+	return slices.SortedFunc(all, func(a, b *statev1.Record) int { return cmp.Compare(b.GetCreateIndex(), a.GetCreateIndex()) })
+}
+
+// entriesOf returns those in the log of a stack that a resource has made, or the stack that it is.
+func (o *operationRun) entriesOf(r *statev1.StackResource, stack state.Key) []*statev1.Record {
+	return slices.DeleteFunc(o.undoLog(stack), func(entry *statev1.Record) bool {
+		u := entry.GetStackUndo()
+		own := u.GetStackIds()[0] == o.stack.GetStack().GetStackId() && u.GetLogicalId() == r.GetLogicalId()
+		return !own && !slices.Contains(u.GetStackIds(), r.GetState().GetPhysicalId())
+	})
+}
+
+// retain takes a resource from its stack, and leaves it what it has set.
+func (o *operationRun) retain(r *statev1.StackResource) {
+	var entries []*statev1.Record
+	for _, stack := range o.lineage() {
+		entries = append(entries, o.entriesOf(r, state.KeyOf(stack.GetKey()))...)
+	}
+	if entries != nil {
+		o.commit(nil, func(*state.View) (*statev1.Txn, error) { return &statev1.Txn{Deletes: keysOf(entries)}, nil })
+	}
+	o.forget(r, resourceEvent(r, r.GetState().GetPhysicalId(), "DELETE_SKIPPED"))
+}
+
+func keysOf(records []*statev1.Record) (keys []*statev1.Key) {
+	for _, r := range records {
+		keys = append(keys, r.GetKey())
+	}
+	return keys
+}
+
+// putAllBack ends the way back. It returns what keeps it from that. A stack that goes back with an outer one takes its
+// part of the log of that, which has the last word: its own values may be of things that the outer one deletes.
+func (o *operationRun) putAllBack() (why string) {
+	for _, outer := range slices.Backward(o.lineage()[1:]) {
+		if strings.Contains(shownStack(outer).GetStackStatus(), "ROLLBACK") {
+			o.putBack(slices.DeleteFunc(o.undoLog(state.KeyOf(outer.GetKey())), func(entry *statev1.Record) bool {
+				return !slices.Contains(entry.GetStackUndo().GetStackIds(), o.stack.GetStack().GetStackId())
+			}))
+			return ""
+		}
+	}
+	return o.putBack(o.undoLog(o.key))
+}
+
+// putBack gives settings the values of their entries. It returns what keeps it from that.
+func (o *operationRun) putBack(entries []*statev1.Record) (why string) {
+	for _, r := range entries {
+		u := r.GetStackUndo()
+		skipped := slices.ContainsFunc(o.stack.GetOperation().GetRetained(), func(id string) bool { return strings.HasSuffix("."+id, "."+u.GetLogicalId()) })
+		if skipped || o.err != nil {
+			continue
+		}
+		physical, err := o.server.resources.PutBack(o.ctx, u)
+		if err != nil {
+			why += fmt.Sprintf("What [%s] has overwritten could not be put back: %s. ", u.GetLogicalId(), strings.TrimSuffix(o.refusal(err), "."))
+		} else if physical != "" {
+			o.reidentify(u.GetSetting(), tree.Decode(u.GetKey()), physical)
+		}
+	}
+	return why
+}
+
+// reidentify gives the resource of any stack that has a type and some properties another physical id.
+func (o *operationRun) reidentify(kind string, with values, physical string) {
+	for record := range resourcesWith(o.server.cfg.Cluster.StaleView(), service.CallerOf(o.ctx), kind, with) {
+		key, was := state.KeyOf(record.GetKey()), record.GetStackResource().GetState()
+		r := proto.CloneOf(record.GetStackResource())
+		r.State.PhysicalId, r.State.Attributes = physical, strings.ReplaceAll(was.GetAttributes(), was.GetPhysicalId(), physical)
+		if key == resourceKey(o.key, r.GetLogicalId()) {
+			o.noteOutdated(r.GetLogicalId(), was, r.GetState())
+			o.resources[r.GetLogicalId()] = r
+		}
+		o.put(state.NewRecord(key, proto.CloneOf(r)))
+	}
+}

@@ -1,0 +1,239 @@
+// Package functionurl serves the URLs of functions: a request becomes an event, and what the function
+// answers becomes the response. service/lambda keeps what each URL is.
+package functionurl
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"mime"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/internal/aws/lambda"
+	"github.com/posternhq/postern/internal/aws/partition"
+	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// Handler serves them. The context of a request is that of a call of the services; it
+// names a caller if the request was signed.
+type Handler struct {
+	cfg    service.Config
+	lambda lambdav1.LambdaClient
+}
+
+// New returns the handler. conn reaches the services.
+func New(cfg service.Config, conn grpc.ClientConnInterface) *Handler {
+	return &Handler{cfg.WithDefaults(), lambdav1.NewLambdaClient(conn)}
+}
+
+func say(w http.ResponseWriter, status int, message string) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(map[string]string{"Message": message}) // a client that has gone
+}
+
+const forbidden = "Forbidden. For troubleshooting Function URL authorization issues, see: https://docs.aws.amazon.com/lambda/latest/dg/urls-auth.html"
+
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	id, region := lambda.OfURL(r.Host)
+	v, err := h.cfg.Cluster.ReadView(r.Context())
+	if err != nil {
+		say(w, http.StatusServiceUnavailable, "Service Unavailable")
+		return
+	}
+	var f *statev1.Function
+	var s *statev1.QualifierSettings
+	var account string
+	for of := range v.All(statev1.Type_TYPE_FUNCTION) {
+		if i := slices.IndexFunc(of.GetFunction().GetSettings(), func(s *statev1.QualifierSettings) bool { return s.GetUrl().GetFunctionUrl() == id }); i >= 0 && of.GetKey().GetRegion() == region {
+			f, s, account = of.GetFunction(), of.GetFunction().GetSettings()[i], of.GetKey().GetAccount()
+		}
+	}
+	md, _ := metadata.FromOutgoingContext(r.Context())
+	caller := service.CallerOf(metadata.NewIncomingContext(r.Context(), md))
+	signed := s.GetUrl().GetAuthType() == "AWS_IAM"
+	if f == nil || signed && caller.AccessKeyID == "" || !signed && !open(f, s.GetQualifier()) {
+		say(w, http.StatusForbidden, forbidden)
+		return
+	}
+	if share(w.Header(), r, s.GetUrl().GetCors()) {
+		return
+	}
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, lambda.MaxPayload))
+	if err != nil {
+		say(w, http.StatusRequestEntityTooLarge, "Request Entity Too Large")
+		return
+	}
+	event, err := json.Marshal(h.event(r, body, caller, account, signed, id))
+	if err != nil {
+		say(w, http.StatusInternalServerError, err.Error())
+		return
+	}
+	var payload []byte
+	failed := false
+	if signed { // The caller's policies decide.
+		answer, refused := h.lambda.Invoke(envelope.ForFunctionURL(r.Context()), &lambdav1.InvokeRequest{FunctionName: s.GetUrl().FunctionArn, Payload: event})
+		if refused != nil {
+			say(w, http.StatusForbidden, forbidden)
+			return
+		}
+		payload, failed = answer.GetPayload(), answer.FunctionError != nil
+	} else {
+		answer, err := h.cfg.TestInvoker.Function(r.Context(), v.Settings(), lambda.Call{ARN: s.GetUrl().GetFunctionArn(), Payload: event, Time: h.cfg.Now()})
+		payload, failed = answer.Payload, err != nil || answer.Failed
+	}
+	w.Header().Set("X-Amzn-Requestid", caller.RequestID)
+	if failed {
+		say(w, http.StatusBadGateway, "Internal Server Error")
+		return
+	}
+	reply(w, payload)
+}
+
+// open reports whether the policy of a function lets everybody call its URL.
+func open(f *statev1.Function, qualifier string) bool {
+	return slices.ContainsFunc(f.GetPermissions(), func(p *statev1.Permission) bool {
+		var s struct{ Action, Principal any }
+		return p.GetQualifier() == qualifier && json.Unmarshal([]byte(p.GetStatement()), &s) == nil && s.Action == "lambda:InvokeFunctionUrl" && s.Principal == "*"
+	})
+}
+
+// share adds the headers by which browsers let other sites read the answer. It reports whether the
+// request only asked for them.
+func share(to http.Header, r *http.Request, cors *lambdav1.Cors) (asked bool) {
+	origin := r.Header.Get("Origin")
+	if cors == nil || origin == "" || !slices.Contains(cors.GetAllowOrigins(), "*") && !slices.Contains(cors.GetAllowOrigins(), origin) {
+		return false
+	}
+	set := func(name string, values []string) {
+		if len(values) > 0 {
+			to.Set(name, strings.Join(values, ","))
+		}
+	}
+	to.Set("Access-Control-Allow-Origin", origin)
+	to.Add("Vary", "Origin")
+	set("Access-Control-Expose-Headers", cors.GetExposeHeaders())
+	if cors.GetAllowCredentials() {
+		to.Set("Access-Control-Allow-Credentials", "true")
+	}
+	if r.Method != http.MethodOptions || r.Header.Get("Access-Control-Request-Method") == "" {
+		return false
+	}
+	set("Access-Control-Allow-Methods", cors.GetAllowMethods())
+	set("Access-Control-Allow-Headers", cors.GetAllowHeaders())
+	if cors.MaxAge != nil {
+		to.Set("Access-Control-Max-Age", strconv.Itoa(int(cors.GetMaxAge())))
+	}
+	return true
+}
+
+// event returns what a function gets of a request, in version 2.0 of the format.
+func (h *Handler) event(r *http.Request, body []byte, caller service.Caller, account string, signed bool, id string) map[string]any {
+	headers, parameters, cookies := map[string]string{"host": r.Host}, map[string]string{}, []string{}
+	for name, values := range r.Header {
+		if name == "Cookie" {
+			for _, line := range values {
+				cookies = append(cookies, strings.Split(line, "; ")...)
+			}
+		} else {
+			headers[strings.ToLower(name)] = strings.Join(values, ",")
+		}
+	}
+	for name, values := range r.URL.Query() {
+		parameters[name] = strings.Join(values, ",")
+	}
+	now := h.cfg.Now().UTC()
+	host, _, _ := strings.Cut(r.Host, ":")
+	source, _, _ := net.SplitHostPort(r.RemoteAddr)
+	context := map[string]any{
+		"accountId": "anonymous", "apiId": id, "domainName": host, "domainPrefix": id, "requestId": caller.RequestID, "routeKey": "$default", "stage": "$default",
+		"time": now.Format("02/Jan/2006:15:04:05 +0000"), "timeEpoch": now.UnixMilli(),
+		"http": map[string]any{"method": r.Method, "path": r.URL.EscapedPath(), "protocol": r.Proto, "sourceIp": source, "userAgent": r.UserAgent()},
+	}
+	if signed {
+		context["accountId"] = account
+		context["authorizer"] = map[string]any{"iam": map[string]any{
+			"accessKey": caller.AccessKeyID, "accountId": caller.Account, "callerId": caller.UserID, "cognitoIdentity": nil, "principalOrgId": nil,
+			"userArn": cmp.Or(caller.ARN, partition.ARN("iam", "", caller.Account, "root")), "userId": caller.UserID,
+		}}
+	}
+	event := map[string]any{
+		"version": "2.0", "routeKey": "$default", "rawPath": r.URL.EscapedPath(), "rawQueryString": r.URL.RawQuery, "headers": headers, "requestContext": context, "isBase64Encoded": false,
+	}
+	if len(cookies) > 0 {
+		event["cookies"] = cookies
+	}
+	if len(parameters) > 0 {
+		event["queryStringParameters"] = parameters
+	}
+	if len(body) > 0 && isText(r.Header.Get("Content-Type")) && utf8.Valid(body) {
+		event["body"] = string(body)
+	} else if len(body) > 0 {
+		event["body"], event["isBase64Encoded"] = base64.StdEncoding.EncodeToString(body), true
+	}
+	return event
+}
+
+func isText(contentType string) bool {
+	kind, _, _ := mime.ParseMediaType(contentType)
+	return strings.HasPrefix(kind, "text/") || slices.Contains([]string{"application/json", "application/xml", "application/javascript"}, kind)
+}
+
+// reply sends what a function has answered: a response if it has a statusCode, else the content of one.
+func reply(w http.ResponseWriter, payload []byte) {
+	var said struct {
+		StatusCode      *int
+		Headers         map[string]any
+		Cookies         []string
+		Body            any
+		IsBase64Encoded bool
+	}
+	if json.Unmarshal(payload, &said) != nil || said.StatusCode == nil {
+		var words string
+		if json.Unmarshal(payload, &words) == nil {
+			payload = []byte(words)
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = w.Write(payload) // a client that has gone
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	for name, value := range said.Headers {
+		w.Header().Set(name, fmt.Sprint(value))
+	}
+	for _, cookie := range said.Cookies {
+		w.Header().Add("Set-Cookie", cookie)
+	}
+	content, ok := said.Body.(string)
+	body := []byte(content)
+	if !ok && said.Body != nil {
+		body, _ = json.Marshal(said.Body) // which came from JSON
+	}
+	if said.IsBase64Encoded {
+		decoded, err := base64.StdEncoding.DecodeString(content)
+		if err != nil {
+			say(w, http.StatusBadGateway, "Internal Server Error")
+			return
+		}
+		body = decoded
+	}
+	if *said.StatusCode < 200 || *said.StatusCode > 999 {
+		say(w, http.StatusBadGateway, "Internal Server Error")
+		return
+	}
+	w.WriteHeader(*said.StatusCode)
+	_, _ = w.Write(body) // a client that has gone
+}

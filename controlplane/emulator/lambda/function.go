@@ -1,0 +1,258 @@
+package lambda
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/posternhq/postern/controlplane/model/identity"
+	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/partition"
+	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+func (s *server) CreateFunction(ctx context.Context, req *lambdav1.CreateFunctionRequest) (*lambdav1.FunctionConfiguration, error) {
+	code := &archive{}
+	if image := req.GetCode().GetImageUri(); (req.GetPackageType() == "Image") != (image != "") {
+		return nil, invalid("A function with PackageType Image needs Code.ImageUri, and others can't have it.")
+	} else if image == "" {
+		if req.GetRuntime() == "" || req.GetHandler() == "" {
+			return nil, invalid("Runtime and Handler are mandatory parameters for functions created with deployment packages.")
+		}
+		var err error
+		if code, err = s.keep(ctx, req.GetCode()); err != nil {
+			return nil, err
+		}
+	}
+	return service.Change(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
+		return s.createFunction(v, c, req, code)
+	})
+}
+
+func (s *server) createFunction(
+	v *state.View, c service.Caller, req *lambdav1.CreateFunctionRequest, code *archive,
+) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
+	name, _, err := named(c, req.GetFunctionName(), "")
+	if err != nil {
+		return nil, err
+	}
+	key := c.Key(statev1.Type_TYPE_FUNCTION, name)
+	if v.Get(key) != nil {
+		return nil, conflict("Function already exist: %s", name)
+	}
+	cfg := &lambdav1.FunctionConfiguration{
+		FunctionName: &name, FunctionArn: new(arnOf(c, name, "")), Version: new(latest),
+		Description: new(""), Timeout: new(int32(3)), MemorySize: new(int32(128)), PackageType: new("Zip"), Architectures: []string{"x86_64"},
+		TracingConfig: &lambdav1.TracingConfig{Mode: new("PassThrough")}, EphemeralStorage: &lambdav1.EphemeralStorage{Size: new(int32(512))},
+		SnapStart:     &lambdav1.SnapStart{ApplyOn: new("None"), OptimizationStatus: new("Off")},
+		LoggingConfig: &lambdav1.LoggingConfig{LogFormat: new("Text"), LogGroup: new("/aws/lambda/" + name)},
+		State:         new("Active"), LastUpdateStatus: new("Successful"),
+	}
+	if req.PackageType != nil {
+		cfg.PackageType = req.PackageType
+	}
+	if len(req.GetArchitectures()) > 0 {
+		cfg.Architectures = req.GetArchitectures()
+	}
+	f := &statev1.Function{Configuration: cfg, ImageUri: req.GetCode().GetImageUri(), Tags: req.GetTags().GetEntries()}
+	warnings, err := s.configure(v, c, f, req, req.GetLayers(), req.GetFileSystemConfigs())
+	if err != nil {
+		return nil, err
+	}
+	s.supply(f, code)
+	txn := &statev1.Txn{Guards: []*statev1.Guard{service.Absent(key)}}
+	answer := f
+	if req.GetPublish() {
+		answer = s.publish(c, txn, f, "")
+	}
+	txn.Puts = append(txn.Puts, state.NewRecord(key, f))
+	return s.answered(txn, c, answer, warnings...)
+}
+
+// supply gives a function other code.
+func (s *server) supply(f *statev1.Function, code *archive) {
+	f.Code = code.sha256
+	f.Configuration.CodeSha256, f.Configuration.CodeSize = code.sum(), &code.size
+	s.changed(f)
+}
+
+func (s *server) changed(f *statev1.Function) {
+	f.Configuration.RevisionId, f.Configuration.LastModified = s.revision(), s.now()
+}
+
+func (s *server) UpdateFunctionCode(ctx context.Context, req *lambdav1.UpdateFunctionCodeRequest) (*lambdav1.FunctionConfiguration, error) {
+	code := &archive{}
+	if req.ImageUri == nil {
+		var err error
+		if code, err = s.keep(ctx, req); err != nil {
+			return nil, err
+		}
+	}
+	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetFunctionName(), func(_ *state.View, c service.Caller, r *statev1.Record) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
+		f := proto.CloneOf(r.GetFunction())
+		if err := checkRevision(req.RevisionId, f.GetConfiguration().GetRevisionId()); err != nil {
+			return nil, err
+		}
+		if (f.GetImageUri() != "") != (req.ImageUri != nil) {
+			return nil, invalid("The code of a function stays what it was at first: an archive or an image.")
+		}
+		if len(req.GetArchitectures()) > 0 {
+			f.Configuration.Architectures = req.GetArchitectures()
+		}
+		f.ImageUri = req.GetImageUri()
+		s.supply(f, code)
+		if req.GetDryRun() {
+			return s.answered(nil, c, f)
+		}
+		txn, answer := service.Replaced(r, f), f
+		if req.GetPublish() {
+			answer = s.publish(c, txn, f, "")
+		}
+		return s.answered(txn, c, answer)
+	}))
+}
+
+func (s *server) GetFunction(ctx context.Context, req *lambdav1.GetFunctionRequest) (*lambdav1.GetFunctionResponse, error) {
+	v, err := service.View(ctx, s.cfg.Config)
+	if err != nil {
+		return nil, err
+	}
+	c := service.CallerOf(ctx)
+	root, version, err := findVersion(v, c, req.GetFunctionName(), req.GetQualifier())
+	if err != nil {
+		return nil, err
+	}
+	f := version.GetFunction()
+	cfg, err := s.qualified(c, f, req.GetFunctionName(), req.GetQualifier())
+	if err != nil {
+		return nil, err
+	}
+	answer := &lambdav1.GetFunctionResponse{Configuration: cfg, Code: &lambdav1.FunctionCodeLocation{RepositoryType: new("S3")}}
+	if version == root { // versions have no tags
+		answer.Tags = root.GetFunction().GetTags()
+	}
+	if len(f.GetCode()) > 0 && s.cfg.URL != nil {
+		answer.Code.Location = new(s.cfg.URL() + identity.CodePath + identity.CodeToken(s.cfg.Keyring, f.GetCode(), s.cfg.Now()))
+	}
+	if f.GetImageUri() != "" {
+		answer.Code.RepositoryType, answer.Code.ImageUri = new("ECR"), &f.ImageUri
+	}
+	if n := root.GetFunction().ReservedConcurrency; n != nil {
+		answer.Concurrency = &lambdav1.Concurrency{ReservedConcurrentExecutions: n}
+	}
+	if !req.GetWithCode() || len(f.GetCode()) == 0 {
+		return answer, nil
+	}
+	if answer.Code.ZipFile, err = s.cfg.Code.Kept(ctx, f.GetCode()); err != nil {
+		return nil, err
+	}
+	for _, l := range f.GetConfiguration().GetLayers() {
+		if isForeign(c, l.GetArn()) {
+			continue
+		}
+		layer, err := findLayer(v, c, l.GetArn())
+		if err != nil {
+			return nil, err
+		}
+		sum, err := base64.StdEncoding.DecodeString(layer.GetContent().GetCodeSha256())
+		if err != nil {
+			return nil, err
+		}
+		content, err := s.cfg.Code.Kept(ctx, sum)
+		if err != nil {
+			return nil, err
+		}
+		answer.Code.Layers = append(answer.Code.Layers, content)
+	}
+	return answer, nil
+}
+
+// qualified returns the configuration of a version, with the ARN by which it was asked for.
+func (s *server) qualified(c service.Caller, f *statev1.Function, function, qualifier string) (*lambdav1.FunctionConfiguration, error) {
+	name, qualifier, err := named(c, function, qualifier)
+	if err != nil {
+		return nil, err
+	}
+	cfg, err := s.shown(c, f)
+	if err != nil {
+		return nil, err
+	}
+	cfg.FunctionArn = new(arnOf(c, name, qualifier))
+	if cfg.Runtime != nil { // here, one of a name is always the same: the one of the machine
+		arn := partition.ARN("lambda", c.Region, "", fmt.Sprintf("runtime:%x", sha256.Sum256([]byte(cfg.GetRuntime()))))
+		cfg.RuntimeVersionConfig = &lambdav1.RuntimeVersionConfig{RuntimeVersionArn: &arn}
+	}
+	return cfg, nil
+}
+
+func (s *server) GetFunctionConfiguration(ctx context.Context, req *lambdav1.GetFunctionConfigurationRequest) (*lambdav1.FunctionConfiguration, error) {
+	v, err := service.View(ctx, s.cfg.Config)
+	if err != nil {
+		return nil, err
+	}
+	c := service.CallerOf(ctx)
+	_, version, err := findVersion(v, c, req.GetFunctionName(), req.GetQualifier())
+	if err != nil {
+		return nil, err
+	}
+	return s.qualified(c, version.GetFunction(), req.GetFunctionName(), req.GetQualifier())
+}
+
+func (s *server) ListFunctions(ctx context.Context, req *lambdav1.ListFunctionsRequest) (*lambdav1.ListFunctionsResponse, error) {
+	v, err := service.View(ctx, s.cfg.Config)
+	if err != nil {
+		return nil, err
+	}
+	c := service.CallerOf(ctx)
+	records := slices.Collect(v.List(statev1.Type_TYPE_FUNCTION, c.Account, c.Region, ""))
+	if req.GetFunctionVersion() == "ALL" {
+		records = slices.AppendSeq(records, v.List(statev1.Type_TYPE_FUNCTION_VERSION, c.Account, c.Region, ""))
+	}
+	some, next := page(records, func(r *statev1.Record) string { return r.GetFunction().GetConfiguration().GetFunctionArn() }, req.GetMarker(), req.MaxItems)
+	all, err := s.list(c, some)
+	return &lambdav1.ListFunctionsResponse{Functions: all, NextMarker: next}, err
+}
+
+// list returns configurations as AWS lists them, without states.
+func (s *server) list(c service.Caller, records []*statev1.Record) (all []*lambdav1.FunctionConfiguration, err error) {
+	for _, r := range records {
+		cfg, err := s.shown(c, r.GetFunction())
+		if err != nil {
+			return nil, err
+		}
+		cfg.State, cfg.LastUpdateStatus = nil, nil
+		all = append(all, cfg)
+	}
+	return all, nil
+}
+
+func (s *server) DeleteFunction(ctx context.Context, req *lambdav1.DeleteFunctionRequest) (*lambdav1.Empty, error) {
+	return service.Change(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[*lambdav1.Empty], error) {
+		root, version, err := findVersion(v, c, req.GetFunctionName(), req.GetQualifier())
+		if err != nil {
+			return nil, err
+		}
+		txn := &statev1.Txn{Guards: []*statev1.Guard{service.Guard(root)}, Deletes: []*statev1.Key{version.GetKey()}}
+		name, qualifier, _ := named(c, req.GetFunctionName(), req.GetQualifier())
+		if qualifier == "" {
+			for r := range v.List(statev1.Type_TYPE_FUNCTION_VERSION, c.Account, c.Region, name+":") {
+				txn.Deletes = append(txn.Deletes, r.GetKey())
+			}
+			return service.Decided(txn, &lambdav1.Empty{}), nil
+		} else if version == root || aliasOf(root.GetFunction(), qualifier) != nil {
+			return nil, invalid("%s cannot be deleted without deleting the function, and aliases are deleted by DeleteAlias.", qualifier)
+		}
+		number := version.GetFunction().GetConfiguration().GetVersion()
+		if i := slices.IndexFunc(root.GetFunction().GetAliases(), func(a *lambdav1.AliasConfiguration) bool { return a.GetFunctionVersion() == number }); i >= 0 {
+			return nil, conflict("Unable to delete version because the following aliases reference it: [%s]", root.GetFunction().GetAliases()[i].GetName())
+		}
+		txn.Puts = service.Replaced(root, without(root.GetFunction(), qualifier)).GetPuts() // so that new aliases of the version conflict
+		return service.Decided(txn, &lambdav1.Empty{}), nil
+	})
+}

@@ -1,0 +1,168 @@
+// Package lambda implements functions of AWS Lambda: their code, configuration, versions, aliases,
+// layers and permissions.
+//
+// A function is a record, which also has its aliases, permissions and tags. Each published version
+// and each version of a layer is a record of its own. Archives are kept by Config.Code. The package
+// runs nothing: Invoke calls a function where edges do.
+//
+// The server is safe for concurrent use.
+package lambda
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/lambda"
+	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/pattern"
+	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// Config of the service.
+type Config struct {
+	service.Config
+	Code Code
+	// URL is that of the node.
+	URL func() string
+}
+
+// Code keeps the archives of functions and layers outside of the replicated state.
+type Code interface {
+	// Keep stores an archive and returns its SHA-256, Kept returns it.
+	Keep(ctx context.Context, archive []byte) (sha256 []byte, err error)
+	Kept(ctx context.Context, sha256 []byte) ([]byte, error)
+	// Read returns an object of S3 with up to limit bytes, if the caller may read it.
+	Read(ctx context.Context, bucket, key, version string, limit int64) ([]byte, error)
+}
+
+type server struct {
+	lambdav1.UnimplementedLambdaServer
+	cfg Config
+}
+
+// New returns the service.
+func New(cfg Config) lambdav1.LambdaServer {
+	cfg.Config = cfg.WithDefaults()
+	return &server{cfg: cfg}
+}
+
+const latest = "$LATEST"
+
+func invalid(format string, args ...any) error {
+	return apierr.New(apierr.KindInvalid, "InvalidParameterValueException", format, args...)
+}
+
+func notFound(format string, args ...any) error {
+	return apierr.New(apierr.KindNotFound, "ResourceNotFoundException", format, args...)
+}
+
+func conflict(format string, args ...any) error {
+	return apierr.New(apierr.KindConflict, "ResourceConflictException", format, args...)
+}
+
+func arnOf(c service.Caller, name, qualifier string) string {
+	arn := partition.ARN("lambda", c.Region, c.Account, "function:"+name)
+	if qualifier != "" {
+		arn += ":" + qualifier
+	}
+	return arn
+}
+
+var nameOf = pattern.Lazy(`^[a-zA-Z0-9-_]{1,64}$`)
+
+// named returns the function that a request names, and its qualifier, which can be in either member.
+func named(c service.Caller, function, qualifier string) (name, q string, err error) {
+	name, q = lambda.Split(function)
+	owner, _, hasOwner := strings.Cut(function, ":function:")
+	isARN := strings.HasPrefix(function, "arn:")
+	switch {
+	case isARN && function != arnOf(c, name, q), !isARN && hasOwner && owner != c.Account && owner != c.Region+":"+c.Account:
+		return "", "", notFound("Function not found: %s", function)
+	case !nameOf().MatchString(name):
+		return "", "", apierr.Validation("1 validation error detected: Value '%s' at 'functionName' failed to satisfy constraint: "+
+			"Member must satisfy regular expression pattern: %s", function, nameOf())
+	case q != "" && qualifier != "" && q != qualifier:
+		return "", "", invalid("The derived qualifier from the function name does not match the specified qualifier.")
+	case q == "":
+		q = qualifier
+	}
+	return name, q, nil
+}
+
+// find returns the record of a function.
+func find(v *state.View, c service.Caller, function string) (*statev1.Record, error) {
+	name, _, err := named(c, function, "")
+	if err != nil {
+		return nil, err
+	}
+	if r := v.Get(c.Key(statev1.Type_TYPE_FUNCTION, name)); r != nil {
+		return r, nil
+	}
+	return nil, notFound("Function not found: %s", arnOf(c, name, ""))
+}
+
+func versionID(name string, version int64) string { return fmt.Sprintf("%s:%010d", name, version) }
+
+// findVersion returns the record of the function, and that of the version that a qualifier names:
+// the same one for the latest.
+func findVersion(v *state.View, c service.Caller, function, qualifier string) (root, version *statev1.Record, err error) {
+	name, qualifier, err := named(c, function, qualifier)
+	if err != nil {
+		return nil, nil, err
+	}
+	if root, err = find(v, c, name); err != nil {
+		return nil, nil, err
+	}
+	wanted := qualifier
+	if a := aliasOf(root.GetFunction(), qualifier); a != nil {
+		wanted = a.GetFunctionVersion()
+	}
+	if wanted == "" || wanted == latest {
+		return root, root, nil
+	}
+	if n, err := strconv.ParseInt(wanted, 10, 64); err == nil {
+		if version = v.Get(c.Key(statev1.Type_TYPE_FUNCTION_VERSION, versionID(name, n))); version != nil {
+			return root, version, nil
+		}
+	}
+	return nil, nil, notFound("Function not found: %s", arnOf(c, name, qualifier))
+}
+
+func (s *server) revision() *string {
+	id, err := uuid.NewRandomFromReader(s.cfg.Rand)
+	if err != nil {
+		panic(fmt.Sprintf("random source: %v", err)) // revisions that aren't random would pass for each other
+	}
+	return new(id.String())
+}
+
+// checkRevision refuses a change that was made for another revision.
+func checkRevision(wanted *string, is string) error {
+	if wanted != nil && *wanted != is {
+		return apierr.New(apierr.KindConflict, "PreconditionFailedException", "The Revision Id provided does not match the latest Revision Id. "+
+			"Call the GetFunction/GetAlias API to retrieve the latest Revision Id")
+	}
+	return nil
+}
+
+func (s *server) now() *string {
+	return new(s.cfg.Now().UTC().Format("2006-01-02T15:04:05.000-0700"))
+}
+
+// page returns the things of a page after a marker, and the marker of the next one.
+func page[T any](all []T, key func(T) string, marker string, size *int32) ([]T, *string) {
+	const most = 50
+	n := most
+	if size != nil && *size > 0 {
+		n = min(n, int(*size))
+	}
+	return service.Page(all, key, marker, n)
+}

@@ -1,0 +1,127 @@
+package lambda
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/partition"
+	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+func layerARN(c service.Caller, name string) string {
+	return partition.ARN("lambda", c.Region, c.Account, "layer:"+name)
+}
+
+// layerName returns the name of a layer, which requests can also name by its ARN.
+func layerName(c service.Caller, text string) string {
+	return strings.TrimPrefix(text, layerARN(c, ""))
+}
+
+// isForeign reports whether a layer is another account's, as those that AWS publishes are.
+func isForeign(c service.Caller, arn string) bool {
+	parts := strings.Split(arn, ":")
+	return len(parts) == 8 && parts[5] == "layer" && parts[4] != c.Account
+}
+
+// findLayer returns the version of a layer with an ARN.
+func findLayer(v *state.View, c service.Caller, arn string) (*lambdav1.LayerVersion, error) {
+	name, version, _ := strings.Cut(layerName(c, arn), ":")
+	n, err := strconv.ParseInt(version, 10, 64)
+	r := v.Get(c.Key(statev1.Type_TYPE_LAYER_VERSION, versionID(name, n)))
+	if err != nil || r == nil {
+		return nil, notFound("The resource you requested does not exist.")
+	}
+	return r.GetLayerVersion(), nil
+}
+
+// layers returns the versions of the layers whose ids begin with a prefix, the oldest of each first.
+func layers(v *state.View, c service.Caller, prefix string) []*lambdav1.LayerVersion {
+	var all []*lambdav1.LayerVersion
+	for r := range v.List(statev1.Type_TYPE_LAYER_VERSION, c.Account, c.Region, prefix) {
+		all = append(all, r.GetLayerVersion())
+	}
+	return all
+}
+
+func (s *server) PublishLayerVersion(ctx context.Context, req *lambdav1.PublishLayerVersionRequest) (*lambdav1.LayerVersion, error) {
+	code, err := s.keep(ctx, req.GetContent())
+	if err != nil {
+		return nil, err
+	}
+	return service.Change(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[*lambdav1.LayerVersion], error) {
+		name, version := layerName(c, req.GetLayerName()), int64(1)
+		if !nameOf().MatchString(name) {
+			return nil, invalid("The name of a layer has up to 64 letters, digits, hyphens and underscores: %q", name)
+		}
+		if all := layers(v, c, name+":"); len(all) > 0 {
+			version += all[len(all)-1].GetVersion()
+		}
+		l := &lambdav1.LayerVersion{
+			LayerArn: new(layerARN(c, name)), LayerVersionArn: new(layerARN(c, name) + ":" + strconv.FormatInt(version, 10)), Version: &version,
+			Content:     &lambdav1.LayerVersionContentOutput{CodeSha256: code.sum(), CodeSize: &code.size},
+			Description: new(req.GetDescription()), CreatedDate: s.now(), LicenseInfo: req.LicenseInfo,
+			CompatibleRuntimes: req.GetCompatibleRuntimes(), CompatibleArchitectures: req.GetCompatibleArchitectures(),
+		}
+		key := c.Key(statev1.Type_TYPE_LAYER_VERSION, versionID(name, version))
+		return service.Decided(service.Added(key, l), l), nil
+	})
+}
+
+func (s *server) GetLayerVersion(ctx context.Context, req *lambdav1.GetLayerVersionRequest) (*lambdav1.LayerVersion, error) {
+	v, err := service.View(ctx, s.cfg.Config)
+	if err != nil {
+		return nil, err
+	}
+	return findLayer(v, service.CallerOf(ctx), req.GetLayerName()+":"+req.GetVersionNumber())
+}
+
+// compatible returns the versions for a runtime and an architecture; "" is any.
+func compatible(all []*lambdav1.LayerVersion, runtime, architecture string) []*lambdav1.LayerVersion {
+	return slices.DeleteFunc(all, func(l *lambdav1.LayerVersion) bool {
+		return runtime != "" && !slices.Contains(l.GetCompatibleRuntimes(), runtime) || architecture != "" && !slices.Contains(l.GetCompatibleArchitectures(), architecture)
+	})
+}
+
+func (s *server) ListLayers(ctx context.Context, req *lambdav1.ListLayersRequest) (*lambdav1.ListLayersResponse, error) {
+	v, err := service.View(ctx, s.cfg.Config)
+	if err != nil {
+		return nil, err
+	}
+	c, newest := service.CallerOf(ctx), map[string]*lambdav1.LayersListItem{}
+	for _, l := range compatible(layers(v, c, ""), req.GetCompatibleRuntime(), req.GetCompatibleArchitecture()) {
+		newest[l.GetLayerArn()] = &lambdav1.LayersListItem{LayerName: new(layerName(c, l.GetLayerArn())), LayerArn: l.LayerArn, LatestMatchingVersion: l}
+	}
+	some, next := page(slices.Collect(maps.Values(newest)), (*lambdav1.LayersListItem).GetLayerName, req.GetMarker(), req.MaxItems)
+	return &lambdav1.ListLayersResponse{Layers: some, NextMarker: next}, nil
+}
+
+func (s *server) ListLayerVersions(ctx context.Context, req *lambdav1.ListLayerVersionsRequest) (*lambdav1.ListLayerVersionsResponse, error) {
+	v, err := service.View(ctx, s.cfg.Config)
+	if err != nil {
+		return nil, err
+	}
+	c := service.CallerOf(ctx)
+	all := compatible(layers(v, c, layerName(c, req.GetLayerName())+":"), req.GetCompatibleRuntime(), req.GetCompatibleArchitecture())
+	some, next := page(all, func(l *lambdav1.LayerVersion) string {
+		return versionID("", 1<<32-l.GetVersion()) // the newest comes first
+	}, req.GetMarker(), req.MaxItems)
+	return &lambdav1.ListLayerVersionsResponse{LayerVersions: some, NextMarker: next}, nil
+}
+
+// DeleteLayerVersion succeeds if there is no such version, as on AWS.
+func (s *server) DeleteLayerVersion(ctx context.Context, req *lambdav1.DeleteLayerVersionRequest) (*lambdav1.Empty, error) {
+	return service.Change(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[*lambdav1.Empty], error) {
+		n, _ := strconv.ParseInt(req.GetVersionNumber(), 10, 64)
+		r := v.Get(c.Key(statev1.Type_TYPE_LAYER_VERSION, versionID(layerName(c, req.GetLayerName()), n)))
+		if r == nil {
+			return service.Decided(nil, &lambdav1.Empty{}), nil
+		}
+		return service.Decided(service.Removed(r), &lambdav1.Empty{}), nil
+	})
+}

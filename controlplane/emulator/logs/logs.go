@@ -1,0 +1,158 @@
+// Package logs implements Amazon CloudWatch Logs, as far as tools need it to show what functions
+// print.
+//
+// Log groups are records. Streams and their events lie in the memory of the node that leads, which
+// answers all calls about them: the latest ones are kept, and none after another node has taken
+// over. The server is safe for concurrent use.
+package logs
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/partition"
+	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
+	logsv1 "github.com/posternhq/postern/proto/postern/logs/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+type server struct {
+	logsv1.UnimplementedLogsServer
+	cfg    service.Config
+	events memory
+}
+
+// New returns the service.
+func New(cfg service.Config) logsv1.LogsServer { return &server{cfg: cfg.WithDefaults()} }
+
+func invalid(format string, args ...any) error {
+	return apierr.New(apierr.KindInvalid, "InvalidParameterException", format, args...)
+}
+
+func notFound(noun string) error {
+	return apierr.New(apierr.KindNotFound, "ResourceNotFoundException", "The specified %s does not exist.", noun)
+}
+
+func exists(noun string) error {
+	return apierr.New(apierr.KindExists, "ResourceAlreadyExistsException", "The specified %s already exists", noun)
+}
+
+func arnOf(c service.Caller, group string) string {
+	return partition.ARN("logs", c.Region, c.Account, "log-group:"+group)
+}
+
+// find returns the record of a group, by its name or its ARN.
+func find(v *state.View, c service.Caller, group string) (*statev1.Record, error) {
+	if group == "" {
+		return nil, invalid("Exactly one of logGroupName and logGroupIdentifier must be set")
+	}
+	name := strings.TrimSuffix(strings.TrimPrefix(group, arnOf(c, "")), ":*")
+	if r := v.Get(c.Key(statev1.Type_TYPE_LOG_GROUP, name)); r != nil {
+		return r, nil
+	}
+	return nil, notFound("log group")
+}
+
+func (s *server) CreateLogGroup(ctx context.Context, req *logsv1.CreateLogGroupRequest) (*logsv1.CreateLogGroupResponse, error) {
+	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*logsv1.CreateLogGroupResponse], error) {
+		key := c.Key(statev1.Type_TYPE_LOG_GROUP, req.GetLogGroupName())
+		if v.Get(key) != nil {
+			return nil, exists("log group")
+		}
+		group := &logsv1.LogGroup{
+			LogGroupName:      req.LogGroupName,
+			CreationTime:      new(s.cfg.Now().UnixMilli()),
+			MetricFilterCount: new(int32(0)),
+			Arn:               new(arnOf(c, req.GetLogGroupName()) + ":*"),
+			LogGroupArn:       new(arnOf(c, req.GetLogGroupName())),
+			StoredBytes:       new(int64(0)),
+			LogGroupClass:     new(cmp.Or(req.GetLogGroupClass(), "STANDARD")),
+			Tags:              req.GetTags(),
+		}
+		return service.Decided(service.Added(key, group), &logsv1.CreateLogGroupResponse{}), nil
+	})
+}
+
+func (s *server) DeleteLogGroup(ctx context.Context, req *logsv1.DeleteLogGroupRequest) (*logsv1.DeleteLogGroupResponse, error) {
+	answer, err := service.Change(ctx, s.cfg, req, service.On(find, req.GetLogGroupName(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*logsv1.DeleteLogGroupResponse], error) {
+		return service.Decided(service.Removed(r), &logsv1.DeleteLogGroupResponse{}), nil
+	}))
+	if err == nil {
+		c := service.CallerOf(ctx)
+		s.events.remove(func(e *entry) bool { return e.in(c, req.GetLogGroupName()) })
+	}
+	return answer, err
+}
+
+func (s *server) DescribeLogGroups(ctx context.Context, req *logsv1.DescribeLogGroupsRequest) (*logsv1.DescribeLogGroupsResponse, error) {
+	v, err := service.View(ctx, s.cfg)
+	if err != nil {
+		return nil, err
+	}
+	c := service.CallerOf(ctx)
+	var all []*logsv1.LogGroup
+	for r := range v.List(statev1.Type_TYPE_LOG_GROUP, c.Account, c.Region, req.GetLogGroupNamePrefix()) {
+		g := r.GetLogGroup()
+		only := req.GetLogGroupIdentifiers()
+		switch {
+		case !strings.Contains(strings.ToLower(g.GetLogGroupName()), strings.ToLower(req.GetLogGroupNamePattern())):
+		case req.LogGroupClass != nil && req.GetLogGroupClass() != g.GetLogGroupClass():
+		case len(only) > 0 && !slices.Contains(only, g.GetLogGroupName()) && !slices.Contains(only, g.GetLogGroupArn()):
+		default:
+			all = append(all, g)
+		}
+	}
+	answer := &logsv1.DescribeLogGroupsResponse{}
+	answer.LogGroups, answer.NextToken = service.Page(all, (*logsv1.LogGroup).GetLogGroupName, req.GetNextToken(), int(cmp.Or(req.GetLimit(), 50)))
+	return answer, nil
+}
+
+// change changes a log group.
+func change[A proto.Message](ctx context.Context, s *server, req proto.Message, group string, answer A, how func(*logsv1.LogGroup)) (A, error) {
+	return service.Edit(ctx, s.cfg, req, find, group, func(_ *state.View, _ service.Caller, r *statev1.Record) (A, error) {
+		how(r.GetLogGroup())
+		return answer, nil
+	})
+}
+
+// retentions are the days that AWS allows.
+var retentions = []int32{1, 3, 5, 7, 14, 30, 60, 90, 120, 150, 180, 365, 400, 545, 731, 1096, 1827, 2192, 2557, 2922, 3288, 3653}
+
+func (s *server) PutRetentionPolicy(ctx context.Context, req *logsv1.PutRetentionPolicyRequest) (*logsv1.PutRetentionPolicyResponse, error) {
+	if !slices.Contains(retentions, req.GetRetentionInDays()) {
+		return nil, invalid("RetentionInDays is %d, and must be one of %v", req.GetRetentionInDays(), retentions)
+	}
+	return change(ctx, s, req, req.GetLogGroupName(), &logsv1.PutRetentionPolicyResponse{}, func(g *logsv1.LogGroup) { g.RetentionInDays = req.RetentionInDays })
+}
+
+func (s *server) DeleteRetentionPolicy(ctx context.Context, req *logsv1.DeleteRetentionPolicyRequest) (*logsv1.DeleteRetentionPolicyResponse, error) {
+	return change(ctx, s, req, req.GetLogGroupName(), &logsv1.DeleteRetentionPolicyResponse{}, func(g *logsv1.LogGroup) { g.RetentionInDays = nil })
+}
+
+func (s *server) TagResource(ctx context.Context, req *logsv1.TagResourceRequest) (*logsv1.TagResourceResponse, error) {
+	return change(ctx, s, req, req.GetResourceArn(), &logsv1.TagResourceResponse{}, func(g *logsv1.LogGroup) {
+		tags := map[string]string{}
+		maps.Copy(tags, g.GetTags().GetEntries())
+		maps.Copy(tags, req.GetTags().GetEntries())
+		g.Tags = &awsv1.StringMap{Entries: tags}
+	})
+}
+
+func (s *server) UntagResource(ctx context.Context, req *logsv1.UntagResourceRequest) (*logsv1.UntagResourceResponse, error) {
+	return change(ctx, s, req, req.GetResourceArn(), &logsv1.UntagResourceResponse{}, func(g *logsv1.LogGroup) {
+		maps.DeleteFunc(g.GetTags().GetEntries(), func(key, _ string) bool { return slices.Contains(req.GetTagKeys(), key) })
+	})
+}
+
+func (s *server) ListTagsForResource(ctx context.Context, req *logsv1.ListTagsForResourceRequest) (*logsv1.ListTagsForResourceResponse, error) {
+	_, _, r, err := service.Read(ctx, s.cfg, find, req.GetResourceArn())
+	return &logsv1.ListTagsForResourceResponse{Tags: &awsv1.StringMap{Entries: r.GetLogGroup().GetTags().GetEntries()}}, err
+}

@@ -1,0 +1,224 @@
+package objects
+
+import (
+	"crypto/md5"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/posternhq/postern/internal/file/durable"
+	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
+)
+
+// folder has content in files that are named for their SHA-256.
+type folder struct {
+	dir string
+	// full returns why nothing more may be written, nil if something may.
+	full func() error
+
+	mu sync.Mutex // between the sweep and those who find a file that they need
+	// verified maps a digest to the stamp that its file had when it was last found intact.
+	verified sync.Map
+}
+
+// stamp changes when a program writes a file. It does not when a disk corrupts the file.
+type stamp struct{ size, modified int64 }
+
+func stampOf(info fs.FileInfo) stamp { return stamp{info.Size(), info.ModTime().UnixNano()} }
+
+var errDamaged = errors.New("the content does not match its SHA-256")
+
+// saved is content that was stored.
+type saved struct {
+	*s3v1.Content
+	md5 []byte
+}
+
+// save stores what it reads, which must have the wanted digest unless that is nil. After an error
+// nothing is left.
+func (f *folder) save(from io.Reader, want *digest) (_ *saved, err error) {
+	if err := f.create(); err != nil {
+		return nil, err
+	}
+	file, err := os.CreateTemp(f.dir, "new-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, file.Close(), os.Remove(file.Name()))
+		}
+	}()
+	sum, sum5 := sha256.New(), md5.New()
+	size, err := io.Copy(io.MultiWriter(writer{file, f.full}, sum, sum5), from)
+	if err != nil {
+		return nil, err
+	}
+	d := digest(sum.Sum(nil))
+	if want != nil && d != *want {
+		return nil, errDamaged
+	}
+	if err := file.Sync(); err != nil {
+		return nil, err
+	}
+	info, err := file.Stat()
+	if err != nil {
+		return nil, err
+	}
+	s := &saved{Content: &s3v1.Content{Sha256: d[:], Size: size}, md5: sum5.Sum(nil)}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	// If the file exists, it is replaced by the same content, and is new for the sweep.
+	if err := errors.Join(file.Close(), os.Rename(file.Name(), f.path(d))); err != nil {
+		return nil, err
+	}
+	if err := durable.SyncFolder(f.dir); err != nil {
+		return nil, err
+	}
+	f.verified.Store(d, stampOf(info))
+	return s, nil
+}
+
+// create creates the directory, so that it survives a power failure.
+func (f *folder) create() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if _, err := os.Stat(f.dir); err == nil {
+		return nil
+	}
+	if err := os.MkdirAll(f.dir, 0o700); err != nil {
+		return err
+	}
+	return durable.SyncFolder(filepath.Dir(f.dir))
+}
+
+func (f *folder) path(d digest) string { return filepath.Join(f.dir, d.String()) }
+
+// open opens a file after verifying all of its content. A damaged file stays until an intact copy replaces it.
+func (f *folder) open(d digest) (_ *os.File, err error) {
+	defer func() {
+		if err != nil {
+			f.verified.Delete(d)
+		}
+	}()
+	file, err := os.Open(f.path(d))
+	if err != nil {
+		return nil, err
+	}
+	info, err := file.Stat()
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	sum := sha256.New()
+	if _, err := io.Copy(sum, io.NewSectionReader(file, 0, info.Size())); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	if digest(sum.Sum(nil)) != d {
+		return nil, errors.Join(errDamaged, file.Close())
+	}
+	f.verified.Store(d, stampOf(info))
+	return file, nil
+}
+
+// check returns an error unless the folder has an intact copy. It reads the file only if that has
+// changed since it was verified.
+func (f *folder) check(d digest) error {
+	if known, ok := f.verified.Load(d); ok {
+		if info, err := os.Stat(f.path(d)); err == nil && stampOf(info) == known {
+			return nil
+		}
+	}
+	file, err := f.open(d)
+	if err != nil {
+		return err
+	}
+	return file.Close()
+}
+
+// grace is how old a file must be to be deleted: its record is written after it, and an upload
+// that takes longer than this between two reads has failed.
+const grace = time.Hour
+
+// sweep deletes the files that no record needs.
+func (f *folder) sweep(now time.Time, needed func(digest) bool) error {
+	files, err := os.ReadDir(f.dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	for _, entry := range files {
+		sum, _ := hex.DecodeString(entry.Name()) // Other names are those of interrupted uploads.
+		if len(sum) == sha256.Size {
+			if needed(digest(sum)) {
+				continue
+			}
+			f.verified.Delete(digest(sum))
+		}
+		err = errors.Join(err, f.remove(entry.Name(), now))
+	}
+	return err
+}
+
+func (f *folder) remove(name string, now time.Time) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	path := filepath.Join(f.dir, name)
+	info, err := os.Stat(path)
+	if err != nil || now.Sub(info.ModTime()) < grace {
+		return nil // it is gone, or new
+	}
+	return os.Remove(path)
+}
+
+// writer writes as long as the disk has room for the node's own log.
+type writer struct {
+	io.Writer
+	full func() error
+}
+
+func (w writer) Write(b []byte) (int, error) {
+	if err := w.full(); err != nil {
+		return 0, err
+	}
+	return w.Writer.Write(b)
+}
+
+// pieces reads content that is stored in several files, one after the other.
+type pieces []piece
+
+type piece struct {
+	*os.File
+	start, end int64
+}
+
+func (p pieces) Close() error {
+	var err error
+	for _, one := range p {
+		err = errors.Join(err, one.Close())
+	}
+	return err
+}
+
+// ReadAt implements io.ReaderAt.
+func (p pieces) ReadAt(b []byte, at int64) (n int, err error) {
+	for _, one := range p {
+		if at < one.start || at >= one.end {
+			continue
+		}
+		some := b[n:min(len(b), n+int(one.end-at))]
+		read, err := one.File.ReadAt(some, at-one.start)
+		n, at = n+read, at+int64(read)
+		if read < len(some) {
+			return n, err
+		}
+		if n == len(b) {
+			return n, nil
+		}
+	}
+	return n, io.EOF
+}

@@ -1,0 +1,149 @@
+package objects
+
+import (
+	"context"
+	"encoding/xml"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/internal/aws/awsmodel"
+	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
+)
+
+// call is a request of an S3 client.
+type call struct {
+	*Objects
+	s3          s3v1.S3Client
+	ctx         context.Context
+	w           http.ResponseWriter
+	r           *http.Request
+	query       url.Values
+	bucket, key string
+}
+
+// operations are those that have code of their own, by AWS's names.
+var operations = map[string]func(*call) error{
+	"ListBuckets":             (*call).listBuckets,
+	"CreateBucket":            (*call).createBucket,
+	"HeadBucket":              (*call).headBucket,
+	"DeleteBucket":            (*call).deleteBucket,
+	"GetBucketLocation":       (*call).getLocation,
+	"ListObjects":             (*call).listObjects,
+	"ListObjectsV2":           (*call).listObjects,
+	"ListObjectVersions":      (*call).listObjects,
+	"PutObject":               (*call).putObject,
+	"CopyObject":              (*call).copyObject,
+	"GetObject":               (*call).getObject,
+	"HeadObject":              (*call).getObject,
+	"GetObjectTagging":        (*call).getTags,
+	"PutObjectTagging":        (*call).putTags,
+	"DeleteObjectTagging":     (*call).putTags,
+	"DeleteObject":            (*call).deleteObject,
+	"DeleteObjects":           (*call).deleteObjects,
+	"CreateMultipartUpload":   (*call).createUpload,
+	"UploadPart":              (*call).uploadPart,
+	"ListParts":               (*call).listParts,
+	"CompleteMultipartUpload": (*call).completeUpload,
+	"AbortMultipartUpload":    (*call).abortUpload,
+}
+
+// Serve answers a request of an S3 client, whose context is that of a call of the services. If it
+// returns an error, it has written nothing.
+func (o *Objects) Serve(w http.ResponseWriter, r *http.Request) *apierr.Error {
+	if bucket := bucketIn(r.Host); bucket != "" {
+		// From here on, the bucket is in the path, as clients also have it.
+		r = r.Clone(r.Context())
+		r.URL.Path, r.URL.RawPath = "/"+bucket+r.URL.Path, "/"+bucket+r.URL.EscapedPath()
+	}
+	operation := awsmodel.ByID("s3").Match(r)
+	c := &call{Objects: o, s3: s3v1.NewS3Client(conn{o.cfg.Conn, w.Header()}), ctx: r.Context(), w: w, r: r, query: r.URL.Query()}
+	c.bucket, c.key, _ = strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+	if c.key != "" && operation == "" && r.URL.RawQuery == "" {
+		operation = map[string]string{http.MethodGet: "GetObject", http.MethodPut: "PutObject"}[r.Method] // a key with empty segments
+	}
+	if owner := r.Header.Get("X-Amz-Expected-Bucket-Owner"); owner != "" && owner != account(c.ctx) {
+		return apierr.New(apierr.KindAccessDenied, "", "Access Denied: the bucket does not belong to the account %s", owner)
+	}
+	if serve := operations[operation]; serve != nil {
+		return apierr.FromGRPC(serve(c))
+	}
+	if verb, s, found := settingOf(operation); found {
+		return apierr.FromGRPC(c.setting(verb, s))
+	}
+	if operation == "" {
+		return apierr.New(apierr.KindInvalid, "MethodNotAllowed", "The specified method is not allowed against this resource.")
+	}
+	return apierr.Unsupported("Postern does not implement %s: it has of S3 what tools need to deploy APIs", operation)
+}
+
+func account(ctx context.Context) string {
+	md, _ := metadata.FromOutgoingContext(ctx)
+	if all := md.Get(envelope.Account); len(all) > 0 {
+		return all[0]
+	}
+	return ""
+}
+
+// bucketIn returns the bucket that a Host header names, as in BUCKET.s3.us-east-1.amazonaws.com and
+// BUCKET.localhost:4780, or "" if it names none.
+func bucketIn(host string) string {
+	if name, _, err := net.SplitHostPort(host); err == nil {
+		host = name
+	}
+	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
+		return ""
+	}
+	labels := strings.Split(strings.ToLower(host), ".")
+	for i, label := range labels {
+		if label == "s3" || strings.HasPrefix(label, "s3-") {
+			return strings.Join(labels[:i], ".")
+		}
+	}
+	// The endpoint itself is localhost, or a name such as postern.internal.
+	own := 2
+	if labels[len(labels)-1] == "localhost" {
+		own = 1
+	}
+	return strings.Join(labels[:max(0, len(labels)-own)], ".")
+}
+
+func (c *call) write(status int, body []byte) {
+	if len(body) > 0 {
+		c.w.Header().Set("Content-Type", "application/xml")
+	}
+	c.w.WriteHeader(status)
+	_, _ = c.w.Write(body) // the client may be gone
+}
+
+// answer writes an XML document.
+func (c *call) answer(content any) error {
+	body, err := xml.Marshal(content)
+	if err != nil {
+		return err
+	}
+	c.write(http.StatusOK, append([]byte(xml.Header), body...))
+	return nil
+}
+
+// conn reaches the services, and passes the version that they answer from on to the client.
+type conn struct {
+	grpc.ClientConnInterface
+	header http.Header
+}
+
+func (c conn) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
+	var md metadata.MD
+	err := c.ClientConnInterface.Invoke(ctx, method, in, out, append(opts, grpc.Header(&md))...)
+	if version := md.Get(envelope.Version); len(version) > 0 {
+		c.header.Set(envelope.Version, version[0])
+	}
+	return err
+}

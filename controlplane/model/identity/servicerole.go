@@ -1,0 +1,79 @@
+package identity
+
+import (
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/internal/aws/partition"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// A service inside the cluster acts as a role without a stored session. In place of an access key id, its
+// calls carry a name that identifies the role. The name has no secret, so no client can sign with it. It
+// is valid on every node for as long as the role exists, however long an operation takes.
+
+// serviceKeyPrefix begins such a name. The account, the role's name and id, and the session's name follow,
+// separated by colons.
+const serviceKeyPrefix = "service-role:"
+
+// ServiceRole is a request of an AWS service to assume a role.
+type ServiceRole struct {
+	Service         string // The service's principal, such as cloudformation.amazonaws.com.
+	Session         string // The name of the session, which is a part of its ARN.
+	Account, Region string // The service acts for this account, in this region.
+	ARN             string // The ARN of the role.
+}
+
+// Assume returns the holder as which the service acts. It returns nil unless the role exists in the
+// account and its trust policy allows the service to assume it.
+func (s ServiceRole) Assume(v *state.View, now time.Time) *Holder {
+	global := GlobalARN(s.ARN)
+	account, path, name, ok := SplitARN(global, "role")
+	if !ok || account != s.Account || partition.Of(s.Region).Local(global) != s.ARN {
+		return nil
+	}
+	role, _ := Role(v, account, name)
+	if role == nil || role.GetPath() != path || !s.isTrusted(role, now) {
+		return nil
+	}
+	key := serviceKeyPrefix + strings.Join([]string{account, role.GetName(), role.GetId(), s.Session}, ":")
+	h, _ := findServiceRole(v, key, now)
+	return h.In(s.Region)
+}
+
+func (s ServiceRole) isTrusted(role *statev1.Role, now time.Time) bool {
+	document, err := policy.ParseTrust([]byte(role.GetTrustPolicy()))
+	if err != nil {
+		return false
+	}
+	trust, err := policy.CompileForService(document, s.Service)
+	if err != nil {
+		return false
+	}
+	r := &policy.Request{Action: "sts:AssumeRole", Resource: []byte(s.ARN), Time: now}
+	r.SetContext("aws:PrincipalServiceName", s.Service)
+	r.SetContext("aws:PrincipalIsAWSService", "true")
+	r.SetContext("aws:SourceAccount", s.Account)
+	r.SetContext("aws:RequestedRegion", s.Region)
+	r.SetContext("sts:RoleSessionName", s.Session)
+	return trust.Eval(r).Effect == policy.Allow
+}
+
+// IsServiceRole reports whether an access key id is that of a holder from ServiceRole.Assume.
+func IsServiceRole(accessKeyID string) bool { return strings.HasPrefix(accessKeyID, serviceKeyPrefix) }
+
+func findServiceRole(v *state.View, key string, now time.Time) (*Holder, Status) {
+	parts := strings.Split(strings.TrimPrefix(key, serviceKeyPrefix), ":")
+	if len(parts) != 4 {
+		return nil, Unknown
+	}
+	session := &statev1.Session{Account: parts[0], Role: parts[1], PrincipalId: parts[2], Name: parts[3]}
+	role, _ := Role(v, session.GetAccount(), session.GetRole())
+	if role == nil || role.GetId() != session.GetPrincipalId() {
+		return nil, Unknown
+	}
+	// The session has no token hash, so TokenIs refuses every signed request.
+	return &Holder{AccessKeyID: key, Account: session.GetAccount(), Role: role, Session: session, IssuedAt: now}, Active
+}

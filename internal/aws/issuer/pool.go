@@ -1,0 +1,118 @@
+package issuer
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/internal/aws/wildcard"
+)
+
+// Issuer issues tokens.
+type Issuer struct {
+	// URL is the iss of its tokens.
+	URL string
+	// Keys is the URL of its key set; empty: OpenID discovery tells.
+	Keys string
+}
+
+// Pools finds the issuers of user pools.
+type Pools struct {
+	list []entry // the most specific first
+	// Version changes with every entry.
+	Version string
+}
+
+type entry struct {
+	pool string // id, ARN, or a pattern of one
+	to   Issuer // with placeholders
+}
+
+// Parse reads who issues the tokens of the user pools that an id, an ARN or a pattern of one
+// matches: the issuer's URL, and after a space that of its keys if they are elsewhere. In
+// both, {region} and {pool} stand for those of the ARN.
+func Parse(pool, to string) (Issuer, error) {
+	if !wildcard.Valid(pool) {
+		return Issuer{}, fmt.Errorf("user pool %q: expected an id, an ARN, or a pattern with * and ?", pool)
+	}
+	words := strings.Fields(to)
+	if len(words) == 0 || len(words) > 2 {
+		return Issuer{}, fmt.Errorf("issuer of %s: expected a URL, and maybe that of its keys", pool)
+	}
+	for _, text := range words {
+		u, err := url.Parse(placeholders("region", "pool").Replace(text))
+		switch {
+		case err != nil:
+			return Issuer{}, fmt.Errorf("issuer of %s: %w", pool, errors.Unwrap(err))
+		case u.Scheme != "http" && u.Scheme != "https" || u.Host == "":
+			return Issuer{}, fmt.Errorf("issuer of %s: expected https://HOST/PATH, not %q", pool, text)
+		case u.User != nil || u.Fragment != "":
+			return Issuer{}, fmt.Errorf("issuer of %s: a URL can't have credentials or a fragment", pool)
+		}
+	}
+	i := Issuer{URL: words[0]}
+	if len(words) == 2 {
+		i.Keys = words[1]
+	}
+	return i, nil
+}
+
+func placeholders(region, pool string) *strings.Replacer {
+	return strings.NewReplacer("{region}", region, "{pool}", pool)
+}
+
+// Compile reads the configured issuers. It leaves out those that can't be parsed: the
+// control plane has refused them, unless it is of another version.
+func Compile(issuers map[string]string) *Pools {
+	p := &Pools{}
+	sum := sha256.New()
+	for _, pool := range slices.Sorted(maps.Keys(issuers)) {
+		if to, err := Parse(pool, issuers[pool]); err == nil {
+			p.list = append(p.list, entry{pool, to})
+			fmt.Fprintf(sum, "%q %q\n", pool, issuers[pool])
+		}
+	}
+	p.Version = hex.EncodeToString(sum.Sum(nil))
+	wildcard.Sort(p.list, func(e entry) string { return e.pool })
+	return p
+}
+
+// Find returns who issues the tokens of a user pool, by its ARN. Exact names win over
+// patterns, longer patterns over shorter ones.
+func (p *Pools) Find(arn string) (Issuer, bool) {
+	region, pool := split(arn)
+	for _, e := range p.list {
+		if wildcard.Match(e.pool, arn, pool) {
+			fill := placeholders(region, pool)
+			return Issuer{URL: fill.Replace(e.to.URL), Keys: fill.Replace(e.to.Keys)}, true
+		}
+	}
+	return Issuer{}, false
+}
+
+// split returns region and id of arn:aws:cognito-idp:REGION:ACCOUNT:userpool/ID.
+func split(arn string) (region, pool string) {
+	if parts := strings.SplitN(arn, ":", 6); len(parts) == 6 {
+		region = parts[3]
+	}
+	return region, arn[strings.LastIndexByte(arn, '/')+1:]
+}
+
+// Of returns the issuers of user pools. It fails if none is known, and says what to do.
+func (p *Pools) Of(arns []string) ([]Issuer, error) {
+	var known []Issuer
+	for _, arn := range arns {
+		if i, ok := p.Find(arn); ok {
+			known = append(known, i)
+		}
+	}
+	if len(known) == 0 {
+		return nil, fmt.Errorf("nobody has said who issues the tokens of %s: name the issuer with postern issuer set", strings.Join(arns, " and "))
+	}
+	return known, nil
+}

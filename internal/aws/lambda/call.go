@@ -1,0 +1,175 @@
+package lambda
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+
+	"github.com/posternhq/postern/internal/aws/sigv4"
+)
+
+// MaxPayload is the largest event and the largest answer, in bytes.
+const MaxPayload = 6291556
+
+// Call is an invocation of a function.
+type Call struct {
+	ARN     string // with the qualifier, as the integration has it
+	Payload []byte // JSON
+	// Header is sent as it is, in addition to what the Invoke API needs.
+	Header map[string][]string
+	// Credentials sign the call. Without them it is signed with a key that means nothing:
+	// servers that check no signatures still read the service and the region from it.
+	Credentials aws.Credentials
+	Time        time.Time // of the signature
+}
+
+var anyone = sigv4.Credentials{KeyID: "test", Secret: "test"}
+
+// Environment returns the credentials that AWS clients read from the environment.
+func Environment() aws.Credentials {
+	return aws.Credentials{
+		AccessKeyID:     os.Getenv("AWS_ACCESS_KEY_ID"),
+		SecretAccessKey: os.Getenv("AWS_SECRET_ACCESS_KEY"),
+		SessionToken:    os.Getenv("AWS_SESSION_TOKEN"),
+	}
+}
+
+// Request returns the signed HTTP request of a call.
+func (e *Endpoint) Request(ctx context.Context, c Call) (*http.Request, error) {
+	to := e.base
+	if !e.fixed {
+		to.Path += "/2015-03-31/functions/" + c.ARN + invocations
+		to.RawPath = to.EscapedPath()
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "", bytes.NewReader(c.Payload))
+	if err != nil {
+		return nil, err
+	}
+	req.URL, req.Host = &to, to.Host
+	for name, values := range c.Header {
+		req.Header[http.CanonicalHeaderKey(name)] = values
+	}
+	if req.Header.Get("Content-Type") == "" {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	credentials := sigv4.Credentials{KeyID: c.Credentials.AccessKeyID, Secret: c.Credentials.SecretAccessKey, Token: c.Credentials.SessionToken}
+	if !c.Credentials.HasKeys() {
+		credentials = anyone
+	}
+	if err := signer.Sign(req, credentials, region(c.ARN), sha256.Sum256(c.Payload), c.Time); err != nil {
+		return nil, err
+	}
+	return req, nil
+}
+
+var signer = sigv4.NewSigner("lambda")
+
+// region returns the region of an ARN.
+func region(arn string) string {
+	if parts := strings.SplitN(arn, ":", 5); len(parts) == 5 && parts[3] != "" {
+		return parts[3]
+	}
+	return "us-west-2"
+}
+
+// Answer is what a function returned.
+type Answer struct {
+	Payload []byte
+	// Failed means that the function failed, and Payload describes the error.
+	Failed bool
+	// Message is the error's errorMessage.
+	Message string
+	// Header has the headers of the response, the id of the invocation among them.
+	Header http.Header
+}
+
+// ErrTooLarge says that an answer exceeds MaxPayload.
+var ErrTooLarge = errors.New("the function's answer is too large")
+
+// Read reads the answer to a call. It returns an error if the server refused the call, or
+// can't run the function. That an event is no JSON is an answer, as on AWS, so that the
+// author of the template that wrote it learns where the mistake is.
+func Read(res *http.Response) (Answer, error) {
+	body, err := io.ReadAll(io.LimitReader(res.Body, MaxPayload+1))
+	switch {
+	case err != nil:
+		return Answer{}, fmt.Errorf("read the function's answer: %w", err)
+	case len(body) > MaxPayload:
+		return Answer{}, ErrTooLarge
+	}
+	a := Answer{Payload: body, Header: res.Header}
+	kind := res.Header.Get("X-Amz-Function-Error")
+	if res.StatusCode == http.StatusAccepted {
+		return a, nil // an asynchronous call
+	}
+	described, message := false, ""
+	// Few answers describe an error, and a large one takes long to parse.
+	if bytes.Contains(body, []byte("rror")) || bytes.Contains(body, []byte(`\u`)) {
+		described, message = describesError(body)
+	}
+	switch {
+	case res.StatusCode == http.StatusBadRequest && strings.HasPrefix(res.Header.Get("X-Amzn-Errortype"), "InvalidRequestContent"):
+	case res.StatusCode >= 300 && !described:
+		return Answer{}, fmt.Errorf("the function's server answered %d: %s", res.StatusCode, excerpt(res, body))
+	case kind != "" || described:
+		// The emulator in container images passes no header on.
+		a.Failed, a.Message = true, message
+	case bytes.HasPrefix(body, []byte("Task timed out after ")): // the emulator's, too
+		a.Failed, a.Message = true, string(body)
+	}
+	return a, nil
+}
+
+// describesError reports whether an answer is an error object, and returns its message.
+func describesError(body []byte) (described bool, message string) {
+	members, _ := Members(body) // any JSON is an answer
+	answers := false
+	for _, m := range members {
+		switch text, ok := m.Text(); {
+		case m.Name == "statusCode" && m.Kind() != "null":
+			answers = true
+		case m.Name == "errorMessage" && ok:
+			described, message = true, text
+		case m.Name == "errorType" && ok:
+			described = true
+		}
+	}
+	return described && !answers, message
+}
+
+// excerpt describes an error of the server.
+func excerpt(res *http.Response, body []byte) string {
+	var object struct{ Message string }
+	if json.Unmarshal(body, &object) != nil || object.Message == "" { // "message" is read, too
+		object.Message = strings.TrimSpace(string(body[:min(len(body), 200)]))
+	}
+	kind, _, _ := strings.Cut(res.Header.Get("X-Amzn-Errortype"), ":")
+	return strings.TrimSpace(kind + " " + object.Message)
+}
+
+// ARNOf returns the function's ARN in the URI of an integration, which has the form
+// arn:aws:apigateway:REGION:lambda:path/2015-03-31/functions/ARN/invocations.
+func ARNOf(uri string) (arn string, ok bool) {
+	_, rest, found := strings.Cut(uri, ":lambda:path/2015-03-31/functions/")
+	if !found || !strings.HasPrefix(uri, "arn:") {
+		return "", false
+	}
+	if arn, ok = strings.CutSuffix(rest, invocations); !ok || arn == "" {
+		return "", false
+	}
+	if decoded, err := url.PathUnescape(arn); err == nil {
+		arn = decoded
+	}
+	return arn, true
+}

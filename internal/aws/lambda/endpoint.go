@@ -1,0 +1,109 @@
+package lambda
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/internal/aws/wildcard"
+)
+
+// Endpoint is a server that runs functions.
+type Endpoint struct {
+	function string // the name, ARN or pattern that it was configured for
+	base     url.URL
+	// fixed means that base is the whole URL of one function, which has the name that its
+	// server expects.
+	fixed bool
+	// turn is taken for each call to a single function: a container image refuses a second
+	// event while it works on one.
+	turn chan struct{}
+}
+
+// Endpoints finds the server of a function.
+type Endpoints struct {
+	list []Endpoint // the most specific first
+}
+
+// invocations ends the path of an invocation's URL.
+const invocations = "/invocations"
+
+// ParseEndpoint reads the URL of the functions that a name, an ARN or a pattern of one
+// matches. A URL that ends with /invocations is that of a single function, as for a
+// container image; to any other, the path of the Invoke API is added.
+func ParseEndpoint(function, to string) (Endpoint, error) {
+	if !wildcard.Valid(function) || strings.Contains(function, "/") {
+		return Endpoint{}, fmt.Errorf("function %q: expected a name, an ARN, or a pattern with * and ?", function)
+	}
+	u, err := url.Parse(to)
+	switch {
+	case err != nil:
+		return Endpoint{}, fmt.Errorf("URL of function %s: %w", function, errors.Unwrap(err)) // without the URL, which may have a secret
+	case u.Scheme != "http" && u.Scheme != "https" || u.Host == "":
+		return Endpoint{}, fmt.Errorf("URL of function %s: expected http://HOST:PORT or https://HOST", function)
+	case u.User != nil:
+		return Endpoint{}, fmt.Errorf("URL of function %s: it can't have credentials; edges sign with those of their environment", function)
+	case u.RawQuery != "" || u.Fragment != "":
+		return Endpoint{}, fmt.Errorf("URL of function %s: it can't have a query or a fragment", function)
+	}
+	u.Path = strings.TrimSuffix(u.Path, "/")
+	e := Endpoint{function: function, base: *u}
+	if e.fixed = strings.HasSuffix(u.Path, invocations); e.fixed {
+		e.turn = make(chan struct{}, 1)
+	}
+	return e, nil
+}
+
+// CompileEndpoints reads the configured URLs. It leaves out those that can't be parsed: the
+// control plane has refused them, unless it is of another version.
+func CompileEndpoints(urls map[string]string) *Endpoints {
+	e := &Endpoints{}
+	for _, function := range slices.Sorted(maps.Keys(urls)) {
+		if one, err := ParseEndpoint(function, urls[function]); err == nil {
+			e.list = append(e.list, one)
+		}
+	}
+	wildcard.Sort(e.list, func(one Endpoint) string { return one.function })
+	return e
+}
+
+// Find returns the server of a function, by its ARN with or without a qualifier. Exact
+// names win over patterns, longer patterns over shorter ones.
+func (e *Endpoints) Find(arn string) (*Endpoint, bool) {
+	name, qualifier := Split(arn)
+	plain := strings.TrimSuffix(arn, ":"+qualifier)
+	for i := range e.list {
+		one := &e.list[i]
+		if wildcard.Match(one.function, arn, plain, name, name+":"+qualifier) {
+			return one, true
+		}
+	}
+	return nil, false
+}
+
+// Turn waits until the server takes another call. The caller calls done when it has the answer.
+func (e *Endpoint) Turn(ctx context.Context) (done func(), err error) {
+	if e.turn == nil {
+		return func() {}, nil
+	}
+	select {
+	case e.turn <- struct{}{}:
+		return func() { <-e.turn }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// Split returns the name and the qualifier of a function, which may be given as NAME,
+// NAME:QUALIFIER, ACCOUNT:function:NAME or an ARN.
+func Split(function string) (name, qualifier string) {
+	if _, after, found := strings.Cut(function, ":function:"); found {
+		function = after
+	}
+	name, qualifier, _ = strings.Cut(function, ":")
+	return name, qualifier
+}

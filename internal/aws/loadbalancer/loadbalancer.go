@@ -1,0 +1,120 @@
+// Package loadbalancer says where the network load balancers are that VPC links lead to.
+// They are no resources of Postern's: a setting gives their addresses.
+package loadbalancer
+
+import (
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/posternhq/postern/internal/aws/wildcard"
+)
+
+// Address is where a load balancer, or a server in its place, accepts connections.
+type Address struct {
+	Host string
+	Port uint16 // 0: that of the URI that is called
+}
+
+// Balancers finds the addresses of load balancers.
+type Balancers struct {
+	list []entry // the most specific first
+}
+
+type entry struct {
+	balancer string // name, ARN, or a pattern of one
+	at       []Address
+}
+
+// maxAddresses is how many addresses a load balancer can have. Those of AWS have one a zone.
+const maxAddresses = 20
+
+// Parse reads the addresses of the load balancers that a name, an ARN or a pattern of one
+// matches: HOST:PORT or HOST, with commas between them.
+func Parse(balancer, to string) ([]Address, error) {
+	if !wildcard.Valid(balancer) {
+		return nil, fmt.Errorf("load balancer %q: expected a name, an ARN, or a pattern with * and ?", balancer)
+	}
+	var all []Address
+	for text := range strings.SplitSeq(to, ",") {
+		a, ok := parseAddress(strings.TrimSpace(text))
+		if !ok {
+			return nil, fmt.Errorf("address of load balancer %s: expected HOST:PORT, not %q", balancer, text)
+		}
+		all = append(all, a)
+	}
+	if len(all) > maxAddresses {
+		return nil, fmt.Errorf("load balancer %s: it can have %d addresses", balancer, maxAddresses)
+	}
+	return all, nil
+}
+
+func parseAddress(text string) (Address, bool) {
+	host, port, err := net.SplitHostPort(text)
+	if err != nil {
+		host, port = strings.TrimSuffix(strings.TrimPrefix(text, "["), "]"), "0"
+	} else if port == "0" {
+		return Address{}, false
+	}
+	n, err := strconv.ParseUint(port, 10, 16)
+	if err != nil || host == "" || strings.ContainsAny(host, " \t\r\n/@?#[]%") {
+		return Address{}, false
+	}
+	if strings.Contains(host, ":") && net.ParseIP(host) == nil {
+		return Address{}, false
+	}
+	return Address{Host: host, Port: uint16(n)}, true
+}
+
+// Compile reads the configured addresses. It leaves out those that can't be parsed: the
+// control plane has refused them, unless it is of another version.
+func Compile(addresses map[string]string) *Balancers {
+	b := &Balancers{}
+	for _, balancer := range slices.Sorted(maps.Keys(addresses)) {
+		if at, err := Parse(balancer, addresses[balancer]); err == nil {
+			b.list = append(b.list, entry{balancer, at})
+		}
+	}
+	wildcard.Sort(b.list, func(e entry) string { return e.balancer })
+	return b
+}
+
+// Find returns the addresses of a load balancer, by its ARN, nil if none are known. Exact
+// names win over patterns, longer patterns over shorter ones.
+func (b *Balancers) Find(arn string) []Address {
+	for _, e := range b.list {
+		if wildcard.Match(e.balancer, arn, nameOf(arn)) {
+			return e.at
+		}
+	}
+	return nil
+}
+
+// Of returns where a VPC link leads, by the ARNs of its targets. Its error says what is
+// missing.
+func (b *Balancers) Of(link string, targets []string) ([]Address, error) {
+	if len(targets) == 0 {
+		return nil, fmt.Errorf("there is no VPC link %q in the API's account and region", link)
+	}
+	var all []Address
+	for _, arn := range targets {
+		all = append(all, b.Find(arn)...)
+	}
+	if len(all) == 0 {
+		name := nameOf(targets[0])
+		return nil, fmt.Errorf("nobody has said where the load balancer %s of VPC link %s is: postern api balancer set %s HOST:PORT, or start with --load-balancer %s=HOST:PORT",
+			name, link, name, name)
+	}
+	return all, nil
+}
+
+// nameOf returns the name in arn:aws:elasticloadbalancing:REGION:ACCOUNT:loadbalancer/net/NAME/ID.
+func nameOf(arn string) string {
+	if parts := strings.Split(arn, "/"); len(parts) == 4 {
+		return parts[2]
+	}
+	return arn
+}

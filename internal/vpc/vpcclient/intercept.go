@@ -1,0 +1,158 @@
+package vpcclient
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/vpc/intercept"
+)
+
+// portHTTPS and portDNS are the ports that have others on a single host.
+const (
+	portHTTPS = 443
+	portDNS   = 53
+)
+
+// Intercept returns how the connections of a program lead to where they would from a
+// place in the network: those to addresses of VPCs, and its DNS queries. Connections
+// and datagrams to an assigned address where nothing accepts them fail. All others are left
+// alone. The context bounds the DNS servers that this starts. Run is not needed.
+func (p *Proxy) Intercept(ctx context.Context, where Where) intercept.Config {
+	names := &nameservers{proxy: p, ctx: ctx, where: where, relays: map[netip.AddrPort]*relays{}}
+	others := &standIns{proxy: p, ctx: ctx, where: where, known: map[netip.AddrPort]netip.AddrPort{}}
+	return intercept.Config{
+		Logger: p.log,
+		Hidden: func(path string) bool { return slices.Contains(nameServices, path) },
+		Failed: func(to netip.AddrPort, err error) {
+			p.report(ctx, demand{host: to.Addr().String(), port: to.Port()}, fail(dialKind(err), "connect to %s from %s: %w", to, where, err))
+		},
+		MaySend: func(to netip.AddrPort) bool {
+			to = unmapped(to)
+			err := p.checkDatagram(ctx, where, to)
+			if err != nil {
+				p.report(ctx, demand{host: to.Addr().String(), port: to.Port()}, err)
+			}
+			return err == nil
+		},
+		Route: func(network string, to netip.AddrPort) (intercept.Route, bool, error) {
+			to = unmapped(to)
+			if to.Port() == portDNS {
+				if route, ok, err := names.route(network, to); ok || err != nil {
+					return route, ok, err
+				}
+			}
+			if network != "tcp" {
+				// This is not reported, because resolvers connect a UDP socket to each address of a name
+				// in order to sort the addresses (RFC 6724).
+				return intercept.Route{}, false, p.checkDatagram(ctx, where, to)
+			}
+			route, ok, err := p.route(ctx, where, to, others)
+			if err != nil {
+				p.report(ctx, demand{host: to.Addr().String(), port: to.Port()}, err)
+			}
+			return route, ok, err
+		},
+	}
+}
+
+func unmapped(a netip.AddrPort) netip.AddrPort { return netip.AddrPortFrom(a.Addr().Unmap(), a.Port()) }
+
+// nameServices are the sockets of programs that resolve names for all others on this
+// machine. They don't know where in the network the asking program is. Without them, the
+// C library asks the name servers itself.
+var nameServices = []string{
+	"/run/nscd/socket", "/var/run/nscd/socket",
+	"/run/systemd/resolve/io.systemd.Resolve", "/var/run/systemd/resolve/io.systemd.Resolve",
+}
+
+// route returns where a TCP connection leads. Without ok and without an error, it is left to the
+// machine's own network, which never gets a connection to an assigned address.
+func (p *Proxy) route(ctx context.Context, where Where, to netip.AddrPort, others *standIns) (r intercept.Route, ok bool, err error) {
+	address := to.Addr()
+	if p.cfg.Services != nil && address == servicesAddress {
+		r, err = p.cfg.Services.route(to.Port())
+		return r, err == nil, err
+	}
+	// Public APIs have a loopback address, and so have the machine's own servers.
+	if address.IsLoopback() && (to.Port() != portHTTPS || listens(to, false)) {
+		return r, false, nil
+	}
+	place, err := p.placeFor(ctx, where, to)
+	if err != nil {
+		if !address.IsLoopback() && !address.IsPrivate() {
+			return r, false, nil
+		}
+		return r, false, fail(failGeneral, "place client %s: %w", where, err)
+	}
+	switch simulated := p.simulates(ctx, place, to); {
+	case !simulated && place.Assigned.Contains(address):
+		return r, false, keptInside(to, where)
+	case !simulated:
+		return r, false, nil
+	case needsStandIn(place):
+		r, err = others.route(to)
+		return r, err == nil, err
+	}
+	r.To, _ = place.target(to)
+	r.From = place.source(r.To)
+	return r, true, nil
+}
+
+// placeFor returns a placement that is recent enough to route a connection.
+func (p *Proxy) placeFor(ctx context.Context, where Where, to netip.AddrPort) (Placement, error) {
+	address, https := to.Addr(), to.Port() == portHTTPS
+	get := p.placeOrLast
+	if https && (address.IsLoopback() || address.IsPrivate()) {
+		get = p.place // This is probably a call of an API, which waits until the edges know the client.
+	}
+	asked := time.Now()
+	place, err := get(ctx, where, asked.Add(-placementLife))
+	if err != nil {
+		return place, err
+	}
+	// The address may belong to a VPC, an interface or a server that is newer than the placement.
+	known := place.knows(address)
+	if known && (place.mayLack(to) || !address.IsPrivate()) || !known && https && address.IsPrivate() {
+		return get(ctx, where, asked)
+	}
+	return place, nil
+}
+
+// simulates reports whether a connection leads into the simulated network. People give VPCs the same
+// ranges as their own networks. So for ports other than 443, the VPC must have a server there.
+func (p *Proxy) simulates(ctx context.Context, place Placement, to netip.AddrPort) bool {
+	address := to.Addr()
+	switch {
+	case address.IsLoopback():
+		return true
+	case !place.knows(address), !address.IsPrivate() && !place.Assigned.Contains(address):
+		return false
+	case to.Port() == portHTTPS, place.hasServer(address):
+		return true
+	}
+	target, _ := place.target(to)
+	if needsStandIn(place) {
+		return p.accepts(ctx, place, target)
+	}
+	return listens(target, true)
+}
+
+// accepts reports whether a server accepts connections to an address that this machine
+// does not have. The server notices one without data.
+func (p *Proxy) accepts(ctx context.Context, place Placement, to netip.AddrPort) bool {
+	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	defer cancel()
+	var opts []netx.Option
+	if from := place.source(to); from.IsValid() {
+		opts = append(opts, netx.From(from))
+	}
+	conn, err := p.network(place).Dial(ctx, "tcp", to.String(), opts...)
+	if err != nil {
+		return false
+	}
+	conn.Close()
+	return true
+}

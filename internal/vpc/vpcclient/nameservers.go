@@ -1,0 +1,290 @@
+package vpcclient
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/net/dns/dnsmessage"
+
+	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/vpc/intercept"
+)
+
+// nameservers answers the DNS queries of an intercepted program from its place in the
+// network. Names that the place's resolver does not serve are those of this machine's
+// own network, and the name server that the program meant answers them.
+type nameservers struct {
+	proxy *Proxy
+	ctx   context.Context
+	where Where
+
+	mu     sync.Mutex
+	relays map[netip.AddrPort]*relays // by the address that the program meant
+}
+
+// relays are the addresses on which one name server is represented.
+type relays struct{ tcp, udp netip.AddrPort }
+
+// maxQueries bounds the DNS exchanges in flight for one name server, and the
+// connections of programs.
+const maxQueries = 256
+
+// route returns where a query to a name server leads.
+func (n *nameservers) route(network string, to netip.AddrPort) (intercept.Route, bool, error) {
+	own, err := n.represents(to.Addr())
+	if !own || err != nil {
+		return intercept.Route{}, false, err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	r := n.relays[to]
+	if r == nil {
+		if r, err = n.listen(to); err != nil {
+			n.proxy.report(n.ctx, demand{host: to.String()}, err)
+			return intercept.Route{}, false, err
+		}
+		n.relays[to] = r
+	}
+	if network == "tcp" {
+		return intercept.Route{To: r.tcp}, true, nil
+	}
+	return intercept.Route{To: r.udp}, true, nil
+}
+
+// represents reports whether queries to an address are for the place's resolver: this
+// machine's name servers, and the resolver's own address.
+func (n *nameservers) represents(a netip.Addr) (bool, error) {
+	if isSystemNameserver(a) {
+		return true, nil
+	}
+	if !a.IsPrivate() {
+		return false, nil
+	}
+	place, err := n.proxy.place(n.ctx, n.where, time.Now().Add(-placementLife))
+	if err != nil {
+		return false, err
+	}
+	return place.resolverInVPC() == a, nil
+}
+
+// isSystemNameserver reports whether this machine sends its DNS queries to an address.
+func isSystemNameserver(a netip.Addr) bool {
+	return slices.Contains(systemNameservers("/etc/resolv.conf"), a)
+}
+
+// systemNameservers returns the addresses in a resolv.conf(5).
+func systemNameservers(file string) []netip.Addr {
+	var all []netip.Addr
+	text, _ := os.ReadFile(file) // without the file, the default below holds
+	for line := range strings.Lines(string(text)) {
+		words := strings.Fields(line)
+		if len(words) < 2 || words[0] != "nameserver" {
+			continue
+		}
+		if a, err := netip.ParseAddr(words[1]); err == nil {
+			all = append(all, a.WithZone("").Unmap())
+		}
+	}
+	if len(all) == 0 {
+		return []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()}
+	}
+	return all
+}
+
+// listen starts to represent a name server.
+func (n *nameservers) listen(meant netip.AddrPort) (*relays, error) {
+	const free = "127.0.0.1:0"
+	network := n.proxy.cfg.Network
+	streams, err := network.Listen(n.ctx, "tcp", free)
+	if err != nil {
+		return nil, fmt.Errorf("listen for DNS queries: %w", err)
+	}
+	packets, err := network.ListenPacket(n.ctx, "udp", free)
+	if err != nil {
+		streams.Close()
+		return nil, fmt.Errorf("listen for DNS queries: %w", err)
+	}
+	context.AfterFunc(n.ctx, func() { streams.Close(); packets.Close() })
+	go n.serveStreams(streams, meant)
+	go n.servePackets(packets, meant)
+	return &relays{tcp: netip.MustParseAddrPort(streams.Addr().String()), udp: netip.MustParseAddrPort(packets.LocalAddr().String())}, nil
+}
+
+func (n *nameservers) serveStreams(ln net.Listener, meant netip.AddrPort) {
+	slots := make(chan struct{}, maxQueries)
+	for {
+		conn, err := netx.Accept(ln)
+		if err != nil {
+			return
+		}
+		slots <- struct{}{}
+		go func() {
+			defer func() { <-slots }()
+			defer conn.Close()
+			defer context.AfterFunc(n.ctx, func() { conn.Close() })()
+			in := bufio.NewReader(conn)
+			for {
+				conn.SetDeadline(time.Now().Add(idleTime))
+				query, err := readMessage(in)
+				if err != nil || writeMessage(conn, n.answer("tcp", meant, query)) != nil {
+					return
+				}
+			}
+		}()
+	}
+}
+
+func (n *nameservers) servePackets(conn net.PacketConn, meant netip.AddrPort) {
+	slots := make(chan struct{}, maxQueries)
+	buffer := make([]byte, dnsMessage)
+	for {
+		size, from, err := conn.ReadFrom(buffer)
+		if err != nil {
+			if n.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
+				return
+			}
+			continue // an earlier answer reached nobody
+		}
+		query := append([]byte(nil), buffer[:size]...)
+		select {
+		case slots <- struct{}{}:
+		default: // drop the query, like an overloaded resolver
+			continue
+		}
+		go func() {
+			defer func() { <-slots }()
+			_, _ = conn.WriteTo(fitting(query, n.answer("udp", meant, query)), from) // clients retry lost queries
+		}()
+	}
+}
+
+// answer returns the answer to a query, which says SERVFAIL if there is none.
+func (n *nameservers) answer(network string, meant netip.AddrPort, query []byte) []byte {
+	response, err := n.ask(network, meant, query)
+	if err != nil {
+		n.proxy.report(n.ctx, demand{host: meant.String()}, err)
+		return withoutRecords(query, dnsmessage.RCodeServerFailure, false)
+	}
+	return response
+}
+
+func (n *nameservers) ask(network string, meant netip.AddrPort, query []byte) ([]byte, error) {
+	if n.proxy.cfg.Services != nil {
+		return n.askWithServices(network, meant, query)
+	}
+	place, err := n.proxy.place(n.ctx, n.where, time.Now().Add(-placementLife))
+	if err != nil {
+		return nil, fail(failGeneral, "place client %s: %w", n.where, err)
+	}
+	response, err := n.askResolver(network, place, query)
+	if err != nil || !isForeign(response) || meant.Addr() == place.resolverInVPC() {
+		return response, err
+	}
+	return n.askMachine(network, meant, query), nil
+}
+
+// askWithServices answers a program whose requests must not reach AWS (see Config.Services).
+func (n *nameservers) askWithServices(network string, meant netip.AddrPort, query []byte) ([]byte, error) {
+	name := questionName(query)
+	if isServiceName(name) {
+		return answerForService(query)
+	}
+	var response []byte
+	place, err := n.proxy.placeOrLast(n.ctx, n.where, time.Now().Add(-placementLife))
+	if err == nil {
+		response, err = n.askResolver(network, place, query)
+	}
+	switch {
+	case err == nil && !isForeign(response):
+		return response, nil
+	case !IsAWSName(name) && isSystemNameserver(meant.Addr()):
+		return n.askMachine(network, meant, query), nil
+	case err != nil:
+		return nil, err
+	}
+	return nil, fail(failNoName, "resolve %s: Postern has no such name, and does not ask the real DNS for it", name)
+}
+
+// askResolver sends a query to the resolver of the client's place.
+func (n *nameservers) askResolver(network string, place Placement, query []byte) ([]byte, error) {
+	response, err := n.proxy.ask(n.ctx, network, place, query)
+	if err != nil {
+		return nil, fail(failUnreachable, "query resolver %s: %w", place.Resolver, err)
+	}
+	if name := missingName(response); name != "" {
+		n.proxy.report(n.ctx, demand{host: name}, fail(failNoName, "resolve %s by %s: no such host", name, place.Resolver))
+	}
+	return response, nil
+}
+
+// askMachine sends a query to the name server that the program meant.
+func (n *nameservers) askMachine(network string, meant netip.AddrPort, query []byte) []byte {
+	response, err := exchange(n.ctx, query, func(ctx context.Context) (net.Conn, error) {
+		return n.proxy.cfg.Network.Dial(ctx, network, meant.String())
+	})
+	if err != nil {
+		n.proxy.log.Debug("name server of this machine does not answer", "address", meant, "error", err)
+		return withoutRecords(query, dnsmessage.RCodeServerFailure, false)
+	}
+	return response
+}
+
+// missingName returns the name in the question if the response says that it does not exist.
+func missingName(response []byte) string {
+	var m dnsmessage.Message
+	if m.Unpack(response) != nil || m.RCode != dnsmessage.RCodeNameError || len(m.Questions) == 0 {
+		return ""
+	}
+	return strings.TrimSuffix(m.Questions[0].Name.String(), ".")
+}
+
+// isForeign reports whether a resolver refused a name because it is in none of its zones.
+// A VPC without DNS support refuses every name, but does not offer recursion.
+func isForeign(response []byte) bool {
+	var m dnsmessage.Message
+	return m.Unpack(response) == nil && m.RCode == dnsmessage.RCodeRefused && m.RecursionAvailable
+}
+
+// smallMessage is what every client accepts over UDP; one that sends EDNS accepts
+// usualMessage (RFC 6891, 6.2.5).
+const (
+	smallMessage = 512
+	usualMessage = 1232
+)
+
+// fitting returns the response, or one that makes the client ask again over TCP if the
+// response is longer than it accepts over UDP. The client-side cache may have it from TCP.
+func fitting(query, response []byte) []byte {
+	var asked dnsmessage.Message
+	limit := smallMessage
+	if asked.Unpack(query) == nil && len(asked.Additionals) > 0 { // EDNS
+		limit = usualMessage
+	}
+	if len(response) <= limit {
+		return response
+	}
+	return withoutRecords(query, dnsmessage.RCodeSuccess, true)
+}
+
+// withoutRecords returns a response to the query that has its question alone.
+func withoutRecords(query []byte, rcode dnsmessage.RCode, truncated bool) []byte {
+	var asked dnsmessage.Message
+	if asked.Unpack(query) != nil || len(asked.Questions) != 1 {
+		return nil
+	}
+	out := dnsmessage.Message{Questions: asked.Questions, Header: dnsmessage.Header{
+		ID: asked.ID, OpCode: asked.OpCode, RecursionDesired: asked.RecursionDesired,
+		Response: true, RecursionAvailable: true, RCode: rcode, Truncated: truncated,
+	}}
+	text, _ := out.Pack() // of a question that was unpacked
+	return text
+}

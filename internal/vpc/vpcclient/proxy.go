@@ -1,0 +1,257 @@
+package vpcclient
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/singleflight"
+
+	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/vpc/relay"
+)
+
+// Config configures a Proxy.
+type Config struct {
+	Network netx.Network
+	// Addr is the host:port to listen on. It must be loopback unless Guests is set: a
+	// client of the proxy can choose any place in the network, and reach what this machine
+	// reaches.
+	Addr string
+	// Guests means that clients may be on other machines. The proxy then leads only to
+	// what belongs to the cluster: not to other listeners of this machine, nor to
+	// networks that it can reach.
+	Guests bool
+	// Resolve returns the placement of a client, creating it if necessary. The
+	// result is cached for two seconds.
+	Resolve func(ctx context.Context, where Where) (Placement, error)
+	// Cache is a client-side DNS cache. If it is nil, every lookup queries the resolver.
+	Cache *Cache
+	// Services, if set, receives what intercepted programs send to the host names of AWS's services, so
+	// that these names never lead to AWS. Other names then resolve even if the cluster's DNS is down.
+	Services *Services
+	// Default is the place of clients without a user name. If it is empty, they are refused.
+	Default string
+	// Failed, if set, is called with the reason why a client got no connection, once
+	// for each place, target and kind of failure, before the client gets its reply.
+	Failed func(error)
+	Logger *slog.Logger
+}
+
+const (
+	maxConns = 1024
+	// handshakeTime bounds the proxy protocol, placeTime the call of Resolve, which
+	// may wait for edges, and dialTime the name lookup and the connection.
+	handshakeTime = 10 * time.Second
+	placeTime     = 30 * time.Second
+	dialTime      = 20 * time.Second
+	// idleTime is how long a connection may be idle in both directions before the
+	// proxy closes it.
+	idleTime = 15 * time.Minute
+	// placementLife is how long a placement is cached.
+	placementLife = 2 * time.Second
+	// placementKept is how long after its last use a client stays where it is if there is no
+	// control plane: edges and resolvers answer it as before.
+	placementKept = time.Hour
+)
+
+// Proxy is a SOCKS5 and HTTP CONNECT proxy for local programs.
+type Proxy struct {
+	cfg      Config
+	log      *slog.Logger
+	listener net.Listener
+	flight   singleflight.Group
+	answers  answers
+	used     atomic.Bool
+	patience time.Duration // with a resolver that can't be reached
+	slots    chan struct{} // of connections
+
+	mu     sync.Mutex
+	ended  bool
+	placed map[string]placed
+	failed map[failureKey]bool // reported to cfg.Failed
+	conns  map[net.Conn]struct{}
+}
+
+type placed struct {
+	Placement
+	at time.Time // when it was asked for
+}
+
+// New returns a Proxy that does not listen yet.
+func New(cfg Config) (*Proxy, error) {
+	if cfg.Network == nil || cfg.Resolve == nil || cfg.Logger == nil {
+		return nil, errors.New("vpcclient: Network, Resolve and Logger are required")
+	}
+	if cfg.Default != "" {
+		if _, err := parseWhere(cfg.Default); err != nil {
+			return nil, err
+		}
+	}
+	p := &Proxy{
+		cfg:      cfg,
+		log:      cfg.Logger.With("component", "vpcclient"),
+		answers:  answers{cache: cfg.Cache},
+		patience: resolverPatience,
+		slots:    make(chan struct{}, maxConns),
+		placed:   map[string]placed{},
+		failed:   map[failureKey]bool{},
+		conns:    map[net.Conn]struct{}{},
+	}
+	if cfg.Services != nil {
+		p.patience = 0 // The cluster may have no DNS server, and the machine's is asked next.
+	}
+	return p, nil
+}
+
+// Listen binds the address and returns it. Calling it is optional: it makes the
+// address known before Run, which accepts the connections.
+func (p *Proxy) Listen(ctx context.Context) (addr string, err error) {
+	if p.listener != nil {
+		return p.listener.Addr().String(), nil
+	}
+	ln, err := p.cfg.Network.Listen(ctx, "tcp", p.cfg.Addr)
+	if err != nil {
+		return "", fmt.Errorf("listen for programs: %w", err)
+	}
+	addr = ln.Addr().String()
+	if at, err := netip.ParseAddrPort(addr); err == nil && !p.cfg.Guests && !at.Addr().Unmap().IsLoopback() {
+		ln.Close()
+		return "", fmt.Errorf("listen for programs at %s: must be on loopback, since everyone who reaches the proxy could use this machine's network", addr)
+	}
+	p.listener = ln
+	return addr, nil
+}
+
+// Used reports whether a program has connected to the proxy.
+func (p *Proxy) Used() bool { return p.used.Load() }
+
+// Run serves until ctx ends; it then closes all connections.
+func (p *Proxy) Run(ctx context.Context) error {
+	if _, err := p.Listen(ctx); err != nil {
+		return err
+	}
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() {
+		p.listener.Close()
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.ended = true
+		for c := range p.conns {
+			c.Close()
+		}
+	})
+	defer stop()
+	for {
+		conn, err := netx.Accept(p.listener)
+		if err != nil {
+			if ctx.Err() != nil {
+				return nil
+			}
+			return fmt.Errorf("accept program: %w", err)
+		}
+		p.used.Store(true)
+		select {
+		case p.slots <- struct{}{}:
+		default:
+			conn.Close()
+			continue
+		}
+		serving.Go(func() {
+			defer func() { <-p.slots }()
+			p.hold(conn)
+			defer p.drop(conn)
+			p.serve(ctx, conn)
+		})
+	}
+}
+
+// hold makes Run close the connection when it ends.
+func (p *Proxy) hold(c net.Conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.conns[c] = struct{}{}
+	if p.ended {
+		c.Close()
+	}
+}
+
+func (p *Proxy) drop(c net.Conn) {
+	c.Close()
+	p.mu.Lock()
+	delete(p.conns, c)
+	p.mu.Unlock()
+}
+
+// protocol replies to a request in a proxy protocol.
+type protocol interface {
+	// succeed tells the client that the connection is established.
+	succeed(w io.Writer, local netip.AddrPort) error
+	// fail tells the client why the connection failed.
+	fail(w io.Writer, err error)
+}
+
+// demand is a client's request.
+type demand struct {
+	user string // empty if none was given
+	host string // a name or an address
+	port uint16
+}
+
+func (p *Proxy) serve(ctx context.Context, conn net.Conn) {
+	conn.SetDeadline(time.Now().Add(handshakeTime))
+	in := bufio.NewReaderSize(conn, maxRequest)
+	first, err := in.Peek(1)
+	if err != nil {
+		return
+	}
+	var d demand
+	var proto protocol
+	if first[0] == socksVersion {
+		d, err = readSOCKS(in, conn, p.cfg.Default != "")
+		proto = socks{}
+	} else {
+		d, err = readConnect(in, p.cfg.Default != "")
+		proto = connect{}
+	}
+	if err != nil {
+		p.report(ctx, d, err)
+		proto.fail(conn, err)
+		p.log.Debug("proxy request refused", "error", err)
+		return
+	}
+	p.open(ctx, conn, in, d, proto)
+}
+
+// open opens the requested connection and relays it. in is the buffered reader of the
+// client's connection.
+func (p *Proxy) open(ctx context.Context, conn net.Conn, in *bufio.Reader, d demand, proto protocol) {
+	conn.SetDeadline(time.Time{})
+	out, err := p.connect(ctx, d)
+	conn.SetDeadline(time.Now().Add(handshakeTime))
+	if err != nil {
+		p.report(ctx, d, err)
+		proto.fail(conn, err)
+		p.log.Debug("can't connect program", "user", d.user, "host", d.host, "port", d.port, "error", err)
+		return
+	}
+	p.hold(out)
+	defer p.drop(out)
+	local, _ := netip.ParseAddrPort(out.LocalAddr().String())
+	if proto.succeed(conn, local) != nil {
+		return
+	}
+	conn.SetDeadline(time.Time{})
+	relay.Both(conn, in, out, idleTime)
+}

@@ -1,0 +1,70 @@
+package vpcclient
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"sync"
+
+	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/vpc/intercept"
+	"github.com/posternhq/postern/internal/vpc/relay"
+)
+
+// standIns are listeners on 127.0.0.1, each for one address of a VPC. Intercepted
+// programs are connected to them where their own sockets can't reach the address: the
+// cluster is on another machine, or this one lacks the loopback addresses of VPCs. Such a
+// program is connected before the target has answered.
+type standIns struct {
+	proxy *Proxy
+	ctx   context.Context
+	where Where
+
+	mu    sync.Mutex
+	known map[netip.AddrPort]netip.AddrPort // by the address that the program meant
+}
+
+// needsStandIn reports whether a program's sockets can't reach the addresses of a placement.
+func needsStandIn(place Placement) bool { return place.Via != nil || netx.Doors() != "" }
+
+func (s *standIns) route(to netip.AddrPort) (intercept.Route, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if at, ok := s.known[to]; ok {
+		return intercept.Route{To: at}, nil
+	}
+	ln, err := s.proxy.cfg.Network.Listen(s.ctx, "tcp", "127.0.0.1:0")
+	if err != nil {
+		return intercept.Route{}, fmt.Errorf("listen for connections to %s: %w", to, err)
+	}
+	context.AfterFunc(s.ctx, func() { ln.Close() })
+	go s.serve(ln, to)
+	at := netip.MustParseAddrPort(ln.Addr().String())
+	s.known[to] = at
+	return intercept.Route{To: at}, nil
+}
+
+func (s *standIns) serve(ln net.Listener, to netip.AddrPort) {
+	slots := make(chan struct{}, maxConns)
+	for {
+		conn, err := netx.Accept(ln)
+		if err != nil {
+			return
+		}
+		slots <- struct{}{}
+		go func() {
+			defer func() { <-slots }()
+			defer conn.Close()
+			defer context.AfterFunc(s.ctx, func() { conn.Close() })()
+			d := demand{user: s.where.String(), host: to.Addr().String(), port: to.Port()}
+			out, err := s.proxy.connect(s.ctx, d)
+			if err != nil {
+				s.proxy.report(s.ctx, d, err)
+				return
+			}
+			defer out.Close()
+			relay.Both(conn, conn, out, idleTime)
+		}()
+	}
+}

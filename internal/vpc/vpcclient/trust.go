@@ -1,0 +1,177 @@
+package vpcclient
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"crypto/x509"
+	_ "embed"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+
+	"software.sslmate.com/src/go-pkcs12"
+
+	"github.com/posternhq/postern/internal/file/ownfolder"
+)
+
+// Trust has the files that make programs trust a cluster's CA. Some settings replace the certificates that a
+// program trusts, so their file also has those of the system; without them, the program could call no other
+// https host.
+type Trust struct{ folder *ownfolder.Folder }
+
+const (
+	bundleFile = "certificates.pem"      // everything that the program may trust
+	extraFile  = "more-certificates.pem" // what it trusts beside its own certificates
+	javaFile   = "java.p12"
+	wgetFile   = "wgetrc"
+	phpFolder  = "php"
+	phpFile    = phpFolder + "/postern.ini"
+	nodeFile   = "node-proxy.cjs"
+)
+
+//go:embed files/node-proxy.cjs
+var nodeProxy []byte
+
+// NewTrust prepares the files. ca holds the certificates of the cluster, and env is the environment that the
+// program would have outside the VPC: files that it names are included.
+func NewTrust(ca []byte, env []string) (*Trust, error) {
+	if len(certificates(ca)) == 0 {
+		return nil, errors.New("trust the cluster: its CA has no certificate in PEM format")
+	}
+	folder, err := ownfolder.New("postern-vpc-")
+	if err != nil {
+		return nil, fmt.Errorf("trust the cluster: %w", err)
+	}
+	t := &Trust{folder}
+	if err := t.write(ca, env); err != nil {
+		return nil, errors.Join(fmt.Errorf("trust the cluster: %w", err), t.Remove())
+	}
+	return t, nil
+}
+
+func (t *Trust) write(ca []byte, env []string) error {
+	extra := certificates(append([][]byte{ca}, named(env, addingVariables)...)...)
+	all := distinct(slices.Concat(extra, certificates(append(named(env, replacingVariables), systemCertificates())...)))
+	java, err := javaTrustStore(all)
+	if err != nil {
+		return err
+	}
+	for name, content := range map[string][]byte{
+		bundleFile: encode(all),
+		extraFile:  encode(distinct(extra)),
+		javaFile:   java,
+		nodeFile:   nodeProxy,
+		wgetFile:   fmt.Appendf(ownWgetSettings(env), "ca_certificate = %s\n", t.Bundle()), // wget has no variable for it
+		phpFile:    fmt.Appendf(nil, "openssl.cafile=%[1]q\ncurl.cainfo=%[1]q\n", filepath.ToSlash(t.Bundle())),
+	} {
+		if err := os.MkdirAll(filepath.Dir(t.file(name)), 0o700); err != nil {
+			return err
+		}
+		if err := os.WriteFile(t.file(name), content, 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Bundle returns the name of a PEM file with the certificates of the system and of the cluster.
+func (t *Trust) Bundle() string { return t.file(bundleFile) }
+
+// Remove removes the files. The program must have ended.
+func (t *Trust) Remove() error { return t.folder.Remove() }
+
+func (t *Trust) file(name string) string { return filepath.Join(t.folder.Path, name) }
+
+// named returns the contents of the files that variables name, often the same one.
+func named(env, variables []string) (texts [][]byte) {
+	var files []string
+	for _, name := range variables {
+		if file := value(env, name); file != "" && !slices.Contains(files, file) {
+			files = append(files, file)
+			text, _ := os.ReadFile(file) // else the program could not use it either
+			texts = append(texts, text)
+		}
+	}
+	return texts
+}
+
+// certificates returns the certificates of PEM files, in DER.
+func certificates(texts ...[]byte) [][]byte {
+	var out [][]byte
+	for _, text := range texts {
+		for {
+			var block *pem.Block
+			if block, text = pem.Decode(text); block == nil {
+				break
+			}
+			if block.Type == "CERTIFICATE" {
+				out = append(out, block.Bytes)
+			}
+		}
+	}
+	return out
+}
+
+func distinct(certs [][]byte) [][]byte {
+	seen := map[[sha256.Size]byte]bool{}
+	return slices.DeleteFunc(certs, func(der []byte) bool {
+		hash := sha256.Sum256(der)
+		known := seen[hash]
+		seen[hash] = true
+		return known
+	})
+}
+
+func encode(certs [][]byte) []byte {
+	var b []byte
+	for _, der := range certs {
+		b = append(b, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	}
+	return b
+}
+
+// javaTrustStore has no password: Java then reads it with any password and with none, and needs no time to
+// derive a key. It leaves out certificates that don't parse, with which Java would refuse the whole store.
+func javaTrustStore(certs [][]byte) ([]byte, error) {
+	var entries []pkcs12.TrustStoreEntry
+	for i, der := range certs {
+		if cert, err := x509.ParseCertificate(der); err == nil {
+			entries = append(entries, pkcs12.TrustStoreEntry{Cert: cert, FriendlyName: strconv.Itoa(i)})
+		}
+	}
+	store, err := pkcs12.Passwordless.EncodeTrustStoreEntries(entries, "")
+	if err != nil {
+		return nil, fmt.Errorf("trust store for Java: %w", err)
+	}
+	return store, nil
+}
+
+// ownWgetSettings returns the settings of the user, which most have none of. Wget reads only one file, so they
+// must be in ours.
+func ownWgetSettings(env []string) []byte {
+	name := value(env, "WGETRC")
+	if name == "" {
+		home := "HOME"
+		if runtime.GOOS == "windows" {
+			home = "USERPROFILE"
+		}
+		name = filepath.Join(value(env, home), ".wgetrc")
+	}
+	var b bytes.Buffer
+	own, _ := os.ReadFile(name)
+	for line := range strings.Lines(string(own)) {
+		setting, _, _ := strings.Cut(line, "=")
+		switch strings.ToLower(strings.NewReplacer("_", "", "-", "").Replace(strings.TrimSpace(setting))) {
+		case "httpproxy", "httpsproxy", "useproxy", "noproxy", "cacertificate": // of the network outside the VPC
+		default:
+			b.WriteString(strings.TrimRight(line, "\r\n") + "\n")
+		}
+	}
+	return b.Bytes()
+}

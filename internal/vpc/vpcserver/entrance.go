@@ -1,0 +1,176 @@
+package vpcserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/vpc/relay"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+const (
+	// rulesLife is how old the rules may be that admit a connection. Those that refuse
+	// one are always new.
+	rulesLife = time.Second
+	// silence is how long a client that is not admitted waits for an answer. Linux gives
+	// up after about this time if the packets are dropped.
+	silence   = 130 * time.Second
+	maxSilent = 512
+	dialTime  = 5 * time.Second
+)
+
+// entrance accepts the connections to one port of the server.
+type entrance struct {
+	net.Listener
+	server *Server
+	port   uint16
+	to     atomic.Pointer[[]netip.AddrPort]
+}
+
+func (r *entrance) run(ctx context.Context) {
+	stop := context.AfterFunc(ctx, func() { r.Close() })
+	defer stop()
+	for {
+		conn, err := netx.Accept(r.Listener)
+		if err != nil {
+			return // closed
+		}
+		r.server.conns.Go(func() {
+			defer conn.Close()
+			stop := context.AfterFunc(ctx, func() { conn.Close() })
+			defer stop()
+			r.serve(ctx, conn)
+		})
+	}
+}
+
+func (r *entrance) serve(ctx context.Context, client net.Conn) {
+	source, err := netip.ParseAddrPort(client.RemoteAddr().String())
+	if err != nil || !r.server.admits(ctx, source.Addr().Unmap(), r.port) {
+		r.server.ignore(ctx)
+		return
+	}
+	program, err := r.dial(ctx, source.Addr().Unmap())
+	if err != nil {
+		reset(client) // as if the client's connection had been refused
+		return
+	}
+	defer program.Close()
+	stop := context.AfterFunc(ctx, func() { program.Close() })
+	defer stop()
+	relay.Both(client, client, program, 0)
+}
+
+// dial connects to the program, if possible from the client's address, so that the
+// program can tell clients apart.
+func (r *entrance) dial(ctx context.Context, source netip.Addr) (conn net.Conn, err error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	defer cancel()
+	for _, to := range *r.to.Load() {
+		if to.Addr() == loopback4 {
+			if conn, err = r.server.cfg.Network.Dial(ctx, "tcp", to.String(), netx.From(source)); err == nil {
+				return conn, nil
+			}
+		}
+		if conn, err = r.server.cfg.Network.Dial(ctx, "tcp", to.String()); err == nil {
+			return conn, nil
+		}
+	}
+	return nil, err
+}
+
+func reset(conn net.Conn) {
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // else the client gets an empty answer
+	}
+}
+
+// ignore keeps a connection without an answer, as if its packets were dropped.
+func (s *Server) ignore(ctx context.Context) {
+	select {
+	case s.silent <- struct{}{}:
+	default:
+		return
+	}
+	defer func() { <-s.silent }()
+	select {
+	case <-ctx.Done():
+	case <-time.After(silence):
+	}
+}
+
+// admits reports whether a security group allows a connection from an address of this
+// host.
+func (s *Server) admits(ctx context.Context, source netip.Addr, port uint16) bool {
+	now := time.Now()
+	s.mu.Lock()
+	known, at := s.known, s.at
+	s.mu.Unlock()
+	if client, ok := clientOf(known, source); ok && now.Sub(at) < rulesLife && allowed(known, client, port) {
+		return true
+	}
+	known, err := s.keep(ctx, now)
+	if err != nil {
+		return false
+	}
+	client, ok := clientOf(known, source)
+	switch {
+	case !ok:
+		s.tellOnce(fmt.Sprint(source), fmt.Sprintf("a connection to port %d was dropped: its source %s is not in %s", port, source, known.GetServer().GetVpcId()))
+		return false
+	case allowed(known, client, port):
+		return true
+	}
+	groups := known.GetSecurityGroups()
+	if len(groups) == 0 {
+		return false // the server has just been removed, such as by a reset; Run makes another
+	}
+	s.tellOnce(fmt.Sprint(client, port), fmt.Sprintf("a connection from %s to port %d was dropped: no security group of the server (%s) allows it. "+
+		"To allow it, run: aws ec2 authorize-security-group-ingress --group-id %s --protocol tcp --port %d --cidr %s/32",
+		client, port, strings.Join(groups, ", "), groups[0], port, client))
+	return false
+}
+
+// clientOf returns the address that a source has in the network of the VPC, and false
+// if it has no route into the VPC.
+func clientOf(known *adminv1.KeepServerResponse, source netip.Addr) (netip.Addr, bool) {
+	m := known.GetMapping()
+	vpc, err := netip.ParsePrefix(m.GetCidr())
+	if err != nil {
+		return netip.Addr{}, false
+	}
+	if client, ok := netx.FromLoopback(m.GetLoopbackOctet(), []netip.Prefix{vpc}, source); ok {
+		return client, true
+	}
+	for _, text := range known.GetRouted() {
+		if client, err := netip.ParseAddr(text); err == nil && netx.ToLoopback(netx.OnPremOctet, client) == source {
+			return client, true
+		}
+	}
+	return netip.Addr{}, false
+}
+
+func allowed(known *adminv1.KeepServerResponse, client netip.Addr, port uint16) bool {
+	for _, rule := range known.GetIngress() {
+		if uint32(port) < rule.GetFromPort() || uint32(port) > rule.GetToPort() {
+			continue
+		}
+		for _, text := range rule.GetSources() {
+			if p, err := netip.ParsePrefix(text); err == nil && p.Contains(client) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// ErrPorts is returned by Programs on systems that don't tell on which ports a program
+// listens.
+var ErrPorts = errors.New("this system does not tell on which ports a program listens: give them with --port")
