@@ -17,6 +17,7 @@ import (
 // Commands are the commands `postern chaos …`.
 type Commands struct {
 	Run    runCmd    `cmd:"" help:"Run an experiment, and check every guarantee."`
+	List   listCmd   `cmd:"" help:"List the built-in experiments."`
 	Random randomCmd `cmd:"" help:"Run faults that are drawn by a seed."`
 	Pairs  pairsCmd  `cmd:"" help:"Run all pairs of faults."`
 	Stop   stopCmd   `cmd:"" help:"Stop the experiment that runs on a cluster, and roll back."`
@@ -33,6 +34,8 @@ Exit codes: 0 if everything held, 1 if something speaks against the system (a de
 itself), 2 if the run could not show what it was to show.
 
 Examples:
+  postern chaos list
+  postern chaos run leader-killed
   postern chaos run shop.yaml
   postern chaos random --for 2m --seed 7`
 }
@@ -64,8 +67,8 @@ func notes(file string, all []*document.Error) []note {
 
 // read reads an experiment. It is nil if there are mistakes.
 func (r reading) read(file string, variables map[string]any) (e *experiment.Experiment, text []byte, mistakes, ignored []note, err error) {
-	if text, err = os.ReadFile(file); err != nil {
-		return nil, nil, nil, nil, cli.Usagef("%w", err)
+	if text, err = load(file); err != nil {
+		return nil, nil, nil, nil, err
 	}
 	if decoded, err := textfile.Decode(text); err == nil {
 		text = decoded
@@ -97,7 +100,7 @@ func (r reading) parse(g *cli.Globals, file string, variables map[string]any) (*
 
 type checkCmd struct {
 	reading
-	Files []string `arg:"" name:"file" help:"Experiments, in YAML or JSON."`
+	Files []string `arg:"" name:"file" help:"Experiment files in YAML or JSON, or names of built-in experiments."`
 }
 
 // Help is shown by `postern chaos check --help`.

@@ -108,7 +108,7 @@ type runCmd struct {
 	simulated
 	reading
 	strategies
-	File      string            `arg:"" help:"Experiment in Chaos Toolkit's format, YAML or JSON."`
+	File      string            `arg:"" help:"Experiment file in Chaos Toolkit's format (YAML or JSON), or the name of a built-in experiment (see postern chaos list)."`
 	Variables map[string]string `name:"var" help:"Value of a setting of the experiment. NAME:TYPE=VALUE sets its type: int, float, bool or json." placeholder:"NAME=VALUE"`
 }
 
@@ -137,6 +137,7 @@ An experiment that cuts the leader off for 20 seconds:
     provider: {type: postern, fault: links leader followers cut, for: 20s}
 
 Examples:
+  postern chaos run leader-killed
   postern chaos run shop.yaml
   postern chaos run cut.yaml --sim --seeds 1000
   postern chaos run shop.yaml --dir ./lab --var url=http://127.0.0.1:9000 --junit results.xml`

@@ -1,0 +1,33 @@
+package api
+
+import (
+	_ "embed"
+
+	"github.com/posternhq/postern/cmd/postern/cli"
+)
+
+// petstore is a copy of docs/petstore.yaml, because go:embed cannot read outside the package.
+//
+//go:generate cp ../../../docs/petstore.yaml petstore.yaml
+//go:embed petstore.yaml
+var petstore string
+
+type exampleCmd struct{}
+
+// Help is shown by `postern api example --help`.
+func (exampleCmd) Help() string {
+	return `Prints the OpenAPI definition of petstore, the private API that the manual uses in its examples. No cluster is needed.
+
+Examples:
+  postern api example > petstore.yaml
+  postern api import petstore.yaml --private --stage test`
+}
+
+func (exampleCmd) Run(g *cli.Globals) error {
+	if g.Output == "json" {
+		cli.JSON(g.Stdout, map[string]string{"definition": petstore})
+		return nil
+	}
+	cli.Raw(g.Stdout, petstore)
+	return nil
+}
