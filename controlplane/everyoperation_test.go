@@ -26,9 +26,9 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/posternhq/postern/controlplane/api/auth"
+	"github.com/posternhq/postern/controlplane/emulator/s3"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/model/identity"
-	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/internal/aws/sigv4"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
@@ -303,7 +303,7 @@ func (e *estate) walkOtherRoutes() {
 		{"GET", fmt.Sprintf("/awslambda-us-west-2-tasks/snapshots/%s/owned/%x", firstAccount, sum)},
 		{"GET", fmt.Sprintf("%s%x", identity.CodePath, sum)},
 		{"GET", identity.CodePath + expired},
-		{"PUT", service.LetterboxPath + "owned/secret"},
+		{"PUT", s3.LetterboxPath + "owned/secret"},
 		{"POST", "/_postern/reset"},
 	} {
 		for _, key := range []aws.Credentials{e.nobody, e.stranger} {

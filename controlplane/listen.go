@@ -21,9 +21,9 @@ import (
 	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/console"
+	"github.com/posternhq/postern/controlplane/emulator/s3"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/model/identity"
-	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/debughttp"
 	"github.com/posternhq/postern/internal/netx"
@@ -116,9 +116,9 @@ func (s *Server) listenHTTP() error {
 		}),
 		Connect: s.cfg.Connect,
 		Extra: map[string]http.Handler{
-			"/readyz/":            debughttp.Readiness(s.Ready),
-			service.LetterboxPath: http.HandlerFunc(s.objects.ServeLetterbox),
-			identity.CodePath:     http.HandlerFunc(s.serveCode),
+			"/readyz/":        debughttp.Readiness(s.Ready),
+			s3.LetterboxPath:  http.HandlerFunc(s.objects.ServeLetterbox),
+			identity.CodePath: http.HandlerFunc(s.serveCode),
 		},
 	}
 	if s.cfg.Ready != nil {

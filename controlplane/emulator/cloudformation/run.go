@@ -15,6 +15,7 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/template"
+	"github.com/posternhq/postern/controlplane/emulator/s3"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
@@ -215,7 +216,7 @@ func (o *operationRun) turn(status, reason string, ended bool) {
 	e := o.server.stackEvent(o.stack)
 	var spent []*statev1.Record
 	if ended {
-		spent = slices.Collect(o.server.cfg.Cluster.StaleView().List(statev1.Type_TYPE_OBJECT, "", "", service.Letterboxes+"/"+o.id+"/"))
+		spent = slices.Collect(o.server.cfg.Cluster.StaleView().List(statev1.Type_TYPE_OBJECT, "", "", s3.Letterboxes+"/"+o.id+"/"))
 		if strings.HasSuffix(status, "_COMPLETE") {
 			spent = append(spent, o.undoLog(o.key)...)
 		}

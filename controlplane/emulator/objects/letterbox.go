@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/emulator/s3"
 	"github.com/posternhq/postern/controlplane/envelope"
-	"github.com/posternhq/postern/controlplane/service"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
 
@@ -22,27 +22,27 @@ import (
 // is there until the operation of the stack ends.
 func (o *Objects) ServeLetterbox(w http.ResponseWriter, r *http.Request) {
 	at := strings.LastIndexByte(r.URL.Path, '/')
-	key, secret := strings.TrimPrefix(r.URL.Path[:at], service.LetterboxPath), r.URL.Path[at+1:]
-	ctx := metadata.NewOutgoingContext(r.Context(), metadata.Pairs(envelope.Account, service.LetterboxAccount))
-	box, err := o.s3.GetObject(ctx, &s3v1.GetObjectRequest{Bucket: service.Letterboxes, Key: key})
+	key, secret := strings.TrimPrefix(r.URL.Path[:at], s3.LetterboxPath), r.URL.Path[at+1:]
+	ctx := metadata.NewOutgoingContext(r.Context(), metadata.Pairs(envelope.Account, s3.LetterboxAccount))
+	box, err := o.s3.GetObject(ctx, &s3v1.GetObjectRequest{Bucket: s3.Letterboxes, Key: key})
 	if err != nil && apierr.FromGRPC(err).Kind == apierr.KindUnavailable {
 		http.Error(w, "Service Unavailable", http.StatusServiceUnavailable)
 		return
 	}
-	wanted := box.GetObject().GetHeaders()[service.LetterboxSecret]
+	wanted := box.GetObject().GetHeaders()[s3.LetterboxSecret]
 	if r.Method != http.MethodPut || wanted == "" || subtle.ConstantTimeCompare([]byte(secret), []byte(wanted)) == 0 {
 		http.Error(w, "Access Denied", http.StatusForbidden)
 		return
 	}
 	// One byte beyond the limit is enough for the stack to report that the answer is too long.
-	text, err := io.ReadAll(io.LimitReader(r.Body, service.MaxLetter+1))
-	letter := &s3v1.Object{Headers: map[string]string{service.Letter: base64.StdEncoding.EncodeToString(text)}}
-	if strings.HasSuffix(key, service.Signals) {
+	text, err := io.ReadAll(io.LimitReader(r.Body, s3.MaxLetter+1))
+	letter := &s3v1.Object{Headers: map[string]string{s3.Letter: base64.StdEncoding.EncodeToString(text)}}
+	if strings.HasSuffix(key, s3.Signals) {
 		// A repeated signal gets the same key. The secret keeps the key from revealing the signal.
 		key += fmt.Sprintf("/%x", sha256.Sum256(append([]byte(secret), text...)))
 	}
 	if err == nil {
-		_, err = o.s3.PutObject(ctx, &s3v1.PutObjectRequest{Bucket: service.Letterboxes, Key: key, Object: letter})
+		_, err = o.s3.PutObject(ctx, &s3v1.PutObjectRequest{Bucket: s3.Letterboxes, Key: key, Object: letter})
 	}
 	if err != nil {
 		http.Error(w, apierr.FromGRPC(err).Message, http.StatusServiceUnavailable)

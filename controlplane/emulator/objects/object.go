@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/emulator/s3"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
 
 // kept are the headers that an object keeps as its writer sent them, beside X-Amz-Meta-....
-var kept = []string{"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language", "Content-Type", "Expires", service.TagsHeader}
+var kept = []string{"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language", "Content-Type", "Expires", s3.TagsHeader}
 
 func headersOf(r *http.Request) map[string]string {
 	headers := map[string]string{"Content-Type": "binary/octet-stream"}
@@ -149,7 +149,7 @@ func (c *call) getObject() error {
 		}
 		header[name] = []string{value}
 	}
-	header.Del(service.TagsHeader)
+	header.Del(s3.TagsHeader)
 	for name := range c.query {
 		if as, found := strings.CutPrefix(name, "response-"); found {
 			header.Set(as, c.query.Get(name)) // as the one who presigned the URL wants it

@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/emulator/s3"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
 
@@ -24,7 +24,7 @@ func (c *call) getTags() error {
 	if err != nil {
 		return err
 	}
-	tags, _ := url.ParseQuery(object.GetHeaders()[service.TagsHeader]) // what can't be read is no tag
+	tags, _ := url.ParseQuery(object.GetHeaders()[s3.TagsHeader]) // what can't be read is no tag
 	var all tagging
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
 		all.TagSet.Tag = append(all.TagSet.Tag, tag{key, tags.Get(key)})

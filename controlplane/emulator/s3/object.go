@@ -41,7 +41,7 @@ func (s *server) PutObject(ctx context.Context, req *s3v1.PutObjectRequest) (*s3
 	return service.Change(ctx, s.cfg, req, service.On(find, req.GetBucket(), func(v *state.View, _ service.Caller, bucket *statev1.Record) (*service.Decision[*s3v1.PutObjectResponse], error) {
 		if r := v.Get(objectKey(req.GetBucket(), req.GetKey())); r != nil && req.Tags != nil {
 			object := proto.CloneOf(r.GetObject())
-			proto.Merge(object, &s3v1.Object{Headers: map[string]string{service.TagsHeader: req.GetTags()}})
+			proto.Merge(object, &s3v1.Object{Headers: map[string]string{TagsHeader: req.GetTags()}})
 			return service.Decided(service.Replaced(r, object), &s3v1.PutObjectResponse{Object: object}), nil
 		}
 		if req.GetObject() == nil {

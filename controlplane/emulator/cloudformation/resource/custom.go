@@ -13,8 +13,8 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+	"github.com/posternhq/postern/controlplane/emulator/s3"
 	"github.com/posternhq/postern/controlplane/envelope"
-	"github.com/posternhq/postern/controlplane/service"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
 
@@ -45,44 +45,44 @@ func (s *Step) asCluster(operation string, in values) Answer {
 }
 
 func ownContext(ctx context.Context) context.Context {
-	return envelope.As(ctx, map[string]string{envelope.Account: service.LetterboxAccount})
+	return envelope.As(ctx, map[string]string{envelope.Account: s3.LetterboxAccount})
 }
 
 // letterbox makes a letterbox and returns its key and the URL for answers. It is gone when the
 // operation has ended.
 func (s *Step) letterbox(name string) (key, address string) {
-	if s.asCluster("s3.CreateBucket", values{"Bucket": service.Letterboxes}); s.err != nil && strings.Contains(apierr.FromGRPC(s.err).Code, "Already") {
+	if s.asCluster("s3.CreateBucket", values{"Bucket": s3.Letterboxes}); s.err != nil && strings.Contains(apierr.FromGRPC(s.err).Code, "Already") {
 		s.err = nil
 	}
 	key = s.operation.ID + "/" + s.id + name
 	secret := s.client.Pick("0123456789abcdef", 32)
-	made := s.asCluster("s3.PutObject", values{"Bucket": service.Letterboxes, "Key": key, "Object": values{"Headers": values{service.LetterboxSecret: secret}}})
+	made := s.asCluster("s3.PutObject", values{"Bucket": s3.Letterboxes, "Key": key, "Object": values{"Headers": values{s3.LetterboxSecret: secret}}})
 	if s.err != nil {
 		return "", ""
 	}
-	secret = made.Get("object.headers." + service.LetterboxSecret) // another node that led before may have made it
-	return key, s.client.URL() + service.LetterboxPath + key + "/" + secret
+	secret = made.Get("object.headers." + s3.LetterboxSecret) // another node that led before may have made it
+	return key, s.client.URL() + s3.LetterboxPath + key + "/" + secret
 }
 
 // readLetter returns the answer in a letterbox, which is empty until one has arrived.
 func (s *Step) readLetter(key string) ([]byte, error) {
 	ctx := ownContext(s.ctx)
-	found, err := s3v1.NewS3Client(s.client.Conn).GetObject(ctx, &s3v1.GetObjectRequest{Bucket: service.Letterboxes, Key: key})
+	found, err := s3v1.NewS3Client(s.client.Conn).GetObject(ctx, &s3v1.GetObjectRequest{Bucket: s3.Letterboxes, Key: key})
 	if err != nil {
 		return nil, err
 	}
-	if text := found.GetObject().GetHeaders()[service.Letter]; text != "" {
+	if text := found.GetObject().GetHeaders()[s3.Letter]; text != "" {
 		return base64.StdEncoding.DecodeString(text)
 	}
 	// A node of an earlier version stores the answer as the content of the object.
-	return s.client.Read(ctx, service.Letterboxes, key, "", 1<<20)
+	return s.client.Read(ctx, s3.Letterboxes, key, "", 1<<20)
 }
 
 // letter reads an answer, if there is one.
 func (s *Step) letter(key string, into any) bool {
 	content, err := s.readLetter(key)
 	switch {
-	case len(content) > service.MaxLetter:
+	case len(content) > s3.MaxLetter:
 		err = apierr.BadRequest("Response object is too long.")
 	case len(content) > 0 && json.Unmarshal(content, into) != nil:
 		err = apierr.BadRequest("Invalid Response object: %.200q", content)
@@ -156,14 +156,14 @@ func (s *Step) handle(event string) error {
 }
 
 func createHandle(s *Step) {
-	_, s.physical = s.letterbox(service.Signals)
+	_, s.physical = s.letterbox(s3.Signals)
 	s.attributes = values{"Id": s.physical}
 }
 
 // awaitSignals waits for those that a condition needs.
 func awaitSignals(s *Step) {
-	_, key, ok := strings.Cut(s.text("Handle"), service.LetterboxPath)
-	key, _, ends := strings.Cut(key, service.Signals+"/")
+	_, key, ok := strings.Cut(s.text("Handle"), s3.LetterboxPath)
+	key, _, ends := strings.Cut(key, s3.Signals+"/")
 	if !ok || !ends {
 		s.err = apierr.BadRequest("Handle must be the Ref of an AWS::CloudFormation::WaitConditionHandle")
 		return
@@ -172,12 +172,12 @@ func awaitSignals(s *Step) {
 	if n, err := strconv.Atoi(s.text("Count")); err == nil {
 		wanted = n
 	}
-	key += service.Signals
+	key += s3.Signals
 	s.physical = key
 	data := map[string]string{}
 	began := time.Now()
 	s.await(func() bool {
-		found := s.asCluster("s3.ListObjects", values{"Bucket": service.Letterboxes, "Prefix": key + "/", "Max": 1000})
+		found := s.asCluster("s3.ListObjects", values{"Bucket": s3.Letterboxes, "Prefix": key + "/", "Max": 1000})
 		if s.err != nil {
 			return false
 		}

@@ -1,4 +1,4 @@
-package service
+package s3
 
 // Letterboxes is a bucket of no account. An object in it is a letterbox: those who have no credentials, but
 // a URL, put their answers to a stack there. Its header LetterboxSecret is in the URL, and an answer replaces

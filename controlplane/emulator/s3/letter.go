@@ -1,4 +1,4 @@
-package service
+package s3
 
 // An answer to a stack (see Letterboxes) may contain secrets, so it is stored in the object's record, which
 // is sealed, and not as content.
