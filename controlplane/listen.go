@@ -21,9 +21,7 @@ import (
 	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/console"
-	"github.com/posternhq/postern/controlplane/emulator/s3"
 	"github.com/posternhq/postern/controlplane/envelope"
-	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/debughttp"
 	"github.com/posternhq/postern/internal/netx"
@@ -116,9 +114,7 @@ func (s *Server) listenHTTP() error {
 		}),
 		Connect: s.cfg.Connect,
 		Extra: map[string]http.Handler{
-			"/readyz/":        debughttp.Readiness(s.Ready),
-			s3.LetterboxPath:  http.HandlerFunc(s.objects.ServeLetterbox),
-			identity.CodePath: http.HandlerFunc(s.serveCode),
+			"/readyz/": debughttp.Readiness(s.Ready),
 		},
 	}
 	if s.cfg.Ready != nil {
@@ -128,7 +124,8 @@ func (s *Server) listenHTTP() error {
 		cfg.Auth = signatures{s.guard}
 		pages.Guard = s.guard
 	}
-	cfg.Console, cfg.S3, cfg.Functions = console.New(pages), s.objects.Serve, s.urls
+	cfg.Console = console.New(pages)
+	s.routeEmulator(&cfg)
 	handler, err := awshttp.New(cfg)
 	if err != nil {
 		return err

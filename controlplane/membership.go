@@ -18,7 +18,6 @@ import (
 	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/cluster"
-	"github.com/posternhq/postern/controlplane/emulator/objects"
 	"github.com/posternhq/postern/controlplane/publish"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/apigateway"
@@ -36,7 +35,7 @@ type membership struct {
 	peer func(address string) (grpc.ClientConnInterface, error)
 	// certificates are this node's own.
 	certificates func() []*syncv1.Certificate
-	objects      *objects.Objects
+	objects      *objectStore
 	// changing has capacity 1, and is full while a change of the membership is under way.
 	changing chan struct{}
 }
@@ -187,11 +186,11 @@ func (m membership) TransferLeader(ctx context.Context, id string) error {
 }
 
 // members returns the nodes of the cluster: first those known to be reachable, last those known not to be.
-func (s *Server) members(ctx context.Context) []objects.Member {
+func (s *Server) members(ctx context.Context) []objectMember {
 	peers, _ := s.node.Peers(ctx) // There are none before the node has started.
-	var reachable, unknown, gone []objects.Member
+	var reachable, unknown, gone []objectMember
 	for _, p := range peers {
-		m := objects.Member{ID: p.ID, Voter: p.Voter}
+		m := objectMember{ID: p.ID, Voter: p.Voter}
 		if p.ID != s.node.ID() {
 			var err error
 			if m.Conn, err = s.peers.Conn(p.Address); err != nil {
@@ -214,7 +213,7 @@ func (s *Server) members(ctx context.Context) []objects.Member {
 // cluster node, those about places from the publisher, and content from the object store.
 type peerServer struct {
 	*cluster.PeerServer
-	*objects.Objects
+	*objectStore
 	node      *cluster.Node
 	group     membership
 	barrier   *publish.Barrier

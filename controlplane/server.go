@@ -23,14 +23,6 @@ import (
 	"github.com/posternhq/postern/controlplane/api/constraint"
 	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/controlplane/cluster"
-	"github.com/posternhq/postern/controlplane/emulator/cloudformation"
-	"github.com/posternhq/postern/controlplane/emulator/ecr"
-	"github.com/posternhq/postern/controlplane/emulator/functionurl"
-	"github.com/posternhq/postern/controlplane/emulator/lambda"
-	"github.com/posternhq/postern/controlplane/emulator/logs"
-	"github.com/posternhq/postern/controlplane/emulator/objects"
-	"github.com/posternhq/postern/controlplane/emulator/s3"
-	"github.com/posternhq/postern/controlplane/emulator/ssm"
 	"github.com/posternhq/postern/controlplane/publish"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/admin"
@@ -47,18 +39,11 @@ import (
 	"github.com/posternhq/postern/internal/pki"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
-	cloudcontrolv1 "github.com/posternhq/postern/proto/postern/cloudcontrol/v1"
-	cloudformationv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
-	ecrv1 "github.com/posternhq/postern/proto/postern/ecr/v1"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
-	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
-	logsv1 "github.com/posternhq/postern/proto/postern/logs/v1"
 	route53v1 "github.com/posternhq/postern/proto/postern/route53/v1"
 	route53resolverv1 "github.com/posternhq/postern/proto/postern/route53resolver/v1"
-	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
-	ssmv1 "github.com/posternhq/postern/proto/postern/ssm/v1"
 	stsv1 "github.com/posternhq/postern/proto/postern/sts/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
@@ -78,9 +63,7 @@ type Server struct {
 	barrier     *publish.Barrier
 	publisher   *publish.Publisher
 	servers     *vpcserver.Servers
-	objects     *objects.Objects
-	stacks      *cloudformation.Server
-	urls        *functionurl.Handler
+	emulator
 
 	grpc     *grpc.Server // for nodes, edges and DNS servers
 	apiGRPC  *grpc.Server // for clients, with connections of its own on the API's listener
@@ -176,41 +159,23 @@ func New(cfg Config) (*Server, error) {
 	if err := s.publish(keyring); err != nil {
 		return nil, err
 	}
-	s.services()
-	if err := s.objects.RegisterMetrics(cfg.Registerer); err != nil {
-		return nil, fmt.Errorf("register metrics: %w", err)
+	if err := s.registerEmulator(); err != nil {
+		return nil, err
 	}
+	s.registerServices()
 	return s, s.listen()
 }
 
-// services registers every service with the chain of interceptors.
-func (s *Server) services() {
+// registerServices registers the core services with the chain of interceptors.
+func (s *Server) registerServices() {
 	cfg := s.writes
 	s.servers = vpcserver.New(cfg)
-	s.objects = objects.New(objects.Config{
-		Conn:    s.rpc.Conn(),
-		Dir:     objects.Dir(s.cfg.Dir),
-		Full:    s.node.DiskError,
-		Members: s.members,
-		Store:   s.node.Store(),
-		View:    cfg.Cluster.ReadView,
-		Logger:  s.cfg.Logger.With("component", "objects", "node", s.cfg.ID),
-	})
 	apigatewayv1.RegisterApiGatewayServer(s.rpc, apigateway.New(cfg))
 	ec2v1.RegisterEC2Server(s.rpc, ec2.New(cfg))
 	iamv1.RegisterIAMServer(s.rpc, iam.New(cfg))
 	stsv1.RegisterSTSServer(s.rpc, iam.NewSTS(cfg))
-	s.urls = functionurl.New(cfg, s.rpc.Conn())
-	lambdav1.RegisterLambdaServer(s.rpc, lambda.New(lambda.Config{Config: cfg, Code: s.objects, URL: s.URL}))
 	route53v1.RegisterRoute53Server(s.rpc, route53.New(cfg))
 	route53resolverv1.RegisterRoute53ResolverServer(s.rpc, resolver.New(resolver.Config{Config: cfg, Interfaces: ec2.ResolverInterfaces}))
-	ecrv1.RegisterECRServer(s.rpc, ecr.New(cfg))
-	logsv1.RegisterLogsServer(s.rpc, logs.New(cfg))
-	s3v1.RegisterS3Server(s.rpc, s3.New(cfg))
-	ssmv1.RegisterSSMServer(s.rpc, ssm.New(cfg))
-	s.stacks = cloudformation.New(cloudformation.Config{Config: cfg, Conn: s.rpc.Conn(), Object: s.objects.Read, APIs: apigateway.NewCheckpoints(cfg), URL: s.URL})
-	cloudformationv1.RegisterCloudFormationServer(s.rpc, s.stacks)
-	cloudcontrolv1.RegisterCloudControlServer(s.rpc, cloudformation.Control{Server: s.stacks})
 	group := membership{
 		Node:         s.node,
 		peer:         s.peers.Conn,
@@ -230,7 +195,7 @@ func (s *Server) services() {
 	}))
 	clusterv1.RegisterPeerServer(s.rpc, peerServer{
 		PeerServer:   s.node.PeerServer(),
-		Objects:      s.objects,
+		objectStore:  s.objects,
 		node:         s.node,
 		group:        group,
 		barrier:      s.barrier,

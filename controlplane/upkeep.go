@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"github.com/posternhq/postern/controlplane/emulator/cloudformation"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/apigateway"
@@ -44,9 +43,6 @@ func (s *Server) expireServers(ctx context.Context) error {
 	}
 }
 
-// runStacks carries out the operations of stacks, while this node leads.
-func (s *Server) runStacks(ctx context.Context) error { return s.stacks.Run(ctx, s.node.IsLeader) }
-
 // forgetChanges deletes the DNS changes that nobody needs any more, while this node leads. If its
 // clock jumps ahead, name servers still need changes that are over by that clock.
 func (s *Server) forgetChanges(ctx context.Context) error {
@@ -76,8 +72,14 @@ func (s *Server) upkeep(ctx context.Context) error {
 		changed := s.node.LeadershipChanged()
 		if s.node.IsLeader() {
 			attempt, cancel := context.WithTimeout(self, upkeepEvery)
-			if err := errors.Join(iam.WriteSigningDay(attempt, s.writes), iam.ClearSessions(attempt, s.writes), service.ClearTokens(attempt, s.writes), apigateway.ClearUsage(attempt, s.writes),
-				cloudformation.ClearDeleted(attempt, s.writes)); err != nil && ctx.Err() == nil {
+			err := errors.Join(
+				iam.WriteSigningDay(attempt, s.writes),
+				iam.ClearSessions(attempt, s.writes),
+				service.ClearTokens(attempt, s.writes),
+				apigateway.ClearUsage(attempt, s.writes),
+				s.clearDeletedStacks(attempt),
+			)
+			if err != nil && ctx.Err() == nil {
 				s.cfg.Logger.Info("upkeep failed; retrying", "component", "upkeep", "node", s.cfg.ID, "error", err)
 			}
 			cancel()

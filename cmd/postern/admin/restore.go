@@ -13,7 +13,6 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/controlplane"
 	"github.com/posternhq/postern/controlplane/cluster"
-	"github.com/posternhq/postern/controlplane/emulator/objects"
 	"github.com/posternhq/postern/controlplane/fsm"
 	"github.com/posternhq/postern/internal/file/durable"
 	"github.com/posternhq/postern/internal/pki"
@@ -86,7 +85,7 @@ func (c *snapshotRestoreCmd) Run(_ context.Context, g *cli.Globals) error {
 		if saved.Files() == 0 {
 			return nil
 		}
-		return os.Rename(staging, objects.Dir(building))
+		return os.Rename(staging, controlplane.ContentDir(building))
 	})
 	if err != nil {
 		return err

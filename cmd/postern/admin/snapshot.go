@@ -18,7 +18,6 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/controlplane"
 	"github.com/posternhq/postern/controlplane/cluster"
-	"github.com/posternhq/postern/controlplane/emulator/objects"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/file/durable"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -69,7 +68,7 @@ func (c *snapshotSaveCmd) Run(ctx context.Context, g *cli.Globals) error {
 		if err != nil {
 			return err
 		}
-		write = func(_ context.Context, w io.Writer) error { return objects.SaveStopped(w, v, time.Now(), dirs) }
+		write = func(_ context.Context, w io.Writer) error { return controlplane.SaveStopped(w, v, time.Now(), dirs) }
 	}
 	if c.File == standardStream {
 		return saveToStream(ctx, g.Stdout, write)
@@ -120,7 +119,7 @@ func contentDirs(data string) ([]string, error) {
 	}
 	var dirs []string
 	for _, node := range nodes {
-		dirs = append(dirs, objects.Dir(controlplane.DataDir(data, node.Name())))
+		dirs = append(dirs, controlplane.ContentDir(controlplane.DataDir(data, node.Name())))
 	}
 	return dirs, nil
 }
@@ -202,7 +201,7 @@ func replaceFile[T any](path string, write func(*os.File) (T, error)) (result T,
 
 // savedState is the content of a file.
 type savedState struct {
-	*objects.Backup
+	*controlplane.Backup
 	bytes int64
 }
 
@@ -225,7 +224,7 @@ func openSaved(file, into string) (*savedState, error) {
 
 func readSaved(r io.Reader, into string) (*savedState, error) {
 	in := &countedReader{Reader: r}
-	backup, err := objects.Load(in, into)
+	backup, err := controlplane.LoadBackup(in, into)
 	if err != nil {
 		return nil, err
 	}
