@@ -103,7 +103,7 @@ func TestPlaceLeavesANodeThatIsCutOff(t *testing.T) {
 	for range 2 {
 		at := c.carrying(t)
 		poll.Until(t, "the place has a version", func() bool { return p.Index() > 0 })
-		c.wires.set(true, at)
+		c.setCut(true, at)
 		cut := time.Now()
 		healthy := c.others(at)
 		version := c.write(t, c.leader(t, healthy...))
@@ -117,7 +117,7 @@ func TestPlaceLeavesANodeThatIsCutOff(t *testing.T) {
 		if status.Code(err) != codes.Unavailable {
 			t.Errorf("a write at %s: %v", at.cfg.ID, err)
 		}
-		c.wires.set(false, at)
+		c.setCut(false, at)
 		c.awaitReady(t, c.nodes...)
 	}
 }
@@ -129,7 +129,7 @@ func TestPlaceLeavesANodeThatNobodyHears(t *testing.T) {
 	p := c.place(t)
 	at := c.carrying(t)
 	poll.Until(t, "the place has a version", func() bool { return p.Index() > 0 })
-	c.wires.silence(at)
+	c.wires.Mute(at.cfg.ID)
 	cut := time.Now()
 	poll.Until(t, "the leader confirms to the place that it has the newest version", func() bool { return p.Freshness() < time.Since(cut) })
 	version := c.write(t, c.leader(t, c.others(at)...))
@@ -142,7 +142,7 @@ func TestPlaceStaysWithoutALeader(t *testing.T) {
 	p := c.place(t)
 	at := c.carrying(t)
 	poll.Until(t, "the place has a version", func() bool { return p.Index() > 0 })
-	c.wires.set(true, c.nodes...)
+	c.setCut(true, c.nodes...)
 	poll.Until(t, "all nodes know that they are cut off", func() bool {
 		for _, n := range c.nodes {
 			if !n.contact.lost.Load() {
@@ -153,7 +153,7 @@ func TestPlaceStaysWithoutALeader(t *testing.T) {
 	})
 	before := p.streams.Load()
 	poll.Never(t, 2*time.Second, "the place opens another stream", func() bool { return p.streams.Load() > before || at.publisher.Streams() == 0 })
-	c.wires.set(false, c.nodes...)
+	c.setCut(false, c.nodes...)
 	version := c.write(t, c.leader(t, c.nodes...))
 	poll.Until(t, "the place follows again", func() bool { return p.Index() >= version })
 }

@@ -125,7 +125,7 @@ func TestUploadOverSlowLinks(t *testing.T) {
 		t.Skip("the transfer takes some seconds")
 	}
 	l := newContentLab(t)
-	l.wires.rate.Store(100 << 10)
+	l.wires.Throttle(100 << 10)
 	content := strings.Repeat("x", 700<<10)
 	l.expect(l.head, "PUT", "/assets/a", content, 200)
 	if !hasContent(l.followers[0], content) && !hasContent(l.followers[1], content) {
@@ -136,11 +136,11 @@ func TestUploadOverSlowLinks(t *testing.T) {
 func TestReturningNodeFetchesContent(t *testing.T) {
 	l := newContentLab(t)
 	away := l.followers[0]
-	l.wires.set(true, away)
+	l.setCut(true, away)
 	l.expect(l.head, "PUT", "/assets/a", "content", 200)
-	l.wires.set(false, away)
+	l.setCut(false, away)
 	for _, node := range l.nodes {
-		l.wires.hangUp(node)
+		l.wires.HangUp(node.cfg.ID)
 	}
 	poll.Until(t, "the node has the content", func() bool { return hasContent(away, "content") })
 }

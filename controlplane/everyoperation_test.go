@@ -40,6 +40,7 @@ import (
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 	ssmv1 "github.com/posternhq/postern/proto/postern/ssm/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+	"github.com/posternhq/postern/test/poll"
 )
 
 // marker is in the contents of the owner's resources, and in no request of the walk.
@@ -99,8 +100,18 @@ Resources:
       Description: confidential
       AssumeRolePolicyDocument: {Statement: [{Effect: Allow, Principal: {Service: lambda.amazonaws.com}, Action: "sts:AssumeRole"}]}
 `
-	stacks := stacksOn(t, e.node)
-	stacks.deploy("owned", template, "CREATE_COMPLETE")
+	stacks := cfnv1.NewCloudFormationClient(conn)
+	prepared(stacks.CreateStack(ctx, &cfnv1.CreateStackRequest{
+		StackName: name, TemplateBody: new(template), Capabilities: []string{"CAPABILITY_NAMED_IAM"},
+	}))
+	poll.Until(t, "the stack is created", func() bool {
+		described := prepared(stacks.DescribeStacks(ctx, &cfnv1.DescribeStacksRequest{StackName: name}))
+		return described.GetStacks()[0].GetStackStatus() == "CREATE_COMPLETE"
+	})
+	physical := func(id string) string {
+		req := &cfnv1.DescribeStackResourceRequest{StackName: name, LogicalResourceId: &id}
+		return prepared(stacks.DescribeStackResource(ctx, req)).GetStackResourceDetail().GetPhysicalResourceId()
+	}
 	set := prepared(stacks.CreateChangeSet(ctx, &cfnv1.CreateChangeSetRequest{
 		StackName: name, ChangeSetName: name, TemplateBody: new(strings.Replace(template, "Name: owned,", "Name: next,", 1)),
 		Capabilities: []string{"CAPABILITY_NAMED_IAM"},
@@ -120,15 +131,15 @@ Resources:
 	if code, text := (s3Client{t, e.owner}).do(e.node, "PUT", "/owned/owned", []byte(marker)); code != http.StatusOK {
 		t.Fatalf("upload: %d %s", code, text)
 	}
-	api := prepared(apigatewayv1.NewApiGatewayClient(conn).GetRestApi(ctx, &apigatewayv1.GetRestApiRequest{RestApiId: stacks.physical("owned", "Api")}))
-	vpcs := prepared(ec2v1.NewEC2Client(conn).DescribeVpcs(ctx, &ec2v1.DescribeVpcsRequest{VpcIds: []string{stacks.physical("owned", "Vpc")}}))
+	api := prepared(apigatewayv1.NewApiGatewayClient(conn).GetRestApi(ctx, &apigatewayv1.GetRestApiRequest{RestApiId: physical("Api")}))
+	vpcs := prepared(ec2v1.NewEC2Client(conn).DescribeVpcs(ctx, &ec2v1.DescribeVpcsRequest{VpcIds: []string{physical("Vpc")}}))
 	e.names = map[protoreflect.Name]string{
 		"name": "owned", "user_name": "owned", "role_name": "owned", "bucket": "owned", "key": "owned", "log_group_name": "owned",
 		"access_key_id": e.nobody.AccessKeyID, "role_arn": role, "function_name": function.GetFunctionArn(),
 		"stack_name": set.GetStackId(), "change_set_name": set.GetId(),
-		"rest_api_id": api.GetId(), "api_id": api.GetId(), "resource_id": api.GetRootResourceId(), "api_key": stacks.physical("owned", "Key"),
+		"rest_api_id": api.GetId(), "api_id": api.GetId(), "resource_id": api.GetRootResourceId(), "api_key": physical("Key"),
 		"vpc_id": vpcs.GetVpcs()[0].GetVpcId(), "vpc_ids": vpcs.GetVpcs()[0].GetVpcId(),
-		"id": stacks.physical("owned", "Zone"), "hostedzoneid": stacks.physical("owned", "Zone"),
+		"id": physical("Zone"), "hostedzoneid": physical("Zone"),
 	}
 	return e
 }

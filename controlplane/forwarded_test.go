@@ -16,7 +16,7 @@ import (
 func TestBrokenConnectionsRepeatNoWrite(t *testing.T) {
 	c := startTrio(t, nil)
 	follower := c.others(c.leader(t, c.nodes...))[0]
-	writeThrough(t, follower, func() { c.wires.hangUp(follower) })
+	writeThrough(t, follower, func() { c.wires.HangUp(follower.cfg.ID) })
 }
 
 // The same for a node that leads and loses the leadership in the middle of its clients' writes.

@@ -53,7 +53,7 @@ func TestStaleReadsWithoutALeader(t *testing.T) {
 			return code == http.StatusOK && strings.Contains(answer, "seen")
 		})
 	}
-	c.wires.set(true, c.nodes...)
+	c.setCut(true, c.nodes...)
 	poll.Until(t, "nobody leads", func() bool {
 		for _, n := range c.nodes {
 			if !n.contact.lost.Load() {

@@ -8,115 +8,22 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/posternhq/postern/controlplane/cluster"
-	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/pki"
 	"github.com/posternhq/postern/test/poll"
+	"github.com/posternhq/postern/test/wires"
 )
-
-// wires is the network between the nodes of a trio. It loses what nodes send to each
-// other once they are cut; nobody is told. All others reach every node.
-type wires struct {
-	mu   sync.Mutex
-	cut  map[string]bool       // nodes by id
-	mute map[string]bool       // nodes whose own connections are cut, and no others
-	name map[string]string     // address to id
-	made map[string][]net.Conn // by id of the node that dialled
-	rate atomic.Int64          // bytes per second in each direction of a connection; 0 is unlimited
-}
-
-func (w *wires) set(cut bool, nodes ...*Server) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, n := range nodes {
-		w.cut[n.cfg.ID] = cut
-	}
-}
-
-func (w *wires) silence(node *Server) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.mute[node.cfg.ID] = true
-}
-
-// hangUp ends the connections that a node has made to others.
-func (w *wires) hangUp(node *Server) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, conn := range w.made[node.cfg.ID] {
-		_ = conn.Close()
-	}
-	delete(w.made, node.cfg.ID)
-}
-
-func (w *wires) open(from, address string) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return !w.cut[from] && !w.cut[w.name[address]] && !w.mute[from]
-}
-
-// wiresOf is the network of a node.
-type wiresOf struct {
-	netx.Network
-	wires *wires
-	id    string
-}
-
-func (n wiresOf) Dial(ctx context.Context, network, address string, opts ...netx.Option) (net.Conn, error) {
-	open := func() bool { return n.wires.open(n.id, address) }
-	if !open() {
-		<-ctx.Done()
-		return nil, ctx.Err()
-	}
-	conn, err := n.Network.Dial(ctx, network, address, opts...)
-	if err != nil {
-		return nil, err
-	}
-	n.wires.mu.Lock()
-	defer n.wires.mu.Unlock()
-	n.wires.made[n.id] = append(n.wires.made[n.id], conn)
-	return wire{conn, open, &n.wires.rate}, nil
-}
-
-type wire struct {
-	net.Conn
-	open func() bool
-	rate *atomic.Int64
-}
-
-func (w wire) Read(b []byte) (int, error) {
-	for {
-		n, err := w.Conn.Read(b)
-		if rate := w.rate.Load(); rate > 0 {
-			time.Sleep(time.Duration(n) * time.Second / time.Duration(rate))
-		}
-		if err != nil || w.open() {
-			return n, err
-		}
-	}
-}
-
-func (w wire) Write(b []byte) (int, error) {
-	if !w.open() {
-		return len(b), nil
-	}
-	if rate := w.rate.Load(); rate > 0 {
-		time.Sleep(time.Duration(len(b)) * time.Second / time.Duration(rate))
-	}
-	return w.Conn.Write(b)
-}
 
 // trio is a cluster of three nodes in this process.
 type trio struct {
 	ca    *pki.CA
 	nodes []*Server
-	wires *wires
+	wires *wires.Net
 }
 
 func startTrio(t *testing.T, change func(*Config)) *trio {
@@ -125,7 +32,7 @@ func startTrio(t *testing.T, change func(*Config)) *trio {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &trio{ca: ca, wires: &wires{cut: map[string]bool{}, mute: map[string]bool{}, name: map[string]string{}, made: map[string][]net.Conn{}}}
+	c := &trio{ca: ca, wires: wires.New()}
 	listen := func() net.Listener {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -139,7 +46,6 @@ func startTrio(t *testing.T, change func(*Config)) *trio {
 		ln, id := listen(), "n"+strconv.Itoa(i+1)
 		listeners = append(listeners, ln)
 		voters = append(voters, cluster.Server{ID: id, Address: ln.Addr().String()})
-		c.wires.name[ln.Addr().String()] = id
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -151,7 +57,7 @@ func startTrio(t *testing.T, change func(*Config)) *trio {
 		}
 		cfg := Config{
 			ID: v.ID, Dir: t.TempDir(), CA: ca, Identity: identity, GRPC: listeners[i], API: listen(), Auth: AuthNone,
-			Bootstrap: voters, Network: wiresOf{netx.Host(), c.wires, v.ID}, KeepLeadership: true,
+			Bootstrap: voters, Network: c.wires.Add(v.ID, v.Address), KeepLeadership: true,
 			Logger: slog.New(slog.DiscardHandler), Registerer: prometheus.NewRegistry(),
 		}
 		if change != nil {
@@ -179,7 +85,14 @@ func (c *trio) awaitReady(t *testing.T, nodes ...*Server) {
 	})
 }
 
-// others returns the nodes but one.
+// setCut cuts nodes off from all other nodes, or reconnects them.
+func (c *trio) setCut(cut bool, nodes ...*Server) {
+	for _, node := range nodes {
+		c.wires.SetCut(node.cfg.ID, cut)
+	}
+}
+
+// others returns all nodes except one.
 func (c *trio) others(one *Server) []*Server {
 	return slices.DeleteFunc(slices.Clone(c.nodes), func(s *Server) bool { return s == one })
 }

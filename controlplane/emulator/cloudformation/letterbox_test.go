@@ -1,4 +1,4 @@
-package controlplane
+package cloudformation_test
 
 import (
 	"encoding/json"
@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/posternhq/postern/controlplane"
 	"github.com/posternhq/postern/controlplane/envelope"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
@@ -22,8 +23,8 @@ import (
 // that nobody else has, also where signatures are checked, until the operation has ended.
 func TestStacksGetAnswers(t *testing.T) {
 	keys := make(chan aws.Credentials, 1)
-	node := startTrio(t, func(cfg *Config) {
-		cfg.Auth = AuthSigV4
+	node := startTrio(t, func(cfg *controlplane.Config) {
+		cfg.Auth = controlplane.AuthSigV4
 		cfg.RootKey = func(_, id, secret string) { keys <- aws.Credentials{AccessKeyID: id, SecretAccessKey: secret} }
 	}).nodes[1]
 	put := func(method, to, body string) int {

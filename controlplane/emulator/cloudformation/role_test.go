@@ -1,4 +1,4 @@
-package controlplane
+package cloudformation_test
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/posternhq/postern/controlplane"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/model/identity"
 	ccv1 "github.com/posternhq/postern/proto/postern/cloudcontrol/v1"
@@ -37,8 +38,8 @@ func startRoleLab(t *testing.T) roleLab {
 	if testing.Short() {
 		t.Skip("elections are not for -short")
 	}
-	c := startTrio(t, func(cfg *Config) {
-		cfg.Auth = AuthSigV4
+	c := startTrio(t, func(cfg *controlplane.Config) {
+		cfg.Auth = controlplane.AuthSigV4
 		cfg.RootKey = func(_, _, _ string) {}
 	})
 	follower := c.others(c.leader(t, c.nodes...))[0]
@@ -200,7 +201,7 @@ func TestServiceRole(t *testing.T) {
 
 	run("can't sign requests", func(l roleLab) {
 		role := identity.ServiceRole{Service: "cloudformation.amazonaws.com", Session: "s", Account: envelope.DefaultAccount, Region: "us-west-2", ARN: *writer}
-		key := role.Assume(l.node.node.StaleView(), time.Now()).AccessKeyID
+		key := role.Assume(l.node.Node().StaleView(), time.Now()).AccessKeyID
 		for _, token := range []string{"", "token"} {
 			req, err := http.NewRequestWithContext(l.Context(), http.MethodGet, l.node.URL()+"/restapis", nil)
 			l.must(nil, err)
@@ -224,12 +225,12 @@ func TestServiceRole(t *testing.T) {
 		}
 		leader := l.trio.leader(l.T, l.trio.nodes...)
 		l.must(l.CreateStack(l.deployer, &cfnv1.CreateStackRequest{StackName: name, TemplateBody: &template, RoleArn: writer}))
-		l.trio.wires.set(true, leader)
+		l.trio.wires.SetCut(leader.cfg.ID, true)
 		next := stacksOn(l.T, l.trio.leader(l.T, l.trio.others(leader)...))
 		next.ends(*name, "CREATE_COMPLETE")
 		poll.Until(l.T, "the audit log names the role for the last write", func() bool {
 			last := ""
-			for r := range next.node.node.StaleView().All(statev1.Type_TYPE_AUDIT_EVENT) {
+			for r := range next.node.Node().StaleView().All(statev1.Type_TYPE_AUDIT_EVENT) {
 				if r.GetAuditEvent().GetOperation() == "ssm:PutParameter" {
 					last = r.GetAuditEvent().GetPrincipal()
 				}

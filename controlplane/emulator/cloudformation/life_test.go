@@ -1,4 +1,4 @@
-package controlplane
+package cloudformation_test
 
 import (
 	"fmt"
@@ -11,8 +11,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation"
-	"github.com/posternhq/postern/test/poll"
-
+	"github.com/posternhq/postern/controlplane/service"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 	cloudcontrolv1 "github.com/posternhq/postern/proto/postern/cloudcontrol/v1"
@@ -20,6 +19,7 @@ import (
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+	"github.com/posternhq/postern/test/poll"
 )
 
 // An export stays while another stack imports it, under whatever name, and no longer.
@@ -386,7 +386,7 @@ func TestStackHistoryIsBounded(t *testing.T) {
 		t.Errorf("%v, %v", it, err)
 	}
 	count := func(kinds ...statev1.Type) (n int) {
-		v, err := s.node.node.ReadView(t.Context())
+		v, err := s.node.Node().ReadView(t.Context())
 		s.must(nil, err)
 		for _, kind := range kinds {
 			n += len(slices.Collect(v.All(kind)))
@@ -397,7 +397,7 @@ func TestStackHistoryIsBounded(t *testing.T) {
 		t.Errorf("%d change sets are kept", n)
 	}
 	s.delete("shop", "DELETE_COMPLETE")
-	leader := s.node.writes
+	leader := service.Config{Cluster: s.node.Node()}
 	for _, days := range []int{89, 91} {
 		leader.Now = func() time.Time { return time.Now().AddDate(0, 0, days) }
 		s.must(nil, cloudformation.ClearDeleted(t.Context(), leader))

@@ -1,4 +1,4 @@
-package controlplane
+package cloudformation_test
 
 import (
 	"cmp"
@@ -22,11 +22,11 @@ import (
 // stacks deploys templates on a node.
 type stacks struct {
 	*testing.T
-	node *Server
+	node *member
 	cloudformationv1.CloudFormationClient
 }
 
-func stacksOn(t *testing.T, node *Server) stacks {
+func stacksOn(t *testing.T, node *member) stacks {
 	return stacks{t, node, cloudformationv1.NewCloudFormationClient(node.Conn())}
 }
 
@@ -158,7 +158,7 @@ var (
 // made returns all that the services keep, a line for each value, with logical ids for physical ones.
 func (s stacks) made() (lines []string) {
 	s.Helper()
-	v, err := s.node.node.ReadView(within(s.T, time.Minute))
+	v, err := s.node.Node().ReadView(within(s.T, time.Minute))
 	if err != nil {
 		s.Fatal(err)
 	}

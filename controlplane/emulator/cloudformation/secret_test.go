@@ -1,4 +1,4 @@
-package controlplane
+package cloudformation_test
 
 import (
 	"bytes"
@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/posternhq/postern/controlplane/state"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	ccv1 "github.com/posternhq/postern/proto/postern/cloudcontrol/v1"
@@ -90,7 +91,7 @@ func TestStacksStoreNoSecrets(t *testing.T) {
 	s.must(ssmv1.NewSSMClient(conn).PutParameter(t.Context(), &ssmv1.PutParameterRequest{
 		Name: new("/password"), Type: new("SecureString"), Value: new("hush-secure-string"),
 	}))
-	if sealsRecords(s.node.node.StaleView()) {
+	if s.node.Node().StaleView().Get(state.SealingKey()) != nil {
 		t.Error("a cluster without stacks seals its records, so an older version can't read it")
 	}
 
@@ -188,7 +189,7 @@ func checkNoSecrets(t *testing.T, c *trio) {
 }
 
 // savedBackup returns what `postern admin snapshot save` would save.
-func savedBackup(t *testing.T, node *Server) []byte {
+func savedBackup(t *testing.T, node *member) []byte {
 	t.Helper()
 	conn, err := grpc.NewClient(node.cfg.API.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {

@@ -1,4 +1,4 @@
-package controlplane
+package cloudformation_test
 
 import (
 	"archive/zip"
@@ -69,7 +69,7 @@ func TestStackOutlivesLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	poll.Until(t, "some APIs are there", func() bool { return apisOf(t, leader.Conn()) > 5 })
-	c.wires.set(true, leader)
+	c.wires.SetCut(leader.cfg.ID, true)
 	rest := c.others(leader)
 	next := c.leader(t, rest...)
 	if status := stackStatus(t, next.Conn(), answer.GetStackId()); status != "CREATE_COMPLETE" {
@@ -78,7 +78,7 @@ func TestStackOutlivesLeader(t *testing.T) {
 	if n := apisOf(t, next.Conn()); n != apis {
 		t.Errorf("there are %d APIs, want %d", n, apis)
 	}
-	c.wires.set(false, leader)
+	c.wires.SetCut(leader.cfg.ID, false)
 }
 
 // A deployment that fails leaves what there was before.
@@ -165,7 +165,7 @@ Resources:
 func TestLargeCodeInARequest(t *testing.T) {
 	c := startTrio(t, nil)
 	leader := c.leader(t, c.nodes...)
-	s := stacksOn(t, c.nodes[slices.IndexFunc(c.nodes, func(node *Server) bool { return node != leader })])
+	s := stacksOn(t, c.nodes[slices.IndexFunc(c.nodes, func(node *member) bool { return node != leader })])
 	s.deploy("shop", "Resources:"+aFunction, "CREATE_COMPLETE")
 	var archive bytes.Buffer
 	w := zip.NewWriter(&archive)

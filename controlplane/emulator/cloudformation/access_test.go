@@ -1,13 +1,13 @@
-package controlplane
+package cloudformation_test
 
 import (
 	"strings"
 	"testing"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-
+	"github.com/posternhq/postern/controlplane"
 	"github.com/posternhq/postern/controlplane/envelope"
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
@@ -17,8 +17,8 @@ import (
 // A stack can do nothing that whoever deploys it can't, whichever node gets the call.
 func TestStacksHaveTheRightsOfTheirCallers(t *testing.T) {
 	keys := make(chan aws.Credentials, 1)
-	c := startTrio(t, func(cfg *Config) {
-		cfg.Auth = AuthSigV4
+	c := startTrio(t, func(cfg *controlplane.Config) {
+		cfg.Auth = controlplane.AuthSigV4
 		cfg.RootKey = func(_, id, secret string) { keys <- aws.Credentials{AccessKeyID: id, SecretAccessKey: secret} }
 	})
 	root, iam := (<-keys).AccessKeyID, iamv1.NewIAMClient(c.nodes[0].Conn())
@@ -62,7 +62,9 @@ func TestStacksHaveTheRightsOfTheirCallers(t *testing.T) {
 
 // A rollback needs no permission for the settings of what it has deleted.
 func TestRollbackNeedsNoMoreRights(t *testing.T) {
-	c := startTrio(t, func(cfg *Config) { cfg.Auth, cfg.RootKey = AuthSigV4, func(_, _, _ string) {} })
+	c := startTrio(t, func(cfg *controlplane.Config) {
+		cfg.Auth, cfg.RootKey = controlplane.AuthSigV4, func(_, _, _ string) {}
+	})
 	s, iam := stacksOn(t, c.nodes[0]), iamv1.NewIAMClient(c.nodes[0].Conn())
 	s.must(iam.CreateUser(t.Context(), &iamv1.CreateUserRequest{UserName: new("ci")}))
 	s.must(iam.PutUserPolicy(t.Context(), &iamv1.PutUserPolicyRequest{UserName: new("ci"), PolicyName: new("deploy"), PolicyDocument: new(

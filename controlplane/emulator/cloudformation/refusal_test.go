@@ -1,4 +1,4 @@
-package controlplane
+package cloudformation_test
 
 import (
 	"fmt"
