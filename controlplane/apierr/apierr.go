@@ -1,12 +1,12 @@
-// Package apierr defines the control plane's error type and the tables that map
-// it to the HTTP status and exception name of each AWS protocol.
+// Package apierr defines the control plane's error type and the tables that map it to the HTTP status and
+// exception name of each AWS protocol.
 //
-// A service returns an *Error from an RPC; grpc calls GRPCStatus, so the kind
-// and the code survive the connection, and FromGRPC restores them on the other
-// side. Only the tables of this package choose a status.
+// A service returns an *Error from an RPC; grpc calls GRPCStatus, so the kind and the code survive the
+// connection, and FromGRPC restores them on the other side. Only the tables of this package choose a
+// status.
 //
-// An Error does not change after construction and may be shared between
-// goroutines. The gateway encodes the response body.
+// An Error does not change after construction and may be shared between goroutines. Package awshttp encodes
+// the response body.
 package apierr
 
 import (
@@ -67,7 +67,8 @@ const (
 	// KindHeadersTooLarge is a request with headers above the limit.
 	KindHeadersTooLarge
 
-	kinds // their number
+	// kinds is the number of kinds.
+	kinds
 )
 
 var kindNames = [kinds]string{

@@ -34,8 +34,8 @@ func (a *addresses) get(id string) string {
 	return a.announced[id]
 }
 
-// follow applies a committed membership. A changed address supersedes the
-// announced one, unless the entry is a replay of what was committed before this start.
+// follow applies a committed membership. A changed address replaces the announced address only if news is
+// true. news is false for entries that are replayed from before this start.
 func (a *addresses) follow(c raft.Configuration, news bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

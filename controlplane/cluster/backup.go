@@ -17,9 +17,9 @@ import (
 	"github.com/posternhq/postern/internal/file/lockfile"
 )
 
-// Salvage returns the state that the folder of a stopped node has. A node by itself can't
-// know which of its last entries were committed, so all of them count: every write that
-// this node acknowledged or voted for is there.
+// Salvage returns the state stored in the directory of a stopped node. A single node cannot know which of
+// its last entries were committed, so Salvage applies all of them. The result includes every write that
+// this node acknowledged or voted for.
 func Salvage(dir string) (*state.View, error) {
 	if started, err := HasData(dir); err != nil {
 		return nil, err
@@ -55,9 +55,9 @@ func Salvage(dir string) (*state.View, error) {
 	return store.View(), nil
 }
 
-// restoreNewest restores the newest intact raft snapshot, and returns its index, or 0 if
-// there is none. newest is the index of the newest one, and unusable says why it and others
-// were not restored.
+// restoreNewest restores the newest intact raft snapshot and returns its index in at, or 0 if there is
+// none. newest is the index of the newest snapshot, intact or not. unusable explains why any newer
+// snapshots could not be restored.
 func restoreNewest(dir string, f *fsm.FSM) (at, newest uint64, unusable, err error) {
 	snapshots, err := openFileSnapshots(dir, hclog.NewNullLogger())
 	if err != nil {
@@ -94,7 +94,8 @@ func replay(log LogStore, f *fsm.FSM, index uint64) (err error) {
 		return nil
 	}
 	defer func() {
-		if p := recover(); p != nil { // the FSM's way to refuse an entry
+		// The FSM panics on an entry that it cannot apply.
+		if p := recover(); p != nil {
 			err = fmt.Errorf("entry %d can't be applied: %v", index, p)
 		}
 	}()
@@ -105,12 +106,13 @@ func replay(log LogStore, f *fsm.FSM, index uint64) (err error) {
 // firstTerm is the term in which a restored cluster begins.
 const firstTerm = 1
 
-// Restore creates the folder of a node whose cluster begins with the state of a View. All
-// initial voters need the same View and the same list. It returns the cluster's first index,
-// which is above seen: places can have that version from a cluster that was restored from
-// the same View.
+// Restore creates the directory of a node whose cluster starts with the state in v. All initial voters must
+// use the same View and the same list of voters. Restore returns the cluster's first index, which is
+// greater than seen. seen is a version that places may have received from another cluster restored from the
+// same View.
 //
-// The folder appears when it is complete. Before that, fill adds the files of other packages to it.
+// The directory appears atomically once it is complete. Before that, fill adds the files of other packages
+// to it.
 func Restore(dir, id string, voters []Server, v *state.View, seen uint64, fill func(dir string) error) (index uint64, err error) {
 	if started, err := HasData(dir); err != nil {
 		return 0, err
@@ -118,7 +120,8 @@ func Restore(dir, id string, voters []Server, v *state.View, seen uint64, fill f
 		return 0, fmt.Errorf("folder %s has the data of a node already: choose another data folder, or move this one away", dir)
 	}
 	building := dir + ".restoring"
-	if err := os.RemoveAll(building); err != nil { // left by an attempt that was interrupted
+	// Remove the remains of an interrupted attempt.
+	if err := os.RemoveAll(building); err != nil {
 		return 0, fmt.Errorf("make the node's folder: %w", err)
 	}
 	if err := makeDir(building); err != nil {
@@ -139,7 +142,7 @@ func Restore(dir, id string, voters []Server, v *state.View, seen uint64, fill f
 	if err := identity.setStarted(); err != nil {
 		return 0, err
 	}
-	// Only an empty folder is replaced: a node that waits to join has files in its own.
+	// Replace the directory only if it is empty. A node that is waiting to join has files in its directory.
 	if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return 0, fmt.Errorf("replace the node's folder, which must be empty: %w", err)
 	}
@@ -155,7 +158,8 @@ func begin(dir string, index uint64, voters []Server, v *state.View) error {
 	if err != nil {
 		return err
 	}
-	_, encoder := raft.NewInmemTransport("") // Create needs one to encode addresses
+	// Create needs a transport to encode the addresses.
+	_, encoder := raft.NewInmemTransport("")
 	sink, err := snapshots.Create(raft.SnapshotVersionMax, index, firstTerm, votersOf(voters), index, encoder)
 	if err != nil {
 		return fmt.Errorf("create the first raft snapshot: %w", err)

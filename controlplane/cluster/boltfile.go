@@ -19,7 +19,7 @@ import (
 	"github.com/posternhq/postern/internal/file/lockfile"
 )
 
-// openBolt opens the log in a file, or creates it, on a disk that may have faults.
+// openBolt opens or creates the log in a file. disk holds the injected disk faults, and may be nil.
 func openBolt(path string, disk *fault.Set) (LogStore, error) {
 	if err := checkBolt(path); err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, err)
@@ -27,7 +27,7 @@ func openBolt(path string, disk *fault.Set) (LogStore, error) {
 	store, err := raftboltdb.New(raftboltdb.Options{
 		Path: path,
 		BoltOptions: &bbolt.Options{
-			// A node of the first version that runs in this folder has locked the file.
+			// Do not wait forever for the file lock, which a running node of the first release may hold.
 			Timeout: time.Second,
 			// The list of free pages is rebuilt at start instead of written with
 			// every commit.
@@ -69,7 +69,8 @@ func readBolt(path string) error {
 	}
 	defer f.Close()
 	info, err := f.Stat()
-	if err != nil || info.Size() == 0 { // bbolt initializes an empty file
+	// bbolt initializes an empty file itself.
+	if err != nil || info.Size() == 0 {
 		return err
 	}
 	b := &boltFile{f: f}
@@ -86,17 +87,21 @@ func readBolt(path string) error {
 	return nil
 }
 
-// The file format of bbolt, version 2. Numbers have the byte order of the machine.
+// These constants describe version 2 of bbolt's file format. Numbers use the machine's byte order.
 const (
-	boltMagic       = 0xED0CDAED
-	boltVersion     = 2
-	boltHeader      = 16 // id uint64, flags uint16, count uint16, overflow uint32
-	boltElement     = 16 // branch: pos, ksize uint32, page uint64; leaf: flags, pos, ksize, vsize uint32
-	boltMeta        = 64
-	boltBranch      = 1
-	boltLeaf        = 2
-	boltBucket      = 1
-	boltBucketBytes = 16 // root page, sequence uint64
+	boltMagic   = 0xED0CDAED
+	boltVersion = 2
+	// A page header consists of id uint64, flags uint16, count uint16 and overflow uint32.
+	boltHeader = 16
+	// A branch element consists of pos and ksize uint32, and page uint64. A leaf element consists of flags,
+	// pos, ksize and vsize uint32.
+	boltElement = 16
+	boltMeta    = 64
+	boltBranch  = 1
+	boltLeaf    = 2
+	boltBucket  = 1
+	// A bucket header consists of the root page and the sequence, both uint64.
+	boltBucketBytes = 16
 	boltMaxPageSize = 64 << 10
 )
 
@@ -105,12 +110,13 @@ type boltFile struct {
 	pageSize int64
 	root     uint64
 	pages    uint64
-	seen     []bool // pages that the tree has
+	// seen marks the pages that have been found in the tree.
+	seen []bool
 }
 
 var native = binary.NativeEndian
 
-// readMeta reads the newer of the two pages that describe the file.
+// readMeta reads the newer of the file's two meta pages.
 func (b *boltFile) readMeta() error {
 	newest, found := uint64(0), false
 	var invalid []byte
@@ -138,7 +144,8 @@ func (b *boltFile) readMeta() error {
 		return errors.New("it is not a database of bbolt, or its first pages are damaged")
 	}
 	if invalid != nil && !olderMeta(invalid, newest) {
-		// bbolt would use the other page, and so undo the last write, which may be acknowledged.
+		// bbolt would fall back to the other meta page and so undo the last write, which may have been
+		// acknowledged.
 		return errors.New("the page that describes its last write is damaged")
 	}
 	if b.pages > 1<<40/uint64(b.pageSize) {
@@ -161,7 +168,7 @@ func olderMeta(m []byte, txn uint64) bool {
 	return native.Uint64(m[48:]) == txn-1 && !validMeta(next)
 }
 
-// The buckets of raft-boltdb.
+// These are the buckets that raft-boltdb uses.
 const (
 	entriesBucket = "logs"
 	valuesBucket  = "conf"
@@ -228,8 +235,8 @@ type element struct {
 // readElements reads the table of a page, and checks that the keys ascend within their range.
 func readElements(page []byte, size int64, within keyRange, read readFunc) ([]element, error) {
 	all := make([]element, native.Uint16(page[10:]))
-	// bbolt writes keys and values without gaps, right after the table. So a changed count,
-	// which would drop the last entries of the log, shows in their positions.
+	// bbolt writes keys and values contiguously, right after the table. Their positions therefore reveal a
+	// corrupted count, which would otherwise drop the last entries of the log.
 	next := boltHeader + int64(len(all))*boltElement
 	for i := range all {
 		at := boltHeader + int64(i)*boltElement
@@ -264,8 +271,8 @@ func readElements(page []byte, size int64, within keyRange, read readFunc) ([]el
 	return all, nil
 }
 
-// elements checks the elements of a page of the given size, whose beginning is in
-// memory. Pages inside a value have the id of the page around them.
+// elements checks the elements of a page. page holds the beginning of the page, and size is its full size.
+// An inline page inside a value has the ID of the enclosing page.
 func (b *boltFile) elements(id uint64, page []byte, size int64, within keyRange, read readFunc) error {
 	flags := native.Uint16(page[8:])
 	if flags != boltBranch && flags != boltLeaf || flags == boltBranch && native.Uint16(page[10:]) == 0 {
@@ -294,7 +301,7 @@ func (b *boltFile) elements(id uint64, page []byte, size int64, within keyRange,
 
 // leaf checks an element of a leaf page.
 func (b *boltFile) leaf(id uint64, e element, bucket string, read readFunc) error {
-	// The root contains only buckets, and those contain none.
+	// The root contains only buckets, and those buckets contain no nested buckets.
 	if (e.flags&boltBucket != 0) != (bucket == "") {
 		return fmt.Errorf("page %d has an element of the wrong kind", id)
 	}
@@ -315,9 +322,9 @@ func (b *boltFile) leaf(id uint64, e element, bucket string, read readFunc) erro
 	return b.bucket(id, string(e.key), value)
 }
 
-// bucket checks a bucket, whose only page may be in the value itself.
+// bucket checks a bucket. A small bucket stores its only page inline, in the value itself.
 func (b *boltFile) bucket(id uint64, name string, value []byte) error {
-	// If a name has changed, raft-boltdb would create an empty bucket in its place.
+	// If a bucket's name were corrupted, raft-boltdb would create an empty bucket in its place.
 	if name != entriesBucket && name != valuesBucket || len(value) < boltBucketBytes {
 		return fmt.Errorf("page %d has a damaged bucket", id)
 	}

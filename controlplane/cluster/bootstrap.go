@@ -38,8 +38,8 @@ func (n *Node) bootstrap(ctx context.Context, log LogStore, snapshots raft.Snaps
 	if err != nil {
 		return fmt.Errorf("look for existing state: %w", err)
 	}
-	// Every node that has data has a term. Raft snapshots alone don't tell which
-	// votes the node gave, nor what it acknowledged after them.
+	// Every node with data has stored a term. Raft snapshots alone do not record the node's votes or the
+	// entries that it acknowledged after the snapshot.
 	term, err := log.GetUint64([]byte(currentTerm))
 	if exists && err == nil && term > 0 {
 		return n.identity.setStarted()
@@ -106,7 +106,7 @@ func (n *Node) introduceTo(ctx context.Context, id, address string) error {
 	return nil
 }
 
-// ask introduces this node to the one at an address.
+// ask introduces this node to the node at an address.
 func (n *Node) ask(ctx context.Context, address string) (*clusterv1.IntroduceResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
 	defer cancel()
@@ -119,10 +119,11 @@ func (n *Node) ask(ctx context.Context, address string) (*clusterv1.IntroduceRes
 	})
 }
 
-// meet records the instance of an id and returns it. If the id is still a
-// member with another instance, it returns that one instead.
+// meet records the instance of a node ID and returns it. If the ID is still a member with a different
+// instance, meet returns that other instance instead.
 func (n *Node) meet(id, instance string) (known string, err error) {
-	member := true // until raft runs, assume that every known peer is one
+	// Until raft is running, assume that every known peer is a member.
+	member := true
 	if r := n.raft.Load(); r != nil {
 		member = inConfiguration(r.GetConfiguration().Configuration(), id)
 	}
@@ -162,8 +163,8 @@ func (n *Node) introduce(ctx context.Context, r *raft.Raft) {
 	}
 }
 
-// introduceAnywhere tries the possible addresses of a peer: the one in the
-// membership and the one in the Bootstrap list. It reports whether the peer has refused.
+// introduceAnywhere introduces this node to a peer, trying both its address in the membership and its
+// address in the Bootstrap list. It reports whether the peer refused.
 func (n *Node) introduceAnywhere(ctx context.Context, s raft.Server) (refused bool) {
 	try := []string{string(s.Address)}
 	for _, f := range n.cfg.Bootstrap {

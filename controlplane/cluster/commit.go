@@ -6,17 +6,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// announceCommits tells the followers of a commit that no entry follows.
+// announceCommits tells the followers about a commit when no further entry follows it.
 //
-// Raft announces a commit with the next entry or, if none follows, after CommitTimeout. A short
-// timeout costs a constant stream of messages: an idle cluster would use twice the processor time. A
-// long one delays reads on followers, and what their edges get. So the leader itself sends the
-// message that raft would send later: an AppendEntries of its term without entries, whose previous
-// entry is the committed one. A follower that has that entry commits up to it, others refuse.
+// Raft announces a commit with the next entry or, if none follows, after CommitTimeout. A short timeout
+// causes a constant stream of messages, which would double the CPU use of an idle cluster. A long timeout
+// delays reads on followers and updates to their edges. So the leader immediately sends the message that
+// raft would send later: an empty AppendEntries for its term, whose previous entry is the committed entry.
+// A follower that has that entry commits up to it, and other followers reject the message.
 //
-// Invariant: the message names one entry both as previous entry and as commit index. This node has
-// applied that entry, and created it as leader of the term that the message carries. So it does no
-// harm if the message is lost, late or repeated: raft repeats it after CommitTimeout.
+// Invariant: the message names the same entry as previous entry and as commit index. This node has applied
+// that entry, and created it as leader of the term that the message carries. A lost, late or repeated
+// message is therefore harmless, and raft repeats it after CommitTimeout anyway.
 func (n *Node) announceCommits(ctx context.Context, r *raft.Raft, t *transport) {
 	messages := newSender()
 	defer messages.wait()

@@ -28,7 +28,7 @@ type Server struct {
 	Address string
 }
 
-// ParseServers reads initial voters, an ID=HOST:PORT each.
+// ParseServers parses a list of initial voters, each in the form ID=HOST:PORT.
 func ParseServers(list []string) ([]Server, error) {
 	var out []Server
 	for _, text := range list {
@@ -71,10 +71,10 @@ type Config struct {
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 
-	// Followers start an election after HeartbeatTimeout without contact from the
-	// leader. A candidate retries after ElectionTimeout. A leader steps down after
-	// LeaseTimeout without a majority. Each is 1 s by default, so that a machine that is
-	// short of processor time needs no elections. See replaceLeaders for those that come sooner.
+	// Followers start an election after HeartbeatTimeout without contact from the leader. A candidate
+	// retries after ElectionTimeout. A leader steps down after LeaseTimeout without a majority. Each
+	// defaults to 1 s, so that a CPU-starved machine does not cause elections. See replaceLeaders for the
+	// cases in which an election starts sooner.
 	HeartbeatTimeout time.Duration
 	ElectionTimeout  time.Duration
 	LeaseTimeout     time.Duration
@@ -90,10 +90,10 @@ type Config struct {
 	// leader's. Default 5 s.
 	CompareInterval time.Duration
 
-	// A raft snapshot is due when the log has grown by SnapshotBytes, or by the size
-	// of the previous snapshot, if that is larger, but at most by twice SnapshotBytes. It is also due
-	// after SnapshotThreshold entries, which raft checks every SnapshotInterval. The
-	// defaults are 32 MB, 8192 and 30 s. The log always reaches back to the previous snapshot.
+	// A raft snapshot is due when the log has grown by the size of the previous snapshot, but by at least
+	// SnapshotBytes and at most twice SnapshotBytes. A snapshot is also due after SnapshotThreshold
+	// entries, which raft checks every SnapshotInterval. The defaults are 32 MB, 8192 and 30 s. The log
+	// always reaches back to the previous snapshot.
 	SnapshotBytes     int64
 	SnapshotInterval  time.Duration
 	SnapshotThreshold uint64
@@ -102,15 +102,17 @@ type Config struct {
 	// Dir/raft.db and Dir/snapshots.
 	OpenLog       func(dir string) (LogStore, error)
 	OpenSnapshots func(dir string, logger hclog.Logger) (raft.SnapshotStore, error)
-	// Disk has the faults of the disk with Dir; nil for none.
+	// Disk holds the faults injected into the disk that contains Dir. It may be nil.
 	Disk *fault.Set
-	// Room measures the file system that has Dir. The default asks the system.
+	// Room returns the free and total bytes of the file system that contains dir. The default asks the
+	// operating system.
 	Room func(dir string) (free, total uint64, err error)
 	// Rand is the source of the instance number of a new folder. Default crypto/rand.
 	Rand io.Reader
 }
 
-// snapshotsKept allows for one unreadable snapshot.
+// snapshotsKept is the number of raft snapshots to retain. The second is a fallback in case the newest is
+// unreadable.
 const snapshotsKept = 2
 
 func (c Config) withDefaults() (Config, error) {
@@ -174,7 +176,7 @@ func (c Config) raft(logger hclog.Logger) *raft.Config {
 	rc.CommitTimeout = c.CommitTimeout
 	rc.SnapshotInterval = c.SnapshotInterval
 	rc.SnapshotThreshold = c.SnapshotThreshold
-	// See boundedLog.DeleteRange for what else is kept.
+	// boundedLog.DeleteRange retains more entries than this.
 	rc.TrailingLogs = 1
 	rc.MaxAppendEntries = readAtOnce
 	// A removed leader has to answer the call that removes it. See CheckRemoval.

@@ -19,15 +19,17 @@ type watchedLog struct {
 	disk  *disk
 	syncs prometheus.Counter
 	epoch time.Time
-	since atomic.Int64 // start of the write in flight, in nanoseconds after epoch; 0 if none
-	bytes atomic.Int64 // size of the write in flight
-	// stopping is closed once no answer of this node can reach a peer.
+	// since is the start of the write in flight, in nanoseconds after epoch, or 0 if there is none.
+	since atomic.Int64
+	// bytes is the size of the write in flight.
+	bytes atomic.Int64
+	// stopping is closed once this node's responses can no longer reach any peer.
 	stopping chan struct{}
-	// shortened is set while the log lacks the end that raft remembers.
+	// shortened is true while the log has been truncated but raft still remembers the old last entry.
 	shortened atomic.Bool
 	// voting is the term of the vote that raft is saving.
 	voting uint64
-	// unsaved is set if raft went on without having saved its term or entries, while stopping.
+	// unsaved is true if, during shutdown, raft continued without its term or entries having been saved.
 	unsaved atomic.Bool
 }
 
@@ -39,14 +41,14 @@ func newWatchedLog(inner LogStore, syncs prometheus.Counter, d *disk) *watchedLo
 func (l *watchedLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
 
 // StoreLogs implements raft.LogStore. If it returns an error that wraps ErrDisk,
-// the log is as it was before.
+// the log is unchanged.
 //
-// Raft v1.7.3 goes on after some failed writes as if they had succeeded, so they hang until the
-// disk works, and watchDisk has another node lead meanwhile:
-//   - The first entry of a new leader. Raft would elect leaders that can't write, one after the other.
-//   - A change of the membership. It would be in force on this node alone, and count towards majorities.
-//   - Entries that replace the end of a follower's log. Raft still takes the old end for the last
-//     entry, so nothing that the leader sends fits any more.
+// Raft v1.7.3 continues after some failed writes as if they had succeeded. Those writes therefore
+// block until the disk works again, and watchDisk lets another node lead in the meantime. They are:
+//   - The first entry of a new leader. Raft would keep electing leaders that cannot write.
+//   - A membership change. It would take effect on this node alone, and count towards majorities.
+//   - Entries that replace the end of a follower's log. Raft would still treat the old end as the last
+//     entry, so nothing that the leader sends would match the log again.
 func (l *watchedLog) StoreLogs(logs []*raft.Log) error {
 	if l.unsaved.Load() {
 		return ErrStopped
@@ -83,7 +85,8 @@ func (l *watchedLog) StoreLogs(logs []*raft.Log) error {
 	return err
 }
 
-// mustSucceed reports whether raft goes on as if entries had been stored, even if they were refused.
+// mustSucceed reports whether raft would continue as if these entries had been stored even if the write
+// failed.
 func (l *watchedLog) mustSucceed(logs []*raft.Log) bool {
 	if l.shortened.Load() {
 		return true
@@ -91,9 +94,9 @@ func (l *watchedLog) mustSucceed(logs []*raft.Log) bool {
 	return len(logs) == 1 && (logs[0].Type == raft.LogConfiguration || logs[0].Type == raft.LogNoop)
 }
 
-// endBefore makes the log end before the next entry: a write that failed, or a crash, may have left
-// something there or after it. If there were a gap before the entry, it removes everything: a raft
-// snapshot has what is missing.
+// endBefore truncates the log so that it ends just before the index next. A failed write or a crash may
+// have left entries at or after that index. If the log ends earlier and would have a gap, endBefore deletes
+// all entries, because a raft snapshot covers the gap.
 func (l *watchedLog) endBefore(next uint64) error {
 	last, err := l.LastIndex()
 	if err != nil || last == 0 || last+1 == next {
@@ -108,8 +111,8 @@ func (l *watchedLog) endBefore(next uint64) error {
 	return l.LogStore.DeleteRange(from, last)
 }
 
-// DeleteRange implements raft.LogStore. If raft can't delete the end of the log, it doesn't know
-// what is left of it. So that is repeated until it succeeds.
+// DeleteRange implements raft.LogStore. It retries a failed deletion at the end of the log until it
+// succeeds, because raft would not know which entries remain.
 func (l *watchedLog) DeleteRange(from, to uint64) error {
 	remove := func() error { return l.LogStore.DeleteRange(from, to) }
 	last, err := l.LastIndex()
@@ -123,9 +126,9 @@ func (l *watchedLog) DeleteRange(from, to uint64) error {
 	return l.untilWritten(remove(), remove)
 }
 
-// SetUint64 implements raft.StableStore. Raft panics if it can't save its term.
-// So that write is repeated until it succeeds, and omitted if it changes nothing,
-// as at each start. The term of a vote is only remembered here, and saved by Set.
+// SetUint64 implements raft.StableStore. Raft panics if it cannot save its term, so SetUint64 retries the
+// write until it succeeds. It skips a write that changes nothing, such as the write at each start. The term
+// of a vote is only held in memory here, and Set saves it.
 func (l *watchedLog) SetUint64(key []byte, value uint64) error {
 	if string(key) == lastVoteTerm {
 		l.voting = value
@@ -135,7 +138,8 @@ func (l *watchedLog) SetUint64(key []byte, value uint64) error {
 	case err == nil && old == value:
 		return nil
 	case err == nil && old > value && string(key) == currentTerm:
-		panic(errTermFalls) // see heartbeats
+		// The function heartbeats recovers from this panic.
+		panic(errTermFalls)
 	}
 	set := func() error { return l.LogStore.SetUint64(key, value) }
 	if err := l.untilWritten(set(), set); err != nil {
@@ -144,9 +148,10 @@ func (l *watchedLog) SetUint64(key []byte, value uint64) error {
 	return nil
 }
 
-// Set implements raft.StableStore. Raft saves the term of a vote, then the candidate. If it
-// ended in between, the candidate of an earlier vote would have one in this term, without a look
-// at its log, and could lead without an acknowledged write. So the term comes last here.
+// Set implements raft.StableStore. Raft saves the term of a vote first and the candidate second. A crash in
+// between would give the candidate of an earlier vote a vote in the new term, without any check of its log,
+// and that candidate could then lead while missing an acknowledged write. Set therefore writes the term
+// last.
 func (l *watchedLog) Set(key, value []byte) error {
 	err := l.LogStore.Set(key, value)
 	if err == nil && string(key) == lastVote {
@@ -158,7 +163,7 @@ func (l *watchedLog) Set(key, value []byte) error {
 	return err
 }
 
-// Raft's names for its term and its last vote in the stable store.
+// These are raft's keys for its term and its last vote in the stable store.
 const (
 	currentTerm  = "CurrentTerm"
 	lastVoteTerm = "LastVoteTerm"
@@ -189,8 +194,8 @@ func (l *watchedLog) waitToRetry(err error) bool {
 // slowDisk is the rate in bytes per second at which even a slow disk writes large entries.
 const slowDisk = 8 << 20
 
-// stalled returns for how much longer than its size explains the write in
-// flight has taken, 0 if there is none.
+// stalled returns how much longer the write in flight has taken than its size justifies, or 0 if no write
+// is in flight.
 func (l *watchedLog) stalled() time.Duration {
 	since := l.since.Load()
 	if since == 0 {
@@ -200,16 +205,18 @@ func (l *watchedLog) stalled() time.Duration {
 	return max(time.Since(l.epoch)-time.Duration(since)-size, 1)
 }
 
-// disk knows whether the node's folder can be written.
+// disk tracks whether the node's directory is writable.
 type disk struct {
 	dir    string
 	errors prometheus.Counter
 	room   func(dir string) (free, total uint64, err error)
 
-	mu     sync.Mutex
-	failed error // of the last write of the log, nil if it succeeded
+	mu sync.Mutex
+	// failed is the error of the last log write, or nil if it succeeded.
+	failed error
 	free   uint64
-	full   error // too little room for writes to begin
+	// full is set while there is too little free space to accept writes.
+	full error
 }
 
 // fault records a failed write.
@@ -239,12 +246,12 @@ func (d *disk) err() error {
 	return nil
 }
 
-// leastRoom is what must be free for the node to accept writes: raft itself has
-// to write when leaders change, and the entries under way still have to fit. Of a
-// small disk it is a sixteenth.
+// leastRoom is the free space that the node needs to accept writes. Raft itself has to write when the
+// leader changes, and the entries in flight still have to fit. On a small disk the threshold is one
+// sixteenth of its size.
 const leastRoom = 16 << 20
 
-// CheckRoom returns an error if the disk of a folder is so full that a node there would accept no
+// CheckRoom returns an error if the disk that contains dir is so full that a node there would accept no
 // writes.
 func CheckRoom(dir string) error {
 	d := &disk{dir: dir, room: room}
@@ -252,7 +259,8 @@ func CheckRoom(dir string) error {
 	return d.err()
 }
 
-// look measures the free room. Systems that can't tell have enough until a write fails.
+// look measures the free space. If the system cannot report it, the space is assumed to be sufficient until
+// a write fails.
 func (d *disk) look() {
 	free, total, err := d.room(d.dir)
 	d.mu.Lock()
@@ -270,19 +278,18 @@ func (d *disk) freeBytes() float64 {
 }
 
 const (
-	// lookEvery is how often the free room is measured.
+	// lookEvery is the interval between measurements of the free space.
 	lookEvery = 500 * time.Millisecond
-	// yieldEvery is how often a leader that accepts no writes tries to hand over.
+	// yieldEvery is how often a leader that cannot accept writes tries to transfer the leadership.
 	yieldEvery = 5 * time.Second
 )
 
-// watchDisk disconnects a leader from the other nodes while its disk hangs, so
-// that they elect a new leader, and reconnects it when the disk recovers. The
-// node then finds a newer term and becomes a follower. Followers are left
-// alone: no write waits for the disks of a minority, and the heartbeats keep a
+// watchDisk disconnects a leader from the other nodes while its disk hangs, so that they elect a new
+// leader, and reconnects it when the disk recovers. The node then finds a newer term and becomes a
+// follower. Followers are left alone: no write waits for the disks of a minority, and the heartbeats keep a
 // follower from starting elections.
 //
-// A leader whose disk is full, but works, hands over.
+// A leader whose disk works but is full transfers the leadership instead.
 func (n *Node) watchDisk(ctx context.Context, r *raft.Raft, log *watchedLog) {
 	tick := time.NewTicker(max(n.cfg.ElectionTimeout/10, time.Millisecond))
 	defer tick.Stop()
@@ -311,7 +318,7 @@ func (n *Node) watchDisk(ctx context.Context, r *raft.Raft, log *watchedLog) {
 			n.cfg.Logger.Info("disk is responding again")
 		case !cut && n.disk.err() != nil && time.Since(yielded) > yieldEvery && n.IsLeader() && !n.alone():
 			yielded = time.Now()
-			// The disk may hang, too, and raft with it.
+			// Limit the wait, because the disk may also hang and block raft.
 			short, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout)
 			err := n.TransferLeader(short, "")
 			cancel()

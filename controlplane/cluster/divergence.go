@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// compareRest is how many times as long as its last hash took a follower waits before the next
-	// comparison. A large state is thus compared less often, at about 1% of a core.
+	// compareRest sets the pause between comparisons as a multiple of the time that the last hash took. A
+	// large state is thus compared less often, which limits the cost to about 1% of a core.
 	compareRest = 100
 	// comparePatience limits the wait for the leader's hash and for the entries up to its index.
 	comparePatience = 30 * time.Second
@@ -81,7 +81,8 @@ func (n *Node) viewAtLeadersHash(ctx context.Context, address string) (own *stat
 	if err != nil {
 		return nil, nil, err
 	}
-	// Writes go on while the leader hashes, so record the Views from before the request on.
+	// Writes continue while the leader computes its hash, so start recording Views before sending the
+	// request.
 	views := make(chan *state.View, recordedViews)
 	n.fsm.recording.Store(&views)
 	defer n.fsm.recording.Store(nil)

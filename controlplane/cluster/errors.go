@@ -24,11 +24,11 @@ var (
 	ErrStopped = errors.New("the node has stopped")
 	// ErrTooLarge is returned for a Txn beyond the limit. Nothing was written.
 	ErrTooLarge = errors.New("transaction too large")
-	// ErrDisk is wrapped when this node accepts no writes, because its disk is full or
-	// fails. Nothing was written.
+	// ErrDisk is wrapped when this node accepts no writes because its disk is full or failing. Nothing was
+	// written.
 	ErrDisk = errors.New("the node's disk accepts no writes")
-	// ErrDamaged is wrapped by Run when a file in the node's folder is damaged and the
-	// rest can't replace it.
+	// ErrDamaged is wrapped by Run when a file in the node's directory is damaged and the remaining files
+	// cannot make up for it.
 	ErrDamaged = errors.New("the node's data is damaged")
 	// ErrNoMember is wrapped when an operation names a node that is not a member.
 	ErrNoMember = errors.New("not a member of the cluster")
@@ -37,9 +37,9 @@ var (
 	// ErrRefused is wrapped when a change of the membership would harm the cluster. The
 	// rest of the error says why. Nothing was changed.
 	ErrRefused = errors.New("refused")
-	// ErrForgotten is returned by Run on a node without data whose id its peers
-	// know from a node with data. By voting again, such a node could undo a write
-	// that it had acknowledged. Remove the id from the cluster, then join again.
+	// ErrForgotten is returned by Run on a node that has no data although its peers know its ID from a node
+	// that had data. By voting again, such a node could undo a write that it had acknowledged. Remove the
+	// ID from the cluster, then join again.
 	ErrForgotten = errors.New("this node id is in use, but the node's data is missing")
 )
 

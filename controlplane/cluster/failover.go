@@ -13,18 +13,17 @@ import (
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 )
 
-// replaceLeaders starts elections that need not wait for a heartbeat timeout: when the leader's
-// process has ended, and when a cluster starts. So that timeout can be long enough for
-// machines that are short of processor time.
+// replaceLeaders starts an election without waiting for the heartbeat timeout in two cases: when the
+// leader's process has exited, and when a cluster starts. This lets the timeout be long enough for
+// CPU-starved machines.
 //
-// When a process ends, the system closes its connections, and refuses new ones at its
-// address. A follower that notices the first looks for the second, and asks the other
-// voters, who look as well. If a majority of the voters finds the leader down, the one
-// with the longest log starts an election. One follower whose link to a healthy leader is
-// broken finds no majority, and waits for its timeout.
+// When a process exits, the operating system closes its connections and refuses new connections to its
+// address. A follower that sees a connection close checks whether the address refuses connections, and asks
+// the other voters to check too. If a majority of the voters finds the leader down, the voter with the
+// longest log starts an election. A single follower whose link to a healthy leader is broken finds no
+// majority, and waits for its timeout.
 //
-// None of this affects safety: the node only sends itself raft's TimeoutNow message, and
-// votes decide.
+// None of this affects safety: the node only sends itself raft's TimeoutNow message, and votes decide.
 func (n *Node) replaceLeaders(ctx context.Context, r *raft.Raft, t *transport) {
 	n.replaceLeader(ctx, r, t, "")
 	for {
@@ -39,10 +38,11 @@ func (n *Node) replaceLeaders(ctx context.Context, r *raft.Raft, t *transport) {
 	}
 }
 
-// replaceLeader starts an election if this node should succeed the leader; "" stands for none.
-// It gives up when there is a sign of a leader, or when raft's own timeout is due.
+// replaceLeader starts an election if this node should succeed the given leader, which is "" if there is
+// none. It gives up when it hears from a leader, or when raft's own timeout is due.
 func (n *Node) replaceLeader(ctx context.Context, r *raft.Raft, t *transport, leader raft.ServerID) {
-	// Connections end before the listener does, and nodes don't start at the same time.
+	// Check repeatedly, because an exiting process closes its connections before its listener, and nodes do
+	// not start simultaneously.
 	for began := time.Now(); time.Since(began) < n.cfg.HeartbeatTimeout; {
 		if _, now := r.LeaderWithID(); now != leader || r.State() != raft.Follower || r.LastContact().After(began) {
 			return
@@ -68,8 +68,8 @@ func (n *Node) replaceLeader(ctx context.Context, r *raft.Raft, t *transport, le
 	}
 }
 
-// leaderDown reports whether a leader's process has ended or no longer leads. For "" it reports
-// whether this node knows no leader.
+// leaderDown reports whether the given leader's process has exited or no longer leads. If leader is "", it
+// reports whether this node knows no leader.
 func (n *Node) leaderDown(ctx context.Context, leader string) bool {
 	switch leader {
 	case n.cfg.ID:
@@ -85,10 +85,12 @@ func (n *Node) leaderDown(ctx context.Context, leader string) bool {
 	}
 	_, address := splitDialTarget(to)
 	if string(address) == n.cfg.Address {
-		return true // this node has its address now, and would ask itself without end
+		// This node has taken over the leader's address, and would otherwise ask itself endlessly.
+		return true
 	}
 	if conn, err := n.gate.Dial(to, n.cfg.HeartbeatTimeout/2); err == nil {
-		_ = conn.Close() // the dial alone was the test
+		// Only the result of the dial matters.
+		_ = conn.Close()
 	} else if refused(err) {
 		return true
 	}
@@ -97,9 +99,10 @@ func (n *Node) leaderDown(ctx context.Context, leader string) bool {
 	return err == nil && answer.GetGone()
 }
 
-// refused reports whether nobody listens at an address that was dialled.
+// refused reports whether a dial failed because nothing listens at the address.
 func refused(err error) bool {
-	const windows = syscall.Errno(10061) // WSAECONNREFUSED, which Go's constant isn't there
+	// This is WSAECONNREFUSED. On Windows, syscall.ECONNREFUSED has a different value.
+	const windows = syscall.Errno(10061)
 	return errors.Is(err, syscall.ECONNREFUSED) || runtime.GOOS == "windows" && errors.Is(err, windows)
 }
 
@@ -116,9 +119,9 @@ func (n *Node) witness(ctx context.Context, address, leader string) (*clusterv1.
 	return clusterv1.NewPeerClient(conn).Witness(ctx, &clusterv1.WitnessRequest{Leader: leader})
 }
 
-// shouldCampaign reports whether a majority of the voters finds the leader down, and none of them
-// is a better candidate than this node. With all, every voter but the leader has to agree:
-// then all of them compare the same candidates, and only one campaigns.
+// shouldCampaign reports whether a majority of the voters finds the leader down, and none of those voters
+// is a better candidate than this node. If all is true, every voter except the leader must agree. All
+// voters then compare the same candidates, so only one of them campaigns.
 func (n *Node) shouldCampaign(ctx context.Context, r *raft.Raft, leader string, all bool) bool {
 	own, term := n.candidate(r), r.CurrentTerm()
 	var mu sync.Mutex
@@ -144,12 +147,14 @@ func (n *Node) shouldCampaign(ctx context.Context, r *raft.Raft, leader string, 
 			switch {
 			case err != nil:
 			case answer.GetTerm() > term:
-				first = false // another node is a candidate, or leads
+				// Another node is already a candidate or the leader.
+				first = false
 			case answer.GetGone():
 				agree++
 				first = first && own.before(candidate{answer.GetLastTerm(), answer.GetLastIndex(), string(s.ID)})
 			case leader == "":
-				first = false // it knows a leader, from which this node will hear
+				// That voter knows a leader, which will contact this node too.
+				first = false
 			}
 		})
 	}
@@ -157,7 +162,8 @@ func (n *Node) shouldCampaign(ctx context.Context, r *raft.Raft, leader string, 
 	return voter && first && agree > voters/2 && (agree > others || !all) && r.CurrentTerm() == term
 }
 
-// candidate has what candidates are compared by: votes go to those whose log is at least as long.
+// candidate holds the values by which candidates are compared. A node votes only for a candidate whose log
+// is at least as up to date as its own.
 type candidate struct {
 	term, index uint64
 	id          string

@@ -8,14 +8,15 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// faultyLog is a log on a disk with faults. A write that is lost or torn is one that a power failure
-// interrupted: the process ends at once, and its next start finds the log as it was before.
+// faultyLog is a log on a disk with injected faults. A lost or torn write simulates a power failure: the
+// process exits immediately, and its next start finds the log as it was before the write.
 type faultyLog struct {
 	LogStore
 	disk *fault.Set
 }
 
-// write changes the log, unless the disk refuses. change gets what reaches the disk of data.
+// write applies change to the log unless an injected fault fails the write. change receives the bytes of
+// data that reach the disk.
 func (l faultyLog) write(data []byte, change func(reaches []byte) error) error {
 	out := l.disk.Disk(fault.Write)
 	if out.Err != nil {
@@ -25,7 +26,8 @@ func (l faultyLog) write(data []byte, change func(reaches []byte) error) error {
 	if len(reaches) < len(data) {
 		fault.PowerOff()
 	}
-	if out := l.disk.Disk(fault.Sync); out.Err != nil { // which takes its time
+	// Simulate the sync, which a fault may delay or fail.
+	if out := l.disk.Disk(fault.Sync); out.Err != nil {
 		return out.Err
 	}
 	return change(reaches)
@@ -104,7 +106,8 @@ func (s faultySink) Write(b []byte) (int, error) {
 
 // Close implements raft.SnapshotSink.
 func (s faultySink) Close() error {
-	s.disk.Disk(fault.Sync) // which takes its time
+	// Simulate the sync, which a fault may delay.
+	s.disk.Disk(fault.Sync)
 	return s.SnapshotSink.Close()
 }
 

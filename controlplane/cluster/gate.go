@@ -16,14 +16,13 @@ import (
 
 var errGateShut = errors.New("the transport is closed while the disk is not responding")
 
-// gate is a raft.StreamLayer that can be shut. Shutting it closes every
-// connection and prevents new ones. Raft sends heartbeats from other goroutines
-// than the one that waits for the disk, so only something outside raft can silence it.
+// gate is a raft.StreamLayer that can be shut. Shutting it closes every connection and prevents new
+// connections. Raft keeps sending heartbeats from other goroutines while its main loop waits for the disk,
+// so only something outside raft can silence a leader with a hung disk.
 //
-// Each connection begins with the id of the intended node, and a node with
-// another id closes it, because raft does not check which node it has reached.
-// Otherwise, if an address moved from one member to another, a leader could
-// count one disk twice.
+// Each connection begins with the ID of the intended node, and a node with another ID closes it, because
+// raft does not check which node it has reached. Otherwise, if an address moved from one member to another,
+// a leader could count one disk twice.
 type gate struct {
 	inner   raft.StreamLayer
 	self    string
@@ -141,26 +140,27 @@ type gatedConn struct {
 	accepted bool
 	greeted  bool
 
-	until    time.Time // raft's deadline for the exchange in progress
+	// until is raft's deadline for the exchange in progress.
+	until    time.Time
 	patience time.Duration
-	sent     int // bytes of the exchange that were written
+	// sent is the number of bytes written in the current exchange.
+	sent int
 }
 
 const (
-	// writeBytes is how much has to be written within one patience.
+	// writeBytes is the amount of data that must be written within each timeout period
+	// (gatedConn.patience).
 	writeBytes = 64 << 10
-	// slowLink is the rate in bytes per second that a link must have, so that large
-	// messages arrive at all. When a message is written, the last few megabytes
-	// of it may still be in the buffers of this machine.
+	// slowLink is the minimum link speed, in bytes per second, at which large messages still arrive. When
+	// Write returns, the last few megabytes of a message may still be in this machine's buffers.
 	slowLink = 64 << 10
-	// mostPatience limits how long a raft snapshot may make no progress. Raft's own
-	// deadline for a large one is an hour.
+	// mostPatience limits how long the transfer of a raft snapshot may make no progress. Raft's own
+	// deadline for a large snapshot is an hour.
 	mostPatience = 20 * time.Second
 )
 
-// SetDeadline is called by raft at the start of an exchange. For messages of log
-// entries the deadline doesn't depend on their size, so it only applies as long as
-// nothing progresses.
+// SetDeadline is called by raft at the start of an exchange. Raft's deadline for log entries does not
+// depend on their size, so gatedConn extends the deadline as long as the transfer makes progress.
 func (c *gatedConn) SetDeadline(t time.Time) error {
 	c.until, c.patience, c.sent = t, min(time.Until(t), mostPatience), 0
 	return c.Conn.SetDeadline(t)
@@ -246,7 +246,8 @@ func writePreamble(c net.Conn, id string, timeout time.Duration) error {
 func readPreamble(c io.Reader, self string) error {
 	var head [2]byte
 	if _, err := io.ReadFull(c, head[:]); err != nil {
-		return err // io.EOF if the peer only tested the address
+		// The error is io.EOF if the peer was only probing the address.
+		return err
 	}
 	if head[0] != preambleVersion {
 		return fmt.Errorf("connection of unknown version %d", head[0])

@@ -35,7 +35,7 @@ func newRaftLogger(out *slog.Logger, ending func() bool) hclog.Logger {
 // retries a dead peer several times a second.
 const quietFor = time.Minute
 
-// said records when each error was last logged as one, by message and peer.
+// said records when each error was last logged at its full level, keyed by message and peer.
 type said struct {
 	mu   sync.Mutex
 	last map[string]time.Time
@@ -74,9 +74,8 @@ func lower(level hclog.Level) slog.Level {
 	}
 }
 
-// expected lists raft errors that occur in normal operation: tellFollowers
-// notified a follower of a commit before it has the entry, or a leader learns
-// from a peer that it has been replaced.
+// expected lists raft errors that occur in normal operation: announceCommits notified a follower of a
+// commit before the follower had the entry, or a leader learned from a peer that it has been replaced.
 var expected = map[string]bool{
 	"failed to get previous log":                true,
 	"peer has newer term, stopping replication": true,

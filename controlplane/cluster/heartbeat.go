@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// errTermFalls ends raft's handling of a heartbeat that would take back its term.
+// errTermFalls aborts raft's handling of a heartbeat that would lower the node's term.
 var errTermFalls = errors.New("a heartbeat would lower the term")
 
 // SetHeartbeatHandler is called by raft, which handles heartbeats in the goroutine of their
@@ -15,17 +15,17 @@ func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(heartbeats(t.stateAndTerm, handle))
 }
 
-// heartbeats passes on only what a follower hears from the leader of its term. Others refuse
-// it. They learn of the leader from its next message that is no heartbeat, which raft's main
-// loop handles; it comes within CommitTimeout.
+// heartbeats wraps raft's heartbeat handler so that it runs only on a follower, and only for a heartbeat of
+// the current term. In all other cases the heartbeat is rejected. The node then learns of the leader from
+// the leader's next ordinary message, which arrives within CommitTimeout and is handled by raft's main
+// loop.
 //
-// Hazard: raft v1.7.3 also changes its state and term in this goroutine, while the main loop
-// may do the same. So a node that has just voted for a new leader can go back to the term of
-// a former one, which was suspended, and accept its next entry. The former leader then takes
-// the entry for committed, but the new one does not have it: an acknowledged write is lost,
-// and replicas differ. That needs a heartbeat that arrives before the vote and is finished
-// after it. Those that pass this look nevertheless fail when they set the term
-// (watchedLog.SetUint64).
+// Hazard: raft v1.7.3 changes its state and term in the heartbeat goroutine, concurrently with the main
+// loop. A node that has just voted for a new leader can thus return to the term of a former leader that was
+// suspended, and accept that leader's next entry. The former leader then considers the entry committed
+// although the new leader lacks it, so an acknowledged write is lost and replicas diverge. This requires a
+// heartbeat that arrives before the vote and finishes after it. A heartbeat that passes the check here in
+// that window still fails when it sets the term (watchedLog.SetUint64).
 func heartbeats(stateAndTerm func() (raft.RaftState, uint64), handle func(raft.RPC)) func(raft.RPC) {
 	return func(rpc raft.RPC) {
 		request, ok := rpc.Command.(*raft.AppendEntriesRequest)
@@ -34,7 +34,8 @@ func heartbeats(stateAndTerm func() (raft.RaftState, uint64), handle func(raft.R
 			rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}, nil)
 			return
 		}
-		defer func() { // raft has answered
+		// Raft has already responded to the heartbeat when errTermFalls arrives here.
+		defer func() {
 			if p := recover(); p != nil && p != errTermFalls { //nolint:errorlint // the value itself
 				panic(p)
 			}
@@ -43,7 +44,7 @@ func heartbeats(stateAndTerm func() (raft.RaftState, uint64), handle func(raft.R
 	}
 }
 
-// stateAndTerm returns raft's state and term. Before raft has started, it is as if it had ended.
+// stateAndTerm returns raft's state and term. Before raft has started, it reports raft as shut down.
 func (n *Node) stateAndTerm() (raft.RaftState, uint64) {
 	r := n.raft.Load()
 	if r == nil {

@@ -8,9 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// readAtOnce is how many entries raft reads for one message to a follower. The
-// transport sends as many of them as fit into maxAppendBytes, so more would
-// be read in vain.
+// readAtOnce is the number of entries that raft reads for one message to a follower. The transport sends
+// only as many as fit into maxAppendBytes, so reading more would be wasted.
 const readAtOnce = 16
 
 // entryOverhead is added to the data of an entry wherever entries are counted in
@@ -19,30 +18,31 @@ const entryOverhead = 100
 
 func entryBytes(log *raft.Log) int { return len(log.Data) + entryOverhead }
 
-// boundedLog is the log as raft sees it. Raft counts entries, which may have a
-// hundred bytes or megabytes; boundedLog limits by bytes what is kept on disk. It also
-// finds entries that have changed on disk.
+// boundedLog is the log as raft sees it. Raft limits its log by the number of entries, but an entry can
+// have a hundred bytes or several megabytes, so boundedLog limits the log on disk by bytes. It also detects
+// entries that were corrupted on disk.
 //
-// Invariant: the log reaches back to the older of the two raft snapshots that
-// are kept, or to its own beginning while there is one snapshot. So if the
-// newest snapshot is damaged, the older one and the log still have everything.
+// Invariant: the log reaches back to the older of the two retained raft snapshots, or to its own beginning
+// while there is only one snapshot. So if the newest snapshot is damaged, the older snapshot and the log
+// still contain everything.
 type boundedLog struct {
 	LogStore
 	// olderSnapshot returns the index up to which entries may be deleted.
 	olderSnapshot func() (uint64, error)
-	// grown is the number of bytes written since the last raft snapshot, limit the
-	// number at which the next one is due, and due has capacity 1.
+	// grown is the number of bytes written since the last raft snapshot, and limit is the number at which
+	// the next snapshot is due. The channel due, of capacity 1, signals that the limit was reached.
 	grown, limit atomic.Int64
 	due          chan struct{}
-	// damage is the last damaged entry that was read. Raft drops the error's type.
+	// damage is the error for the last damaged entry that was read. It is recorded here because raft
+	// discards the error's type.
 	damage atomic.Pointer[error]
-	// recent are the latest entries, which raft sends and applies without reading them back. So a
-	// disk that takes writes, but can't be read, doesn't stop a leader whose heartbeats go on.
+	// recent caches the latest entries, so that raft can send and apply them without reading the disk.
+	// Otherwise, a disk that accepts writes but fails reads would stall a leader whose heartbeats continue.
 	recent [readAtOnce]atomic.Pointer[raft.Log]
 }
 
-// maxRecentBytes bounds an entry that stays in memory when another one follows. Until then raft
-// asks for it many times a second.
+// maxRecentBytes is the size above which an entry is evicted from recent as soon as another entry follows.
+// The last entry is always cached, because raft reads it many times a second.
 const maxRecentBytes = 1 << 20
 
 func newBoundedLog(inner LogStore) *boundedLog {
@@ -71,7 +71,8 @@ func (l *boundedLog) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// count adds an entry that a start from the last snapshot would have to apply.
+// count adds an entry to grown, which measures the entries that a restart from the last snapshot would have
+// to apply.
 func (l *boundedLog) count(log *raft.Log) {
 	if l.grown.Add(int64(entryBytes(log))) > l.limit.Load() {
 		signal(l.due)
@@ -86,7 +87,8 @@ func (l *boundedLog) GetLog(index uint64, log *raft.Log) error {
 	}
 	if err := l.LogStore.GetLog(index, log); err != nil {
 		if errors.Is(err, raft.ErrLogNotFound) {
-			return err // raft compares it
+			// Do not wrap the error, because raft compares it directly.
+			return err
 		}
 		return l.broken(fmt.Errorf("entry %d of the log: %w", index, err))
 	}
@@ -125,7 +127,7 @@ func (l *boundedLog) DeleteRange(from, to uint64) error {
 	return l.LogStore.DeleteRange(from, to)
 }
 
-// IsMonotonic implements raft.MonotonicLogStore. It makes raft delete the whole
-// log when it installs a leader's snapshot. Otherwise, the log would have a gap, and
-// before that entries that the snapshot doesn't contain.
+// IsMonotonic implements raft.MonotonicLogStore. It makes raft delete the whole log when it installs a
+// leader's snapshot. Otherwise the log would have a gap, preceded by entries that the snapshot does not
+// contain.
 func (l *boundedLog) IsMonotonic() bool { return true }

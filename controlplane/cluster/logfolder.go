@@ -16,20 +16,22 @@ import (
 	"github.com/posternhq/postern/internal/file/lockfile"
 )
 
-// The names in a node's folder.
+// These are the file names in a node's directory.
 const (
 	logName = "raft.db"
-	// lockName is the file whose lock protects the folder: a second node fails here.
+	// lockName is the lock file that keeps a second node from using the directory.
 	lockName = "log.lock"
 	// earlierName is the folder in which an earlier version kept the log.
 	earlierName = "log"
-	// convertingName is a log made from that of an earlier version, while it is incomplete.
+	// convertingName is the temporary name of a log that is being converted from an earlier version's
+	// format.
 	convertingName = "raft.db.converting"
-	// convertedName is the log of an earlier version that has been converted, while it is deleted.
+	// convertedName is the temporary name of an earlier version's log while it is being deleted after the
+	// conversion.
 	convertedName = "log.converted"
 )
 
-// lockedLog unlocks the node's folder at the end.
+// lockedLog is a log that unlocks the node's directory when it is closed.
 type lockedLog struct {
 	LogStore
 	unlock func() error
@@ -38,7 +40,7 @@ type lockedLog struct {
 // Close implements io.Closer.
 func (l *lockedLog) Close() error { return errors.Join(l.LogStore.Close(), l.unlock()) }
 
-// lockFolder calls open while this process has the node's folder for itself.
+// lockFolder locks the node's directory for this process and then calls open.
 func lockFolder(dir string, open func() (LogStore, error)) (LogStore, error) {
 	unlock, err := lockfile.Lock(filepath.Join(dir, lockName))
 	if err != nil {
@@ -61,7 +63,8 @@ func openLog(dir string, disk *fault.Set) (LogStore, error) {
 	})
 }
 
-// openStopped opens the log of a stopped node. It changes no log of an earlier version.
+// openStopped opens the log of a stopped node. Unlike openLog, it leaves an earlier version's log
+// unchanged.
 func openStopped(dir string) (LogStore, error) {
 	return lockFolder(dir, func() (LogStore, error) {
 		switch used, err := hasLog(dir); {
@@ -88,9 +91,9 @@ func exists(path string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// convertEarlier makes raft.db from the log of an earlier version. It appears when it is complete,
-// and the other one goes after that. So after an error, such as a full disk, or a crash, the
-// next start finds what it needs.
+// convertEarlier converts an earlier version's log to raft.db. raft.db appears only when it is complete,
+// and the old log is deleted after that. After a crash or an error such as a full disk, the next start
+// therefore finds a complete log.
 func convertEarlier(dir string, disk *fault.Set) error {
 	converting, converted := filepath.Join(dir, convertingName), filepath.Join(dir, convertedName)
 	if err := errors.Join(os.RemoveAll(converting), os.RemoveAll(converted), os.RemoveAll(filepath.Join(dir, "log.converting"))); err != nil {
@@ -118,7 +121,7 @@ func convertEarlier(dir string, disk *fault.Set) error {
 			return fmt.Errorf("convert the raft log: %w", err)
 		}
 	}
-	// It disappears as a whole: a part of it would look damaged.
+	// Rename the old log first so that it disappears atomically. A partly deleted log would look damaged.
 	if err := os.Rename(earlier, converted); err != nil {
 		return fmt.Errorf("remove the converted raft log: %w", err)
 	}
@@ -128,9 +131,9 @@ func convertEarlier(dir string, disk *fault.Set) error {
 	return nil
 }
 
-// hasLog reports whether raft.db has the node's log. Beside the log of an earlier version, it can be
-// a copy of that one, complete or not begun: the version before that one leaves an empty file when
-// it fails to start there. If it is another log, the error says so.
+// hasLog reports whether raft.db contains the node's log. If an earlier version's log also exists, raft.db
+// may be a complete copy of it or may be empty. The release before that version leaves an empty raft.db
+// when it fails to start in the directory. If raft.db contains a different log, hasLog returns an error.
 func hasLog(dir string) (bool, error) {
 	name := filepath.Join(dir, logName)
 	if !exists(name) {

@@ -71,8 +71,8 @@ func (n *Node) AddPeer(ctx context.Context, id, address string, nonvoter bool) e
 	if !n.IsLeader() {
 		return ErrNotLeader
 	}
-	// An unreachable voter counts in every majority, and would stop a single node
-	// at once. So would a node that is not the intended one.
+	// Check the node first. An unreachable voter counts in every majority, and would immediately stop a
+	// single-node cluster. So would a different node at the same address.
 	if err := n.inspect(ctx, id, address); err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (n *Node) inspect(ctx context.Context, id, address string) error {
 	if err != nil {
 		return fmt.Errorf("%w: node %s can't be reached at %s: %w", ErrUnreachable, id, address, err)
 	}
-	// The dial alone was the test.
+	// Only the result of the dial matters.
 	_ = c.Close()
 	if n.cfg.PeerConn == nil {
 		return nil
@@ -114,8 +114,8 @@ func (n *Node) inspect(ctx context.Context, id, address string) error {
 	return err
 }
 
-// related reports whether a node that answered can be in one cluster with this
-// one: one of the two has no data yet, or knows the other.
+// related reports whether a responding node can belong to the same cluster as this node. That is the case
+// if either node has no data yet or knows the other.
 func (n *Node) related(found *clusterv1.IntroduceResponse) bool {
 	own := n.members()
 	return len(own) == 0 || len(found.GetMembers()) == 0 || slices.Contains(own, found.GetId()) || slices.Contains(found.GetMembers(), n.cfg.ID)
@@ -131,8 +131,8 @@ func (n *Node) members() (ids []string) {
 	return ids
 }
 
-// CheckCluster returns an error that wraps ErrRefused if the node at an address
-// belongs to another cluster than this one. Both have data then, so they can't join.
+// CheckCluster returns an error that wraps ErrRefused if the node at an address belongs to a different
+// cluster. Two nodes with data from different clusters cannot join.
 func (n *Node) CheckCluster(ctx context.Context, address string) error {
 	for n.raft.Load() == nil {
 		select {
@@ -189,7 +189,8 @@ func (n *Node) changeMembers(ctx context.Context, change func(timeout time.Durat
 	defer giveUp(nil)
 	ctx, cancel := context.WithTimeout(ctx, 10*n.cfg.ElectionTimeout)
 	defer cancel()
-	go func() { // raft gives no answer while it waits for a disk
+	// Wait in a goroutine, because raft does not respond while it is blocked on the disk.
+	go func() {
 		for changed := n.LeadershipChanged(); !n.gate.isShut(); changed = n.LeadershipChanged() {
 			select {
 			case <-changed:

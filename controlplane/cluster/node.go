@@ -26,27 +26,38 @@ type Node struct {
 	metrics  *metrics
 	disk     *disk
 
-	proposals  *queue
-	entry      chan struct{} // capacity 1; full while an entry is under way, or none may be
+	proposals *queue
+	// entry is a semaphore of capacity 1. It is held while a log entry is in flight, and while no entry may
+	// be proposed.
+	entry      chan struct{}
 	reads      *rounds
 	heartbeats *sender
 	calls      calls
 	addresses  addresses
 	// lastAtStart is the index of the last log entry when this node started.
 	lastAtStart atomic.Uint64
-	committed   chan struct{} // capacity 1; signals a commit that no entry follows yet
+	// committed has capacity 1 and signals a commit that no entry follows yet.
+	committed chan struct{}
 
-	raft        atomic.Pointer[raft.Raft]  // nil before Run
-	writing     atomic.Pointer[watchedLog] // nil before Run
-	transport   atomic.Pointer[transport]
-	leadership  atomic.Pointer[leadership]
-	barrierTerm atomic.Uint64          // last term in which this leader's barrier completed
-	caughtUp    atomic.Bool            // a read has succeeded since the leader was last unknown
-	diskFailed  atomic.Bool            // reportDisk has logged that the disk accepts no writes
-	divergence  atomic.Pointer[string] // how the state differs from the leader's; nil if it does not
-	peersStop   atomic.Bool            // set by ExpectStop
-	failed      chan error             // capacity 1; the reason why the node can't go on
-	stopped     chan struct{}          // closed when Run ends
+	// raft and writing are nil before Run.
+	raft       atomic.Pointer[raft.Raft]
+	writing    atomic.Pointer[watchedLog]
+	transport  atomic.Pointer[transport]
+	leadership atomic.Pointer[leadership]
+	// barrierTerm is the last term in which this node, as leader, completed its barrier.
+	barrierTerm atomic.Uint64
+	// caughtUp is true if a read has succeeded since the leader was last unknown.
+	caughtUp atomic.Bool
+	// diskFailed is true once reportDisk has logged that the disk accepts no writes.
+	diskFailed atomic.Bool
+	// divergence describes how the state differs from the leader's. It is nil if they are equal.
+	divergence atomic.Pointer[string]
+	// peersStop is set by ExpectStop.
+	peersStop atomic.Bool
+	// failed has capacity 1 and receives the reason why the node cannot continue.
+	failed chan error
+	// stopped is closed when Run returns.
+	stopped chan struct{}
 }
 
 // leadership is the last observed leadership. changed is closed at the next change.
@@ -166,7 +177,8 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	}
 	n.lastAtStart.Store(last)
 	n.fsm.applied = func(log *raft.Log) {
-		if log.Index <= last { // later ones are counted when they are written
+		// Later entries are counted when they are written.
+		if log.Index <= last {
 			bounded.count(log)
 		}
 	}
@@ -227,8 +239,8 @@ func (n *Node) serve(ctx context.Context, r *raft.Raft, t *transport, log *watch
 	if failed == nil {
 		within(lastSnapshotPatience, atEnd)
 	}
-	// If raft's main loop waits for a disk, so does this: the folder can't be
-	// opened again in this process while a write is in flight.
+	// If raft's main loop is blocked on the disk, this waits too. The directory cannot be reopened in this
+	// process while a write is in flight.
 	ended := r.Shutdown()
 	// Closing the gate frees raft's goroutines that wait for peers.
 	n.gate.close()
@@ -244,12 +256,12 @@ func (n *Node) serve(ctx context.Context, r *raft.Raft, t *transport, log *watch
 	return err
 }
 
-// HandOver passes the leadership to another node before this one stops. Otherwise the others
-// elect a leader only when they notice its end. It does nothing on a node that doesn't lead, or
-// keeps the leadership.
+// HandOver transfers the leadership to another node before this node stops. Otherwise the other nodes would
+// elect a leader only after noticing that this node is gone. HandOver does nothing if this node is not the
+// leader or Config.KeepLeadership is set.
 //
-// The entry under way is committed first: raft would leave open what becomes of it. The writes of
-// the next one get ErrNotLeader, so they can be repeated on the next leader.
+// The entry in flight is committed first, because raft would leave its outcome unknown. Later writes get
+// ErrNotLeader, so they can be retried on the next leader.
 func (n *Node) HandOver(ctx context.Context) error {
 	if n.cfg.KeepLeadership || !n.IsLeader() {
 		return nil

@@ -35,9 +35,9 @@ func (s *PeerServer) ReadIndex(ctx context.Context, _ *clusterv1.ReadIndexReques
 	return &clusterv1.ReadIndexResponse{Index: index}, nil
 }
 
-// Settle ends a session of writes, for nodes of earlier versions: those sent them to the leader in
-// such sessions (Forward), which this version refuses. So all writes of a session are from before
-// this leader's term. Once an entry of the term is committed, it is certain which of them are.
+// Settle ends a session of writes for a node of an earlier version. Such nodes sent writes to the leader in
+// sessions (Forward), which this version refuses, so all writes of a session predate this leader's term.
+// Once an entry of this term is committed, the outcome of each of those writes is final.
 func (s *PeerServer) Settle(ctx context.Context, _ *clusterv1.SettleRequest) (*clusterv1.SettleResponse, error) {
 	result, err := s.node.Propose(ctx, &statev1.Txn{})
 	if err != nil {

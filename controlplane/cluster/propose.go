@@ -23,16 +23,20 @@ const (
 	maxEntryBytes = 512 << 10
 	maxEntryTxns  = 1024
 
-	txnsField = 1 // statev1.Entry.txns
+	// txnsField is the field number of statev1.Entry.txns.
+	txnsField = 1
 )
 
 // proposal is one Txn in flight.
 type proposal struct {
-	data   []byte // the encoded Txn
-	term   uint64 // in which it must be proposed; 0 for any
+	// data is the encoded Txn.
+	data []byte
+	// term is the term in which the Txn must be proposed, or 0 for any term.
+	term   uint64
 	queued time.Time
 	state  atomic.Int32
-	answer chan answer // capacity 1
+	// answer has capacity 1.
+	answer chan answer
 }
 
 type answer struct {
@@ -40,7 +44,8 @@ type answer struct {
 	err    error
 }
 
-// States of a proposal. A waiting one can be withdrawn; a taken one is part of an entry.
+// These are the states of a proposal. A waiting proposal can be withdrawn, and a taken proposal is part of
+// an entry.
 const (
 	waiting int32 = iota
 	taken
@@ -50,7 +55,8 @@ const (
 // queue holds the proposals that are not yet part of an entry. It is bounded by
 // the number of callers, since each proposal has a caller waiting for it.
 type queue struct {
-	wake chan struct{} // capacity 1; the queue may be non-empty
+	// wake has capacity 1 and signals that the queue may be non-empty.
+	wake chan struct{}
 
 	mu     sync.Mutex
 	closed bool
@@ -150,8 +156,7 @@ func (n *Node) Propose(ctx context.Context, txn *statev1.Txn) (state.Result, err
 	}
 	for {
 		changed := n.LeadershipChanged()
-		// Raft answers in every other case of lost leadership. It can't while it waits
-		// for a hanging disk.
+		// Raft normally reports a lost leadership itself, but it cannot while it is blocked on a hung disk.
 		if n.gate.isShut() {
 			return state.Result{}, p.abandon(ErrNotLeader, ErrLostLeadership)
 		}
@@ -176,9 +181,9 @@ func (p *proposal) abandon(unwritten, unknown error) error {
 	return unknown
 }
 
-// propose packs the queued proposals into entries, one after the other. While one is under way,
-// the queue fills, so entries grow as disks and processors get slower. down is closed when raft has
-// stopped, since raft does not answer every entry that it accepted.
+// propose packs the queued proposals into log entries and commits them one entry at a time. The queue fills
+// while an entry is in flight, so batches grow as disks and CPUs get slower. down is closed when raft has
+// stopped, because raft does not respond to every entry that it has accepted.
 func (n *Node) propose(ctx context.Context, r *raft.Raft, down <-chan struct{}) {
 	for {
 		select {

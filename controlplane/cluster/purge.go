@@ -53,7 +53,7 @@ func (n *Node) purgeHistory(ctx context.Context, r *raft.Raft, log LogStore, kep
 			purged = before
 			pause = purgeEvery
 		case errors.Is(err, raft.ErrNothingNewToSnapshot), errors.Is(err, raft.ErrRaftShutdown):
-			// After a start, raft takes no snapshot before it has applied an entry.
+			// After a start, raft takes no snapshot until it has applied an entry, so try again later.
 		default:
 			n.cfg.Logger.Warn("unencrypted history is still on disk; retrying", "error", err)
 			pause = min(2*pause, time.Minute)

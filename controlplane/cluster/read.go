@@ -19,7 +19,8 @@ import (
 // obtained share the next one. A reader must not join a round in progress,
 // since that round's index may be older than a write acknowledged in the meantime.
 type rounds struct {
-	wake chan struct{} // capacity 1
+	// wake has capacity 1.
+	wake chan struct{}
 
 	mu     sync.Mutex
 	closed bool
@@ -77,19 +78,18 @@ func (n *Node) ReadView(ctx context.Context) (*state.View, error) {
 	return n.WaitIndex(ctx, index)
 }
 
-// termKey is the key of a context's value: the term in which its proposals must be made.
+// termKey is the context key for the term in which a write must be proposed.
 type termKey struct{}
 
-// WriteView returns a View to decide a write on, without asking the other nodes. within
-// makes the context in which the write must be proposed.
+// WriteView returns a View on which to decide a write, without asking the other nodes. within returns the
+// context with which the write must be proposed.
 //
-// On a leader that has applied everything from before its term, the View contains
-// every acknowledged write, unless another node leads by now. In that case Propose
-// refuses the write, because the term has passed. So a caller that proposes nothing
-// must confirm its decision on a ReadView.
+// On a leader that has applied everything from before its term, the View contains every acknowledged write,
+// unless another node has become the leader. In that case Propose refuses the write, because the term has
+// passed. A caller that proposes nothing must therefore confirm its decision on a ReadView.
 func (n *Node) WriteView(ctx context.Context) (v *state.View, within func(context.Context) context.Context, err error) {
 	if r := n.raft.Load(); r != nil && n.IsLeader() {
-		// The order matters: the term, then the View.
+		// Read the term before the View. The order matters.
 		term := r.CurrentTerm()
 		if only, ok := ctx.Value(termKey{}).(uint64); ok && only != term {
 			return nil, nil, ErrNotLeader
@@ -120,7 +120,9 @@ func (n *Node) LatestIndex(ctx context.Context) (uint64, error) {
 		select {
 		case <-ctx.Done():
 			if disk := n.DiskError(); disk != nil {
-				return 0, fmt.Errorf("%w: %w", ErrNoLeader, disk) // the other nodes may have a leader
+				// Report the disk error, because it may be the cause while the other nodes do have a
+				// leader.
+				return 0, fmt.Errorf("%w: %w", ErrNoLeader, disk)
 			}
 			if errors.Is(err, ErrNoLeader) {
 				return 0, err
@@ -226,9 +228,9 @@ func (n *Node) leaderReadIndex(ctx context.Context, r *raft.Raft, t *transport) 
 		}
 		n.barrierTerm.Store(term)
 	}
-	// The order matters: the instant, then the index, then the confirmation of
-	// leadership by requests sent after the instant. Use the View's index:
-	// CommitIndex counts no-ops that never reach the View, and AppliedIndex runs ahead of it.
+	// The order matters: take the time, then the index, and then confirm the leadership with requests sent
+	// after that time. Use the View's index, because CommitIndex counts no-ops that never reach the View,
+	// and AppliedIndex runs ahead of the View.
 	start := time.Now()
 	index := n.store.View().Index()
 	if err := n.confirmLeadership(ctx, r, t, term, start); err != nil {
@@ -267,7 +269,8 @@ func (n *Node) confirmLeadership(ctx context.Context, r *raft.Raft, t *transport
 		case <-ctx.Done():
 			return fmt.Errorf("confirm the leadership: %w", ctx.Err())
 		case <-n.heartbeats.answered:
-		case <-look.C: // raft's own heartbeats signal no channel
+		case <-look.C:
+			// Poll, because responses to raft's own heartbeats do not signal any channel.
 		}
 	}
 }

@@ -29,11 +29,11 @@ func (n *Node) isMember(ctx context.Context, id string) (bool, error) {
 	if slices.Contains(n.members(), id) {
 		return true, nil
 	}
-	// The removal may still fail. It is committed once a later entry is.
+	// The removal may still fail. It is certain to be committed once a later entry is committed.
 	return false, n.calls.await(ctx.Done(), func() error { return r.Barrier(n.cfg.ElectionTimeout).Error() })
 }
 
-// IsMember answers on the leader only.
+// IsMember reports whether a node belongs to the cluster. Only the leader responds.
 func (s *PeerServer) IsMember(ctx context.Context, req *clusterv1.IsMemberRequest) (*clusterv1.IsMemberResponse, error) {
 	member, err := s.node.isMember(ctx, req.GetId())
 	if err != nil {
@@ -42,9 +42,9 @@ func (s *PeerServer) IsMember(ctx context.Context, req *clusterv1.IsMemberReques
 	return &clusterv1.IsMemberResponse{Member: member}, nil
 }
 
-// CheckRemoval returns an error if the cluster has removed this node. Raft doesn't tell it: its
-// leader falls silent, as if the network had failed. So a node without a leader asks the others.
-// The folder remembers the removal, or the node could join again by itself.
+// CheckRemoval returns an error if the cluster has removed this node. Raft does not notify a removed node:
+// its leader just falls silent, as if the network had failed. A node without a leader therefore asks the
+// other nodes. The removal is recorded in the node's directory, so that the node cannot rejoin by itself.
 func (n *Node) CheckRemoval(ctx context.Context) error {
 	r := n.raft.Load()
 	if id, _ := n.Leader(); r == nil || id != "" || r.LastIndex() == 0 || n.cfg.PeerConn == nil {

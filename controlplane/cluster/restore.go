@@ -16,16 +16,16 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 )
 
-// restore starts raft with what the node's folder has. If the newest raft
-// snapshot is damaged, raft uses the older one, provided that the log has
-// everything since. Otherwise, the error names the files.
+// restore starts raft from the contents of the node's directory. If the newest raft snapshot is damaged,
+// raft uses the older snapshot, provided that the log has all entries since then. Otherwise, the error
+// names the damaged files.
 func (n *Node) restore(rc *raft.Config, log *boundedLog, stable raft.StableStore, kept *snapshots, t raft.Transport) (r *raft.Raft, err error) {
 	from := &fallback{snapshots: kept, dir: filepath.Join(n.cfg.Dir, "snapshots")}
 	if err := from.findUnlisted(); err != nil {
 		return nil, n.damaged(err)
 	}
 	defer func() {
-		// Raft panics at a log without the entries after the snapshot.
+		// Raft panics if the log lacks the entries after the snapshot.
 		switch p := recover().(type) {
 		case nil:
 		case runtime.Error:
@@ -66,7 +66,7 @@ func joinErrors(errs ...error) (joined error) {
 	return joined
 }
 
-// damaged adds what an operator can do.
+// damaged adds advice for the operator to an error about damaged data.
 func (n *Node) damaged(err error) error {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, state.ErrUnopened) {
 		return err // The files need another owner or another key, not a replacement.
@@ -77,29 +77,30 @@ func (n *Node) damaged(err error) error {
 	return fmt.Errorf("%w. %s", err, n.advice())
 }
 
-// advice says how a node without usable data returns.
+// advice explains how a node without usable data can rejoin the cluster.
 func (n *Node) advice() string {
-	if n.cfg.Disk != nil { // only nodes of `postern cluster` can have faults
+	// Only the nodes of `postern cluster` can have injected faults.
+	if n.cfg.Disk != nil {
 		return fmt.Sprintf("Replace it by `postern cluster remove %s` and `postern cluster add node`", n.cfg.ID)
 	}
 	return fmt.Sprintf("If the cluster has other nodes, run `postern admin peers remove %s` there, delete the folder %s, and start this node with --join; otherwise start a new cluster from a backup, with `postern admin snapshot restore`",
 		n.cfg.ID, n.cfg.Dir)
 }
 
-// fallback is the store of raft snapshots while a node starts. Raft opens them from
-// the newest to the oldest, until it can restore one.
+// fallback wraps the raft snapshot store while a node starts. Raft opens the snapshots from newest to
+// oldest until it can restore one.
 type fallback struct {
 	*snapshots
 	dir     string
 	started atomic.Bool
-	// newest is the newest snapshot that there ever was, according to the folders.
+	// newest identifies the newest snapshot that was ever taken, according to the directory names.
 	newest struct{ term, index uint64 }
-	// unusable has the reasons why snapshots could not be used, damaged their folders.
+	// unusable holds the reasons why snapshots could not be used, and damaged holds their directories.
 	unusable []error
 	damaged  []string
 }
 
-// findUnlisted looks for snapshots that raft ignores because their description is damaged.
+// findUnlisted looks for snapshots that raft ignores because their metadata is damaged.
 func (f *fallback) findUnlisted() error {
 	kept, err := f.List()
 	if err != nil {
@@ -110,7 +111,8 @@ func (f *fallback) findUnlisted() error {
 		listed[s.ID] = true
 	}
 	folders, err := os.ReadDir(f.dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) { // another store has no folder
+	// A store other than the file store has no directory.
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	for _, d := range folders {
@@ -119,7 +121,7 @@ func (f *fallback) findUnlisted() error {
 			continue
 		}
 		if filepath.Ext(d.Name()) == ".tmp" {
-			// A crash interrupted it.
+			// A crash interrupted the writing of this snapshot.
 			f.damaged = append(f.damaged, d.Name())
 			continue
 		}
@@ -131,7 +133,8 @@ func (f *fallback) findUnlisted() error {
 		}
 		if _, source, err := f.SnapshotStore.Open(d.Name()); err != nil {
 			f.reject(d.Name(), err)
-		} else if err := source.Close(); err != nil { // an intact one that raft has yet to delete
+		} else if err := source.Close(); err != nil {
+			// The snapshot is intact, and raft has not deleted it yet.
 			return err
 		}
 	}
@@ -155,7 +158,7 @@ func (f *fallback) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return meta, source, err
 	}
 	if errors.Is(errors.Join(f.unusable...), fs.ErrPermission) && err == nil {
-		// The newer snapshot is intact, and its owner easily changed.
+		// Do not fall back. The newer snapshot is intact, and the operator can easily fix its permissions.
 		return nil, nil, errors.Join(fs.ErrPermission, source.Close())
 	}
 	if err != nil {
@@ -185,7 +188,7 @@ func (f *fallback) checkLogReaches(index uint64) error {
 	return nil
 }
 
-// clear removes the snapshots that the older one and the log have replaced.
+// clear deletes the damaged snapshots, which the older snapshot and the log have replaced.
 func (f *fallback) clear(n *Node) {
 	for _, err := range f.unusable {
 		n.cfg.Logger.Warn("a damaged raft snapshot is replaced by an older one and the log", "error", err)
@@ -206,13 +209,17 @@ type position struct{ index, term uint64 }
 type guardedFSM struct {
 	*fsm.FSM
 	store *state.Store
-	// recording receives each View while it is set, as long as it has room.
-	recording  atomic.Pointer[chan *state.View]
-	applied    func(*raft.Log)
-	last       atomic.Pointer[position] // applied; nil before the first
-	fail       chan<- error             // capacity 1
-	failed     bool                     // used by raft's FSM goroutine only
-	unrestored error                    // why the last snapshot could not be restored; used at the start only
+	// recording, while it is set, receives each new View as long as the channel has room.
+	recording atomic.Pointer[chan *state.View]
+	applied   func(*raft.Log)
+	// last is the position of the last applied entry, or nil before the first.
+	last atomic.Pointer[position]
+	// fail has capacity 1.
+	fail chan<- error
+	// failed is used only by raft's FSM goroutine.
+	failed bool
+	// unrestored is the reason why the last snapshot could not be restored. It is used only at startup.
+	unrestored error
 }
 
 // Apply implements raft.FSM. After a failure it returns nil.
@@ -234,7 +241,8 @@ func (f *guardedFSM) Apply(log *raft.Log) (results any) {
 	if !intact(log) {
 		panic("it has changed since it was written")
 	}
-	if !sealed(log) && len(log.Extensions) > 0 { // by a newer version, so the state has to check it
+	// A newer version sealed the entry in an unknown way, so the state has to validate the entry itself.
+	if !sealed(log) && len(log.Extensions) > 0 {
 		unsealed := *log
 		unsealed.Extensions = nil
 		log = &unsealed

@@ -13,7 +13,7 @@ import (
 	"github.com/posternhq/postern/internal/file/durable"
 )
 
-// rewritingSuffix ends the name of the copy of a log file while the copy is incomplete.
+// rewritingSuffix is appended to the name of a log file's copy while the copy is incomplete.
 const rewritingSuffix = ".rewriting"
 
 // rewritableLog is a log in a file of bbolt that can be replaced while raft uses it. bbolt does not erase

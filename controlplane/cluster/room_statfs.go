@@ -4,7 +4,7 @@ package cluster
 
 import "golang.org/x/sys/unix"
 
-// room returns the free and the total bytes of the file system that has a folder.
+// room returns the free and the total bytes of the file system that contains dir.
 func room(dir string) (free, total uint64, err error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(dir, &s); err != nil {

@@ -2,7 +2,7 @@ package cluster
 
 import "golang.org/x/sys/windows"
 
-// room returns the bytes of the volume that has a folder: those that this user may still take, and all.
+// room returns the bytes available to this user, and the total bytes, of the volume that contains dir.
 func room(dir string) (free, total uint64, err error) {
 	name, err := windows.UTF16PtrFromString(dir)
 	if err != nil {

@@ -15,7 +15,8 @@ const (
 	// not assigned its index and term yet. Formats before 4 also store it.
 	dataSeal      = 1
 	dataSealBytes = 5
-	// entrySeal is followed by the CRC-32C of the data, and then by that of index, term and type.
+	// entrySeal is followed by the CRC-32C of the data, and then by the CRC-32C of the index, term and
+	// type.
 	entrySeal      = 2
 	entrySealBytes = 9
 )

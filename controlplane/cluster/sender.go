@@ -9,7 +9,8 @@ import (
 // sender sends messages of one kind to the peers, at most one at a time to
 // each. A hanging peer neither delays the others nor accumulates messages.
 type sender struct {
-	answered chan struct{} // capacity 1; a message was answered or failed
+	// answered has capacity 1 and signals that a message was answered or failed.
+	answered chan struct{}
 
 	group sync.WaitGroup
 	mu    sync.Mutex

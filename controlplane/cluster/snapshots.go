@@ -12,9 +12,11 @@ import (
 // snapshots watches the store of raft snapshots for a boundedLog.
 type snapshots struct {
 	raft.SnapshotStore
-	log   *boundedLog
-	least int64       // Config.SnapshotBytes
-	fault func(error) // called for each failed write
+	log *boundedLog
+	// least is Config.SnapshotBytes.
+	least int64
+	// fault is called for each failed write.
+	fault func(error)
 }
 
 func watchSnapshots(inner raft.SnapshotStore, log *boundedLog, least int64, fault func(error)) (*snapshots, error) {
@@ -58,8 +60,9 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 // countedSink tells the log when the snapshot is complete.
 type countedSink struct {
 	raft.SnapshotSink
-	to     *snapshots
-	before int64 // the log's growth when the snapshot began
+	to *snapshots
+	// before is the value of the log's grown counter when the snapshot began.
+	before int64
 	size   int64
 	closed bool
 }
@@ -117,7 +120,7 @@ func (n *Node) takeSnapshots(ctx context.Context, r *raft.Raft, log *boundedLog)
 }
 
 const (
-	// lastSnapshotBytes is the size of the log from which a last snapshot is worth its time.
+	// lastSnapshotBytes is the log size above which taking a snapshot at shutdown is worthwhile.
 	lastSnapshotBytes = 1 << 20
 	// lastSnapshotPatience bounds how long a node that stops waits for its last snapshot.
 	lastSnapshotPatience = 10 * time.Second

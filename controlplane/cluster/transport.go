@@ -32,8 +32,9 @@ type transport struct {
 
 // contact is the latest accepted request to a peer.
 type contact struct {
-	term     uint64
-	sent     time.Time // before the request left
+	term uint64
+	// sent is the time just before the request was sent.
+	sent     time.Time
 	answered time.Time
 }
 
@@ -57,8 +58,8 @@ func (t *transport) EncodePeer(_ raft.ServerID, address raft.ServerAddress) []by
 	return []byte(address)
 }
 
-// maxAppendBytes limits the entries of one message, unless a single one is larger.
-// Heartbeats share the link with it, so it must not occupy even a slow one for long.
+// maxAppendBytes limits the total size of the entries in one message, unless a single entry is larger.
+// Heartbeats share the link, so a message must not occupy even a slow link for long.
 const maxAppendBytes = 1 << 20
 
 // shorten removes the entries beyond maxAppendBytes. Raft looks at the request to see
@@ -68,8 +69,8 @@ func shorten(req *raft.AppendEntriesRequest) {
 	for i, log := range req.Entries {
 		if size += entryBytes(log); i > 0 && size > maxAppendBytes {
 			req.Entries = req.Entries[:i]
-			// The follower may have entries of its own after these, which another leader
-			// didn't commit. It must not take them for committed.
+			// The follower may have further entries that an earlier leader never committed. Limit the
+			// commit index, so that the follower does not treat them as committed.
 			req.LeaderCommitIndex = min(req.LeaderCommitIndex, req.Entries[i-1].Index)
 			return
 		}
@@ -96,8 +97,8 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *
 		close(up)
 		delete(t.down, id)
 	}
-	// Different goroutines send heartbeats and entries: what counts is the request
-	// sent last, not the one answered last.
+	// Heartbeats and entries are sent from different goroutines. Record the request that was sent last, not
+	// the request that was answered last.
 	if err == nil && resp.Success && resp.Term == req.Term {
 		if old := t.contacts[id]; req.Term > old.term || req.Term == old.term && sent.After(old.sent) {
 			t.contacts[id] = contact{term: req.Term, sent: sent, answered: time.Now()}

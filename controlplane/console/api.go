@@ -11,21 +11,25 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// apiPage is the way of a private API, from its endpoint to a call, on one page.
+// apiPage is the page of one API. It shows every step from creating a VPC endpoint to calling the API.
 type apiPage struct {
 	*apigatewayv1.RestApi
-	Private   bool
-	as        user
-	VPCs      []vpc
-	Endpoint  string // one that serves it; "" if there is none
+	Private bool
+	as      user
+	VPCs    []vpc
+	// Endpoint is a VPC endpoint that serves the API, or "" if there is none.
+	Endpoint  string
 	Methods   []method
 	Resources []*apigatewayv1.Resource
-	// Authorizers can be chosen for methods.
+	// Authorizers lists the authorizers that the user can choose for a method.
 	Authorizers []option
 	Stages      []*apigatewayv1.Stage
-	Stage       string // whose policy is compared; "" if there is none
-	Chosen      bool   // by the user
-	Host        string // of its URLs
+	// Stage is the stage whose policy the page compares with the saved policy, or "" if there is none.
+	Stage string
+	// Chosen is true if the user selected Stage explicitly.
+	Chosen bool
+	// Host is the host name in the API's URLs.
+	Host string
 	// LivePolicy is the resource policy that the stage serves.
 	LivePolicy string
 	// Undeployed lists the other changes that the stage does not serve yet.
@@ -36,7 +40,8 @@ type apiPage struct {
 	CreateMethods                  []form
 	CreateResource, Deploy, Delete form
 	DeleteResource, DeleteStage    form
-	Associate                      form // a VPC endpoint
+	// Associate is the form that associates a VPC endpoint with the API.
+	Associate form
 }
 
 // method is a row of the table of methods.
@@ -89,7 +94,7 @@ func (v *visit) api() error {
 	}
 	page.Host = id + "." + partition.APIDomain(v.User.Region)
 	if page.Stage != "" {
-		// The export also shows that the user may read what the stage serves.
+		// A successful export also proves that the user may read what the stage serves.
 		if page.LivePolicy, err = v.livePolicy(id, page.Stage); err != nil {
 			return err
 		}
@@ -116,7 +121,7 @@ func isPrivate(a *apigatewayv1.RestApi) bool {
 	return slices.Contains(a.GetEndpointConfiguration().GetTypes().GetValues(), "PRIVATE")
 }
 
-// resources returns the resources of an API with their methods, by path.
+// resources returns the resources of an API with their methods, sorted by path.
 func (v *visit) resources(api string) ([]*apigatewayv1.Resource, error) {
 	all, err := pages(func(position *string) ([]*apigatewayv1.Resource, string, error) {
 		answer, err := v.gateway.GetResources(v.ctx, &apigatewayv1.GetResourcesRequest{RestApiId: api, Embed: []string{"methods"}, Limit: mostListed, Position: position})
@@ -185,7 +190,7 @@ func (p *apiPage) remove(command, here string, which ...field) form {
 	}
 }
 
-// Removable are the resources below the root.
+// Removable returns the resources that can be deleted, which is all except the root.
 func (p apiPage) Removable() (all []option) {
 	for _, r := range p.Resources {
 		if r.GetPath() != "/" {
@@ -195,11 +200,11 @@ func (p apiPage) Removable() (all []option) {
 	return all
 }
 
-// usual are the methods that most often have a type of integration.
+// usual maps each integration type to the HTTP method that it is most often used with.
 var usual = map[string]string{"MOCK": "GET", "HTTP_PROXY": "ANY", "AWS_PROXY": "POST"}
 
-// createMethod returns the form of a method with a type of integration. One that answers by itself
-// declares its response, too.
+// createMethod returns the form that creates a method with the given integration type. For a MOCK
+// integration, the form also creates the responses.
 func (p *apiPage) createMethod(here, integration, title string, more ...field) form {
 	f := form{
 		As: p.as, Title: "Create a method " + title, Operations: []string{"apigateway put-method", "apigateway put-integration"},
@@ -229,7 +234,8 @@ func (p *apiPage) createMethod(here, integration, title string, more ...field) f
 	return f
 }
 
-// Missing is the first step that the API lacks before it answers.
+// Missing returns the first setup step that must be completed before the API can be called, or "" if there
+// is none.
 func (p apiPage) Missing() string {
 	switch {
 	case p.Private && p.Endpoint == "":
@@ -244,7 +250,7 @@ func (p apiPage) Missing() string {
 	return ""
 }
 
-// Integration says what answers a method.
+// Integration describes the backend of a method.
 func (m method) Integration() string {
 	i := m.GetMethodIntegration()
 	return strings.TrimSpace(cmp.Or(i.GetType(), "none") + " " + i.GetUri())

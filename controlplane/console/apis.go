@@ -7,7 +7,7 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// shownAPIs is how many APIs the list shows at once; a filter finds the others.
+// shownAPIs is the maximum number of APIs in the list. Users find the rest with the filter.
 const shownAPIs = 200
 
 // apis lists the APIs of the account and region.
@@ -48,7 +48,7 @@ func (v *visit) apis() error {
 	return v.show("apis", frame{Title: "APIs", Live: "rest-api", Data: data})
 }
 
-// allAPIs returns the APIs of the account and region, by name.
+// allAPIs returns the APIs of the account and region, sorted by name.
 func (v *visit) allAPIs() ([]*apigatewayv1.RestApi, error) {
 	all, err := pages(func(position *string) ([]*apigatewayv1.RestApi, string, error) {
 		answer, err := v.gateway.GetRestApis(v.ctx, &apigatewayv1.GetRestApisRequest{Limit: mostListed, Position: position})
@@ -63,7 +63,7 @@ func (v *visit) allAPIs() ([]*apigatewayv1.RestApi, error) {
 	return all, nil
 }
 
-// options are choices whose texts are their values.
+// options returns choices whose labels equal their values.
 func options(values ...string) (list []option) {
 	for _, value := range values {
 		list = append(list, option{Value: value, Label: value})

@@ -20,12 +20,12 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// callPanel is the form of a call to an API from a VPC.
+// callPanel is the form for calling an API from a VPC.
 type callPanel struct {
 	From    []option
 	Methods []option
 	Path    string
-	// Names are the endpoints that have a name of their own for the API.
+	// Names lists the VPC endpoints that have a dedicated DNS name for the API.
 	Names []string
 }
 
@@ -50,7 +50,7 @@ func (v *visit) proxy() string {
 	return v.cfg.Proxy()
 }
 
-// outcome is the answer to a call, or the reason why there is none.
+// outcome is the response to a call, or the reason why there was no response.
 type outcome struct {
 	Command string
 	Status  string
@@ -58,19 +58,26 @@ type outcome struct {
 	Took    string
 	Headers []string
 	Body    string
-	Version string    // that decided
-	Refused *decision // if an edge refused the call and knows why
+	// Version is the version of the configuration that handled the call.
+	Version string
+	// Refused is set if an edge refused the call and can explain why.
+	Refused *decision
 	Failed  string
-	// For the page Why?, if there was no answer, or that of a failure.
+	// From, Host and Stage fill in the link to the "Why?" page when the call got no response or a server
+	// error.
 	From, Host, Stage string
-	Broken            bool // the status is 500 or more
+	// Broken is true if the status is 500 or higher.
+	Broken bool
 }
 
 const (
-	callPatience = 35 * time.Second // more than an integration has
-	// stoppedPatience is for a connection that something is known to stop: it is tried nevertheless.
+	// callPatience is the timeout of a call. It is longer than the timeout of an integration.
+	callPatience = 35 * time.Second
+	// stoppedPatience is the shorter timeout for a connection that is known to be blocked. The call is
+	// attempted anyway.
 	stoppedPatience = 3 * time.Second
-	maxAnswer       = 64 << 10 // bytes of a body that are shown
+	// maxAnswer is the number of bytes of a response body that the page shows.
+	maxAnswer = 64 << 10
 )
 
 // try calls an API from a VPC, and shows the answer.
@@ -117,7 +124,8 @@ func (v *visit) try() error {
 	return v.show("called", frame{Title: "Call", Data: o})
 }
 
-// stop says which hop stops a connection from a VPC; "" if none does, as far as is known.
+// stop describes the hop that blocks a connection from a VPC to host. It returns "" if no hop is known to
+// block it.
 func (v *visit) stop(from, host string) string {
 	answer, err := v.admin.ExplainConnection(v.ctx, &adminv1.ExplainConnectionRequest{Client: from, Target: host})
 	if err != nil || len(answer.GetPaths()) == 0 {
@@ -146,7 +154,8 @@ func curl(from string, request *http.Request, body string) string {
 	}
 	if body != "" {
 		if request.Header.Get("Content-Type") == "" {
-			words = append(words, "-H Content-Type:") // curl would add that of a form
+			// Remove the form Content-Type that curl would add by default.
+			words = append(words, "-H Content-Type:")
 		}
 		words = append(words, "--data-raw", quoted(body))
 	}

@@ -12,41 +12,48 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// changes knows which types of records changed last at which version. All open pages of a node
-// share one reader of the audit log, which runs while there are any.
+// changes tracks the version at which each type of record last changed. All open pages of a node share one
+// reader of the audit log, which runs while at least one page is open.
 type changes struct {
 	mu      sync.Mutex
 	readers int
 	stop    context.CancelFunc
 	last    news
-	changed chan struct{} // closed when last is replaced
+	// changed is closed when last is replaced.
+	changed chan struct{}
 }
 
-// news is what a browser is told. It is complete each time, so that a lost one does no harm.
+// news is the event that is sent to browsers. Each event carries the complete state, so losing an event
+// does no harm.
 type news struct {
-	// Changed has the version of the last change of each type of record; "*" stands for all.
+	// Changed maps each type of record to the version of its last change. The key "*" marks a change
+	// that may affect every type.
 	Changed map[string]uint64 `json:"changed"`
-	// Problem says why nothing newer is known; "" if all is well.
+	// Problem explains why no newer changes are known. It is "" if there is no problem.
 	Problem string `json:"problem,omitempty"`
-	// SignedOut is set if that is the problem. It ends the stream.
+	// SignedOut is true if the problem is that the user's session has ended. The stream ends after such an
+	// event.
 	SignedOut bool `json:"signed_out,omitempty"`
 }
 
-// anything stands for all types of records in news.Changed, and in frame.Live.
+// anything is the key in news.Changed for the last change of any type. A page that lists it in frame.Live
+// reloads after every change.
 const anything = "anything"
 
 const (
-	// auditWait is how long a call waits for the next change.
+	// auditWait is how long one request for audit events waits for the next change.
 	auditWait = 25 * time.Second
-	// together is the time in which changes become one piece of news.
+	// together is the interval within which changes are batched into one event.
 	together = 200 * time.Millisecond
-	// breath is how often a stream says that it is alive. Browsers don't notice a dead one.
+	// breath is the interval between keep-alive messages on a stream. Browsers do not detect a dead stream
+	// otherwise.
 	breath = 15 * time.Second
 	// retry is the pause after a call that failed.
 	retry = time.Second
 )
 
-// follow begins to follow the changes, for one page.
+// follow registers an open page and starts the shared reader if necessary. The page calls leave when it is
+// done.
 func (c *Console) follow() (leave func()) {
 	s := &c.changes
 	s.mu.Lock()
@@ -76,7 +83,8 @@ func (s *changes) latest() (news, <-chan struct{}) {
 func (s *changes) replace(ctx context.Context, n news) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if ctx.Err() == nil { // else it is that of the next reader
+	// If ctx has ended, this reader was stopped and the state belongs to the next reader.
+	if ctx.Err() == nil {
 		s.last = n
 		close(s.changed)
 		s.changed = make(chan struct{})
@@ -124,7 +132,7 @@ func (c *Console) read(ctx context.Context) {
 	}
 }
 
-// stream tells a browser what changes, as server-sent events.
+// stream sends changes to a browser as server-sent events.
 func (c *Console) stream(w http.ResponseWriter, r *http.Request) {
 	out := http.NewResponseController(w)
 	w.Header().Set("Content-Type", "text/event-stream")

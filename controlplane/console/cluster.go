@@ -17,17 +17,18 @@ import (
 
 // Supervisor runs the processes of a cluster on this machine.
 type Supervisor interface {
-	// Call makes a command of the supervisor's HTTP API, and decodes the answer. in and out may be nil.
+	// Call sends a request to the supervisor's HTTP API and decodes the response into out. in and out may
+	// be nil.
 	Call(ctx context.Context, method, path string, in, out any) error
-	// DirFlag is the flag by which commands find the cluster, with a space before it; "" if they
-	// need none.
+	// DirFlag returns the flag, with a leading space, that commands need to find the cluster. It returns ""
+	// if they need none.
 	DirFlag() string
 }
 
-// supervised is what the supervisor knows.
+// supervised is the status that the supervisor reports.
 type supervised struct {
 	Members []process
-	// Experiment is the title of the one that runs.
+	// Experiment is the title of the running experiment.
 	Experiment string
 	Faults     []struct {
 		ID, Fault string
@@ -44,7 +45,7 @@ type process struct {
 	AZs                               []string
 }
 
-// Commands are those of `postern cluster` that the process can get.
+// Commands returns the subcommands of `postern cluster` that apply to the process in its current state.
 func (p process) Commands() []string {
 	switch p.State {
 	case "ended":
@@ -55,7 +56,7 @@ func (p process) Commands() []string {
 	return []string{"kill", "pause", "restart", "partition"}
 }
 
-// inForce is a fault that can be ended.
+// inForce is an active fault that the user can clear.
 type inForce struct{ ID, Text, Left string }
 
 // overview is the page of the cluster.
@@ -63,7 +64,8 @@ type overview struct {
 	*adminv1.StatusResponse
 	Edges, Resolvers look
 	Faults           []inForce
-	// Processes are missing where no supervisor runs them; Unsupervised says why it doesn't answer.
+	// Processes is empty if the cluster has no supervisor. Unsupervised explains why a supervisor did not
+	// respond.
 	Processes    []process
 	Unsupervised string
 	Offers       []offer
@@ -71,11 +73,12 @@ type overview struct {
 	Experiment   string
 }
 
-// offer is a command that is ready to break something.
+// offer is a ready-made command that injects a fault.
 type offer struct{ What, Command string }
 
-// On is the command for the node that leads now. A browser repeats a request whose answer is lost,
-// as that of a leader that dies of it: the second one must not kill the next leader.
+// On returns the command with the word "leader" replaced by the current leader's name. A browser repeats a
+// request whose response is lost, which happens when the request kills the leader that serves it. Naming
+// the node keeps the repeated request from killing the next leader.
 func (o offer) On(leader string) string {
 	words := strings.Fields(o.Command)
 	for i, word := range words {
@@ -86,7 +89,7 @@ func (o offer) On(leader string) string {
 	return strings.Join(words, " ")
 }
 
-// dnsOffers are for every cluster, and the others for those that a supervisor runs.
+// dnsOffers apply to every cluster. processOffers apply only to a cluster that has a supervisor.
 var (
 	dnsOffers = []offer{
 		{"A name server does not answer", "fault add dns ns2 down --for 10m"},
@@ -105,7 +108,7 @@ var (
 	}
 )
 
-// cluster shows nodes, edges and DNS servers, and breaks them.
+// cluster shows the nodes, edges and DNS servers, with buttons that inject faults.
 func (v *visit) cluster() error {
 	status, err := v.admin.Status(v.ctx, &adminv1.StatusRequest{})
 	if err != nil {
@@ -126,7 +129,7 @@ func (v *visit) cluster() error {
 	return v.show("cluster", frame{Title: "Cluster", Live: "place settings dns-fault", Every: often, Data: page})
 }
 
-// supervise adds what the supervisor knows.
+// supervise adds the supervisor's status to the overview.
 func (o *overview) supervise(v *visit) {
 	var s supervised
 	if err := v.cfg.Supervisor.Call(v.ctx, http.MethodGet, "/status", nil, &s); err != nil {
@@ -144,13 +147,13 @@ func (o *overview) supervise(v *visit) {
 			left = "for " + progress.For(time.Duration(f.LeftMS)*time.Millisecond)
 		}
 		o.Faults = append(o.Faults, inForce{f.ID, f.Fault, left})
-		// The supervisor has recorded its faults of DNS in the cluster.
+		// The supervisor also stores its DNS faults in the cluster, so remove the duplicates.
 		records = slices.DeleteFunc(records, func(r inForce) bool { return r.Text == f.Fault })
 	}
 	o.Faults = append(o.Faults, records...)
 }
 
-// Troubled names the nodes, edges and processes that somebody may want to look at.
+// Troubled returns the names of the nodes, edges and processes that need attention.
 func (o overview) Troubled() (names []string) {
 	note := func(name string) {
 		if !slices.Contains(names, name) {
@@ -177,7 +180,7 @@ func (o overview) Troubled() (names []string) {
 	return names
 }
 
-// Sentence is the answer in one look.
+// Sentence summarizes the health of the cluster in one sentence.
 func (o overview) Sentence() string {
 	if o.GetLeader() == "" {
 		voters, reachable := 0, 0
@@ -206,7 +209,7 @@ func (o overview) Sentence() string {
 	return text
 }
 
-// maxLines is how many lines the page of logs has.
+// maxLines is the number of lines that the logs page shows.
 const maxLines = 200
 
 // loggedLine is a line that a process has logged.

@@ -12,14 +12,14 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// done is the answer to a command.
+// done is the result of a command.
 type done struct {
 	Command string
-	// Silent are the processes that have not confirmed it, with the reasons.
+	// Silent maps each process that did not confirm the command to the reason.
 	Silent map[string]string
 }
 
-// run carries out a command that a button has, as the same one in a terminal would.
+// run executes the command behind a button, with the same effect as in a terminal.
 func (v *visit) run() error {
 	command := v.r.PostFormValue("command")
 	if text := strings.TrimSpace(v.r.PostFormValue("fault")); command == "" && text != "" {
@@ -47,7 +47,8 @@ func (v *visit) carryOut(words []string, said *done) error {
 	switch strings.Join(words[:2], " ") {
 	case "cluster kill":
 		if v.hasEnded(rest) {
-			return nil // by the first of two requests, see offer.On
+			// The browser repeated the request, and the first request already did the work. See offer.On.
+			return nil
 		}
 		return v.order(http.MethodPost, "/kill", map[string]any{"targets": rest}, said)
 	case "cluster pause", "cluster resume", "cluster restart":
@@ -81,14 +82,14 @@ func (v *visit) carryOut(words []string, said *done) error {
 	return apierr.BadRequest("%.80q can't be done here", strings.Join(words, " "))
 }
 
-// hasEnded reports whether a process does not run.
+// hasEnded reports whether a process has exited.
 func (v *visit) hasEnded(name []string) bool {
 	var s supervised
 	return v.cfg.Supervisor != nil && v.cfg.Supervisor.Call(v.ctx, http.MethodGet, "/status", nil, &s) == nil &&
 		slices.ContainsFunc(s.Members, func(p process) bool { return slices.Equal(name, []string{p.Name}) && p.State == "ended" })
 }
 
-// order has the supervisor do something.
+// order sends a command to the supervisor.
 func (v *visit) order(method, path string, in any, said *done) error {
 	if v.cfg.Supervisor == nil {
 		return apierr.Unsupported("Only `postern cluster up` starts processes that can be broken")
@@ -99,7 +100,7 @@ func (v *visit) order(method, path string, in any, said *done) error {
 	return nil
 }
 
-// addFault puts a fault in force that is written as for postern fault add.
+// addFault injects a fault that is given in the syntax of `postern fault add`.
 func (v *visit) addFault(words []string, said *done) error {
 	lasts := time.Duration(0)
 	if i := slices.Index(words, "--for"); i >= 0 && i+1 < len(words) {
@@ -124,7 +125,8 @@ func (v *visit) addFault(words []string, said *done) error {
 	return v.order(http.MethodPost, "/faults", map[string]any{"fault": wanted, "for_ms": lasts.Milliseconds()}, said)
 }
 
-// clearFaults ends faults: all without ids. Those of a supervisor have numbers.
+// clearFaults clears the faults with the given IDs, or all faults if ids is empty. The supervisor's faults
+// have numeric IDs.
 func (v *visit) clearFaults(ids []string, said *done) error {
 	numbered := len(ids) == 0 || strings.Trim(ids[0], "0123456789") == ""
 	if v.cfg.Supervisor != nil && numbered {

@@ -25,16 +25,18 @@ func commands(values url.Values, as user) (string, error) {
 		}
 		all = append(all, text)
 	}
-	return strings.Join(all, " &&\n"), nil // the form stops at the first refusal, too
+	// Join with && because the form also stops at the first error.
+	return strings.Join(all, " &&\n"), nil
 }
 
 // text returns a call as a command for POSIX shells, with a line for each parameter if there
 // are several.
 func (c call) text(as user) (string, error) {
-	// Without the URL, a terminal with keys of AWS would call AWS.
+	// Always give the endpoint URL, because a terminal with real AWS credentials would otherwise call AWS.
 	words := []string{"aws " + c.service + " " + c.command + " --endpoint-url " + quoted(as.Site) + " --region " + quoted(as.Region)}
 	if as.ARN == "" && as.Account != envelope.DefaultAccount {
-		words[0] = "AWS_ACCESS_KEY_ID=" + as.Account + " " + words[0] // where nobody signs in, it names the account
+		// Without authentication, the access key ID selects the account.
+		words[0] = "AWS_ACCESS_KEY_ID=" + as.Account + " " + words[0]
 	}
 	m := c.request.ProtoReflect()
 	fields := m.Descriptor().Fields()
@@ -79,7 +81,7 @@ func (c call) text(as user) (string, error) {
 	return strings.Join(words, separator), nil
 }
 
-// parameters are the names that the AWS CLI has for members whose own names differ.
+// parameters maps request fields to their AWS CLI parameter names, where the two differ.
 var parameters = map[protoreflect.FullName]string{
 	"postern.apigateway.v1.PutIntegrationRequest.resource_method": "http_method",
 	"postern.apigateway.v1.PutIntegrationRequest.http_method":     "integration_http_method",
@@ -111,7 +113,8 @@ func compact(value any) (string, error) {
 	return strings.TrimSpace(b.String()), err
 }
 
-// plain returns a value as JSON has it in AWS's formats. Members of EC2 begin with a capital.
+// plain converts a value to its representation in AWS's JSON formats. capital is set for EC2, whose field
+// names start with an upper-case letter.
 func plain(fd protoreflect.FieldDescriptor, v protoreflect.Value, capital bool) any {
 	switch {
 	case fd.IsMap():
@@ -152,7 +155,7 @@ func element(fd protoreflect.FieldDescriptor, v protoreflect.Value, capital bool
 	return all
 }
 
-// quoted returns a word of a POSIX shell.
+// quoted quotes s as a single word for a POSIX shell.
 func quoted(s string) string {
 	if s != "" && strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:,=@") == "" {
 		return s
@@ -160,7 +163,7 @@ func quoted(s string) string {
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
-// kebab returns CreateRestApi as create-rest-api.
+// kebab converts a name such as CreateRestApi to create-rest-api.
 func kebab(name string) string {
 	var b strings.Builder
 	for i, r := range name {

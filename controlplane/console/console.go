@@ -1,18 +1,20 @@
-// Package console serves Postern's web pages, under /console/.
+// Package console serves Postern's web pages under /console/.
 //
-// It is a client of the services like any other: a page shows what their calls return to
-// whoever is signed in, and a form makes the calls of the commands beside it. Pages are made
-// on the server. In the browser, console.js asks for a page again when what it shows has
-// changed, and htmx changes what differs.
+// The console is an ordinary client of the services. A page shows what their operations return to
+// the signed-in user, and a form makes the same calls as the commands shown beside it. Pages are
+// rendered on the server. In the browser, console.js reloads a page when its data has changed, and
+// htmx updates the parts that differ.
 //
-//   - page.go: what all pages share; pages/ has their templates.
-//   - form.go, command.go: forms, their calls, and the same as commands of the AWS CLI.
-//   - apis.go, api.go: the way of a private API, from its endpoint to a call; policy.go and call.go
-//     are parts of it, kinds.go has all that is listed in the same way.
-//   - propagation.go: changes on their way; cluster.go: the cluster, and clusterrun.go what breaks it;
-//     experiment.go: the experiment that does.
-//   - changes.go: the stream that says what changed.
-//   - session.go: who is signed in; safety.go: what keeps other sites out.
+//   - page.go contains the code that all pages share. The templates are in pages/.
+//   - form.go turns forms into calls, and command.go turns the calls into AWS CLI commands.
+//   - apis.go and api.go show APIs, with every step from creating an endpoint to making a call.
+//     policy.go and call.go implement panels of that page.
+//   - kinds.go implements the resource types that share a generic list page.
+//   - propagation.go shows how far changes have propagated.
+//   - cluster.go shows the cluster, clusterrun.go injects faults, and experiment.go shows a chaos
+//     experiment.
+//   - changes.go streams change notifications to browsers.
+//   - session.go handles signing in, and safety.go rejects cross-site requests.
 package console
 
 import (
@@ -26,35 +28,37 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Prefix begins the paths of all pages.
+// Prefix is the path prefix of all pages.
 const Prefix = "/console/"
 
 // Config configures a Console.
 type Config struct {
-	// Conn reaches the services, through the same chain as the calls of all clients.
+	// Conn connects to the services through the same interceptors as every other client.
 	Conn grpc.ClientConnInterface
-	// Guard knows who has signed in. Nil: nobody needs to.
+	// Guard authenticates users. If it is nil, users do not need to sign in.
 	Guard *auth.Guard
-	// Done ends with the node's service, and ends the streams of open pages.
+	// Done is canceled when the node stops serving, which ends the streams of open pages.
 	Done context.Context
-	// Proxy returns the address of an HTTP proxy into VPCs, whose user name is the VPC; "" if
-	// there is none. Nil means the same.
+	// Proxy returns the address of the HTTP proxy into VPCs, or "" if there is none. The proxy's user name
+	// selects the VPC. A nil Proxy also means that there is none.
 	Proxy func() string
-	// Supervisor can break the cluster; nil if it has none, or callers are authenticated.
+	// Supervisor injects faults into the cluster. It is nil if the cluster has no supervisor or
+	// authentication is on.
 	Supervisor Supervisor
 	// Undeployed lists the changes to an API that a stage does not serve yet. AWS has no such
 	// operation, so the console calls it only after the user has read the API and the stage's export.
 	Undeployed func(ctx context.Context, account, region, api, stage string) ([]string, error)
-	// CA returns the certificates that the APIs' own are signed with.
+	// CA returns the CA certificates that sign the APIs' serving certificates.
 	CA     func() []byte
 	Logger *slog.Logger
 }
 
 // Console is the handler of all pages.
 type Console struct {
-	cfg     Config
-	mux     *http.ServeMux
-	audit   adminv1.AdminClient // for changes, which no user asks for
+	cfg Config
+	mux *http.ServeMux
+	// audit reads the audit log for changes. Its calls are not made on behalf of any user.
+	audit   adminv1.AdminClient
 	changes changes
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 )
 
-// experiment shows the last experiment on the cluster, as the report of its run has it so far.
+// experiment shows the report of the cluster's latest experiment, which may still be running.
 func (v *visit) experiment() error {
 	if v.cfg.Supervisor == nil {
 		return apierr.NotFound("There are no experiments here: `postern chaos run` needs a cluster that `postern cluster up` starts, or starts one itself")

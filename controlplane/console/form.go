@@ -20,30 +20,37 @@ import (
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
-// form is a form of a page. Sending it makes the calls of its operations, one after the other.
+// form is an HTML form on a page. Submitting it calls its operations in order.
 type form struct {
 	// Operations are named as in the AWS CLI, such as "apigateway create-rest-api".
 	Operations []string
-	As         user   // in whose name its calls are made
-	Title      string // where the page has several
-	Fields     []field
-	Submit     string
-	// Next is the page that follows. {name} stands for a member of the last answer.
+	// As is the user on whose behalf the calls are made.
+	As user
+	// Title is set if the page has several forms.
+	Title  string
+	Fields []field
+	Submit string
+	// Next is the page to show after the form is submitted. {name} is replaced by that field of the last
+	// response.
 	Next string
-	// Danger marks what can't be undone.
+	// Danger marks a form whose effect cannot be undone.
 	Danger bool
 }
 
-// field is an input of a form. Its name is a path in the request, as the .proto files name its
-// members, such as endpoint_configuration.types: lists of messages are followed by an index, and
-// maps by a key. A field is for all operations that have its first member; "2:uri" is for the
-// second alone. A field for several members has their paths with spaces between them.
+// field is an input of a form. Its name is a path in the request that uses the field names of the .proto
+// files, such as endpoint_configuration.types. In a path, a list of messages is followed by an index, and a
+// map by a key.
+//
+// A field applies to every operation whose request has the first element of the path. A prefix restricts it
+// to one operation: "2:uri" applies only to the second. A field that sets several request fields lists
+// their paths separated by spaces.
 type field struct {
 	Name, Label, Value string
-	Kind               string // text (""), hidden, area, choice, choices, check
-	Options            []option
-	Hint               string
-	Required           bool
+	// Kind is "" for a text input, or "hidden", "area", "choice", "choices" or "check".
+	Kind     string
+	Options  []option
+	Hint     string
+	Required bool
 }
 
 type option struct {
@@ -53,7 +60,7 @@ type option struct {
 
 func hidden(name, value string) field { return field{Name: name, Value: value, Kind: "hidden"} }
 
-// ID is for the label.
+// ID returns the HTML id that links the field to its label.
 func (f field) ID() string {
 	return "f-" + strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
@@ -63,8 +70,8 @@ func (f field) ID() string {
 	}, strings.ToLower(f.Name))
 }
 
-// values returns what a browser would send if the user changed nothing. An empty field that is
-// required has its name in capitals.
+// values returns the values that a browser would submit if the user changed nothing. An empty required
+// field gets its name in upper case as a placeholder.
 func (f form) values() url.Values {
 	values := url.Values{"_operation": f.Operations}
 	for _, field := range f.Fields {
@@ -86,7 +93,7 @@ func (f form) values() url.Values {
 
 func standIn(name string) string { return strings.ToUpper(name[strings.LastIndexAny(name, ".:")+1:]) }
 
-// Commands returns the commands for what the form has when the page opens.
+// Commands returns the AWS CLI commands for the form's initial values.
 func (f form) Commands() (string, error) { return commands(f.values(), f.As) }
 
 // operation is a call that a form can make.
@@ -95,7 +102,8 @@ type operation struct {
 	method           protoreflect.MethodDescriptor
 }
 
-// operations are those of the services that pages write to, by their names in the AWS CLI.
+// operations returns the operations of the services that pages write to, keyed by their names in the AWS
+// CLI.
 var operations = sync.OnceValue(func() map[string]operation {
 	all := map[string]operation{}
 	for service, file := range map[string]protoreflect.FileDescriptor{"apigateway": apigatewayv1.File_postern_apigateway_v1_apigateway_proto, "ec2": ec2v1.File_postern_ec2_v1_ec2_proto} {
@@ -115,7 +123,8 @@ type call struct {
 	request proto.Message
 }
 
-// callsOf reads the calls of a form. {name} in a value stands for a member of an earlier answer.
+// callsOf builds the calls from a submitted form. {name} in a value refers to a field of an earlier
+// response.
 func callsOf(values url.Values) ([]call, error) {
 	var calls []call
 	for i, name := range values["_operation"] {
@@ -148,8 +157,8 @@ func callsOf(values url.Values) ([]call, error) {
 	return calls, nil
 }
 
-// set sets the member of a message at a path. Empty texts leave it unset, but for the value of a
-// patch operation, which may be empty.
+// set sets the field of m at the given path. An empty string leaves the field unset, except for the value
+// of a patch operation, which may be empty.
 func set(m protoreflect.Message, path string, texts []string) error {
 	name, rest, _ := strings.Cut(path, ".")
 	fd := m.Descriptor().Fields().ByName(protoreflect.Name(name))
@@ -204,7 +213,9 @@ func set(m protoreflect.Message, path string, texts []string) error {
 	}
 	text := texts[0]
 	if fd.Kind() == protoreflect.BoolKind {
-		text = texts[len(texts)-1] // a checkbox has a hidden field before it, for when it is not checked
+		// Use the last value, because a checkbox is preceded by a hidden field that supplies the unchecked
+		// value.
+		text = texts[len(texts)-1]
 	}
 	value, err := scalar(fd, path, text)
 	if err == nil {
@@ -213,7 +224,8 @@ func set(m protoreflect.Message, path string, texts []string) error {
 	return err
 }
 
-// wrapped returns the only field of a message that stands for it alone in AWS's formats, else nil.
+// wrapped returns the only field of a wrapper message, which AWS's formats represent by that field alone.
+// It returns nil for other messages.
 func wrapped(m protoreflect.MessageDescriptor) protoreflect.FieldDescriptor {
 	if shape, _ := proto.GetExtension(m.Options(), awsv1.E_Shape).(*awsv1.Shape); shape.GetTransparent() {
 		return m.Fields().Get(0)
@@ -226,7 +238,8 @@ func scalar(fd protoreflect.FieldDescriptor, path, text string) (protoreflect.Va
 	var err error
 	switch fd.Kind() {
 	case protoreflect.StringKind:
-		return protoreflect.ValueOfString(strings.ReplaceAll(text, "\r\n", "\n")), nil // browsers send CRLF
+		// Browsers submit line breaks as CRLF.
+		return protoreflect.ValueOfString(strings.ReplaceAll(text, "\r\n", "\n")), nil
 	case protoreflect.BoolKind:
 		return protoreflect.ValueOfBool(text == "true" || text == "on"), nil
 	case protoreflect.Int32Kind:
@@ -250,7 +263,7 @@ func scalar(fd protoreflect.FieldDescriptor, path, text string) (protoreflect.Va
 	return value, nil
 }
 
-// do makes the calls of a form and goes to the page that follows.
+// do makes the calls of a submitted form and redirects to the form's next page.
 func (v *visit) do() error {
 	if err := v.r.ParseForm(); err != nil {
 		return apierr.BadRequest("The form can't be read: %v", err)
@@ -275,7 +288,8 @@ func (v *visit) do() error {
 		next = Prefix
 	}
 	if next = fill(next, answer); v.inPlace() && v.isShown(next) {
-		v.w.Header().Set("HX-Trigger", "postern-done") // console.js renews the page
+		// This event makes console.js reload the page.
+		v.w.Header().Set("HX-Trigger", "postern-done")
 		return v.part(http.StatusOK, "form", "done", v.warnings)
 	}
 	v.remember(v.warnings)
@@ -300,7 +314,8 @@ func (v *visit) call(c call) (protoreflect.Message, error) {
 	return answer, v.Invoke(v.ctx, "/"+string(c.method.Parent().FullName())+"/"+string(c.method.Name()), c.request, answer.Interface())
 }
 
-// fill replaces {name} by that member of an answer, or of the only message in it.
+// fill replaces each {name} in next with that field of the response, or of the only message inside the
+// response.
 func fill(next string, answer protoreflect.Message) string {
 	before, rest, ok := strings.Cut(next, "{")
 	name, after, closed := strings.Cut(rest, "}")
@@ -319,10 +334,10 @@ func fill(next string, answer protoreflect.Message) string {
 	return before + fill(after, answer)
 }
 
-// noticeCookie carries the warnings of a form to the page that follows.
+// noticeCookie carries the warnings from a submitted form to the next page.
 const noticeCookie = "postern-notice"
 
-// maxNotice is what all browsers take in a cookie, with its name and attributes.
+// maxNotice is a cookie size that all browsers accept, leaving room for the name and attributes.
 const maxNotice = 3500
 
 func (v *visit) remember(warnings []string) {
@@ -336,7 +351,8 @@ func (v *visit) remember(warnings []string) {
 	setCookie(v.w, v.r, noticeCookie, text, 60)
 }
 
-// Notices returns what the page leaves out and, once, the warnings of the form that led here.
+// Notices returns the messages about content that the page omits, and the warnings from the form that led
+// to this page. Those warnings are shown only once.
 func (v *visit) Notices() []string {
 	text, err := url.QueryUnescape(cookie(v.r, noticeCookie))
 	if err != nil || text == "" {
@@ -346,7 +362,7 @@ func (v *visit) Notices() []string {
 	return append(v.denied, strings.Split(text, "\n")...)
 }
 
-// command answers with the commands that do what a form would do.
+// command responds with the AWS CLI commands that are equivalent to a form.
 func (v *visit) command() error {
 	if err := v.r.ParseForm(); err != nil {
 		return apierr.BadRequest("The form can't be read: %v", err)

@@ -10,8 +10,8 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// kind is a kind of things that have a page with a list and a form: those of an API, or of the
-// account and region.
+// kind is a resource type that has a generic page with a list and a form. Its resources belong either to an
+// API or to the account and region.
 type kind struct {
 	Path, Title string
 	OfAPI       bool
@@ -19,21 +19,22 @@ type kind struct {
 	Columns     []string
 	// Reveal, if set, is the label of a link from each row to the page with its secret.
 	Reveal string
-	// list returns a row for each, which begins with its id.
+	// list returns one row per resource. The first column is the resource's ID.
 	list func(v *visit, api string) ([][]string, error)
-	// create are the fields of a new one; operation and remove the calls that make and delete
-	// one, member the member of remove's request that has its id.
+	// operation and remove name the operations that create and delete a resource. member is the field of
+	// the delete request that holds the resource's ID.
 	operation, remove, member string
-	// join, if set, adds something else to one: its operation, and what has the id of that.
+	// join, if set, names the operation that adds another object to a resource. joined is the form field
+	// for that object's ID.
 	join   string
 	joined field
 	create func(v *visit, api string) []field
 }
 
-// Joins reports whether something else can be added to one.
+// Joins reports whether other objects can be added to a resource of this kind.
 func (k kind) Joins() bool { return k.join != "" }
 
-// mostListed is what AWS returns at once of most things.
+// mostListed is the largest page size that most of AWS's list operations allow.
 var mostListed = new(int32(500))
 
 var kinds = []kind{
@@ -191,7 +192,8 @@ func rows[T any](items []T, row func(T) []string) (all [][]string) {
 	return all
 }
 
-// kindsOf returns the kinds of things of APIs, or those of the account.
+// kindsOf returns the kinds that belong to an API if api is true, and otherwise the kinds that belong to
+// the account.
 func kindsOf(api bool) (some []kind) {
 	for _, k := range kinds {
 		if k.OfAPI == api {
@@ -201,9 +203,10 @@ func kindsOf(api bool) (some []kind) {
 	return some
 }
 
-// show lists the things of a kind.
+// show renders the page that lists the resources of this kind.
 func (k kind) show(v *visit) error {
-	api := v.r.PathValue("api") // "" if it is of the account
+	// api is "" for kinds that belong to the account.
+	api := v.r.PathValue("api")
 	list, err := k.list(v, api)
 	if err != nil {
 		return err
@@ -230,7 +233,7 @@ func (k kind) show(v *visit) error {
 	}})
 }
 
-// function is the URI by which integrations and authorizers call a Lambda function.
+// function returns an example of the URI by which integrations and authorizers invoke a Lambda function.
 func (v *visit) function() string {
 	return "arn:" + partition.Of(v.User.Region).ID + ":apigateway:" + v.User.Region + ":lambda:path/2015-03-31/functions/" +
 		partition.ARN("lambda", v.User.Region, v.User.Account, "function:NAME") + "/invocations"

@@ -12,19 +12,22 @@ import (
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
-// vpc is a VPC with what private APIs need of it.
+// vpc is a VPC together with the resources in it that matter for private APIs.
 type vpc struct {
 	*ec2v1.Vpc
 	Name      string
 	Subnets   []*ec2v1.Subnet
 	Endpoints []*ec2v1.VpcEndpoint
-	// Captured are public APIs whose usual names lead to an endpoint here, which refuses them.
+	// Captured lists the public APIs whose usual names resolve to an endpoint in this VPC. The endpoint
+	// refuses calls to them.
 	Captured []string
-	Create   form // an endpoint for private APIs
-	Subnet   form // to create one
+	// Create is the form that creates an endpoint for private APIs.
+	Create form
+	// Subnet is the form that creates a subnet.
+	Subnet form
 }
 
-// Label is how choices show the VPC.
+// Label returns the VPC's label in a list of choices.
 func (v vpc) Label() string {
 	label := v.GetVpcId()
 	if v.Name != "" {
@@ -36,7 +39,7 @@ func (v vpc) Label() string {
 	return label
 }
 
-// free returns a range behind those of all subnets.
+// free returns an unused address range that follows the ranges of all subnets.
 func (v vpc) free() string {
 	of, err := netip.ParsePrefix(v.GetCidrBlock())
 	if err != nil || !of.Addr().Is4() {
@@ -86,14 +89,15 @@ func (v *visit) network() error {
 				continue
 			}
 			if answer, err := v.admin.ExplainConnection(v.ctx, &adminv1.ExplainConnectionRequest{Client: e.GetVpcId(), Target: e.GetVpcEndpointId()}); err == nil {
-				all[i].Captured = answer.GetCapturedApis() // who may not ask sees the VPCs without it
+				// A user who may not call ExplainConnection sees the VPCs without this list.
+				all[i].Captured = answer.GetCapturedApis()
 			}
 		}
 	}
 	return v.show("network", frame{Title: "Network", Live: "vpc subnet vpc-endpoint rest-api", Data: data})
 }
 
-// vpcs returns the VPCs, the default one first, with forms that lead to a page.
+// vpcs returns the VPCs, starting with the default VPC. Their forms redirect to the page next.
 func (v *visit) vpcs(next string) ([]vpc, error) {
 	found, err := v.ec2.DescribeVpcs(v.ctx, &ec2v1.DescribeVpcsRequest{})
 	if err != nil {
@@ -136,7 +140,7 @@ func (v *visit) vpcs(next string) ([]vpc, error) {
 	return all, nil
 }
 
-// service is the name of the service that private APIs are reached by.
+// service returns the name of the endpoint service for private APIs.
 func (v *visit) service() string { return partition.EndpointService(v.User.Region, "execute-api") }
 
 // endpoints returns the interface endpoints for private APIs.
@@ -164,12 +168,14 @@ func (v *visit) createEndpoint(in vpc, next string) form {
 	for _, s := range in.Subnets {
 		zone := s.GetAvailabilityZone()
 		subnets.Options = append(subnets.Options, option{Value: s.GetSubnetId(), Label: s.GetSubnetId() + " · " + zone + " · " + s.GetCidrBlock(), Chosen: !zones[zone]})
-		zones[zone] = true // an endpoint has one interface a zone
+		// An endpoint can have only one interface per zone.
+		zones[zone] = true
 	}
 	// Only one endpoint of a VPC can have private DNS.
 	private := !slices.ContainsFunc(in.Endpoints, func(e *ec2v1.VpcEndpoint) bool { return e.GetPrivateDnsEnabled() })
 	operations, attribute := []string{"ec2 create-vpc-endpoint"}, field{Kind: "hidden", Name: "_"}
-	if private && !in.GetIsDefault() { // whose names are enabled already
+	// Private DNS needs DNS host names, which only the default VPC has enabled from the start.
+	if private && !in.GetIsDefault() {
 		operations, attribute = append([]string{"ec2 modify-vpc-attribute"}, operations...), hidden("enable_dns_hostnames.value", "true")
 	}
 	return form{

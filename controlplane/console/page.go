@@ -31,19 +31,19 @@ import (
 //go:embed assets pages
 var files embed.FS
 
-// visit is one request of a browser.
+// visit holds the state of one request from a browser.
 type visit struct {
 	*Console
 	w http.ResponseWriter
 	r *http.Request
-	// ctx is the context of calls in the name of the user.
+	// ctx is the context for calls made on behalf of the user.
 	ctx  context.Context
 	User user
-	// version is the newest one that an answer had: the page shows at least that.
+	// version is the newest version in any response so far. The page is at least that recent.
 	version uint64
-	// warnings are those of all answers.
+	// warnings collects the warnings of all responses.
 	warnings []string
-	// denied says what the page leaves out, because the user may not see it.
+	// denied describes the content that the page omits because the user may not see it.
 	denied []string
 
 	gateway apigatewayv1.ApiGatewayClient
@@ -64,7 +64,8 @@ func (v *visit) Invoke(ctx context.Context, method string, request, answer any, 
 	return err
 }
 
-// without lets a page go on if the user may not see a part of it. The page says so.
+// without ignores an access-denied error, so that the page can be shown without the denied part. The page
+// then reports the omission.
 func (v *visit) without(err error) error {
 	if err == nil {
 		return nil
@@ -81,7 +82,7 @@ func (v *visit) NewStream(ctx context.Context, desc *grpc.StreamDesc, method str
 	return v.cfg.Conn.NewStream(ctx, desc, method, options...)
 }
 
-// page is the handler of a page, or of a form.
+// page returns the HTTP handler for a page or a form.
 func (c *Console) page(show func(*visit) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v := &visit{Console: c, w: w, r: r}
@@ -95,33 +96,35 @@ func (c *Console) page(show func(*visit) error) http.HandlerFunc {
 	}
 }
 
-// frame is what the template of a page gets.
+// frame is the data that is passed to a page's template.
 type frame struct {
 	*visit
 	Title string
-	// Live names the types of records whose changes renew the page, as in the audit log, such
-	// as "rest-api stage". Every renews it in this many seconds; 0: not at all.
+	// Live lists the record types whose changes reload the page, named as in the audit log, such as
+	// "rest-api stage". Every is the interval of periodic reloads in seconds, or 0 for none.
 	Live  string
 	Every int
 	Data  any
 }
 
-// Rest is for how many seconds the page does not ask again.
+// Rest returns the minimum number of seconds between reloads of the page. It grows with the number of open
+// pages.
 func (f frame) Rest() int {
 	f.changes.mu.Lock()
 	defer f.changes.mu.Unlock()
 	return 1 + f.changes.readers/20
 }
 
-// Version is that of what the page shows.
+// Version returns the version of the state that the page shows.
 func (f frame) Version() string { return strconv.FormatUint(f.version, 10) }
 
-// In says that a page is in a part of the console, for its link.
+// In reports whether the page belongs to the section of the console with the given path prefix, for the
+// navigation links.
 func (f frame) In(prefix string) bool {
 	return f.r.URL.Path == prefix || prefix != Prefix && strings.HasPrefix(f.r.URL.Path, prefix) || prefix == Prefix && strings.HasPrefix(f.r.URL.Path, Prefix+"apis/")
 }
 
-// show answers with a page: pages/NAME.html within the frame.
+// show responds with the template pages/NAME.html, rendered inside the common frame.
 func (v *visit) show(name string, f frame) error { return v.answer(http.StatusOK, name, f) }
 
 func (v *visit) answer(status int, name string, f frame) error {
@@ -129,7 +132,7 @@ func (v *visit) answer(status int, name string, f frame) error {
 	return v.execute(status, name, "frame", f)
 }
 
-// part answers with a part of a page, a template of pages/NAME.html.
+// part responds with a page fragment, which is a named template in pages/NAME.html.
 func (v *visit) part(status int, name, part string, data any) error {
 	return v.execute(status, name, part, data)
 }
@@ -143,7 +146,7 @@ func (v *visit) execute(status int, name, part string, data any) error {
 	return nil
 }
 
-// fail answers with an error in the words of the service that refused the call.
+// fail responds with the error message of the service that rejected a call.
 func (v *visit) fail(err error) {
 	e := apierr.FromGRPC(err)
 	status, code := e.Answer(awsv1.Protocol_KIND_REST_JSON)
@@ -154,7 +157,8 @@ func (v *visit) fail(err error) {
 	page := frame{Title: "Not done", Data: problem}
 	switch renewed := v.inPlace() && v.r.Method == http.MethodGet; {
 	case status >= http.StatusInternalServerError && renewed:
-		v.w.WriteHeader(http.StatusNoContent) // the open page stays as it is, and asks again
+		// The open page stays unchanged and retries later.
+		v.w.WriteHeader(http.StatusNoContent)
 		return
 	case status >= http.StatusInternalServerError:
 		page.Every = often
@@ -171,7 +175,7 @@ func (v *visit) fail(err error) {
 
 func (v *visit) notFound() error { return apierr.NotFound("There is no page %s", v.r.URL.Path) }
 
-// inPlace reports whether htmx asks, which puts the answer into the page.
+// inPlace reports whether the request comes from htmx, which inserts the response into the open page.
 func (v *visit) inPlace() bool { return v.r.Header.Get("HX-Request") != "" }
 
 // redirect makes the browser go to another page.
@@ -183,7 +187,7 @@ func (v *visit) redirect(to string) {
 	http.Redirect(v.w, v.r, to, http.StatusSeeOther)
 }
 
-// templates are parsed when the first page is asked for.
+// templates returns the page templates. They are parsed on the first request for a page.
 var templates = sync.OnceValue(func() map[string]*template.Template {
 	all := map[string]*template.Template{}
 	shared := template.Must(template.New("").Funcs(template.FuncMap{
@@ -205,7 +209,7 @@ var templates = sync.OnceValue(func() map[string]*template.Template {
 	return all
 })
 
-// asset is a file that browsers keep: its path has its version.
+// asset is a static file that browsers can cache indefinitely, because its path contains its version.
 type asset struct {
 	version, contentType string
 	data                 []byte
@@ -228,20 +232,21 @@ var assets = sync.OnceValue(func() map[string]asset {
 	return all
 })
 
-// Style is the style sheet of all pages, for others that look like them.
+// Style returns the console's style sheet, so that other pages can use the same look.
 func Style() string { return string(assets()["console.css"].data) }
 
 func serveAsset(w http.ResponseWriter, r *http.Request) {
 	a, ok := assets()[r.PathValue("name")]
 	if !ok || a.version != r.PathValue("version") {
-		http.NotFound(w, r) // another node of a cluster that is being upgraded has it
+		// During an upgrade, the requested version may exist only on another node.
+		http.NotFound(w, r)
 		return
 	}
 	w.Header().Set("Cache-Control", "public, max-age=31536000, immutable")
 	send(w, r, http.StatusOK, a.contentType, a.data)
 }
 
-// send writes an answer, compressed if the browser can read it.
+// send writes a response, and compresses it if the browser accepts that.
 func send(w http.ResponseWriter, r *http.Request, status int, contentType string, body []byte) {
 	header := w.Header()
 	header.Set("Content-Type", contentType)
@@ -249,24 +254,29 @@ func send(w http.ResponseWriter, r *http.Request, status int, contentType string
 	if len(body) > 1<<10 && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 		var b bytes.Buffer
 		z := gzip.NewWriter(&b)
-		_, _ = z.Write(body) // a Buffer takes everything
+		// Writing to memory cannot fail.
+		_, _ = z.Write(body)
 		_ = z.Close()
 		header.Set("Content-Encoding", "gzip")
 		body = b.Bytes()
 	}
 	header.Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(status)
-	_, _ = w.Write(body) // the browser may be gone
+	// A write error only means that the browser has disconnected.
+	_, _ = w.Write(body)
 }
 
-// Regions are those that a user can choose.
+// Regions returns the regions that a user can choose from.
 func (v *visit) Regions() []string {
 	md, _ := metadata.FromOutgoingContext(v.ctx)
-	md.Set(envelope.Consistency, "stale")                       // no leader is asked, and no default VPC made, for a list that never changes
-	everybody := metadata.NewOutgoingContext(v.r.Context(), md) // no policy of the user hides regions
+	// The list never changes, so use a stale read, which needs no leader and creates no default VPC.
+	md.Set(envelope.Consistency, "stale")
+	// Call without the user's identity, so that the user's policies cannot hide the regions.
+	everybody := metadata.NewOutgoingContext(v.r.Context(), md)
 	answer, err := v.ec2.DescribeRegions(everybody, &ec2v1.DescribeRegionsRequest{})
 	if err != nil {
-		return nil // the field takes any name
+		// The input field still accepts any region name.
+		return nil
 	}
 	var names []string
 	for _, r := range answer.GetRegions() {

@@ -19,13 +19,16 @@ import (
 
 // policyPanel is the editor of the resource policy.
 type policyPanel struct {
-	Saved, Live string // "" for none
-	Edited      string // what the editor has
-	Filled      bool   // with a template
-	Templates   []option
-	Endpoints   []option
-	Save        form
-	Effect      *effect
+	// Saved and Live are the saved and the deployed policy. Each is "" if there is none.
+	Saved, Live string
+	// Edited is the text in the editor.
+	Edited string
+	// Filled is true if Edited was filled in from a template.
+	Filled    bool
+	Templates []option
+	Endpoints []option
+	Save      form
+	Effect    *effect
 }
 
 // policyOf returns the editor of an API's resource policy. ?template=NAME:ID fills it with a
@@ -63,7 +66,7 @@ func (v *visit) policyOf(page apiPage, here string) (policyPanel, error) {
 	return p, nil
 }
 
-// effectOf answers with what saving the policy in the form would change.
+// effectOf responds with the effect that saving the policy in the form would have.
 func (v *visit) effectOf() error {
 	api, err := v.gateway.GetRestApi(v.ctx, &apigatewayv1.GetRestApiRequest{RestApiId: v.r.PathValue("api")})
 	if err != nil {
@@ -77,7 +80,7 @@ func (v *visit) effectOf() error {
 	edited := v.r.PostFormValue("patch_operations.0.value")
 	e := v.compare(api, stage, live, edited)
 	if stage != "" && len(e.Errors) == 0 {
-		// It is a look at the latest requests: without it, the comparison above is still whole.
+		// Replaying recent requests is optional. If it fails, the comparison above is still complete.
 		if answer, err := v.admin.TryPolicy(v.ctx, &adminv1.TryPolicyRequest{Trial: &edgev1.PolicyTrial{ApiId: api.GetId(), Stage: stage, Policy: edited}}); err == nil {
 			e.Trial, e.Unreached = answer.GetResult(), answer.GetUnreached()
 		}
@@ -85,8 +88,8 @@ func (v *visit) effectOf() error {
 	return v.part(http.StatusOK, "api", "effect", e)
 }
 
-// filled returns a policy template with its placeholders replaced: {{vpceID}} or {{vpcID}} by an
-// id, unless that is empty, and the others by wildcards.
+// filled returns a policy template with its placeholders replaced. {{vpceID}} or {{vpcID}} becomes id
+// unless id is empty, and the other placeholders become wildcards.
 func filled(name, id string) (string, error) {
 	text, err := policy.Template(name)
 	if err != nil {
@@ -142,17 +145,19 @@ type effect struct {
 	Stage            string
 	Same             bool
 	Gains, Loses     side
-	Trial            *edgev1.TrialResult // of the latest requests; nil if edges were not asked
-	Unreached        map[string]string   // edges that did not answer, with the reasons
+	// Trial is the result of replaying recent requests, or nil if the edges were not asked.
+	Trial *edgev1.TrialResult
+	// Unreached maps each edge that did not respond to the reason.
+	Unreached map[string]string
 }
 
-// side is who gains or who loses access.
+// side describes the callers who gain access, or the callers who lose it.
 type side struct {
 	Example *example
-	// Own is a caller whom their own policies or an authorizer allow, while the policy alone
-	// decides nothing for them.
+	// Own is an example of a caller who is affected only if their own policies or an authorizer allow the
+	// call, because the resource policy alone does not decide it.
 	Own *example
-	// Unknown says why there may be others.
+	// Unknown explains why the comparison may have missed affected callers.
 	Unknown string
 }
 
@@ -160,17 +165,19 @@ type side struct {
 type example struct {
 	Caller, Request string
 	Context         []string
-	Hypothetical    bool // no such request can arrive at an edge
+	// Hypothetical is true if no such request can actually reach an edge.
+	Hypothetical bool
 }
 
-// compareBudget bounds a comparison to some hundredths of a second, since it is made at each pause
-// in typing.
+// compareBudget limits a comparison to a few hundredths of a second, because one runs at every pause in
+// typing.
 const compareBudget = 5_000_000
 
 // compare compares a policy with the live one.
 func (v *visit) compare(api *apigatewayv1.RestApi, stage, live, edited string) *effect {
 	e := &effect{Stage: stage}
-	before, _ := v.document(api.GetId(), live) // it was accepted when it was saved
+	// The live policy was validated when it was saved.
+	before, _ := v.document(api.GetId(), live)
 	after, err := v.document(api.GetId(), edited)
 	if before == nil && !isPrivate(api) {
 		before = openToAll()
@@ -207,7 +214,8 @@ func (v *visit) compare(api *apigatewayv1.RestApi, stage, live, edited string) *
 	}
 	e.Gains = side{Example: exampleOf(r.NewlyAllowed, of), Own: exampleOf(r.NewlySilent, of)}
 	e.Loses = side{Example: exampleOf(r.NewlyDenied, of), Own: exampleOf(r.NewlyExplicit, of)}
-	for _, direction := range r.Undecided { // by the names that diff.Result has in JSON
+	// Directions are named after the JSON keys of diff.Result.
+	for _, direction := range r.Undecided {
 		if direction == "newly_allowed" || direction == "newly_silent" {
 			e.Gains.Unknown = r.Reason
 		} else {
@@ -229,12 +237,13 @@ func (v *visit) compare(api *apigatewayv1.RestApi, stage, live, edited string) *
 func openToAll() *policy.Document {
 	d, err := policy.Parse([]byte(`{"Statement":{"Effect":"Allow","Principal":"*","Action":"*","Resource":"*"}}`))
 	if err != nil {
-		panic(err) // it is constant
+		// The policy is a constant, so parsing cannot fail.
+		panic(err)
 	}
 	return d
 }
 
-// document parses a policy in the form in which it would be stored; nil stands for none.
+// document parses a policy in the form in which it would be stored. It returns nil if there is no policy.
 func (v *visit) document(api, text string) (*policy.Document, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, nil //nolint:nilnil // there is none
@@ -257,7 +266,7 @@ func exampleOf(w *diff.Witness, api string) *example {
 	if w == nil {
 		return nil
 	}
-	// A resource is STAGE/METHOD/PATH below its API.
+	// After the API's prefix, a resource has the form STAGE/METHOD/PATH.
 	stage, rest, _ := strings.Cut(strings.TrimPrefix(w.Request.Resource, api), "/")
 	method, path, _ := strings.Cut(rest, "/")
 	e := &example{Hypothetical: w.Hypothetical, Caller: w.Request.Principal, Request: method + " /" + stage + "/" + path}

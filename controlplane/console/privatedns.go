@@ -12,12 +12,13 @@ import (
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
-// privateDNS follows the private DNS of endpoints that a version has changed. It is in no name
-// server: the resolvers of the endpoint's VPC begin, or end, to answer by it.
+// privateDNS adds the progress of private DNS for the endpoints that a version changed. Private DNS does
+// not go through the name servers: the resolvers of the endpoint's VPC start or stop applying it directly.
 func (v *visit) privateDNS(j *journey) error {
 	for _, w := range j.Writes {
 		if !strings.HasPrefix(w.GetOperation(), "ec2:") {
-			continue // an API was associated, which changes only names of its own
+			// Associating an API changes only the API's own names.
+			continue
 		}
 		endpoints, err := v.endpoints()
 		if err != nil {
@@ -37,7 +38,7 @@ func (v *visit) privateDNS(j *journey) error {
 
 func (v *visit) followPrivateDNS(j *journey, w write, e *ec2v1.VpcEndpoint) error {
 	domain := partition.APIDomain(v.User.Region) + "."
-	// Only private DNS has an answer for a name that no API has.
+	// Probe with a name that no API has, because only private DNS resolves such a name.
 	answer, err := v.admin.ExplainName(v.ctx, &adminv1.ExplainNameRequest{Question: &dnsv1.Question{Name: "no-api." + domain, Place: e.GetVpcId()}})
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ import (
 // maxWrites is how many writes a page lists.
 const maxWrites = 50
 
-// write is a write of the audit log, and how many places show it.
+// write is an entry of the audit log, with the number of places that have applied it.
 type write struct {
 	*adminv1.AuditEvent
 	Shown, Places int
@@ -39,16 +39,16 @@ func (w write) Records() string {
 	return strings.Join(names, ", ")
 }
 
-// Who is the caller, without what all names of callers begin with.
+// Who returns the caller's ARN without the prefix that all callers share.
 func (w write) Who() string { return strings.TrimPrefix(w.GetPrincipal(), "arn:aws:iam::") }
 
-// Program is what the caller used, by its first word.
+// Program returns the first word of the caller's user agent.
 func (w write) Program() string {
 	program, _, _ := strings.Cut(w.GetUserAgent(), " ")
 	return program
 }
 
-// moment writes when something was or will be, with the date if that is another day.
+// moment formats a time, and includes the date if it is not today.
 func moment(unixNano int64) string {
 	at := time.Unix(0, unixNano).UTC()
 	if at.Format(time.DateOnly) == time.Now().UTC().Format(time.DateOnly) {
@@ -57,7 +57,7 @@ func moment(unixNano int64) string {
 	return at.Format("2006-01-02 15:04:05") + " UTC"
 }
 
-// refusals are the answers to calls that a page can do without.
+// refusals collects the error messages of calls that are not essential to a page.
 type refusals []string
 
 func (r *refusals) note(err error) {
@@ -89,14 +89,13 @@ func (v *visit) writes() error {
 	return v.show("changes", frame{Title: "Propagation", Live: anything, Every: every, Data: page})
 }
 
-// Pages renew themselves often while something moves, and seldom while they wait for what may
-// take long.
+// Pages reload often while a change is progressing, and rarely while they wait for something slow.
 const (
 	often  = 2
 	seldom = 10
 )
 
-// renewal is how often a page is renewed that waits for places to show a version.
+// renewal returns the reload interval, in seconds, for a page that waits for places to apply a version.
 func renewal(places []*adminv1.Place, version uint64) int {
 	for _, p := range places {
 		if p.GetVersion() < version && p.GetState() != "unreachable" {
@@ -106,7 +105,7 @@ func renewal(places []*adminv1.Place, version uint64) int {
 	return seldom
 }
 
-// journey is a version on its way to edges and resolvers.
+// journey is the progress of one version to the edges and resolvers.
 type journey struct {
 	Version uint64
 	Writes  []write
@@ -114,12 +113,12 @@ type journey struct {
 	Changes []*adminv1.DnsChangeStatus
 	Steps   []progress.Step
 	DNS     *adminv1.DnsStatus
-	// Unasked are the DNS servers that don't answer, with the reasons.
+	// Unasked maps each DNS server that did not respond to the reason.
 	Unasked map[string]string
 	Refused refusals
 }
 
-// change follows one version.
+// change shows the propagation of one version.
 func (v *visit) change() error {
 	version, err := strconv.ParseUint(v.r.PathValue("version"), 10, 64)
 	if err != nil || version == 0 {
@@ -154,7 +153,8 @@ func (v *visit) change() error {
 	return v.show("change", frame{Title: fmt.Sprintf("Version %d", version), Live: "place settings dns-fault", Every: j.renewal(), Data: j})
 }
 
-// split parts the edges from the places of DNS. edge2 comes before edge10.
+// split separates the edges from the DNS places. It sorts numbers in names by value, so edge2 comes before
+// edge10.
 func split(places []*adminv1.Place) (edges, resolvers []*adminv1.Place) {
 	sorted := slices.SortedFunc(slices.Values(places), func(a, b *adminv1.Place) int {
 		return cmp.Or(cmp.Compare(len(a.GetId()), len(b.GetId())), cmp.Compare(a.GetId(), b.GetId()))
@@ -169,7 +169,7 @@ func split(places []*adminv1.Place) (edges, resolvers []*adminv1.Place) {
 	return edges, resolvers
 }
 
-// renewal is how often the page is renewed: not at all once everybody has the version.
+// renewal returns the page's reload interval in seconds, or 0 once every place has the version.
 func (j *journey) renewal() int {
 	every := 0
 	if progress.Shows(j.Edges, j.Version) < len(j.Edges) {
@@ -184,7 +184,7 @@ func (j *journey) renewal() int {
 	return every
 }
 
-// Names are those that changed, or the first of many.
+// Names returns the DNS names that changed, or only the first few if there are many.
 func (j *journey) Names() (names []string) {
 	const shown = 6
 	all := 0
@@ -204,11 +204,12 @@ func (j *journey) Names() (names []string) {
 	return names
 }
 
-// Waiting are the steps that are not done, the next one first.
+// Waiting returns the unfinished steps, in the order in which they will finish.
 func (j *journey) Waiting() []progress.Step {
 	waiting := slices.DeleteFunc(slices.Clone(j.Steps), func(s progress.Step) bool { return s.State == progress.Done })
 	slices.SortStableFunc(waiting, func(a, b progress.Step) int {
-		if a.UntilWall.IsZero() != b.UntilWall.IsZero() { // what never ends comes last
+		// Steps that never finish sort last.
+		if a.UntilWall.IsZero() != b.UntilWall.IsZero() {
 			return map[bool]int{true: 1, false: -1}[a.UntilWall.IsZero()]
 		}
 		return a.UntilWall.Compare(b.UntilWall)
@@ -216,11 +217,11 @@ func (j *journey) Waiting() []progress.Step {
 	return waiting
 }
 
-// timeline is the width of the drawing of a step, which begins with the commit and ends with the
-// last instant of all.
+// timeline is the width of a step's progress bar. The bar spans the time from the commit until the last
+// step finishes.
 const timeline = 160
 
-// Mark is where an instant is in the drawing.
+// Mark returns the position of an instant on the progress bar.
 func (j *journey) Mark(at time.Time) int {
 	first, last := time.Now(), time.Now()
 	for _, s := range j.Steps {
@@ -234,10 +235,10 @@ func (j *journey) Mark(at time.Time) int {
 	return int(timeline * at.Sub(first) / max(last.Sub(first), 1))
 }
 
-// Now is the part of the drawing that has passed.
+// Now returns the position of the current time on the progress bar.
 func (j *journey) Now() int { return j.Mark(time.Now()) }
 
-// Done names the places of DNS that show the change.
+// Done returns the names of the DNS places that already serve the change.
 func (j *journey) Done() (names []string) {
 	for _, s := range j.Steps {
 		if s.State == progress.Done && !slices.Contains(names, s.Place) {
@@ -247,10 +248,10 @@ func (j *journey) Done() (names []string) {
 	return names
 }
 
-// Look is what there is to see at the edges.
+// Look returns the summary of the edges' progress.
 func (j *journey) Look() look { return lookAt(j.Edges, j.Version) }
 
-// look shows places in little room: what is to be said about some, and a tag for each.
+// look is a compact summary of places, with remarks about notable places and a tag for every place.
 type look struct {
 	Remarks []progress.Remark
 	Tags    []tag
@@ -261,7 +262,8 @@ type tag struct{ Name, Class string }
 func lookAt(places []*adminv1.Place, version uint64) look {
 	l := look{Remarks: progress.Remarks(places, version)}
 	classes := map[string]string{}
-	for _, r := range slices.Backward(l.Remarks) { // the most serious is the first
+	// Iterate backward, so that the first remark, which is the most serious, wins.
+	for _, r := range slices.Backward(l.Remarks) {
 		for _, id := range r.Places {
 			classes[id] = map[bool]string{true: "bad", false: "warn"}[r.Serious]
 		}
@@ -272,12 +274,12 @@ func lookAt(places []*adminv1.Place, version uint64) look {
 	return l
 }
 
-// Live reports whether everybody has the version.
+// Live reports whether every place has the version.
 func (j *journey) Live() bool {
 	return progress.Shows(j.Edges, j.Version) == len(j.Edges) && len(j.Waiting())+len(j.Unasked)+len(j.Refused) == 0
 }
 
-// Sentence is the answer in one look: where the version is, and when it is everywhere.
+// Sentence summarizes in one sentence how far the version has propagated and when it will be everywhere.
 func (j *journey) Sentence() string {
 	edges := "Live on " + ofAll(progress.Shows(j.Edges, j.Version), len(j.Edges), "edge")
 	if n := progress.Unheard(j.Edges); n > 0 {
@@ -291,14 +293,16 @@ func (j *journey) Sentence() string {
 		return edges
 	}
 	last := waiting[len(waiting)-1]
-	// Name servers have the same names in all DNS servers, and come before caches.
+	// Prefer to mention a name server. It has the same name in every DNS server, and caches cannot update
+	// before it does.
 	for _, s := range waiting {
 		if s.Kind != "resolver" {
 			last = s
 		}
 	}
 	name := last.Place
-	if last.Kind == "authority" { // dns1-ns2
+	// Shorten an ID such as dns1-ns2 to ns2.
+	if last.Kind == "authority" {
 		name = name[strings.LastIndex(name, "-")+1:]
 	}
 	switch {
@@ -312,7 +316,7 @@ func (j *journey) Sentence() string {
 	return edges + "; DNS waits for its clock, which stands still"
 }
 
-// left writes the time until an instant.
+// left formats the time that remains until t.
 func left(t time.Time) string {
 	if d := max(time.Until(t), 0); d < time.Minute {
 		return fmt.Sprintf("%.0f s", math.Ceil(d.Seconds()))
@@ -320,7 +324,7 @@ func left(t time.Time) string {
 	return time.Until(t).Round(time.Second).String()
 }
 
-// ofAll says how many of all there are.
+// ofAll formats a count such as "2 of 3 edges" or "all 3 edges".
 func ofAll(n, all int, noun string) string {
 	switch {
 	case all == 0:

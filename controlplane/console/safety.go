@@ -7,9 +7,9 @@ import (
 	"github.com/posternhq/postern/internal/httpguard"
 )
 
-// safe sets the headers that keep a page's content from acting, and refuses what other sites make
-// a browser do, except to follow a link to a page. It reports whether the request may go on. The
-// gateway has checked the name of the host.
+// safe sets the security headers that restrict a page's content, and rejects cross-site requests other than
+// following a link to a page. It reports whether the request may proceed. Package awshttp has already
+// checked the host name.
 func (c *Console) safe(w http.ResponseWriter, r *http.Request) bool {
 	httpguard.SetPageHeaders(w.Header())
 	if err := httpguard.CheckSiteOrLink(r); err != nil {
@@ -19,21 +19,25 @@ func (c *Console) safe(w http.ResponseWriter, r *http.Request) bool {
 	return true
 }
 
-// securePrefix makes browsers accept a cookie only over TLS, and from this very host.
+// securePrefix makes browsers accept a cookie only over TLS and only from the same host.
 const securePrefix = "__Host-"
 
-// setCookie stores a value in the browser for some seconds; a negative number removes it.
+// setCookie stores a cookie that lasts for the given number of seconds. A negative number deletes the
+// cookie.
 func setCookie(w http.ResponseWriter, r *http.Request, name, value string, seconds int) {
-	secure := r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://") // a proxy in front can have the certificate
+	// Check Origin too, because a proxy in front of the node may terminate TLS.
+	secure := r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://")
 	if _, err := r.Cookie(securePrefix + name); err == nil {
-		secure = true // browsers send no Origin with the request for a page
+		// Browsers send no Origin header when they request a page.
+		secure = true
 	}
 	if secure {
 		name = securePrefix + name
 	}
 	http.SetCookie(w, &http.Cookie{
 		Name: name, Value: value, Path: "/", MaxAge: seconds, HttpOnly: true, Secure: secure,
-		SameSite: http.SameSiteLaxMode, // links from elsewhere find their user signed in
+		// Lax mode keeps users signed in when they follow a link from another site.
+		SameSite: http.SameSiteLaxMode,
 	})
 }
 

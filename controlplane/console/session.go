@@ -18,36 +18,37 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// user is who a page acts for, and where.
+// user is the identity, account and region on whose behalf a page acts.
 type user struct {
 	Account, Region string
-	// ARN names who has signed in; "" where nobody does.
+	// ARN identifies the signed-in user. It is "" if authentication is off.
 	ARN string
 	// Site is the URL by which the browser reaches the node.
 	Site string
 }
 
-// Name is short for the ARN, such as user/alice.
+// Name returns the last part of the ARN, such as user/alice.
 func (u user) Name() string { return u.ARN[strings.LastIndexByte(u.ARN, ':')+1:] }
 
 const (
-	// scopeCookie has the region that a browser chose and, where nobody signs in, the account.
+	// scopeCookie stores the region that the user chose and, if authentication is off, the account.
 	scopeCookie = "postern-scope"
-	// scopeHeader has those of a page that is open while another one chooses others.
+	// scopeHeader carries the scope of an open page, so that the page keeps its scope when another tab
+	// changes the cookie.
 	scopeHeader = "X-Postern-Scope"
-	// sessionCookie has a session of the guard.
+	// sessionCookie stores a session issued by auth.Guard.
 	sessionCookie = "postern-session"
 
 	signInPath  = Prefix + "sign-in"
 	signOutPath = Prefix + "sign-out"
-	// maxSignIn is the size of the form of somebody who is not signed in yet.
+	// maxSignIn is the maximum size of a form from a user who has not signed in.
 	maxSignIn = 16 << 10
-	// maxForm is the size of any other form: the body of a call is the largest of its fields.
+	// maxForm is the maximum size of any other form. The largest field is the body of a test call.
 	maxForm = 4 << 20
 )
 
-// identify finds out who asks. If a page needs somebody who is signed in, it answers by itself
-// and returns false.
+// identify determines the user who made the request. If the user cannot be identified, it writes the
+// response itself and returns false.
 func (v *visit) identify() bool {
 	in := user{Account: envelope.DefaultAccount, Region: envelope.DefaultRegion, Site: "http://" + v.r.Host}
 	if v.r.TLS != nil || v.r.Header.Get("X-Forwarded-Proto") == "https" {
@@ -73,7 +74,8 @@ func (v *visit) identify() bool {
 			return false
 		}
 		if refused != nil {
-			v.w.Header().Set("Refresh", "2") // nobody is signed in on this page, so it has no script
+			// Retry with a header, because a page without a signed-in user has no script.
+			v.w.Header().Set("Refresh", "2")
 			v.fail(refused)
 			return false
 		}
@@ -89,14 +91,15 @@ func (v *visit) identify() bool {
 	return true
 }
 
-// signedOut answers somebody who is not signed in, or not any more.
+// signedOut responds to a user who has not signed in or whose session has ended.
 func (v *visit) signedOut() {
 	setCookie(v.w, v.r, sessionCookie, "", -1)
 	switch {
 	case !v.inPlace() && v.r.Method == http.MethodGet:
 		http.Redirect(v.w, v.r, signInPath+"?"+url.Values{"next": {v.r.URL.RequestURI()}}.Encode(), http.StatusSeeOther)
 	case v.r.Method == http.MethodGet || v.r.URL.Path == Prefix+"command":
-		v.w.WriteHeader(http.StatusNoContent) // the page stays as it is, and hears it from the stream
+		// Leave the open page unchanged. It learns from its event stream that the session has ended.
+		v.w.WriteHeader(http.StatusNoContent)
 	case v.inPlace():
 		_ = v.part(http.StatusUnauthorized, "signedout", "signed-out", nil)
 	default:
@@ -104,8 +107,8 @@ func (v *visit) signedOut() {
 	}
 }
 
-// signInForm shows the form by which a user signs in. A link of `postern console` leads here, too:
-// it needs a click, because chat programs open links to show what is behind them.
+// signInForm shows the sign-in form. A link from `postern console` also leads here and requires a click,
+// because chat programs fetch links to show previews.
 func (v *visit) signInForm() error {
 	return v.askWho(http.StatusOK, v.r.URL.Query().Get("link"), "")
 }
@@ -118,7 +121,7 @@ func (v *visit) askWho(status int, link, problem string) error {
 	return v.answer(status, "signin", frame{Title: "Sign in", Data: struct{ Link, Key, Next, Problem string }{link, key, v.r.FormValue("next"), problem}})
 }
 
-// signIn begins a session by a link, or else by an access key.
+// signIn starts a session from the token of a link, or else from an access key.
 func (v *visit) signIn() error {
 	if err := v.r.ParseForm(); err != nil {
 		return apierr.BadRequest("The form can't be read: %v", err)
@@ -142,7 +145,7 @@ func (v *visit) signIn() error {
 	return nil
 }
 
-// prove returns a session for what the form proves.
+// prove verifies the credentials in the form and returns a session.
 func (v *visit) prove(form url.Values) (session string, refused *apierr.Error) {
 	if link := form.Get("link"); link != "" {
 		return v.useLink(link)
@@ -151,8 +154,8 @@ func (v *visit) prove(form url.Values) (session string, refused *apierr.Error) {
 	return v.cfg.Guard.SignIn(v.ctx, sigv4.Credentials{KeyID: field("key"), Secret: field("secret"), Token: field("token")}, v.r.RemoteAddr)
 }
 
-// useLink returns a session for the token of a link. The holder of the link's access key uses it:
-// so the audit log shows it, and nobody can whose key has been revoked.
+// useLink returns a session for the token of a link. It redeems the link as the holder of the link's access
+// key, so that the audit log records the use and a revoked key cannot sign in.
 func (v *visit) useLink(token string) (session string, refused *apierr.Error) {
 	session = v.cfg.Guard.Session(keyOf(token))
 	caller, refused := v.cfg.Guard.Resume(v.ctx, session)
@@ -165,7 +168,7 @@ func (v *visit) useLink(token string) (session string, refused *apierr.Error) {
 	return session, nil
 }
 
-// keyOf returns the id of the access key that the token of a link begins with.
+// keyOf returns the access key ID at the start of a link's token.
 func keyOf(token string) string {
 	id, _, _ := strings.Cut(token, ".")
 	return id
@@ -178,8 +181,7 @@ func (v *visit) signOut() error {
 	return nil
 }
 
-// changeScope keeps another region for the following pages and, where nobody signs in, another
-// account.
+// changeScope sets the region for subsequent pages and, if authentication is off, the account.
 func (v *visit) changeScope() error {
 	account, region := v.r.PostFormValue("account"), v.r.PostFormValue("region")
 	if !envelope.IsAccount(account) || !envelope.IsRegion(region) {

@@ -13,24 +13,29 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// whyPage answers why a call fails: it was refused, it got no answer, or its answer was an error.
+// whyPage explains why a call failed: it was refused, it got no response, or the response was an error.
 type whyPage struct {
-	APIs []*apigatewayv1.RestApi // suggestions for the field Of
-	Of   string                  // an API, or API/stage
+	// APIs holds the suggestions for the input field Of.
+	APIs []*apigatewayv1.RestApi
+	// Of selects an API, or a stage in the form API/stage.
+	Of string
 
-	Refused   []*edgev1.Decision
-	Problem   string            // why there are none
-	Unreached map[string]string // edges that could not be asked for them
-	Older     string            // the following page; "" if there is none
+	Refused []*edgev1.Decision
+	// Problem explains why Refused is empty.
+	Problem string
+	// Unreached lists the edges that could not be asked for their refused calls.
+	Unreached map[string]string
+	// Older leads to the page with older calls. It is "" if there is none.
+	Older string
 
 	NoAnswer noAnswer
 	Failures failures
 }
 
-// refusedRows is how many refused calls a page has.
+// refusedRows is the number of refused calls per page.
 const refusedRows = 25
 
-// why shows the latest refused calls, and the forms that ask why there was no or no good answer.
+// why shows the latest refused calls, and the forms that diagnose missing responses and error responses.
 func (v *visit) why() error {
 	in := v.r.URL.Query()
 	if id := strings.TrimSpace(in.Get("decision")); id != "" {
@@ -81,23 +86,28 @@ func (v *visit) whyRefused() error {
 	return v.show("whyrefused", frame{Title: "Why was the call refused?", Data: d})
 }
 
-// failures are the latest calls of a stage that got a 5xx, and what the logs say about one.
+// failures holds the latest calls to a stage that got a 5xx status, with their log lines.
 type failures struct {
-	Stage   string // API/stage
-	Request string // the id of one of them
-	Problem string // why there are none
+	// Stage has the form API/stage.
+	Stage string
+	// Request is the ID of one failed request to show.
+	Request string
+	// Problem explains why Calls is empty.
+	Problem string
 	Calls   []failure
 }
 
 type failure struct {
 	*edgev1.LoggedRequest
-	Lines []logLine // of the execution log
+	// Lines holds the call's execution log.
+	Lines []logLine
 	Shown bool
 }
 
 type logLine struct {
 	Text string
-	Why  bool // it says what went wrong
+	// Why is true if this line states the cause of the failure.
+	Why bool
 }
 
 // Why returns the line that says what went wrong.
@@ -110,7 +120,7 @@ func (f failure) Why() string {
 	return ""
 }
 
-// explainFailures fills in the section about answers that are errors.
+// explainFailures fills in the section about error responses.
 func (v *visit) explainFailures(f *failures) {
 	in := v.r.URL.Query()
 	f.Stage, f.Request = strings.TrimSpace(in.Get("stage")), in.Get("request")
@@ -144,7 +154,7 @@ func failureOf(r *edgev1.LoggedRequest, shown bool) failure {
 			continue
 		}
 		text := strings.TrimPrefix(l.GetText(), "("+r.GetId()+") ")
-		// AWS's words, which every failure has in one line.
+		// The log of every failed call has one line that starts with one of these AWS phrases.
 		why := strings.HasPrefix(text, "Execution failed") || strings.HasPrefix(text, "Lambda execution failed")
 		f.Lines = append(f.Lines, logLine{text, why})
 	}

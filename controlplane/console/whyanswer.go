@@ -17,21 +17,24 @@ import (
 // noAnswer says whether a target's name resolves for a client, and whether a connection reaches it.
 type noAnswer struct {
 	Clients []option
-	// What was asked. Name is a URL, a name, an address, or the id of an endpoint, interface or API.
+	// These fields hold the user's query. Name is a URL, a host name, an address, or the ID of an endpoint,
+	// interface or API.
 	From, Name, Subnet, Group string
 
-	Host        string // in Name
+	// Host is the host name contained in Name.
+	Host        string
 	Places      []place
 	NameProblem string
 	Unreached   map[string]string
 
-	Target      string // its address, if the connection was followed to that
+	// Target is the address that the name resolved to, if the connection was traced to that address.
+	Target      string
 	Paths       []*adminv1.ConnectionPath
 	Captured    []string
 	PathProblem string
 }
 
-// place is what a name server or a resolver's cache answers.
+// place holds the answers of a name server or of a resolver's cache.
 type place struct {
 	*dnsv1.PlaceAnswer
 	Outcomes []answered
@@ -39,7 +42,8 @@ type place struct {
 }
 
 type answered struct {
-	Asked  string // the name servers with this answer, if they differ
+	// Asked lists the name servers that gave this answer, if the name servers disagree.
+	Asked  string
 	Result string
 	OK     bool
 	From   []string
@@ -74,17 +78,19 @@ func (v *visit) explainNoAnswer(n *noAnswer) error {
 	return nil
 }
 
-// resolve says what the client gets for the name, and returns its addresses.
+// resolve records the DNS answers that the client gets for the name, and returns the addresses in them.
 func (v *visit) resolve(n *noAnswer) (addresses []string) {
 	n.Host = n.Name
 	if u, err := url.Parse(n.Name); err == nil && u.Host != "" {
 		n.Host = u.Hostname()
 	}
 	if len(n.Host) == 10 && strings.Trim(n.Host, "abcdefghijklmnopqrstuvwxyz0123456789") == "" {
-		n.Host += "." + partition.APIDomain(v.User.Region) // the id of an API
+		// The user entered the ID of an API.
+		n.Host += "." + partition.APIDomain(v.User.Region)
 	}
 	if _, err := netip.ParseAddr(n.Host); err == nil || !strings.Contains(n.Host, ".") {
-		n.Host = "" // it has no name
+		// The target is an address or an ID, so there is no name to resolve.
+		n.Host = ""
 		return nil
 	}
 	at := map[string]string{fromInternet: "public", fromEverywhere: ""}
@@ -130,7 +136,8 @@ func (v *visit) connect(n *noAnswer, addresses []string) {
 		request.SecurityGroups = strings.FieldsFunc(n.Group, func(r rune) bool { return r == ',' || r == ' ' })
 	}
 	answer, err := v.admin.ExplainConnection(v.ctx, request)
-	if err != nil && len(addresses) > 0 { // the name is not that of an API
+	// The name does not belong to an API, so trace the connection to its first address.
+	if err != nil && len(addresses) > 0 {
 		request.Target = addresses[0]
 		n.Target = addresses[0]
 		answer, err = v.admin.ExplainConnection(v.ctx, request)
@@ -142,7 +149,7 @@ func (v *visit) connect(n *noAnswer, addresses []string) {
 	n.Paths, n.Captured = answer.GetPaths(), answer.GetCapturedApis()
 }
 
-// Commands returns the commands that show the same.
+// Commands returns the CLI commands that show the same information.
 func (n noAnswer) Commands() string {
 	var lines []string
 	if n.Host != "" {

@@ -12,14 +12,14 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// decision is a refused call with its reasons, as decisionOf returns it. It is the data of the
-// template "decision", which any page can have: {{template "decision" .Refused}}.
+// decision is a refused call with its reasons, as returned by decisionOf. It is the data for the template
+// "decision", which any page can include with {{template "decision" .Refused}}.
 type decision struct {
 	*edgev1.Decision
 	Evidence []evidence
 }
 
-// evidence is what a policy said of the call.
+// evidence is the result of evaluating one policy for the call.
 type evidence struct {
 	*edgev1.PolicyEvidence
 	Title      string
@@ -30,10 +30,12 @@ type evidence struct {
 
 // policyLine is a line of a policy's text.
 type policyLine struct {
-	Number  int
-	Text    string
-	Decides bool // it belongs to the statement that decided
-	First   bool // and is its first line
+	Number int
+	Text   string
+	// Decides is true if the line belongs to the deciding statement.
+	Decides bool
+	// First is true for the first line of the deciding statement.
+	First bool
 }
 
 // decisionOf asks the edges for a refused call, by the id in the header x-postern-decision.
@@ -60,7 +62,8 @@ func evidenceOf(p *edgev1.PolicyEvidence) evidence {
 		Statements []policy.ExplainedStatement `json:"statements"`
 		NearMisses []policy.NearMiss           `json:"near_misses"`
 	}
-	if json.Unmarshal(p.GetExplanation(), &explained) == nil { // there is none for a policy that is missing
+	// A missing policy has no explanation.
+	if json.Unmarshal(p.GetExplanation(), &explained) == nil {
 		e.Statements, e.NearMisses = explained.Statements, explained.NearMisses
 	}
 	first, last := 0, 0
@@ -94,10 +97,10 @@ func linesOf(document string, s policy.ExplainedStatement) (first, last int) {
 
 var effects = map[string]string{"allow": "allows", "explicit-deny": "denies", "silent": "does not allow"}
 
-// Says returns what the policy said.
+// Says describes the policy's effect on the call.
 func (e evidence) Says() string { return cmp.Or(effects[e.GetEffect()], e.GetEffect()) }
 
-// Command returns the command that shows the same.
+// Command returns the CLI command that shows the same information.
 func (d decision) Command() string { return "postern policy explain --decision " + d.GetId() }
 
 // Caller returns who called.
@@ -113,7 +116,8 @@ func (d decision) From() string {
 	return d.GetSource() + " in " + d.GetVpc() + " through " + d.GetEndpoint()
 }
 
-// DecidedBy returns why the policy said so, such as "by statement 1 (OnlyOurs)"; "" if it is not known.
+// DecidedBy explains the policy's effect, such as "by statement 1 (OnlyOurs)". It returns "" if the reason
+// is unknown.
 func (e evidence) DecidedBy() string {
 	switch {
 	case e.GetStatement() < 0 && e.GetUnexplained() != "":

@@ -37,9 +37,10 @@ const (
 type Builder struct {
 	snapshot.Offers
 	// regions counts the records in each region; located maps each counted record to its region.
-	regions   map[string]int
-	located   map[state.Key]string
-	resolvers map[string]bool // the names of the resources of VPCs
+	regions map[string]int
+	located map[state.Key]string
+	// resolvers is the set of names of the offered VPC resources.
+	resolvers map[string]bool
 }
 
 var _ snapshot.Source = (*Builder)(nil)

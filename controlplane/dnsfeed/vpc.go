@@ -10,7 +10,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// change offers a change of names, until it is spent; r is nil for a deleted one.
+// change offers a DNS change until it is spent. r is nil if the change was deleted.
 func (b *Builder) change(k state.Key, r *statev1.Record) {
 	name := changePrefix + k.ID
 	c := r.GetDnsChange()
@@ -25,8 +25,8 @@ func (b *Builder) change(k state.Key, r *statev1.Record) {
 	b.Offer(name, "", &dnsv1.Change{Change: c, Index: r.GetCreateIndex(), ModifyIndex: r.GetModifyIndex()})
 }
 
-// vpcs offers the resource for the resolvers of each VPC. VPCs are few beside APIs, and many
-// kinds of records say something about them. So when one of those has changed, all are made again.
+// vpcs offers the resource for the resolvers of each VPC. VPCs are far fewer than APIs and depend on many
+// types of records, so all VPC resources are rebuilt when any such record changes.
 func (b *Builder) vpcs(v *state.View) {
 	endpoints, zones := map[string][]state.Key{}, map[string][]*dnsv1.HostedZone{}
 	for r := range v.All(statev1.Type_TYPE_VPC_ENDPOINT) {
@@ -65,7 +65,8 @@ func (b *Builder) vpc(v *state.View, r *statev1.Record, endpoints []state.Key, z
 		m.LoopbackOctet = vpc.GetLoopbackOctet()
 	}
 	for s := range v.List(statev1.Type_TYPE_SUBNET, k.Account, k.Region, id+"/") {
-		if n := s.GetSubnet(); !n.GetIpv6Native() { // clients have IPv4 addresses
+		// Skip IPv6-only subnets, because clients have IPv4 addresses.
+		if n := s.GetSubnet(); !n.GetIpv6Native() {
 			m.Subnets = append(m.Subnets, &dnsv1.Subnet{Id: n.GetSubnetId(), Az: n.GetAvailabilityZone(), Cidr: n.GetCidrBlock()})
 		}
 	}

@@ -1,11 +1,10 @@
-// Package envelope defines what accompanies the message of every control-plane
-// call: the account and region, the caller, the origin, and how fresh the answer
-// has to be. This is gRPC metadata, written where a call arrives and forwarded to
-// the leader with it.
+// Package envelope defines the data that accompanies the message of every control-plane call: the account
+// and region, the caller, the origin, and how fresh the response has to be. The data is gRPC metadata,
+// which is written where a call arrives and is forwarded to the leader with the call.
 //
-// The package owns the metadata keys and the condition keys that policies derive
-// from them. It does not check the values. Those who write them do: the gateway,
-// the guard, and the interceptors of the node. Everything here is stateless.
+// The package owns the metadata keys and the condition keys that policies derive from them. It does not
+// validate the values. That is done by the code that writes them: packages awshttp and auth, and the node's
+// interceptors. The package is stateless.
 package envelope
 
 import (
@@ -20,24 +19,32 @@ import (
 
 // Keys that any client may set.
 const (
-	Account     = "x-postern-account" // only under auth "none"; otherwise it is the caller's
-	Region      = "x-postern-region"
-	Consistency = "x-postern-consistency" // "stale"
+	// Account is honored only if authentication is off. Otherwise the caller's own account applies.
+	Account = "x-postern-account"
+	Region  = "x-postern-region"
+	// Consistency is "stale" if the client accepts a stale read.
+	Consistency = "x-postern-consistency"
 	MinIndex    = "x-postern-min-index"
 	RequestID   = "x-postern-request-id"
-	Invocation  = "x-postern-invocation" // the same for all attempts of one call
+	// Invocation is an ID that all attempts of one call share.
+	Invocation = "x-postern-invocation"
 )
 
 // Keys that only a node may set.
 const (
 	AccessKey = "x-postern-access-key"
-	Principal = "x-postern-principal" // ARN
+	// Principal is the caller's ARN.
+	Principal = "x-postern-principal"
 	UserID    = "x-postern-user-id"
-	Role      = "x-postern-role"   // SPIFFE id of a role of the cluster
-	Source    = "x-postern-source" // address and port of the client
-	Secure    = "x-postern-secure" // "true" if the call arrived over TLS
+	// Role is the SPIFFE ID of the cluster process that made the call.
+	Role = "x-postern-role"
+	// Source is the client's address and port.
+	Source = "x-postern-source"
+	// Secure is "true" if the call arrived over TLS.
+	Secure    = "x-postern-secure"
 	UserAgent = "x-postern-user-agent"
-	Forwarded = "x-postern-forwarded" // set by the node that forwards a call to the leader
+	// Forwarded is set by the node that forwards a call to the leader.
+	Forwarded = "x-postern-forwarded"
 )
 
 // Trusted lists the keys that are removed from calls of clients.
@@ -49,7 +56,7 @@ const (
 	Warning = "x-postern-warning"
 )
 
-// Account and region of a call that does not name them.
+// These are the account and region of a call that does not specify them.
 const (
 	DefaultAccount = "123456789012"
 	DefaultRegion  = "us-west-2"
@@ -79,14 +86,14 @@ func IsRegion(s string) bool {
 
 type metadataKey struct{}
 
-// With returns the context of an incoming call with this metadata, which must not change any
-// more. Package metadata copies it for every reader, and a call has dozens of them. So
-// whoever replaces the metadata of a call must use With, else Get returns the earlier values.
+// With returns the context of an incoming call with the metadata md, which must not be modified afterward.
+// It caches md, because package metadata makes a copy for every read and a call has dozens of reads. Code
+// that replaces a call's metadata must use With, or Get keeps returning the earlier values.
 func With(ctx context.Context, md metadata.MD) context.Context {
 	return Within(metadata.NewIncomingContext(ctx, md), md)
 }
 
-// Within is With for a context that has this very metadata already.
+// Within is like With, for a context whose gRPC metadata is already md.
 func Within(ctx context.Context, md metadata.MD) context.Context {
 	return context.WithValue(ctx, metadataKey{}, md)
 }
@@ -103,21 +110,22 @@ func Metadata(ctx context.Context) metadata.MD {
 	return md
 }
 
-// As returns the context in which a service makes calls with metadata that it has kept of an earlier one.
+// As returns a context in which a service makes calls with metadata that it saved from an earlier call.
 func As(ctx context.Context, caller map[string]string) context.Context {
 	md := metadata.New(caller)
 	return metadata.NewOutgoingContext(With(ctx, md), md)
 }
 
-// ForCaller returns the context in which a service calls another one for its own caller. That is a
-// new call, even if another node has forwarded the service's own: the guard judges it.
+// ForCaller returns a context in which a service calls another service on behalf of its own caller. Package
+// auth authorizes that call as a new call, even if the original call was forwarded by another node.
 func ForCaller(ctx context.Context) context.Context {
 	md := Metadata(ctx).Copy()
 	delete(md, Forwarded)
 	return metadata.NewOutgoingContext(ctx, md)
 }
 
-// Get returns the value of a key, in lower case, in an incoming call, or "" if there is none.
+// Get returns the value of a metadata key in an incoming call, or "" if there is none. name must be in
+// lower case.
 func Get(ctx context.Context, name string) string {
 	var values []string
 	if md, ok := ctx.Value(metadataKey{}).(metadata.MD); ok {

@@ -4,8 +4,8 @@ import "context"
 
 type functionURLKey struct{}
 
-// ForFunctionURL returns the context of an invocation that a request to the URL of a function makes. The mark is no
-// metadata, so clients cannot set it, and it stays on the node that authorizes the call.
+// ForFunctionURL marks the context of an invocation that comes from a request to a function URL. The mark
+// is not metadata, so clients cannot set it, and it stays on the node that authorizes the call.
 func ForFunctionURL(ctx context.Context) context.Context {
 	return context.WithValue(ctx, functionURLKey{}, true)
 }

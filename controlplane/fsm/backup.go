@@ -9,20 +9,21 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// A backup is a raft snapshot that says when it was saved. The content of objects and functions may
-// follow it, in a form that this package does not know.
+// A backup is a raft snapshot that records when it was saved. The content of objects and functions may
+// follow the snapshot, in a format that this package does not know.
 
-// restoreStep separates the versions of a restored cluster from those of the lost one.
-// Its decimal form shows which versions came after a restore.
+// restoreStep separates the versions of a restored cluster from the versions of the lost cluster. It is a
+// power of ten, so that versions after a restore are easy to recognize.
 const restoreStep = 1_000_000_000
 
-// RestoreIndex returns the index at which a cluster begins that is restored from a backup.
-// It is above every version that any place can have seen since the backup, unless another
-// cluster was restored in between. So places follow the restored cluster at once: they
-// refuse older versions than their own.
+// RestoreIndex returns the first index of a cluster that is restored from a backup. The index is above
+// every version that any place can have seen since the backup, unless another cluster was restored in
+// between. Places refuse versions older than their own, so this lets them follow the restored cluster
+// immediately.
 func RestoreIndex(saved uint64) uint64 { return (saved/restoreStep + 2) * restoreStep }
 
-// Save writes a backup of the View. If content is not nil, it writes what follows the state.
+// Save writes a backup of the View. If content is not nil, Save calls it to write the data that follows the
+// state.
 func Save(w io.Writer, v *state.View, at time.Time, content func(io.Writer) error) error {
 	header := &statev1.RaftSnapshotHeader{Index: v.Index(), SavedUnixNano: at.UnixNano()}
 	if content == nil {

@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// format is that of a raft snapshot, and of a backup without content.
+	// format is the format number of a raft snapshot, and of a backup without content.
 	format = 1
-	// formatWithContent is that of a backup in which content follows the trailer.
+	// formatWithContent is the format number of a backup in which content follows the trailer.
 	formatWithContent = 4
 	// batchBytes is the size at which a batch of records is written out, so that
 	// neither side needs memory for the whole state, and a checksum error is
@@ -118,11 +118,13 @@ func read(r io.Reader, store *state.Store) (*statev1.RaftSnapshotHeader, error) 
 	})
 }
 
-// frames reads frames, and tells where a damaged one is.
+// frames reads frames and tracks its position, so that errors can locate a damaged frame.
 type frames struct {
-	in    io.Reader
-	read  int64 // bytes
-	count int   // of whole frames
+	in io.Reader
+	// read is the number of bytes read so far.
+	read int64
+	// count is the number of complete frames read so far.
+	count int
 }
 
 func (f *frames) Read(b []byte) (int, error) {

@@ -28,10 +28,9 @@ func New(store *state.Store, configuration func(index uint64, c raft.Configurati
 	return &FSM{store: store, configuration: configuration}
 }
 
-// Apply applies one entry and returns a []state.Result with one Result per Txn.
-// It panics on an entry that it can't decode: skipping it would make this
-// replica diverge from those that can. The caller must have compared the data of an entry
-// with Extensions with the checksum in them.
+// Apply applies one entry and returns a []state.Result with one Result per Txn. It panics on an entry that
+// it cannot decode, because skipping the entry would make this replica diverge. If the entry has
+// Extensions, the caller must already have verified the data against the checksum in them.
 func (f *FSM) Apply(log *raft.Log) any {
 	entry, err := state.DecodeEntry(log.Data, len(log.Extensions) > 0)
 	if err != nil {

@@ -48,10 +48,12 @@ type BarrierConfig struct {
 	// detects a leadership that was lost and won back unnoticed. If it is nil, the
 	// Barrier relies on SetLeading.
 	Term func() uint64
-	// Faults are those of the Publishers, nil if there are none. A place repeats the refusal of
-	// what a fault has added until it has a sound snapshot; only during the fault does it count.
+	// Faults holds the faults injected into the Publishers, and may be nil. A place keeps rejecting a
+	// resource that a fault added until it receives an intact snapshot, but the rejection counts only while
+	// the fault is active.
 	Faults *fault.Set
-	Sched  sched.Scheduler // nil: goroutines on real time
+	// Sched defaults to ordinary goroutines and real time.
+	Sched sched.Scheduler
 }
 
 // Barrier tracks, on the leader, what every place of the cluster has
@@ -59,13 +61,16 @@ type BarrierConfig struct {
 type Barrier struct {
 	cfg BarrierConfig
 
-	mu       sync.Mutex
-	leading  bool
-	election uint64 // counts the elections that this node won
-	term     uint64 // of the last won election, if cfg.Term is set
-	elected  time.Time
-	places   map[string]*placeState
-	changed  chan struct{} // closed and replaced whenever anything here changes
+	mu      sync.Mutex
+	leading bool
+	// election counts the elections that this node has won.
+	election uint64
+	// term is the term of the last election won. It is used only if cfg.Term is set.
+	term    uint64
+	elected time.Time
+	places  map[string]*placeState
+	// changed is closed and replaced whenever the Barrier's state changes.
+	changed chan struct{}
 }
 
 // placeState is what the nodes reported about a place. clean <= index.
@@ -75,10 +80,11 @@ type placeState struct {
 	clean      uint64
 	rejections []*syncv1.Rejection
 	contact    time.Time
-	node       string // the node that the place is connected to, or empty
-	degraded   string
-	// The place showed the newest version at current. goal was the newest one at
-	// goalAt; when the place shows it, goalAt becomes current.
+	// node is the node that the place is connected to, or "".
+	node     string
+	degraded string
+	// current is the last time at which the place is known to have been up to date. goal is the version
+	// that was the newest at the time goalAt. When the place reaches goal, current advances to goalAt.
 	current, goalAt time.Time
 	goal            uint64
 }
@@ -152,7 +158,8 @@ func (b *Barrier) merge(election uint64, node string, reports []*clusterv1.Place
 			b.places[r.GetPlace()] = s
 		}
 		if s.instance != r.GetInstance() {
-			continue // the instance was replaced
+			// The report is from an instance that has been replaced.
+			continue
 		}
 		s.index, s.clean = max(s.index, r.GetIndex()), max(s.clean, r.GetCleanIndex())
 		if !contact.Before(s.contact) {
@@ -160,7 +167,8 @@ func (b *Barrier) merge(election uint64, node string, reports []*clusterv1.Place
 		}
 		if s.index >= s.goal {
 			if s.current = s.goalAt; contact.Before(s.current) {
-				s.current = contact // nothing is known of a silent place
+				// Nothing is known about a place after its last contact.
+				s.current = contact
 			}
 			s.goalAt, s.goal = now, newest
 		}
@@ -264,8 +272,8 @@ func (b *Barrier) of(p *statev1.Place) *placeState {
 	return nil
 }
 
-// describe returns the status of a place. A place that is degraded still serves;
-// what it can't do is a reason to look at it, not to take it out of service.
+// describe returns the status of a place. A degraded place still serves. Its problem needs attention, but
+// is no reason to take it out of service.
 func (b *Barrier) describe(p *statev1.Place, now time.Time) *adminv1.Place {
 	out := &adminv1.Place{Id: p.GetId(), Kind: p.GetKind(), Az: p.GetAz(), Address: p.GetAddress(), VpcPort: p.GetVpcPort(), State: "ready"}
 	s := b.of(p)
@@ -310,8 +318,8 @@ func reasonOf(list []*syncv1.Rejection) string {
 	return strings.Join(parts, "; ")
 }
 
-// resourceName names the resource of a rejection. Without one, a whole snapshot was
-// refused.
+// resourceName returns the name to display for a rejected resource. An empty name means that a whole
+// snapshot was rejected.
 func resourceName(resource string) string {
 	if resource == "" {
 		return "the snapshot"
@@ -323,10 +331,14 @@ func resourceName(resource string) string {
 type verdict int
 
 const (
-	shows   verdict = iota
-	denies          // denies all requests, since it was silent for longer than its staleness bound
-	blocks          // does not show it yet, or unknown
-	rejects         // has the version, except for rejected resources
+	shows verdict = iota
+	// denies means that the place denies all requests, because it was silent for longer than its staleness
+	// bound.
+	denies
+	// blocks means that the place does not show the version yet, or that its state is unknown.
+	blocks
+	// rejects means that the place has the version except for the resources that it rejected.
+	rejects
 )
 
 // lost reports whether a place lacks part of a version now, even if it once
@@ -337,11 +349,11 @@ func (s *placeState) lost(index uint64, rejections []*syncv1.Rejection) bool {
 	})
 }
 
-// judge returns whether a place shows a version. For a place that blocks it
-// also returns the time after which the verdict may change without a report, 0 if never.
+// judge returns whether a place shows a version. For a place that blocks, it also returns the time after
+// which the verdict may change without a report, or 0 if it cannot.
 //
-// A place that refused a whole snapshot asks for another one soon, which may be sound. So
-// only a refusal since began counts, when the question was asked.
+// A place that rejected a whole snapshot soon requests another, which may be intact. Such a rejection
+// therefore counts only if it was reported after began, the start of the wait.
 func (b *Barrier) judge(p *statev1.Place, index uint64, began, now time.Time) (verdict, time.Duration) {
 	contact := b.elected
 	if s := b.of(p); s != nil {

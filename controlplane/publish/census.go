@@ -9,10 +9,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// The metrics of places are computed on each scrape, and by the leader alone: two
-// nodes must not report different versions. They cover every registered place, also
-// one that died or that this leader never heard from. An alert could not tell a
-// place without series from one that never existed.
+// The metrics of places are computed on each scrape, and only by the leader, so that two nodes never report
+// different versions. They cover every registered place, including places that have died or that this
+// leader has never heard from. An alert could not distinguish a place without series from a place that
+// never existed.
 var (
 	placeVersion = prometheus.NewDesc("postern_publish_place_version",
 		"Last version that a registered place acknowledged, 0 if this leader has not heard from it. Reported by the leader.",

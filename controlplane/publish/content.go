@@ -16,17 +16,18 @@ import (
 const (
 	// partSize is the approximate size of the resources in one message.
 	partSize = 1 << 20
-	// worthPacking is the size of a snapshot from which on it is compressed.
+	// worthPacking is the snapshot size from which snapshots are compressed.
 	worthPacking = 16 << 10
 )
 
-// content is the resources of a snapshot, in parts that fit into a message each. All streams
-// send the same parts, which are made and compressed when the first one needs them.
+// content holds the resources of a snapshot, split into parts that each fit into one message. All streams
+// send the same parts, which are built and compressed when a stream first needs them.
 type content struct {
-	empty  bool
-	size   int
-	plain  func() []*syncv1.Snapshot
-	packed func() []*syncv1.Snapshot // see Snapshot.packed
+	empty bool
+	size  int
+	plain func() []*syncv1.Snapshot
+	// packed returns the compressed parts. See Snapshot.packed.
+	packed func() []*syncv1.Snapshot
 }
 
 func newContent(resources []*snapshot.Resource) *content {
@@ -70,19 +71,22 @@ func split(resources []*snapshot.Resource, hashes bool) []*syncv1.Snapshot {
 func pack(parts []*syncv1.Snapshot) []*syncv1.Snapshot {
 	w, err := flate.NewWriter(nil, flate.BestSpeed)
 	if err != nil {
-		panic(fmt.Sprintf("publish: compress: %v", err)) // only a wrong level is an error
+		// Only an invalid compression level causes an error.
+		panic(fmt.Sprintf("publish: compress: %v", err))
 	}
 	packed := make([]*syncv1.Snapshot, len(parts))
 	for i, part := range parts {
 		data, err := protobuf.Marshal(part)
 		if err != nil {
-			panic(fmt.Sprintf("publish: encode resources: %v", err)) // only invalid UTF-8, and the state holds none
+			// Only invalid UTF-8 causes an error, and the state contains none.
+			panic(fmt.Sprintf("publish: encode resources: %v", err))
 		}
 		var out bytes.Buffer
 		w.Reset(&out)
 		_, err = w.Write(data)
 		if err = errors.Join(err, w.Close()); err != nil {
-			panic(fmt.Sprintf("publish: compress: %v", err)) // a buffer in memory takes everything
+			// Writing to memory cannot fail.
+			panic(fmt.Sprintf("publish: compress: %v", err))
 		}
 		packed[i] = &syncv1.Snapshot{Packed: [][]byte{out.Bytes()}}
 	}

@@ -55,13 +55,13 @@ func await(ctx context.Context, on sched.Scheduler, s Store, ok func(*state.View
 const (
 	// patience bounds how long a stream waits for this node to catch up.
 	patience = 10 * time.Second
-	// currentEvery is how long a client hears nothing, at most. Usually the proofs that
-	// its heartbeats ask for come earlier.
+	// currentEvery is the longest time for which a client receives no message. Usually the freshness proofs
+	// that answer its heartbeats arrive sooner.
 	currentEvery = 1500 * time.Millisecond
 	// reportGap is the minimum interval between two reports to the leader.
 	reportGap = 20 * time.Millisecond
 	// reportEvery is how often a node checks for something to report when nothing wakes it.
 	reportEvery = 250 * time.Millisecond
-	// reportTimeout is how long the leader may be silent before it has answered a report.
+	// reportTimeout is how long the leader may stay silent while a report is waiting for its response.
 	reportTimeout = 2 * time.Second
 )

@@ -26,7 +26,8 @@ import (
 // newest form. The cost is proportional to the number of those entries.
 type feed struct {
 	domain syncv1.Domain
-	name   string // edge, dns
+	// name is "edge" or "dns".
+	name   string
 	source snapshot.Source
 	sign   Signer
 	sched  sched.Scheduler
@@ -34,12 +35,13 @@ type feed struct {
 	fulls, deltas prometheus.Counter
 
 	mu sync.RWMutex
-	// index is the version of the entries, and changed that of their last change. due is the
-	// version that streams should send; it may trail index, see run.
+	// index is the version that the entries reflect, and changed is the version of their last change. due
+	// is the version that streams should send, which may lag behind index (see run).
 	index   uint64
 	changed uint64
 	due     uint64
-	moved   chan struct{} // closed and replaced when index grows
+	// moved is closed and replaced when index grows.
+	moved   chan struct{}
 	entries map[string]*entry
 	newest  *entry
 	// floor is the index up to which removals may have been dropped. A client below
@@ -48,8 +50,10 @@ type feed struct {
 	removed []tombstone
 	scopes  map[string]*scope
 	streams map[*subscription]struct{}
-	joined  uint64        // streams so far
-	arrived chan struct{} // has a value after the first stream has joined
+	// joined is the number of streams that have ever joined.
+	joined uint64
+	// arrived receives a value when the first stream joins.
+	arrived chan struct{}
 	times   [timesKept]publishTime
 	timesAt int
 }
@@ -73,12 +77,12 @@ type tombstone struct {
 }
 
 const (
-	// quietPerStream is the pause before a version without changes, for each stream, and
-	// quietMost the longest one. So these versions take a few percent of a processor.
+	// quietPerStream is the delay, per open stream, before a version without changes is sent, and quietMost
+	// is the maximum delay. This limits such versions to a few percent of a core.
 	quietPerStream = 3 * time.Millisecond
 	quietMost      = time.Second
-	// nobodyPause is how long versions are collected while there is no stream. All that
-	// change in that time must fit into the store's log of changes.
+	// nobodyPause is how long versions accumulate while there is no stream. All changes made in that time
+	// must fit into the store's change log.
 	nobodyPause = 500 * time.Millisecond
 
 	tombstonesKept = 8 << 10
@@ -86,9 +90,10 @@ const (
 )
 
 type publishTime struct {
-	index  uint64
-	at     time.Time
-	traced []string // the spans of the writes since the last one
+	index uint64
+	at    time.Time
+	// traced holds the trace spans of the writes since the previous version.
+	traced []string
 }
 
 func newFeed(domain syncv1.Domain, source snapshot.Source, sign Signer, sent *prometheus.CounterVec, on sched.Scheduler) *feed {
@@ -101,9 +106,9 @@ func newFeed(domain syncv1.Domain, source snapshot.Source, sign Signer, sent *pr
 	}
 }
 
-// run follows the store until ctx ends. Versions with changes go out at once. Most have none
-// for this domain, but barriers need every place to acknowledge them, too. Those follow the
-// version before after a pause, and share a message.
+// run follows the store until ctx ends. Versions with changes are sent immediately. Most versions change
+// nothing in this domain, but barriers still need every place to acknowledge them. Such versions are
+// delayed, so that several of them share one message.
 func (f *feed) run(ctx context.Context, store Store) {
 	var released time.Time
 	for {
@@ -155,8 +160,7 @@ func (f *feed) wakeAll() {
 	}
 }
 
-// inOrder sorts streams in the order in which they began, so that a simulation can be
-// repeated.
+// inOrder orders streams by when they began, which keeps simulations reproducible.
 func inOrder(a, b *subscription) int { return cmp.Compare(a.number, b.number) }
 
 // update applies the source's changes for a View. It reports whether there are any.
@@ -245,8 +249,8 @@ func (f *feed) unlink(e *entry) {
 	e.newer, e.older = nil, nil
 }
 
-// sum adds a resource to the hashes of its scopes, or removes it. When a node starts it
-// has none, and is spared the elements of all resources, which take long to compute.
+// sum adds a resource to the hashes of the scopes that contain it, or removes it. It computes the
+// resource's hash element lazily, because that is expensive and a starting node has no scopes yet.
 func (f *feed) sum(to audience, name string, r *snapshot.Resource, op func(*sethash.Hash, *sethash.Element)) {
 	var el *sethash.Element
 	for _, s := range f.scopes {
@@ -308,8 +312,7 @@ func (f *feed) published(index uint64) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// join adds a stream and returns its scope. Kinds of resources that this node does not
-// know make no difference.
+// join adds a stream and returns its scope. It ignores kinds of resources that this node does not know.
 func (f *feed) join(s *subscription, vpcs, kinds []string) *scope {
 	vpcs = slices.Compact(slices.Sorted(slices.Values(vpcs)))
 	kinds = slices.DeleteFunc(slices.Clone(snapshot.LaterKinds), func(kind string) bool { return !slices.Contains(kinds, kind) })
@@ -340,7 +343,7 @@ func (f *feed) leave(s *subscription, sc *scope) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(f.streams, s)
-	// Keep the scopes of all VPCs: edges come and go, and their hashes are expensive to
+	// Retain the scopes that cover all VPCs, because edges come and go and those hashes are expensive to
 	// compute.
 	if sc.streams--; sc.streams == 0 && sc.vpcs != nil {
 		delete(f.scopes, sc.key)

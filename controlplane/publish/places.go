@@ -14,7 +14,8 @@ import (
 // the number of places.
 type connected struct {
 	sched sched.Scheduler
-	wake  chan struct{} // capacity 1; there is something to report
+	// wake has capacity 1 and signals that there is something to report.
+	wake chan struct{}
 
 	mu       sync.Mutex
 	carriers map[carrierKey]*carrier
@@ -29,14 +30,16 @@ type carrierKey struct {
 
 // carrier is a client process with its places.
 type carrier struct {
-	key     carrierKey
-	places  map[string]*place
-	stream  *subscription // nil: not connected
-	contact time.Time     // when the last message from the process arrived
-	// The number of the last heartbeat, and the time on the process's clock.
+	key    carrierKey
+	places map[string]*place
+	// stream is nil if the process is not connected.
+	stream *subscription
+	// contact is when the last message from the process arrived.
+	contact time.Time
+	// count is the sequence number of the last heartbeat, and sentAt is its time on the process's clock.
 	count  uint64
 	sentAt uint64
-	// degraded is what the process reported with its last message.
+	// degraded is the problem that the process reported in its last message, if any.
 	degraded string
 	// proof is the newest contact that the leader has confirmed.
 	proof proof
@@ -44,10 +47,11 @@ type carrier struct {
 
 // place is a place and the versions that it acknowledged. clean <= index.
 type place struct {
-	id         string
-	instance   string
-	index      uint64
-	clean      uint64 // newest index acknowledged without outstanding rejections
+	id       string
+	instance string
+	index    uint64
+	// clean is the newest index acknowledged without outstanding rejections.
+	clean      uint64
 	rejections []*syncv1.Rejection
 }
 
@@ -87,7 +91,8 @@ func (c *connected) attach(s *subscription, hello *syncv1.Hello) (replaced *subs
 		if p == nil || p.instance != info.GetInstance() {
 			p = &place{id: info.GetId(), instance: info.GetInstance()}
 		} else if len(p.rejections) > 0 && p.rejections[0].GetResource() == "" {
-			p.rejections = nil // it refused a whole snapshot, and now asks for another one
+			// The place rejected a whole snapshot, and is now requesting another.
+			p.rejections = nil
 		}
 		ca.places[p.id], c.byPlace[p.id] = p, ca
 	}
@@ -116,8 +121,8 @@ func (c *connected) detach(s *subscription) {
 	c.touch(ca)
 }
 
-// heard records a message. The client renews its freshness with its heartbeats, so
-// that a change costs no second message to confirm the acknowledgement.
+// heard records a message from the client. The client renews its freshness only with heartbeats, so that a
+// change needs no second message to confirm the acknowledgement.
 func (ca *carrier) heard(now time.Time, sentAt uint64, degraded string, heartbeat bool) {
 	ca.contact, ca.degraded = now, degraded
 	if heartbeat {
@@ -133,7 +138,8 @@ func (c *connected) acknowledged(s *subscription, m *syncv1.Ack, sent uint64) bo
 	defer c.mu.Unlock()
 	ca := s.carrier
 	if ca.stream != s {
-		return true // replaced, so the Ack may be from another instance
+		// The stream was replaced, so the Ack may be from another instance.
+		return true
 	}
 	for _, v := range m.GetVersions() {
 		if v.GetIndex() > sent {

@@ -53,9 +53,10 @@ type Config struct {
 	// Leader returns a connection to the leader, or self = true if this node leads,
 	// or neither if the leader is unknown. If it is nil, this node always leads.
 	Leader func() (conn grpc.ClientConnInterface, self bool)
-	// Faults can spoil what is sent; nil: there are none.
-	Faults     *fault.Set
-	Sched      sched.Scheduler // nil: goroutines on real time
+	// Faults holds injected faults that corrupt the snapshots being sent. It may be nil.
+	Faults *fault.Set
+	// Sched defaults to ordinary goroutines and real time.
+	Sched      sched.Scheduler
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }
@@ -68,9 +69,13 @@ type Publisher struct {
 	connected *connected
 	reported  reported
 	metrics   *metrics
-	stopped   chan struct{} // closed when Run ends
-	cutOff    atomic.Bool   // see SetCutOff
-	edges     atomic.Uint32 // that share the limits, as the leader said last; 0: unknown
+	// stopped is closed when Run returns.
+	stopped chan struct{}
+	// cutOff is set by SetCutOff.
+	cutOff atomic.Bool
+	// edges is the number of edges that share the rate limits, as last reported by the leader, or 0 if
+	// unknown.
+	edges atomic.Uint32
 }
 
 // New returns a Publisher. It does nothing until Run is called.
@@ -115,8 +120,8 @@ func (p *Publisher) Run(ctx context.Context) error {
 	return nil
 }
 
-// SetCutOff says whether this node has lost the contact with the leader. All clients
-// are told, so that they can move to another node.
+// SetCutOff records whether this node has lost contact with the leader. All clients are notified, so that
+// they can move to another node.
 func (p *Publisher) SetCutOff(cutOff bool) {
 	if p.cutOff.Swap(cutOff) == cutOff {
 		return
@@ -172,7 +177,7 @@ func (p *Publisher) watchPlaces(ctx context.Context) {
 		}
 		p.cfg.Barrier.forget(ids, stale)
 		for _, s := range p.connected.forget(ids, stale) {
-			// A DNS server continues with its remaining places, unless it was shut out.
+			// A DNS server continues with its remaining places, unless it is no longer authorized.
 			if s.feed.domain == syncv1.Domain_DOMAIN_EDGE {
 				s.stop(errRemoved)
 			} else if p.cfg.Authorize != nil {

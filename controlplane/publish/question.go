@@ -78,8 +78,9 @@ func (c *connected) streams(domain syncv1.Domain) map[string]*subscription {
 
 // questions holds the unanswered questions of a stream. It is guarded by the stream's mu.
 type questions struct {
-	last   uint64
-	open   map[uint64]chan<- *syncv1.Answer // each of capacity 1
+	last uint64
+	// open holds a channel of capacity 1 for each unanswered question.
+	open   map[uint64]chan<- *syncv1.Answer
 	unsent []*syncv1.Query
 }
 

@@ -23,7 +23,7 @@ type refused struct {
 
 func (r *refused) Error() string { return r.reason }
 
-// Removed is an error for Config.Authorize that makes the client stop serving what it has.
+// Removed returns an error for Config.Authorize that makes the client stop serving its data.
 func Removed(reason string) error { return &refused{reason, true} }
 
 var errRemoved = &refused{"removed by an operator", true}

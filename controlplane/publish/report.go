@@ -33,8 +33,10 @@ func (p *Publisher) report(ctx context.Context) {
 
 // leader is the recipient of the last report.
 type leader struct {
-	conn     grpc.ClientConnInterface // nil for this node, or none
-	election uint64                   // the Barrier's election if this node led, else 0
+	// conn is nil if the leader is this node or is unknown.
+	conn grpc.ClientConnInterface
+	// election is the Barrier's election number if this node was the leader, and otherwise 0.
+	election uint64
 	stream   clusterv1.Peer_ReportPlacesClient
 	cancel   context.CancelFunc
 }
@@ -90,7 +92,8 @@ func (p *Publisher) reportSelf(ctx context.Context, to *leader) error {
 	election := p.cfg.Barrier.leadership()
 	if election == 0 {
 		to.close()
-		return nil // elected, but SetLeading has not been called yet
+		// This node was elected, but SetLeading has not been called yet.
+		return nil
 	}
 	all := to.election != election
 	if all {

@@ -14,21 +14,24 @@ import (
 // scope is the set of resources visible to streams with the same selection of
 // VPCs and of kinds. It has its own hash and signature.
 type scope struct {
-	feed    *feed
-	key     string
-	vpcs    map[string]bool // nil: all
-	kinds   []string        // of snapshot.LaterKinds
-	streams int             // guarded by feed.mu
-	hash    sethash.Hash    // guarded by feed.mu
+	feed *feed
+	key  string
+	// vpcs is the set of selected VPCs, or nil for all VPCs.
+	vpcs map[string]bool
+	// kinds lists the selected kinds among snapshot.LaterKinds.
+	kinds []string
+	// streams and hash are guarded by feed.mu.
+	streams int
+	hash    sethash.Hash
 
-	// The rest is what clients get at one index. mu is held while a delivery is made, so
-	// that a thousand streams that wake at once make it only once.
-	mu     sync.Mutex
-	index  uint64
-	seal   seal
-	toward map[uint64]*delivery // by the client's version, 0 for everything
-	// all is everything that there was at the change allAt. Most versions bring no change, and
-	// share it.
+	// The remaining fields cache what clients receive at one index. mu is held while a delivery is built,
+	// so that a thousand streams that wake together build it only once.
+	mu    sync.Mutex
+	index uint64
+	seal  seal
+	// toward caches deliveries by the client's current version. The key 0 holds the full snapshot.
+	toward map[uint64]*delivery
+	// all is the full content as of the change at index allAt. Most versions change nothing and share it.
 	all   *content
 	allAt uint64
 }

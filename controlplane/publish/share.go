@@ -6,15 +6,15 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// sharesFor is how long a silent edge counts among those that share the limits of APIs:
-// longer than a restart takes. After an election, that time begins anew.
+// sharesFor is how long a silent edge still counts among the edges that share the rate limits of APIs. It
+// is longer than a restart takes. The period starts again after an election.
 const sharesFor = 10 * time.Second
 
-// edges returns how many edges share the limits of APIs: those that are registered and
-// not silent for longer than sharesFor. It returns 0 if this node does not lead.
+// edges returns the number of edges that share the rate limits of APIs. These are the registered edges that
+// have not been silent for longer than sharesFor. It returns 0 if this node does not lead.
 //
-// The number travels with answers that nodes and edges get anyway. So an edge that joins
-// or leaves wakes no others, and each knows the number within about three seconds.
+// The number is piggybacked on responses that nodes and edges receive anyway. An edge that joins or leaves
+// therefore wakes no other edge, and each edge learns the number within about three seconds.
 func (b *Barrier) edges() (count uint32) {
 	if b.leadership() == 0 {
 		return 0

@@ -14,8 +14,8 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// sender returns what sends the messages of a snapshot to the client: as they are, unless a
-// fault spoils its snapshots.
+// sender returns the function that sends the messages of a snapshot to the client. It sends them unchanged
+// unless an injected fault corrupts the client's snapshots.
 func (s *subscription) sender() func(*syncv1.SubscribeResponse) error {
 	effect, changed := s.p.cfg.Faults.Snapshots(s.carrier.key.id)
 	if effect == "" {
@@ -36,8 +36,8 @@ func (s *subscription) sender() func(*syncv1.SubscribeResponse) error {
 	}
 }
 
-// mend ends the stream when the fault has ended, so that the client tells what it has, and
-// gets what it should have.
+// mend closes the stream once the fault has ended. The client then reconnects, reports its resources, and
+// receives the correct data.
 func (s *subscription) mend(changed <-chan struct{}) {
 	for effect := fault.Effect("any"); effect != ""; effect, changed = s.p.cfg.Faults.Snapshots(s.carrier.key.id) {
 		if s.p.cfg.Sched.Wait(s.rpc.Context(), sched.Forever, changed) == sched.Ended {
@@ -47,10 +47,11 @@ func (s *subscription) mend(changed <-chan struct{}) {
 	s.stop(status.Error(codes.Unavailable, "the snapshots of this client were spoiled until now"))
 }
 
-// uncompilable is the name of a resource that edges and DNS servers know, and can't read.
+// uncompilable is the name of an injected resource whose type edges and DNS servers know, but whose content
+// they cannot decode.
 const uncompilable = "vpc/uncompilable"
 
-// inForce returns the rejections without those of a fault that has ended.
+// inForce filters out the rejections that were caused by a fault that has ended.
 func inForce(list []*syncv1.Rejection, faults *fault.Set) []*syncv1.Rejection {
 	left := func(r *syncv1.Rejection) bool { return r.GetResource() == uncompilable }
 	if !slices.ContainsFunc(list, left) {
@@ -63,7 +64,7 @@ func inForce(list []*syncv1.Rejection, faults *fault.Set) []*syncv1.Rejection {
 	return slices.DeleteFunc(slices.Clone(list), left)
 }
 
-// spoil changes the last message of a snapshot.
+// spoil corrupts the last message of a snapshot.
 func (s *subscription) spoil(last *syncv1.Snapshot, effect fault.Effect) error {
 	switch effect {
 	case fault.Corrupt:
@@ -83,7 +84,8 @@ func (s *subscription) spoil(last *syncv1.Snapshot, effect fault.Effect) error {
 		set := s.scope.hash
 		s.feed.mu.RUnlock()
 		if sum := set.Sum(); !slices.Equal(sum[:], last.GetSetHash()) {
-			return nil // there is a newer version already, which will be spoiled
+			// A newer version already exists, and that version will be corrupted instead.
+			return nil
 		}
 		body := []byte("no message")
 		hash := sha256.Sum256(body)

@@ -15,8 +15,8 @@ import (
 
 var (
 	errStopping = status.Error(codes.Unavailable, "this node is stopping")
-	// errCutOff ends a stream that can't begin without the leader. Others go on, and
-	// their clients decide (Current.cut_off).
+	// errCutOff ends a stream that cannot start without the leader. Established streams continue, and their
+	// clients decide whether to move (Current.cut_off).
 	errCutOff = status.Error(codes.Unavailable, "this node has lost the contact with the leader")
 )
 
@@ -27,22 +27,31 @@ type subscription struct {
 	feed  *feed
 	scope *scope
 	rpc   syncv1.EdgeSync_SubscribeServer
-	wake  chan struct{} // capacity 1
-	// number says which stream of its feed this is.
+	// wake has capacity 1.
+	wake chan struct{}
+	// number is the stream's sequence number within its feed.
 	number uint64
 
-	unpacks bool // the client accepts compressed resources
+	// unpacks is true if the client accepts compressed resources.
+	unpacks bool
 
-	carrier    *carrier // set by attach
-	firstCount uint64   // number of the Hello among the carrier's messages
+	// carrier is set by attach.
+	carrier *carrier
+	// firstCount is the sequence number of the Hello among the carrier's messages.
+	firstCount uint64
 
-	sent     atomic.Uint64                   // newest version that the client has or was sent
-	answered atomic.Uint64                   // newest version that it answered with Ack or Nack
-	recorded atomic.Pointer[syncv1.Recorded] // to tell the client; nil: nothing
-	spoiled  bool                            // a fault has changed what was sent
+	// sent is the newest version that the client already had or was sent.
+	sent atomic.Uint64
+	// answered is the newest version that the client answered with an Ack or a Nack.
+	answered atomic.Uint64
+	// recorded is a confirmation of recorded usage that is waiting to be sent, or nil.
+	recorded atomic.Pointer[syncv1.Recorded]
+	// spoiled is true if a fault has corrupted a snapshot on this stream.
+	spoiled bool
 
-	mu        sync.Mutex
-	why       error // set once; why the stream must end
+	mu sync.Mutex
+	// why is the reason for ending the stream. It is set only once.
+	why       error
 	questions questions
 }
 
@@ -123,7 +132,7 @@ func (s *subscription) serve(ctx context.Context, hello *syncv1.Hello) error {
 	}
 	defer p.connected.detach(s)
 	defer p.reported.drop(s)
-	// A removal before attach did not find this stream.
+	// Check again, because a removal that happened before attach did not find this stream.
 	if s.feed.domain == syncv1.Domain_DOMAIN_EDGE && !p.counts(hello) {
 		return errRemoved
 	}
@@ -179,14 +188,15 @@ func (s *subscription) loop(ctx context.Context, hashes map[string][]byte) error
 	if err != nil {
 		return err
 	}
-	// A client that comes back may be up to date.
+	// A reconnecting client may already be up to date.
 	if first.index > s.sent.Load() || first.full || !first.content.empty || len(first.removed) > 0 {
 		if err := s.deliver(first); err != nil {
 			return err
 		}
 	}
 	var pending, proven proof
-	cutOff, idle := false, false // cutOff as the client knows it
+	// cutOff is the value that the client was last told.
+	cutOff, idle := false, false
 	for tick := on.Now().Add(currentEvery); ; {
 		if err := s.stopReason(); err != nil {
 			return err
@@ -224,10 +234,12 @@ func (s *subscription) loop(ctx context.Context, hashes map[string][]byte) error
 			return err
 		}
 		if holds {
-			continue // there may be a newer proof
+			// A newer proof may be available.
+			continue
 		}
 		if pending.need <= index {
-			moved = nil // the client's answer is awaited, not a newer version
+			// Wait for the client's answer rather than for a newer version.
+			moved = nil
 		}
 		switch on.Wait(ctx, max(tick.Sub(on.Now()), 0), s.p.stopped, s.wake, moved) {
 		case sched.Late:
@@ -240,10 +252,9 @@ func (s *subscription) loop(ctx context.Context, hashes map[string][]byte) error
 	}
 }
 
-// hasAnswered reports whether no snapshot to an edge is in flight. Only then it gets the
-// next one, so a slow edge receives the changes that it missed as one snapshot. DNS places
-// acknowledge only when names are visible, which may take minutes, so for them the
-// transport's flow control must suffice.
+// hasAnswered reports whether no snapshot to an edge is in flight. An edge gets the next snapshot only
+// then, so a slow edge receives all the changes that it missed in one snapshot. DNS places acknowledge only
+// when names are visible, which may take minutes, so they rely on the transport's flow control instead.
 func (s *subscription) hasAnswered() bool {
 	return s.feed.domain != syncv1.Domain_DOMAIN_EDGE || s.answered.Load() >= s.sent.Load()
 }

@@ -22,8 +22,8 @@ func tracedWrites(v *state.View, since uint64) (traced []string) {
 	return traced
 }
 
-// trace adds an edge's answer to the traces of all writes that it has got with it. The first
-// snapshot of an edge is no news about any write.
+// trace adds an edge's acknowledgement to the traces of all writes that the acknowledged snapshot
+// delivered. It ignores an edge's first snapshot, which is not caused by any write.
 func (s *subscription) trace(before, index uint64) {
 	if !tracing.On() || before == 0 || s.feed.domain != syncv1.Domain_DOMAIN_EDGE {
 		return

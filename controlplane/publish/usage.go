@@ -14,22 +14,23 @@ import (
 )
 
 const (
-	// recordGap is the least time between two writes of usage by this node, plus
-	// recordCost for each client in the last one. So the log grows by a thousand clients a
-	// second at most, and the more there are, the less often each is written.
+	// The minimum interval between two usage writes by this node is recordGap, plus recordCost for each
+	// client in the previous write. The log therefore grows by at most a thousand clients per second, and
+	// with more clients each is written less often.
 	recordGap  = 20 * time.Millisecond
 	recordCost = time.Millisecond
 	// recordRetry is the pause after a write that failed.
 	recordRetry = time.Second
-	// maxRecorded is the number of clients from which on reports wait for the next write.
+	// maxRecorded is the number of clients in one write above which further reports wait for the next
+	// write.
 	maxRecorded = 2000
 )
 
-// reported holds what edges have reported and this node has not had committed. An edge
-// has one report under way at a time, which it repeats on its next stream if this one
-// ends.
+// reported holds the usage reports from edges that this node has not committed yet. An edge has one report
+// in flight at a time, and repeats it on its next stream if the current stream ends.
 type reported struct {
-	wake chan struct{} // capacity 1
+	// wake has capacity 1.
+	wake chan struct{}
 
 	mu      sync.Mutex
 	waiting map[*subscription]*edgev1.Usage
@@ -75,7 +76,7 @@ func (r *reported) done(s *subscription, u *edgev1.Usage) {
 	}
 }
 
-// record has the reports of edges committed until ctx ends.
+// record commits the usage reports of edges until ctx ends.
 func (p *Publisher) record(ctx context.Context) {
 	on := p.cfg.Sched
 	for on.Wait(ctx, sched.Forever, p.reported.wake) != sched.Ended {

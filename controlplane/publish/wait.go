@@ -35,7 +35,8 @@ func (b *Barrier) Wait(ctx context.Context, index uint64, kinds []string, progre
 	index = cmp.Or(index, v.Index())
 	w := &waiting{b: b, election: election, index: index, counts: counts, began: b.cfg.Sched.Now()}
 	w.consider(v)
-	said := -1 // number of blocking places at the last call of progress
+	// said is the number of blocking places at the last call of progress.
+	said := -1
 	var reportedAt time.Time
 	for {
 		// Get the channel before looking, to miss no change.
@@ -109,7 +110,8 @@ type waiting struct {
 
 	total int
 	all   []*statev1.Place
-	open  []*statev1.Place // places that had not shown the version at the last check
+	// open holds the places that had not shown the version at the last check.
+	open []*statev1.Place
 }
 
 // consider restarts with the places of a View.
@@ -126,9 +128,12 @@ func (w *waiting) consider(v *state.View) {
 // finding is the result of one check of the open places.
 type finding struct {
 	done, reached bool
-	blocking      []*statev1.Place // the places that prevent reaching the version
-	changed       <-chan struct{}  // closed at the next change
-	again         time.Duration    // time until the result may change on its own; 0 if never
+	// blocking holds the places that prevent the version from being reached.
+	blocking []*statev1.Place
+	// changed is closed at the next change.
+	changed <-chan struct{}
+	// again is the time until the result may change without a report, or 0 if it cannot.
+	again time.Duration
 }
 
 // look checks the open places.
@@ -149,7 +154,8 @@ func (w *waiting) look(v *state.View) (finding, error) {
 		case shows:
 			continue
 		case denies:
-			// It may return with an older version while we wait.
+			// The place does not block, but it stays open, because it may return with an older version
+			// during the wait.
 		case blocks:
 			f.blocking = append(f.blocking, p)
 			if left > 0 {

@@ -16,8 +16,10 @@ import (
 )
 
 const (
-	maxAuditChanges = 100 // listed in one event
-	maxAuditText    = 256 // bytes of each value that the client chooses
+	// maxAuditChanges is the maximum number of changed records listed in one event.
+	maxAuditChanges = 100
+	// maxAuditText is the maximum length, in bytes, of each value that the client controls.
+	maxAuditText = 256
 )
 
 // AuditOf returns the audit event of a Txn that was decided on the View v.
@@ -26,7 +28,7 @@ func AuditOf(ctx context.Context, cfg Config, v *state.View, txn *statev1.Txn) *
 }
 
 func auditOf(ctx context.Context, cfg Config, c Caller, v *state.View, txn *statev1.Txn) *statev1.AuditEvent {
-	// Most events have one change, and are one allocation.
+	// Most events have a single change, so allocate the event and that change together.
 	all := &struct {
 		event  statev1.AuditEvent
 		change statev1.AuditChange
@@ -45,7 +47,7 @@ func auditOf(ctx context.Context, cfg Config, c Caller, v *state.View, txn *stat
 		e.Traceparent = envelope.Get(ctx, tracing.Parent)
 	}
 	if role := envelope.Get(ctx, envelope.Role); role != "" {
-		// Edges, DNS servers and nodes act for no account.
+		// Edges, DNS servers and nodes do not belong to an account.
 		e.Principal, e.Account, e.Region = role, "", ""
 	}
 	changes := all.list[:0]
@@ -72,8 +74,8 @@ func auditOf(ctx context.Context, cfg Config, c Caller, v *state.View, txn *stat
 	return e
 }
 
-// operationOf returns the operation as policies name it, such as
-// apigateway:UpdateRestApi. It returns "" for writes that a node makes by itself.
+// operationOf returns the operation's name as used in policies, such as apigateway:UpdateRestApi. It
+// returns "" for a node's own background writes.
 func operationOf(ctx context.Context) string {
 	method, _ := grpc.Method(ctx)
 	path, name, ok := strings.Cut(strings.TrimPrefix(method, "/postern."), "/")
@@ -83,7 +85,8 @@ func operationOf(ctx context.Context) string {
 	service, _, _ := strings.Cut(path, ".")
 	switch service {
 	case "admin", "cluster", "sync":
-		service = "postern" // the name of Postern's own services in policies
+		// Policies refer to all of Postern's own services as "postern".
+		service = "postern"
 	}
 	return service + ":" + name
 }
@@ -98,13 +101,14 @@ func valueHash(r *statev1.Record) []byte {
 	return h.hash(r)
 }
 
-// hasher is what valueHash needs, which each write does twice.
+// hasher holds reusable memory for valueHash, which runs twice for each write.
 type hasher struct {
 	record statev1.Record
-	buffer []byte // at most maxHashBuffer
+	// buffer is retained only up to a size of maxHashBuffer.
+	buffer []byte
 }
 
-// maxHashBuffer is more than nearly all values need. The largest have some megabytes.
+// maxHashBuffer is large enough for nearly all values. The largest values are several megabytes.
 const maxHashBuffer = 64 << 10
 
 var hashers = sync.Pool{New: func() any { return &hasher{} }}
@@ -114,7 +118,8 @@ func (h *hasher) hash(r *statev1.Record) []byte {
 	b, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(h.buffer[:0], &h.record)
 	h.record.Value = nil
 	if err != nil {
-		return nil // a value that can't be marshalled can't be committed either
+		// A value that cannot be marshaled cannot be committed either.
+		return nil
 	}
 	if cap(b) <= maxHashBuffer {
 		h.buffer = b

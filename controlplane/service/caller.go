@@ -20,15 +20,14 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Caller is who makes a call, for which account and region, and how the call
-// arrived.
+// Caller describes who makes a call, for which account and region, and how the call arrived.
 type Caller struct {
 	Account, Region string
 	ARN, UserID     string
 	RequestID       string
 	// AccessKeyID is empty for unsigned calls. Source is an address with its port.
 	AccessKeyID, Source, UserAgent string
-	// ClientToken is for operations whose AWS request has no such member.
+	// ClientToken carries the client token for operations whose AWS request has no field for it.
 	ClientToken string
 }
 
@@ -61,9 +60,9 @@ func last(md metadata.MD, key string) string {
 	return ""
 }
 
-// check refuses a call whose account or region is malformed. The gateway
-// sends no such calls, but gRPC clients write the metadata themselves. A single
-// record of a malformed region would be rejected wherever names are built from it.
+// check rejects a call whose account or region is malformed. Package awshttp never sends such calls, but
+// gRPC clients set the metadata themselves. A single record with a malformed region would be rejected
+// wherever names are built from it.
 func (c Caller) check() error {
 	switch {
 	case !envelope.IsAccount(c.Account):
@@ -79,11 +78,10 @@ func (c Caller) Key(t statev1.Type, id string) state.Key {
 	return state.Key{Type: t, Account: c.Account, Region: c.Region, ID: id}
 }
 
-// credential returns the record of the access key that a call was made with, as it
-// is in v. It returns nil if the call has no key, or if callers are not
-// authenticated. A call is authorized on the View of its arrival. If its key is
-// gone by the time that it is decided, it must fail, and not pass for a call of the
-// root user.
+// credential returns v's record of the access key that a call was made with. It returns nil if the call has
+// no key or if authentication is off. A call is authorized on the View that is current when it arrives. If
+// its key has been deleted by the time the call is decided, the call must fail rather than be treated as a
+// call by the root user.
 func credential(ctx context.Context, cfg Config, v *state.View) (*statev1.Record, error) {
 	id := envelope.Get(ctx, envelope.AccessKey)
 	if !cfg.Guarded || id == "" {
@@ -104,7 +102,8 @@ func credential(ctx context.Context, cfg Config, v *state.View) (*statev1.Record
 func unknownKey(ctx context.Context) string {
 	method, _ := grpc.Method(ctx)
 	name, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
-	var protocol *awsv1.Protocol // nil for Postern's own services, whose codes are those of REST-JSON
+	// protocol stays nil for Postern's own services, which use the error codes of REST-JSON.
+	var protocol *awsv1.Protocol
 	if d, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(name)); err == nil {
 		protocol, _ = proto.GetExtension(d.Options(), awsv1.E_Protocol).(*awsv1.Protocol)
 	}

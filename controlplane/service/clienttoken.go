@@ -16,11 +16,11 @@ import (
 // MaxClientToken is the maximum length of a client token, in characters.
 const MaxClientToken = 64
 
-// clientTokenField is the member of requests that has their client token.
+// clientTokenField is the name of the request field that holds the client token.
 const clientTokenField = "client_token"
 
-// ClientToken returns the client token of a request: its member of that name or, for operations
-// without one, what is in the metadata. It returns "" if there is none.
+// ClientToken returns the client token from the request's client_token field or, for operations without
+// that field, from the metadata. It returns "" if there is none.
 func ClientToken(c Caller, req proto.Message) string {
 	if f := req.ProtoReflect().Descriptor().Fields().ByName(clientTokenField); f != nil {
 		if token := req.ProtoReflect().Get(f).String(); token != "" {
@@ -30,8 +30,8 @@ func ClientToken(c Caller, req proto.Message) string {
 	return c.ClientToken
 }
 
-// WithClientToken makes an operation that creates something idempotent: a repeated request with
-// the same client token gets the first answer, and an error if its parameters are others.
+// WithClientToken makes a create operation idempotent. A repeated request with the same client token gets
+// the first response, or an error if its parameters differ.
 func WithClientToken[A proto.Message](cfg Config, req proto.Message, decide Decide[A]) Decide[A] {
 	return func(v *state.View, c Caller) (*Decision[A], error) {
 		token := ClientToken(c, req)
@@ -78,7 +78,8 @@ func parametersOf(req proto.Message) []byte {
 	}
 	encoded, err := proto.MarshalOptions{Deterministic: true}.Marshal(plain.Interface())
 	if err != nil {
-		panic(fmt.Sprintf("marshal %T: %v", req, err)) // can't happen: it arrived as a message
+		// This cannot happen, because the request was decoded from the wire.
+		panic(fmt.Sprintf("marshal %T: %v", req, err))
 	}
 	sum := sha256.Sum256(encoded)
 	return sum[:]

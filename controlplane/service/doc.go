@@ -1,18 +1,18 @@
-// Package service provides what the services of the control plane have in common:
-// the View of a read, guarded writes, the caller, client tokens and the audit event
-// of each write. Each AWS service, and Postern's own, is a package below, which
-// owns every rule of its API. An operation that changes something decides on a View:
-// it checks the request, chooses ids and times, and returns one Txn of records,
-// guarded by what it read, with the answer. Change commits both (see DESIGN.md).
+// Package service provides what the services of the control plane share: the View for a read, guarded
+// writes, the caller, client tokens and the audit event of each write. Each AWS service, and Postern's own
+// admin service, is a subpackage that owns all rules of its API.
 //
-// Guards on the modify index of a root record keep an API, a VPC or a zone
-// consistent. Every write below the root also puts the root record. Two writers of
-// one root therefore can't both commit what they decided on the same View.
+// An operation that changes the state decides on a View. It checks the request, chooses IDs and timestamps,
+// and returns its response together with one Txn of records, guarded by the records that it read. Change
+// commits both (see DESIGN.md).
 //
-// Everything is safe for concurrent use, and nothing starts goroutines. Services
-// access the cluster only through the Cluster interface, and evaluate policies only
-// with dataplane/policy. Wire formats, status codes and the forwarding of writes to
-// the leader belong to other packages (gateway, apierr, rpc).
-// controlplane/api/constraint checks the constraints that a .proto file states
-// (required, values, pattern) before a handler is called.
+// Guards on the modify index of a root record keep an API, a VPC or a zone consistent. Every write below
+// the root also rewrites the root record, so two writers of one root cannot both commit decisions made on
+// the same View.
+//
+// Everything is safe for concurrent use, and nothing starts goroutines. Services access the cluster only
+// through the Cluster interface, and evaluate policies only with dataplane/policy. Wire formats, status
+// codes and the forwarding of writes to the leader belong to the packages awshttp, apierr and rpc.
+// controlplane/api/constraint checks the constraints that a .proto file declares (required, values,
+// pattern) before a handler is called.
 package service

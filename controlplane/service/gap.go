@@ -11,37 +11,39 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// GapRows is a table of fields that are stored and returned, but whose effect on AWS
-// is missing here. The key is the field's full name in the .proto files. The
-// function gets the message with the field set, and says what is missing, or "" if
-// the value asks for nothing that is.
+// GapRows is a table of gaps. A gap is a field that Postern stores and returns but whose effect on AWS it
+// does not implement. The key is the field's full name in the .proto files. The function receives a message
+// in which the field is set. It describes the missing behavior, or returns "" if the value needs no missing
+// behavior.
 //
-// The tests of a service compare its table with the descriptors of what it stores,
-// so that no new field can be stored without a word.
+// Each service's tests compare its table with the descriptors of the messages that it stores, so that a new
+// field cannot be silently ignored.
 type GapRows map[protoreflect.FullName]func(owner proto.Message) string
 
-// Gaps finds the gaps in messages. Each write searches its answer, so only fields are
-// looked at that can have any.
+// Gaps finds the gaps in messages. Every write searches its response, so Gaps visits only the fields that
+// can lead to a gap.
 type Gaps struct {
 	Rows GapRows
 
-	mu   sync.RWMutex
-	ways map[protoreflect.FullName][]way // by message
+	mu sync.RWMutex
+	// ways caches the result of waysOf for each message type.
+	ways map[protoreflect.FullName][]way
 }
 
-// NewGaps returns what searches for the rows of a table.
+// NewGaps returns a Gaps that searches for the fields in rows.
 func NewGaps(rows GapRows) *Gaps {
 	return &Gaps{Rows: rows, ways: map[protoreflect.FullName][]way{}}
 }
 
-// way is a field that is a gap, or has messages with gaps.
+// way is a field that is a gap itself, or that holds messages which can contain gaps.
 type way struct {
 	field protoreflect.FieldDescriptor
-	says  func(proto.Message) string // nil for a field that is none itself
+	// says is nil if the field itself is not a gap.
+	says  func(proto.Message) string
 	leads bool
 }
 
-// waysOf returns the ways of a message's type.
+// waysOf returns the fields of a message type that a search must visit.
 func (g *Gaps) waysOf(m protoreflect.MessageDescriptor) []way {
 	g.mu.RLock()
 	ways, known := g.ways[m.FullName()]
@@ -62,7 +64,7 @@ func (g *Gaps) waysOf(m protoreflect.MessageDescriptor) []way {
 	return ways
 }
 
-// leads reports whether a field's messages, or those within them, can have gaps.
+// leads reports whether the messages in a field, at any depth, can contain gaps.
 func (g *Gaps) leads(fd protoreflect.FieldDescriptor, seen map[protoreflect.FullName]bool) bool {
 	if fd.IsMap() {
 		fd = fd.MapValue()
@@ -85,7 +87,7 @@ func Gap[M proto.Message](says func(M) string) func(proto.Message) string {
 	return func(owner proto.Message) string { return says(owner.(M)) }
 }
 
-// GapIf returns a row with a fixed text.
+// GapIf returns a row that reports text for the messages for which asks returns true.
 func GapIf[M proto.Message](asks func(M) bool, text string) func(proto.Message) string {
 	return Gap(func(m M) string {
 		if asks(m) {
@@ -110,16 +112,18 @@ func (g *Gaps) In(m proto.Message) []string {
 // Find starts a search through several messages.
 func (g *Gaps) Find() *FoundGaps { return &FoundGaps{gaps: g} }
 
-// FoundGaps collects what is missing, each gap once with all its places.
+// FoundGaps collects the results of a search. It lists each gap once, with all the places where it occurs.
 type FoundGaps struct {
-	gaps   *Gaps
-	texts  []string // in order of discovery
+	gaps *Gaps
+	// texts holds the gaps' descriptions in order of discovery.
+	texts  []string
 	places map[string][]string
-	noted  map[[2]string]bool // texts with places
+	// noted is the set of (text, place) pairs that are already recorded.
+	noted map[[2]string]bool
 }
 
-// Add searches a message and everything in it. place says where the message is, such
-// as "GET /pets"; "" if the caller knows.
+// Add searches a message and all messages nested in it. place identifies the message in warnings, such as
+// "GET /pets". It may be "" if the location is obvious to the client.
 func (f *FoundGaps) Add(place string, m proto.Message) {
 	if r := m.ProtoReflect(); r.IsValid() {
 		f.message(place, r)

@@ -17,9 +17,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// callID returns what identifies a call whose answer may be lost, or "" if the client gave no
-// invocation id. All attempts of the call have the same. The parameters are part of it: a client
-// that gives several calls one invocation id must not get the answer of another.
+// callID returns the identifier that all attempts of a call share, or "" if the client sent no invocation
+// ID. The identifier covers the request's parameters, so that a client that reuses an invocation ID for
+// different calls never gets another call's response.
 func callID(ctx context.Context, c Caller, req proto.Message) string {
 	invocation := envelope.Get(ctx, envelope.Invocation)
 	if invocation == "" {
@@ -28,7 +28,8 @@ func callID(ctx context.Context, c Caller, req proto.Message) string {
 	method, _ := grpc.Method(ctx)
 	encoded, err := proto.MarshalOptions{Deterministic: true}.Marshal(req)
 	if err != nil {
-		panic(fmt.Sprintf("marshal %T: %v", req, err)) // can't happen: it arrived as a message
+		// This cannot happen, because the request was decoded from the wire.
+		panic(fmt.Sprintf("marshal %T: %v", req, err))
 	}
 	h := sha256.New()
 	for _, part := range []string{c.Account, c.Region, c.ARN, method, invocation} {
@@ -38,21 +39,22 @@ func callID(ctx context.Context, c Caller, req proto.Message) string {
 	return hex.EncodeToString(h.Sum(nil)[:16])
 }
 
-// Earlier versions kept answers under the span of their leader's clock in which they were made.
-// As long as there are any, they are looked for, too.
+// Earlier versions stored each response under a key that contains the time span, by the leader's clock, in
+// which it was created. While such records exist, lookups try those keys too.
 const (
 	answerPrefix  = "call/"
 	earlierPrefix = "invocation/"
 	earlierSpan   = 2 * time.Minute
-	earlierSpans  = 3 // before the current one
+	// earlierSpans is the number of spans before the current span that a lookup tries.
+	earlierSpans = 3
 )
 
 func isAnswer(k state.Key) bool {
 	return strings.HasPrefix(k.ID, answerPrefix) || strings.HasPrefix(k.ID, earlierPrefix)
 }
 
-// answerKeys returns the keys under which the View may have the answer to a call, the one for a new
-// answer first. There are none without an id of the call.
+// answerKeys returns the keys under which the View may hold the response to a call. The first key is the
+// key for a new response. It returns no keys if the call has no ID.
 func answerKeys(cfg Config, v *state.View, call string) []state.Key {
 	if call == "" {
 		return nil
@@ -68,7 +70,7 @@ func answerKeys(cfg Config, v *state.View, call string) []state.Key {
 	return keys
 }
 
-// answered returns the record with the answer that an earlier attempt of a call got, or nil.
+// answered returns the record with the response to an earlier attempt of a call, or nil.
 func answered(v *state.View, keys []state.Key) *statev1.Record {
 	for _, key := range keys {
 		if r := v.Get(key); r != nil {
@@ -78,8 +80,8 @@ func answered(v *state.View, keys []state.Key) *statev1.Record {
 	return nil
 }
 
-// keepAnswer adds a record with the answer to the Txn of a decision, for later attempts of the
-// call, and returns it. Txns keep the cluster from growing: each also deletes some old answers.
+// keepAnswer adds a record with the response to the decision's Txn, for later attempts of the same call,
+// and returns the record. To keep the state from growing, each such Txn also deletes a few old responses.
 func keepAnswer(cfg Config, keys []state.Key, call string, d *Decision[proto.Message]) (*statev1.Record, error) {
 	if len(keys) == 0 {
 		return nil, nil
@@ -95,7 +97,8 @@ func keepAnswer(cfg Config, keys []state.Key, call string, d *Decision[proto.Mes
 	token := &statev1.Token{
 		Operation: "invocation", Response: encoded, ExpiresAt: cfg.Now().Add(answerLife).Unix(), Warnings: d.Warnings,
 	}
-	if cfg.Keyring != nil { // it may hold a secret, such as that of an access key
+	// Encrypt the response, because it may contain a secret such as a secret access key.
+	if cfg.Keyring != nil {
 		token.SealedBy, token.Response = cfg.Keyring.Seal(encoded, sealedFor(call))
 	}
 	txn := d.Txn
@@ -108,7 +111,7 @@ func keepAnswer(cfg Config, keys []state.Key, call string, d *Decision[proto.Mes
 	return kept, nil
 }
 
-// openAnswer returns the answer and the warnings that keepAnswer has put into a token.
+// openAnswer returns the response and the warnings that keepAnswer stored in a token.
 func openAnswer(cfg Config, call string, token *statev1.Token) (*Decision[proto.Message], error) {
 	encoded := token.GetResponse()
 	if token.GetSealedBy() != "" {
@@ -131,5 +134,6 @@ func openAnswer(cfg Config, call string, token *statev1.Token) (*Decision[proto.
 	return Decided(nil, answer, token.GetWarnings()...), nil
 }
 
-// sealedFor is the name under which an answer is sealed, so that it can't pass for that of another call.
+// sealedFor returns the name under which a response is sealed, so that it cannot be mistaken for the
+// response to another call.
 func sealedFor(call string) string { return earlierPrefix + call }

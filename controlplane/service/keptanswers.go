@@ -11,53 +11,55 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// An answer is found as long as its record exists, whatever the time is, so only the
-// deletion of records needs a clock. The leader deletes them by how long it has seen
-// them, which a wall clock that jumps doesn't change. A new leader counts anew, so a
-// change of leader can only make them last longer.
+// A stored response is valid as long as its record exists, so only the deletion of records needs a clock.
+// The leader deletes a record based on how long it has seen the record, which a jump of the wall clock does
+// not affect. A new leader starts counting from zero, so a change of leader can only extend a record's
+// life.
 
 const (
-	// answerLife is how long an answer to an invocation is kept. SDKs give up sooner.
+	// answerLife is how long the response to an invocation is stored. SDKs stop retrying sooner.
 	answerLife = 8 * time.Minute
-	// tokenLife is how long the answer for a client token is kept, by the wall clock.
+	// tokenLife is how long the response for a client token is stored, by the wall clock.
 	tokenLife = 24 * time.Hour
-	// tokenGrace is how long the wall clock must have said without a break that an answer's
-	// time is over. Measuring a day by the time that a leader has seen would keep the
-	// answers forever in a cluster that is restarted daily.
+	// tokenGrace is how long a client token must continuously appear expired by the wall clock before it is
+	// deleted. Measuring all of tokenLife by the time that one leader has seen the record would keep tokens
+	// forever in a cluster that restarts daily.
 	tokenGrace = time.Hour
 )
 
-// Bounds of the answers that are kept for repeated calls. Beyond them, the oldest
-// is dropped early.
+// These constants limit the responses that are stored for repeated calls. Beyond a limit, the oldest
+// response is deleted early.
 const (
 	maxAnswers      = 50_000
 	maxAnswerBytes  = 64 << 20
 	maxClientTokens = 50_000
 	clearedAtOnce   = 1000
-	// clearedByWrite is how many outdated answers each write deletes. More than one,
-	// so that their number falls again.
+	// clearedByWrite is the number of outdated responses that each write deletes. It is more than one, so
+	// that the total can shrink.
 	clearedByWrite = 2
 )
 
-// answers lists the kept answers to invocations, oldest first. Only the leader's
-// list matters: it decides what to delete. ClearTokens fills it anew.
+// answers lists the stored responses to invocations, oldest first. Only the leader's list matters, because
+// the leader uses it to decide what to delete. ClearTokens rebuilds the list.
 type answers struct {
 	mu    sync.Mutex
 	queue []keptAnswer
 	bytes int
 
 	clearing sync.Mutex
-	overdue  map[state.Key]time.Time // client tokens: since when their time is over
+	// overdue records when each client token was first seen to be expired.
+	overdue map[state.Key]time.Time
 }
 
 type keptAnswer struct {
 	key   state.Key
 	index uint64
-	seen  time.Time // first, by this node
+	// seen is when this node first saw the record.
+	seen  time.Time
 	bytes int
 }
 
-// add lists the record of an answer that was committed. It ignores nil.
+// add appends the record of a committed response to the list. It ignores nil.
 func (a *answers) add(r *statev1.Record, index uint64, now time.Time) {
 	if r == nil {
 		return
@@ -69,7 +71,8 @@ func (a *answers) add(r *statev1.Record, index uint64, now time.Time) {
 	a.bytes += k.bytes
 }
 
-// outdated removes from the list the few answers that the next write is to delete.
+// outdated removes the few responses that the next write should delete from the list, and returns their
+// keys.
 func (a *answers) outdated(now time.Time) (keys []*statev1.Key) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -100,9 +103,8 @@ func (a *answers) reset(queue []keptAnswer) {
 	}
 }
 
-// ClearTokens deletes the outdated answers of client tokens and invocations, and the
-// oldest beyond their bounds. The leader calls it now and then, so that none
-// outlives an idle cluster.
+// ClearTokens deletes the outdated responses for client tokens and invocations, and the oldest responses
+// beyond the limits. The leader calls it periodically, so that responses also expire in an idle cluster.
 func ClearTokens(ctx context.Context, cfg Config) error {
 	cfg.answers.clearing.Lock()
 	defer cfg.answers.clearing.Unlock()
@@ -116,8 +118,8 @@ func ClearTokens(ctx context.Context, cfg Config) error {
 	return nil
 }
 
-// sift fills the list anew, and returns what is outdated. That stays listed until it is
-// deleted. now is the wall clock's time, instant that of the scheduler.
+// sift rebuilds the list and returns the keys of the outdated records, which stay in the list until they
+// are deleted. now is the wall clock's time, and instant is the scheduler's time.
 func (a *answers) sift(v *state.View, now, instant time.Time) (expired []*statev1.Key) {
 	seen := make(map[state.Key]time.Time)
 	for _, k := range a.list() {
@@ -131,7 +133,8 @@ func (a *answers) sift(v *state.View, now, instant time.Time) (expired []*statev
 	for r := range v.All(statev1.Type_TYPE_TOKEN) {
 		key, t := state.KeyOf(r.GetKey()), r.GetToken()
 		switch {
-		case t.GetExpiresAt() == 0: // a claim, which lasts
+		case t.GetExpiresAt() == 0:
+		// The record is a claim, which never expires.
 		case isAnswer(key):
 			k := keptAnswer{key: key, index: r.GetModifyIndex(), seen: instant, bytes: len(t.GetResponse())}
 			if first, ok := seen[key]; ok {

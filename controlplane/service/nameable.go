@@ -6,16 +6,15 @@ import (
 	"github.com/posternhq/postern/dnsprop/propagation"
 )
 
-// Unnameable returns the users and roles that a policy of an account names, but can't
-// name, or not yet, each with the reason.
+// Unnameable returns the users and roles that an account's policy names although they are not valid
+// principals, or not yet, each with the reason.
 func Unnameable(cfg Config, v *state.View, account, document string) []string {
 	now := propagation.ClockOf(v.Settings().GetDnsClock()).Now(cfg.Now())
 	return identity.Unnameable(v, "", account, []byte(document), now)
 }
 
-// KnownAt returns the DNS-clock instant, in Unix nanoseconds, from which policies may
-// name a user or role that is created now. 0 means at once, also for a node whose clock
-// is behind.
+// KnownAt returns the DNS-clock instant, in Unix nanoseconds, from which policies may name a user or role
+// that is created now. 0 means immediately, even on a node whose clock is behind.
 func KnownAt(cfg Config, v *state.View, id string) (int64, error) {
 	settings := v.Settings()
 	profile, err := propagation.Resolve(settings.GetDnsProfile(), settings.GetCustomDnsProfile())

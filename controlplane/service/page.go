@@ -5,16 +5,18 @@ import (
 	"strings"
 )
 
-// Page returns the n things that follow a key, in the order of their keys, and the last one's key
-// if there are more. It looks at each thing once and sorts only those near the page, since clients
-// read long lists in hundreds of pages.
+// Page returns the first n things whose keys follow after, in key order. If more things remain, it also
+// returns the key of the last returned thing. It makes one pass and sorts only the candidates for the page,
+// because clients read long lists in hundreds of pages.
 func Page[T any](things []T, key func(T) string, after string, n int) (page []T, last *string) {
 	type keyed struct {
 		key   string
 		thing T
 	}
-	var first []keyed // all that may be on the page, and the one behind it
-	end := ""         // nothing from here on is
+	// first holds the candidates for the page, plus the item that follows the page.
+	var first []keyed
+	// Keys at or after end cannot be on the page.
+	end := ""
 	trim := func() {
 		slices.SortFunc(first, func(a, b keyed) int { return strings.Compare(a.key, b.key) })
 		if len(first) > n {

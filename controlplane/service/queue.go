@@ -16,21 +16,24 @@ type rootQueues struct {
 	sched  sched.Scheduler
 	mu     sync.Mutex
 	queues map[state.Key]*rootQueue
-	unused []*rootQueue // at most unusedQueues
+	// unused holds at most unusedQueues empty queues for reuse.
+	unused []*rootQueue
 }
 
 const unusedQueues = 256
 
 type rootQueue struct {
-	root  state.Key
-	turn  chan struct{} // capacity 1: empty while somebody writes
+	root state.Key
+	// turn has capacity 1 and is empty while a writer holds the turn.
+	turn  chan struct{}
 	users int
-	took  time.Duration // how long turns take: a moving average
+	// took is the moving average of the duration of a turn.
+	took time.Duration
 }
 
-// queuePatience is how long a writer may have to wait for its turn. Others are refused
-// at once, since their clients would give up, and call again, before it came. It is
-// below rpc's patience with all writes, so that one busy resource stops no others.
+// queuePatience is the longest expected wait for which a writer is queued. A writer that would wait longer
+// is refused immediately, because its client would time out and retry before its turn. The value is lower
+// than package rpc's limit for all writes, so that one busy resource does not block the others.
 const queuePatience = 3 * time.Second
 
 // enter waits for the caller's turn to write the root record. Calling leave ends
@@ -57,7 +60,8 @@ func (q *rootQueues) enter(ctx context.Context, root state.Key) (leave func(), e
 	queue.users++
 	first := queue.users == 1
 	if first {
-		<-queue.turn // never blocks: nobody has it
+		// This never blocks, because no other writer holds the turn.
+		<-queue.turn
 	}
 	q.mu.Unlock()
 
@@ -70,7 +74,8 @@ func (q *rootQueues) enter(ctx context.Context, root state.Key) (leave func(), e
 	began := q.sched.Now()
 	return func() {
 		took := q.sched.Now().Sub(began)
-		queue.turn <- struct{}{} // never blocks: the turn was ours
+		// This never blocks, because this writer held the turn.
+		queue.turn <- struct{}{}
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		queue.took += (took - queue.took) / 8
@@ -78,7 +83,7 @@ func (q *rootQueues) enter(ctx context.Context, root state.Key) (leave func(), e
 	}, nil
 }
 
-// drop ends the part of one writer in a queue. The caller holds the lock.
+// drop removes one writer from a queue. The caller must hold the lock.
 func (q *rootQueues) drop(queue *rootQueue) {
 	if queue.users--; queue.users == 0 {
 		delete(q.queues, queue.root)

@@ -9,14 +9,14 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Most operations are about one record. These functions have what they repeat.
+// Most operations read or write a single record. These functions hold the code that such operations share.
 
 // Added returns the Txn of a new record.
 func Added(key state.Key, value proto.Message) *statev1.Txn {
 	return &statev1.Txn{Guards: []*statev1.Guard{Absent(key)}, Puts: []*statev1.Record{state.NewRecord(key, value)}}
 }
 
-// Replaced returns the Txn that gives a record another value.
+// Replaced returns the Txn that replaces a record's value.
 func Replaced(r *statev1.Record, value proto.Message) *statev1.Txn {
 	return &statev1.Txn{Guards: []*statev1.Guard{Guard(r)}, Puts: []*statev1.Record{state.NewRecord(state.KeyOf(r.GetKey()), value)}}
 }
@@ -40,7 +40,7 @@ func Read(ctx context.Context, cfg Config, find Finder, name string) (*state.Vie
 	return v, c, r, err
 }
 
-// On returns the decision of a request about the record that find returns.
+// On returns a decision function that first looks up the request's record with find.
 func On[A proto.Message](find Finder, name string, decide func(v *state.View, c Caller, r *statev1.Record) (*Decision[A], error)) Decide[A] {
 	return func(v *state.View, c Caller) (*Decision[A], error) {
 		r, err := find(v, c, name)
@@ -51,8 +51,8 @@ func On[A proto.Message](find Finder, name string, decide func(v *state.View, c 
 	}
 }
 
-// Edit is Change for an operation that changes one record. edit changes a copy of it, and returns
-// the answer.
+// Edit is like Change, for an operation that changes one record. edit modifies a copy of the record and
+// returns the response.
 func Edit[A proto.Message](ctx context.Context, cfg Config, req proto.Message, find Finder, name string, edit func(v *state.View, c Caller, r *statev1.Record) (A, error)) (A, error) {
 	return Change(ctx, cfg, req, On(find, name, func(v *state.View, c Caller, r *statev1.Record) (*Decision[A], error) {
 		after := &statev1.Record{Key: r.GetKey(), Value: proto.CloneOf(r).GetValue()}

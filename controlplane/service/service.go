@@ -19,13 +19,13 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Cluster is what the services need of a cluster node.
+// Cluster is the part of a cluster node's interface that the services use.
 type Cluster interface {
 	// ReadView returns a View that contains every write acknowledged before the call.
 	ReadView(ctx context.Context) (*state.View, error)
-	// WriteView returns a View to decide a write on. If within is not nil, the write must
-	// be proposed in the context that it makes, and a decision to write nothing must be
-	// confirmed on a ReadView.
+	// WriteView returns a View on which to decide a write. If within is not nil, the write must be proposed
+	// with the context that within returns, and a decision to write nothing must be confirmed on a
+	// ReadView.
 	WriteView(ctx context.Context) (v *state.View, within func(context.Context) context.Context, err error)
 	// StaleView returns the newest View of this node, whatever its age.
 	StaleView() *state.View
@@ -39,16 +39,22 @@ type Cluster interface {
 // Config configures a service.
 type Config struct {
 	Cluster Cluster
-	Logger  *slog.Logger     // nil: discards
-	Now     func() time.Time // nil: clock.Now
-	Rand    io.Reader        // source of ids and secrets; nil: crypto/rand
-	Keyring *pki.Keyring     // seals secrets; nil: none can be stored
-	Sched   sched.Scheduler  // nil: goroutines on real time
+	// If Logger is nil, logs are discarded.
+	Logger *slog.Logger
+	// Now defaults to clock.Now.
+	Now func() time.Time
+	// Rand is the source of IDs and secrets. It defaults to crypto/rand.
+	Rand io.Reader
+	// Keyring encrypts secrets. If it is nil, no secrets can be stored.
+	Keyring *pki.Keyring
+	// Sched defaults to ordinary goroutines and real time.
+	Sched sched.Scheduler
 	// Guarded is set if callers are authenticated. Calls with an unknown or invalid
 	// access key are then refused. Otherwise, an access key only selects the
 	// account.
 	Guarded bool
-	// TestInvoker makes the calls of test invocations; nil: there can be none.
+	// TestInvoker makes the outgoing calls of test invocations. If it is nil, test invocations are
+	// unavailable.
 	TestInvoker TestInvoker
 
 	roots   *rootQueues
@@ -91,7 +97,8 @@ func (cfg Config) Pick(alphabet string, n int) string {
 	for i := range id {
 		at, err := rand.Int(cfg.Rand, size)
 		if err != nil {
-			panic(fmt.Sprintf("random source: %v", err)) // ids that aren't random would collide
+			// Continuing without randomness would produce colliding IDs.
+			panic(fmt.Sprintf("random source: %v", err))
 		}
 		id[i] = alphabet[at.Int64()]
 	}

@@ -2,8 +2,7 @@ package service
 
 import "net/netip"
 
-// SubnetAddress is where an interface is wanted. If Address is not valid, any free one will
-// do.
+// SubnetAddress requests an interface in a subnet. If Address is the zero Addr, any free address is used.
 type SubnetAddress struct {
 	Subnet  string
 	Address netip.Addr

@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// ReservedTag reports whether callers may not set a tag with this key. Stacks tag their resources by
-// the same calls as everybody, so their keys are not among them.
+// ReservedTag reports whether callers are forbidden to set a tag with this key. The keys that stacks set
+// are not reserved, because stacks tag their resources through the same operations as any other caller.
 func ReservedTag(key string) bool {
 	key = strings.ToLower(key)
 	return strings.HasPrefix(key, "aws:") && !strings.HasPrefix(key, "aws:cloudformation:")
 }
 
-// WithTags returns tags with others added or replaced, ordered by key.
+// WithTags returns tags with the tags in more added or replaced, sorted by key.
 func WithTags[T interface{ GetKey() string }](tags, more []T) []T {
 	for _, t := range more {
 		tags = append(WithoutTags(tags, t.GetKey()), t)
@@ -21,7 +21,7 @@ func WithTags[T interface{ GetKey() string }](tags, more []T) []T {
 	return tags
 }
 
-// WithoutTags returns a copy of tags without those that have certain keys.
+// WithoutTags returns a copy of tags without the tags that have the given keys.
 func WithoutTags[T interface{ GetKey() string }](tags []T, keys ...string) []T {
 	return slices.DeleteFunc(slices.Clone(tags), func(t T) bool { return slices.Contains(keys, t.GetKey()) })
 }

@@ -13,63 +13,68 @@ import (
 
 // TestInvoker makes the calls of test invocations: to backends, functions, and issuers of tokens.
 type TestInvoker interface {
-	// Refuse checks a request by the validator of the one method in a stage. It returns nil if
-	// the request may go on to the integration.
+	// Refuse runs the request validator of the only method in stage. It returns nil if the request may
+	// proceed to the integration.
 	Refuse(t TestInvocation, stage *edgev1.Stage) *TestResult
-	// Method lets a method's integration answer a request.
+	// Method runs a method's integration for a request.
 	Method(ctx context.Context, t TestInvocation, i *mapping.Integration) TestResult
-	// Authorizer asks an authorizer about a request.
+	// Authorizer runs an authorizer for a request.
 	Authorizer(ctx context.Context, t TestInvocation, a *apigatewayv1.Authorizer) TestAuthorization
-	// Function calls a function where edges would.
+	// Function invokes a function at the same address that edges would use.
 	Function(ctx context.Context, s *statev1.Settings, call lambda.Call) (lambda.Answer, error)
 }
 
-// TestInvocation is a test invocation.
+// TestInvocation describes one test call of a method or an authorizer.
 type TestInvocation struct {
-	ID        string // of the request
-	APIID     string
-	SourceARN string // of the method
+	// ID is the request ID.
+	ID    string
+	APIID string
+	// SourceARN is the ARN of the method.
+	SourceARN string
 	TraceID   string
 	Time      time.Time
 	Input     mapping.Input
-	Variables map[string]string // of the stage
+	// Variables holds the stage variables.
+	Variables map[string]string
 	Settings  *statev1.Settings
 	// Targets are the load balancers of the integration's VPC link, nil if there is no such link.
 	Targets []string
 	// Permission is the policy for calls of a function of another account, as in edgev1.Route.
 	Permission string
-	// Certificate is for backends that ask for one; nil: there is none.
+	// Certificate is the client certificate for backends that request one, or nil.
 	Certificate *edgev1.ClientCertificate
 }
 
-// TestResult is what a client would have got.
+// TestResult is the response that a client would have received.
 type TestResult struct {
 	Status int
 	Header map[string][]string
 	Body   []byte
-	// Call is nil if there was none.
+	// Call is nil if no backend was called.
 	Call *TestCall
-	// Failure says why an error was answered, in the words of AWS's logs; empty: the
-	// integration answered.
+	// Failure explains an error response in the wording of AWS's logs. It is empty if the integration
+	// responded.
 	Failure string
 }
 
-// TestCall is what passed between the gateway and a backend. Long bodies are cut.
+// TestCall records the exchange between the gateway and a backend. Long bodies are truncated.
 type TestCall struct {
-	URI          string
-	Request      map[string][]string
-	RequestBody  []byte
-	Status       int // 0: there was no response
+	URI         string
+	Request     map[string][]string
+	RequestBody []byte
+	// Status is 0 if there was no response.
+	Status       int
 	Latency      time.Duration
 	Response     map[string][]string
 	ResponseBody []byte
 }
 
-// TestAuthorization is what an authorizer said about a caller.
+// TestAuthorization is an authorizer's result for a caller.
 type TestAuthorization struct {
-	// Status is what a refused caller would have got, 0 for one who may go on.
-	Status    int
-	Identity  string // what the request says about its caller
+	// Status is the status that a refused caller would have received, or 0 if the caller is allowed.
+	Status int
+	// Identity is the caller's identity as given in the request.
+	Identity  string
 	Call      *TestCall
 	Failure   string
 	Principal string

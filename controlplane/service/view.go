@@ -14,8 +14,8 @@ import (
 // indexPatience is how long a read waits for the index that the client asks for.
 const indexPatience = 30 * time.Second
 
-// Stale reports whether the client wants this node's View as it is. Such a read needs
-// no leader, so it must not write either.
+// Stale reports whether the client accepts this node's current View, however old. Such a read needs no
+// leader, so it must not write either.
 func Stale(ctx context.Context) bool { return envelope.Get(ctx, envelope.Consistency) == "stale" }
 
 // View returns the View that a read is answered from: linearizable unless the
@@ -53,7 +53,7 @@ func View(ctx context.Context, cfg Config) (*state.View, error) {
 	if v == nil {
 		v = cfg.Cluster.StaleView()
 		if v.Index() == 0 {
-			// A node that has just started knows nothing. An empty answer would look as if
+			// A node that has just started has an empty state. Answering from it would look as if
 			// everything had been deleted.
 			if v, err = cfg.Cluster.ReadView(ctx); err != nil {
 				return nil, err

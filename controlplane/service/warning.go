@@ -11,7 +11,7 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// Limits on the warnings of one answer, which are sent as headers.
+// These constants limit the warnings in one response, which are sent as headers.
 const (
 	maxWarnings      = 20
 	maxWarningLength = 300
@@ -31,7 +31,7 @@ func SetVersion(ctx context.Context, index uint64) {
 	envelope.SetHeader(ctx, envelope.Version, strconv.FormatUint(index, 10))
 }
 
-// Explained returns an error with warnings, which say what AWS's message leaves out.
+// Explained attaches warnings to an error. They supply the details that AWS's message omits.
 func Explained(err error, warnings ...string) error { return &explained{err, warnings} }
 
 // Explanation returns the warnings of an error.
@@ -62,8 +62,8 @@ func warn(ctx context.Context, warnings []string) {
 	}
 }
 
-// headerText makes a text fit for a header: printable ASCII of a moderate
-// length. Anything else would make gRPC drop the header.
+// headerText converts a string to printable ASCII of moderate length. gRPC would drop a header with any
+// other value.
 func headerText(s string) string {
 	s = strings.Map(func(r rune) rune {
 		switch {

@@ -14,11 +14,13 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Decision is what an operation wants to be written, and what its client gets.
+// Decision is the outcome of an operation: the Txn to commit and the response for the client.
 type Decision[A proto.Message] struct {
-	Txn      *statev1.Txn // nil: there is nothing to write
-	Answer   A
-	Warnings []string // for the client
+	// Txn is nil if there is nothing to write.
+	Txn    *statev1.Txn
+	Answer A
+	// Warnings are sent to the client with the response.
+	Warnings []string
 }
 
 // Decided returns a Decision.
@@ -30,8 +32,8 @@ func Decided[A proto.Message](txn *statev1.Txn, answer A, warnings ...string) *D
 // run several times, each time on a newer View, and only the last Decision counts.
 type Decide[A proto.Message] func(v *state.View, c Caller) (*Decision[A], error)
 
-// Change answers a request with what decide returns, after committing it. DESIGN.md says what may
-// become of a write, and what its client learns.
+// Change runs decide, commits the resulting Txn, and returns the response. DESIGN.md describes the possible
+// outcomes of a write and what the client sees in each case.
 func Change[A proto.Message](ctx context.Context, cfg Config, req proto.Message, decide Decide[A]) (answer A, err error) {
 	c := CallerOf(ctx)
 	w := &write{cfg: cfg, caller: c, call: callID(ctx, c, req), decide: func(v *state.View) (*Decision[proto.Message], error) {
@@ -55,7 +57,8 @@ func Change[A proto.Message](ctx context.Context, cfg Config, req proto.Message,
 	}
 	answer, ok := done.Answer.(A)
 	if !ok {
-		return answer, fmt.Errorf("the answer is a %T", done.Answer) // kept by a version with another type
+		// Another version of Postern stored a response of a different type.
+		return answer, fmt.Errorf("the answer is a %T", done.Answer)
 	}
 	warn(ctx, done.Warnings)
 	return answer, nil
@@ -67,14 +70,14 @@ func Create[A proto.Message](ctx context.Context, cfg Config, req proto.Message,
 	return Change(ctx, cfg, req, WithClientToken(cfg, req, decide))
 }
 
-// Write is Change for an operation that gets its request as a parameter.
+// Write is like Change, but passes the request to the operation as a parameter.
 func Write[Q, A proto.Message](ctx context.Context, cfg Config, req Q, decide func(*state.View, Caller, Q) (*Decision[A], error)) (A, error) {
 	return Change(ctx, cfg, req, func(v *state.View, c Caller) (*Decision[A], error) { return decide(v, c, req) })
 }
 
-// Commit commits what decide wants to be written, and returns the version that has it. It is for
-// the steps of operations that need several, and for what a node writes by itself. If the call is
-// repeated, so is the write.
+// Commit commits the Txn that decide returns, and returns the version that contains it. It is for the
+// individual steps of multi-step operations, and for a node's background writes. Unlike with Change,
+// repeating the call repeats the write.
 func Commit(ctx context.Context, cfg Config, decide func(*state.View) (*statev1.Txn, error)) (uint64, error) {
 	w := &write{cfg: cfg, caller: CallerOf(ctx), decide: func(v *state.View) (*Decision[proto.Message], error) {
 		txn, err := decide(v)
@@ -90,22 +93,28 @@ func Commit(ctx context.Context, cfg Config, decide func(*state.View) (*statev1.
 	return done.index, nil
 }
 
-// write is a write under way.
+// write holds the state of a write in progress.
 type write struct {
 	cfg    Config
 	caller Caller
-	call   string // see callID
+	// call is the result of callID.
+	call   string
 	decide func(*state.View) (*Decision[proto.Message], error)
 }
 
-// attempt is a Decision, and what became of it.
+// attempt is a Decision together with its outcome.
 type attempt struct {
 	*Decision[proto.Message]
-	refusal error       // the operation's own error, instead of a Decision
-	view    *state.View // on which it was decided
-	index   uint64      // the version that the client gets to know
-	beaten  bool        // by another writer: decide again
-	keys    []state.Key // under which the answer to the call may be kept
+	// refusal is the error that the operation returned instead of a Decision.
+	refusal error
+	// view is the View on which the decision was made.
+	view *state.View
+	// index is the version to report to the client.
+	index uint64
+	// beaten is true if another writer committed first, so that the write must be decided again.
+	beaten bool
+	// keys lists the keys under which the response to the call may be stored.
+	keys []state.Key
 }
 
 func (a *attempt) writes() bool { return a.refusal == nil && a.Txn != nil }
@@ -137,7 +146,7 @@ func (w *write) run(ctx context.Context) (*attempt, error) {
 	}
 }
 
-// try decides on a View that was the newest one, and commits.
+// try decides on the newest known View and commits the result.
 func (w *write) try(ctx context.Context) (*attempt, error) {
 	v, within, err := w.cfg.Cluster.WriteView(ctx)
 	if err != nil {
@@ -150,8 +159,8 @@ func (w *write) try(ctx context.Context) (*attempt, error) {
 	if err != nil || a.writes() {
 		return a, err
 	}
-	// A commit proves that the View was the newest one. Without a commit, this node may have
-	// decided on an old View, because another one leads by now. So it has to ask.
+	// A successful commit proves that the View was current. Without a commit, another node may have become
+	// the leader and the View may be stale, so confirm it with a linearizable read.
 	newest, err := w.cfg.Cluster.ReadView(ctx)
 	if err != nil {
 		return nil, err
@@ -198,7 +207,7 @@ func (w *write) tryOn(ctx context.Context, v *state.View) (*attempt, error) {
 	return a, nil
 }
 
-// decideOn decides on a View, unless the call was answered before.
+// decideOn runs the operation on a View, unless a response to an earlier attempt of the call is stored.
 func (w *write) decideOn(ctx context.Context, v *state.View) *attempt {
 	a := &attempt{view: v, index: v.Index()}
 	key, err := credential(ctx, w.cfg, v)
@@ -214,7 +223,8 @@ func (w *write) decideOn(ctx context.Context, v *state.View) *attempt {
 	}
 	a.Decision, a.refusal = w.decide(v)
 	if a.writes() && key != nil {
-		a.Txn.Guards = append(a.Txn.Guards, Guard(key)) // the key must still be valid at the commit
+		// The access key must still be valid at the time of the commit.
+		a.Txn.Guards = append(a.Txn.Guards, Guard(key))
 	}
 	return a
 }

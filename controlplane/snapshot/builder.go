@@ -13,19 +13,21 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Config of a Builder.
+// Config configures a Builder.
 type Config struct {
 	// Keyring decrypts the secrets of access keys. If it is nil, no access keys are offered.
 	Keyring *pki.Keyring
-	Logger  *slog.Logger // nil: discards
+	// If Logger is nil, logs are discarded.
+	Logger *slog.Logger
 }
 
 // Builder is the Source of edge resources.
 type Builder struct {
 	Offers
-	cfg     Config
-	clock   propagation.Clock
-	network map[string]bool // the names of resources that networks has offered
+	cfg   Config
+	clock propagation.Clock
+	// network is the set of resource names that the method networks has offered.
+	network map[string]bool
 	callers *callers
 	// foreign holds the stages that name a function of another account.
 	foreign map[state.Key]bool
@@ -97,10 +99,11 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 		permissions = permissions || affectsPermissions(c.Key.Type)
 		switch c.Key.Type {
 		case statev1.Type_TYPE_SETTINGS:
-			networks = true // the DNS clock decides when late interfaces accept clients
+			// The DNS clock determines when delayed interfaces start to accept clients.
+			networks = true
 		case statev1.Type_TYPE_REST_API:
-			// Every change inside an API writes its record again, so check its stages only
-			// when the API is created or deleted.
+			// Every change inside an API rewrites the API's record, so check its stages only when the API
+			// is created or deleted.
 			was := b.Offered(apiName(c.Key.ID)) != nil
 			b.api(c.Key, r)
 			if was != (r != nil) {
@@ -111,7 +114,8 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 		case statev1.Type_TYPE_DEPLOYMENT:
 			apiID, _, _ := strings.Cut(c.Key.ID, "/")
 			stagesOf(c.Key, apiID)
-		case statev1.Type_TYPE_VPC, // written with each change inside it
+		// A VPC's record is rewritten by every change inside the VPC.
+		case statev1.Type_TYPE_VPC,
 			statev1.Type_TYPE_NETWORK_INTERFACE, statev1.Type_TYPE_SERVER, statev1.Type_TYPE_VPC_PEERING_CONNECTION,
 			statev1.Type_TYPE_SECURITY_GROUP, statev1.Type_TYPE_PREFIX_LIST, statev1.Type_TYPE_VPC_ENDPOINT,
 			statev1.Type_TYPE_ADDRESS:
@@ -123,10 +127,12 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 		case statev1.Type_TYPE_USAGE_PLAN_KEY:
 			b.usagePlanKey(v, c.Key)
 		case statev1.Type_TYPE_USAGE:
-			if c.Key.Account != "" { // else what an edge reported last
+			// A usage record without an account only tracks an edge's last report.
+			if c.Key.Account != "" {
 				b.usagePlanKey(v, state.Key{Type: statev1.Type_TYPE_USAGE_PLAN_KEY, Account: c.Key.Account, Region: c.Key.Region, ID: c.Key.ID})
 			}
-		case statev1.Type_TYPE_DOMAIN_NAME: // written with each of its mappings and associations
+		case statev1.Type_TYPE_DOMAIN_NAME:
+			// A domain name's record is rewritten by every change to its mappings and associations.
 			b.domain(v, c.Key, r)
 		case statev1.Type_TYPE_API_KEY:
 			for _, k := range plansWith(v, c.Key) {
@@ -149,8 +155,8 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 	b.callersOf(v, callers)
 }
 
-// accountLimit returns "" instead of the default, so that the resource is that of nodes
-// which don't know the setting.
+// accountLimit returns the account limit setting, or "" for the default. The resource is then identical to
+// the resource built by older nodes that do not know the setting.
 func accountLimit(s *statev1.Settings) string {
 	if s.GetAccountLimit() == quota.NoLimit {
 		return ""

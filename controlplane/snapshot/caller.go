@@ -28,13 +28,19 @@ const (
 // callers indexes access keys and their owners. A key is rebuilt when it, its
 // user or role, the day, or the set of regions changes.
 type callers struct {
-	day     int64
-	regions map[string]int                   // number of APIs per region
-	names   map[state.Key]string             // user or role to its resource name
-	sources map[state.Key][]state.Key        // user or role to its groups and managed policies
-	users   map[state.Key]map[state.Key]bool // the other way round
-	keys    map[state.Key]map[string]bool    // user or role to the ids of its keys and sessions
-	owners  map[string]state.Key             // the other way round
+	day int64
+	// regions counts the APIs in each region.
+	regions map[string]int
+	// names maps a user or role to its resource name.
+	names map[state.Key]string
+	// sources maps a user or role to its groups and managed policies.
+	sources map[state.Key][]state.Key
+	// users is the inverse of sources.
+	users map[state.Key]map[state.Key]bool
+	// keys maps a user or role to the IDs of its access keys and sessions.
+	keys map[state.Key]map[string]bool
+	// owners is the inverse of keys.
+	owners map[string]state.Key
 }
 
 func newCallers() *callers {
@@ -50,7 +56,8 @@ type touchedCallers struct {
 	// changed, which affects the user's or role's keys too.
 	principals map[state.Key]bool
 	keys       map[string]bool
-	all        bool // all keys, because the day or the set of regions changed
+	// all is true if every key is affected, because the day or the set of regions changed.
+	all bool
 }
 
 // changed adds the principals and keys that the change of one record affects.
@@ -71,7 +78,7 @@ func (t *touchedCallers) changed(c *callers, k state.Key) {
 	}
 }
 
-// callersOf rebuilds what was touched.
+// callersOf rebuilds the resources of the touched principals and keys.
 func (b *Builder) callersOf(v *state.View, t *touchedCallers) {
 	c := b.callers
 	c.day = v.Get(identity.SigningDayKey()).GetSigningDay().GetDay()
@@ -123,8 +130,8 @@ func holderOf(r *statev1.Record) (*identity.Holder, string) {
 	return h, h.User.GetId()
 }
 
-// withdraw removes the resource of a user or role that was deleted or replaced.
-// One that was deleted and created again has a new id.
+// withdraw removes the resource of a user or role that was deleted or replaced. A principal that was
+// deleted and created again has a new ID.
 func (b *Builder) withdraw(v *state.View, k state.Key) {
 	c := b.callers
 	for _, from := range c.sources[k] {
@@ -160,7 +167,8 @@ func (b *Builder) principal(v *state.View, k state.Key) {
 		m.Policies = append(m.Policies, &edgev1.NamedPolicy{Name: p.Name, Document: p.Document})
 	}
 	if p := policies.Boundary; p != nil {
-		// A missing boundary policy allows nothing, since edges accept no policy without text.
+		// A missing boundary policy has an empty document. Edges reject an empty policy, so it allows
+		// nothing.
 		m.Boundary = &edgev1.NamedPolicy{Name: p.Name, Document: p.Document}
 	}
 	c.names[k] = principalName(id)
@@ -172,7 +180,8 @@ func (b *Builder) accessKey(v *state.View, id string, regions []string) {
 	b.own(v, id)
 	m := b.keyMessage(v, id, regions)
 	if m == nil {
-		b.Offer("key/"+id, "", nil) // not m: a nil *AccessKey is a message
+		// Pass a literal nil, because a nil *AccessKey would be a non-nil proto.Message.
+		b.Offer("key/"+id, "", nil)
 		return
 	}
 	b.Offer("key/"+id, "", m)
@@ -211,7 +220,8 @@ func (b *Builder) keyMessage(v *state.View, id string, regions []string) *edgev1
 	if b.cfg.Keyring == nil {
 		return nil
 	}
-	h, status := identity.Find(v, id, time.Time{}) // expiry is checked below
+	// Expiry is checked below.
+	h, status := identity.Find(v, id, time.Time{})
 	if status != identity.Active {
 		return nil
 	}
@@ -225,7 +235,8 @@ func (b *Builder) keyMessage(v *state.View, id string, regions []string) *edgev1
 		return nil
 	}
 	if h.IsAnyone() {
-		h.User = nil // it has no record whose policies edges could know: to them, it is the root user
+		// This user has no record whose policies edges could know, so edges treat it as the root user.
+		h.User = nil
 	}
 	p := h.Principal()
 	m := &edgev1.AccessKey{

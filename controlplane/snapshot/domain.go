@@ -12,10 +12,11 @@ import (
 
 const kindDomain = "domain"
 
-// domain offers a custom domain name with its mappings. r is nil for a deleted one.
+// domain offers a custom domain name with its mappings. r is nil if the domain name was deleted.
 func (b *Builder) domain(v *state.View, k state.Key, r *statev1.Record) {
 	if k.Account == "" {
-		return // the reservation of a name
+		// The record only reserves a name.
+		return
 	}
 	id := k.Region + ":" + k.ID
 	d := r.GetDomainName().GetDomain()

@@ -7,8 +7,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// permitFunctions adds to the routes of a stage and of its canary what functions of other accounts allow them. It
-// reports whether the stage names such a function.
+// permitFunctions adds the permissions granted by functions of other accounts to the routes of a stage and
+// of its canary. It reports whether the stage refers to such a function.
 func permitFunctions(v *state.View, m *edgev1.Stage) bool {
 	if m == nil {
 		return false

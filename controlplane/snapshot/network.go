@@ -26,11 +26,14 @@ const (
 	httpsPort = 443
 )
 
-// network has what interfaces and servers say about VPCs and security groups.
+// network indexes network interfaces and servers by VPC and by security group.
 type network struct {
-	members map[state.Key][]string      // the addresses in a security group
-	routed  map[string][]string         // the on-premises addresses with a route to a VPC
-	servers map[string][]*edgev1.Server // the programs of this host that are servers in a VPC
+	// members maps a security group to the addresses in it.
+	members map[state.Key][]string
+	// routed maps a VPC to the on-premises addresses that have a route to it.
+	routed map[string][]string
+	// servers maps a VPC to the programs on this host that are servers in it.
+	servers map[string][]*edgev1.Server
 }
 
 func networkOf(v *state.View) *network {
@@ -61,8 +64,8 @@ func networkOf(v *state.View) *network {
 	return n
 }
 
-// networks offers all VPCs, security groups and endpoints. They are few beside APIs, and depend
-// on each other in many ways. So when one of them may have changed, all are made again.
+// networks offers all VPCs, security groups and endpoints. They are far fewer than APIs and depend on each
+// other in many ways, so all of them are rebuilt whenever one may have changed.
 func (b *Builder) networks(v *state.View) {
 	n := networkOf(v)
 	b.network = b.Remake(b.network, func() {
@@ -98,7 +101,8 @@ func (b *Builder) bind(octet uint32, address string) string {
 	}
 	a, err := netip.ParseAddr(address)
 	if err != nil {
-		return address // the edge reports it when it rejects the resource
+		// Keep the invalid address. The edge reports it when it rejects the resource.
+		return address
 	}
 	return netx.ToLoopback(octet, a).String()
 }
@@ -117,7 +121,8 @@ func (b *Builder) vpc(v *state.View, n *network, r *statev1.Record) {
 	for _, address := range n.routed[k.ID] {
 		m.RoutedClients = append(m.RoutedClients, &edgev1.Client{Address: address, BindAddress: b.bind(netx.OnPremOctet, address)})
 	}
-	if !b.AsIs { // else the network itself decides
+	// With real addresses, the real network decides which peered clients get through.
+	if !b.AsIs {
 		for _, c := range reach.PeeredClients(v, r) {
 			address := c.Interface.GetPrivateIpAddress()
 			client := &edgev1.Client{Address: address, BindAddress: b.bind(c.VPC.GetLoopbackOctet(), address)}
@@ -194,8 +199,8 @@ func (b *Builder) endpoint(v *state.View, n *network, r *statev1.Record) {
 	b.Offer("vpce/"+k.ID, vpcID, m)
 }
 
-// packetFilters returns what the network ACLs say about the clients of an interface. Each
-// change of an ACL writes the VPC's record, too.
+// packetFilters returns the filters that network ACLs impose on the clients of an interface. Every change
+// of an ACL also rewrites the VPC's record.
 func packetFilters(v *state.View, vpc *statev1.Record, eni *ec2v1.NetworkInterface) []*edgev1.PacketFilter {
 	address, err := netip.ParseAddr(eni.GetPrivateIpAddress())
 	if err != nil {
@@ -225,15 +230,15 @@ func (b *Builder) acceptsAt(e *statev1.VpcEndpoint, zone string) int64 {
 		if wall, ok := b.clock.Wall(at); ok {
 			return wall.UnixNano()
 		}
-		return math.MaxInt64 // the DNS clock is frozen
+		// The DNS clock is frozen, so the instant never arrives.
+		return math.MaxInt64
 	}
 	return 0
 }
 
-// admit adds the sources that the rules allow to connect to the HTTPS port. A
-// rule that refers to a deleted or empty group admits nobody, as on AWS. The prefix
-// lists of AWS have no record and admit nobody either: the services in them are no
-// clients of an endpoint.
+// admit adds the sources that the rules allow to connect to the HTTPS port. A rule that refers to a deleted
+// or empty group admits nobody, as on AWS. AWS-managed prefix lists have no record and also admit nobody,
+// because the services in them are not clients of an endpoint.
 func admit(m *edgev1.VpcEndpoint, rules []*ec2v1.SecurityGroupRule, entries func(list string) []*ec2v1.PrefixListEntry) {
 	for _, r := range rules {
 		if r.GetIsEgress() || !reach.Covers(r, httpsPort) {

@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 )
 
-// Offers are the resources of a Source, and how a new View changes them.
+// Offers holds the current resources of a Source, and tracks how a new View changes them.
 type Offers struct {
 	// AsIs says that addresses are not translated.
 	AsIs bool
@@ -20,11 +20,12 @@ type Offers struct {
 	all     map[string]*Resource
 	changed map[string]*Resource
 	removed map[string]bool
-	made    map[string]bool // what Remake has offered; nil: it does not run
+	// made is the set of names offered during Remake. It is nil outside Remake.
+	made map[string]bool
 }
 
-// Follow implements Source.Update. It calls all if everything has to be offered, and otherwise
-// some with the changes since the last call.
+// Follow implements Source.Update. It calls the function all if every resource has to be offered, and
+// otherwise calls the function some with the changes since the last call.
 func (o *Offers) Follow(v *state.View, all func(), some func([]state.Change)) (changed []*Resource, removed []string, full bool) {
 	changes, ok := v.Changed(o.index)
 	o.changed, o.removed = map[string]*Resource{}, map[string]bool{}
@@ -71,8 +72,8 @@ func (o *Offers) Offer(name, vpc string, m proto.Message) {
 	delete(o.removed, name)
 }
 
-// Remake calls offer, withdraws those of the names that it has not offered, and returns those
-// that it has.
+// Remake calls offer and then withdraws every resource in names that offer did not offer again. It returns
+// the set of names that were offered.
 func (o *Offers) Remake(names map[string]bool, offer func()) (made map[string]bool) {
 	o.made = map[string]bool{}
 	offer()

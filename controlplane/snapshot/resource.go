@@ -38,8 +38,8 @@ type Resource struct {
 	Kind string
 }
 
-// LaterKinds are the kinds of resources that edges of the first releases reject. A
-// rejection would block each barrier.
+// LaterKinds lists the kinds of resources that edges of the first releases reject. Such a rejection would
+// block every barrier.
 var LaterKinds = []string{kindUsagePlan, kindVPCLink, kindDomain}
 
 // NewResource encodes a message as a resource. It panics if the message can't

@@ -13,8 +13,8 @@ const kindUsagePlan = "usageplan"
 
 func usagePlanName(id string) string { return kindUsagePlan + "/" + id }
 
-// usagePlan offers the limits of a usage plan. Its keys come and go with it, and
-// what they may use follows from its quota.
+// usagePlan offers the limits of a usage plan. It also updates the plan's keys, which exist only while the
+// plan does and whose allowance depends on its quota.
 func (b *Builder) usagePlan(v *state.View, k state.Key, r *statev1.Record) {
 	name := usagePlanName(k.ID)
 	was := b.Offered(name)

@@ -8,7 +8,8 @@ import (
 
 const kindVPCLink = "vpclink"
 
-// vpcLink offers where the integrations that name a VPC link are sent.
+// vpcLink offers the targets of a VPC link, to which edges send the requests of integrations that use the
+// link.
 func (b *Builder) vpcLink(k state.Key, r *statev1.Record) {
 	name := kindVPCLink + "/" + k.ID
 	if m := r.GetVpcLink(); m != nil {

@@ -7,12 +7,12 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// AssignedAddresses returns the addresses that the cluster has assigned in all accounts, sorted:
-// those of network interfaces, Elastic IP addresses, and the resolver of each VPC. They exist only
-// in the simulation, so a host with the same address on a real network is a stranger.
+// AssignedAddresses returns the sorted addresses that the cluster has assigned in all accounts: the
+// addresses of network interfaces, Elastic IP addresses, and the resolver of each VPC. They exist only in
+// the simulation, so a real host with the same address is unrelated.
 //
-// The other addresses in a VPC's range are not included, because people give VPCs the ranges of
-// their real networks. With --addresses=as-is all addresses are real, and the result is empty.
+// The other addresses in a VPC's range are not included, because people give VPCs the ranges of their real
+// networks. With --addresses=as-is all addresses are real, and the result is empty.
 func AssignedAddresses(v *View) []string {
 	if v.Settings().GetAddresses() == "as-is" {
 		return nil

@@ -14,15 +14,16 @@ import (
 // AuditKept is the maximum number of audit events; the oldest are dropped first.
 const AuditKept = 10_000
 
-// auditLog holds the audit events by key, so the oldest first. Every write adds one and
+// auditLog holds the audit events sorted by key, which is oldest first. Every write adds one event and
 // drops one, which is much cheaper in a slice than in a table.
 //
-// It is immutable: with appends beyond the length of every older log, so Views share
-// one array without seeing later events.
+// An auditLog is immutable. The method with only appends beyond the length of every older log, so Views
+// share one array without seeing later events.
 type auditLog []auditEvent
 
 type auditEvent struct {
-	key string // of its slot
+	// key is the key of the event's slot.
+	key string
 	*record
 }
 
@@ -33,7 +34,7 @@ func (l auditLog) with(e auditEvent) auditLog {
 	return l[max(0, len(l)-AuditKept):]
 }
 
-// from returns the events with this key and those behind it.
+// from returns the events whose key is at or after key.
 func (l auditLog) from(key string) auditLog {
 	i, _ := slices.BinarySearchFunc(l, key, func(e auditEvent, key string) int { return strings.Compare(e.key, key) })
 	return l[i:]

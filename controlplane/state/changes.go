@@ -11,7 +11,8 @@ import (
 type Change struct {
 	Key     Key
 	Deleted bool
-	Record  *statev1.Record // the current one; nil if it was deleted
+	// Record is the current record, or nil if it was deleted.
+	Record *statev1.Record
 }
 
 // changesKept bounds the log behind Changed. It covers a few seconds at the
@@ -21,15 +22,16 @@ const changesKept = 16 << 10
 // change is one entry of the log. It does not hold the record, which may be large
 // and would stay in memory after it was deleted.
 type change struct {
-	index   uint64
-	key     string // of the slot
+	index uint64
+	// key is the key of the record's slot.
+	key     string
 	of      statev1.Type
 	deleted bool
 }
 
-// changeLog holds the changes with an index above floor, in order, and one change a record
-// at most for each index. It is immutable: with appends beyond the length of every older log,
-// so Views share one array without seeing later changes.
+// changeLog holds the changes with an index above floor, in order, with at most one change per record and
+// index. It is immutable. The method with only appends beyond the length of every older log, so Views share
+// one array without seeing later changes.
 type changeLog struct {
 	floor   uint64
 	entries []change
@@ -64,10 +66,10 @@ func latest(changes []change) (kept []change) {
 	return kept
 }
 
-// Changed returns the records put or deleted after index since, each once and
-// in its newest state, in the order of their last change. With types, it returns only
-// records of these; without, it leaves out tokens. ok is false if the log does not reach
-// back that far; the caller must then read all records.
+// Changed returns the records put or deleted after the index since. Each record appears once, in its newest
+// state and in the order of its last change. If types are given, it returns only records of those types,
+// and otherwise all records except tokens. ok is false if the log does not reach back that far, and the
+// caller must then read all records.
 func (v *View) Changed(since uint64, of ...statev1.Type) (changes []Change, ok bool) {
 	if since < v.changes.floor {
 		return nil, false
@@ -83,7 +85,8 @@ func (v *View) Changed(since uint64, of ...statev1.Type) (changes []Change, ok b
 		r := v.tables.lookup(s)
 		switch {
 		case e.deleted && (r != nil || gone[s]), !e.deleted && r.modifyIndex() != e.index:
-			continue // it has changed again
+			// The record has changed again since this entry.
+			continue
 		case e.deleted:
 			if gone == nil {
 				gone = map[slot]bool{}

@@ -7,7 +7,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Numbers of fields.
+// These are protobuf field numbers.
 const (
 	entryTxns  protowire.Number = 1
 	txnGuards  protowire.Number = 1
@@ -15,10 +15,11 @@ const (
 	txnDeletes protowire.Number = 3
 	txnAudit   protowire.Number = 6
 	txnReceipt protowire.Number = 7
-	// Guards and records begin with a key.
+	// The key is the first field of both guards and records.
 	itsKey           protowire.Number = 1
 	guardModifyIndex protowire.Number = 2
-	// The last one of several fields counts, so these can be added to an encoded record.
+	// When a field occurs several times, the last occurrence wins, so these fields can be appended to an
+	// encoded record.
 	recordCreateIndex protowire.Number = 2
 	recordModifyIndex protowire.Number = 3
 	recordAuditEvent  protowire.Number = 67
@@ -29,12 +30,14 @@ const (
 
 // Entry is the content of a log entry.
 type Entry struct {
-	txns [][]byte // encoded
+	// txns holds the encoded transactions.
+	txns [][]byte
 }
 
-// DecodeEntry reads a statev1.Entry, and refers to the given bytes. Values of records and audit
-// events are most of it, and stay encoded because hardly anybody reads them. So
-// damage must be found here: sealed says that the entry is known to be as it was proposed.
+// DecodeEntry decodes a statev1.Entry. The result shares memory with data. Record values and audit events
+// make up most of an entry and stay encoded, because they are rarely read. Corruption must therefore be
+// detected here, so DecodeEntry validates the whole entry unless sealed is true, which means that a
+// checksum has already verified it.
 func DecodeEntry(data []byte, sealed bool) (*Entry, error) {
 	if !sealed {
 		if err := proto.Unmarshal(data, &statev1.Entry{}); err != nil {
@@ -54,15 +57,18 @@ func DecodeEntry(data []byte, sealed bool) (*Entry, error) {
 // Len returns the number of transactions.
 func (e *Entry) Len() int { return len(e.txns) }
 
-// txn is a statev1.Txn. Only what decides about its effect is decoded.
+// txn is a partly decoded statev1.Txn. Only the fields that determine its effect are decoded.
 type txn struct {
 	guards  []guard
 	puts    []put
 	deletes []slot
-	others  *statev1.Txn // with the rest, such as a wipe; nil if there is none
-	event   []byte       // encoded; nil if there is none
+	// others holds the remaining fields, such as a wipe. It is nil if there are none.
+	others *statev1.Txn
+	// event is the encoded audit event, or nil.
+	event []byte
 
-	lastKey string // of a slot; mostly a guard and a put have it in common
+	// lastKey caches the most recent slot key, because a guard and a put usually have the same key.
+	lastKey string
 }
 
 type guard struct {
@@ -72,10 +78,12 @@ type guard struct {
 
 type put struct {
 	slot
-	encoded []byte // the whole record
+	// encoded is the whole encoded record.
+	encoded []byte
 }
 
-// decode replaces the transaction. It returns an error if Check refuses the new one.
+// decode replaces t with the transaction in data. It returns an error if Check would reject that
+// transaction.
 func (t *txn) decode(data []byte) (err error) {
 	*t = txn{guards: t.guards[:0], puts: t.puts[:0], deletes: t.deletes[:0]}
 	var others []byte
@@ -102,7 +110,8 @@ func (t *txn) decode(data []byte) (err error) {
 			t.deletes = append(t.deletes, s)
 		case f.number == txnAudit:
 			t.event = join(t.event, f.bytes)
-		case f.number == txnReceipt: // of an earlier version, and no part of the state
+		case f.number == txnReceipt:
+			// Ignore receipts. An earlier version wrote them, and they are not part of the state.
 		default:
 			others = join(others, whole)
 		}
@@ -145,13 +154,14 @@ func (t *txn) slot(k *keyParts) (slot, error) {
 	return slot{of: k.of, key: t.lastKey}, nil
 }
 
-// keyParts are the fields of an encoded Key.
+// keyParts holds the fields of an encoded Key.
 type keyParts struct {
-	of    statev1.Type
-	parts [3][]byte // account, region and id
+	of statev1.Type
+	// parts holds the account, the region and the ID.
+	parts [3][]byte
 }
 
-// encode appends the key that a table has.
+// encode appends the key in the encoding that tables use.
 func (k *keyParts) encode(key []byte) []byte {
 	for _, part := range k.parts {
 		key = appendPart(key, part)
@@ -159,7 +169,7 @@ func (k *keyParts) encode(key []byte) []byte {
 	return key
 }
 
-// add reads a Key. A second one replaces the fields that it has, as in all messages.
+// add merges an encoded Key into k. As in any protobuf message, later fields replace earlier values.
 func (k *keyParts) add(data []byte) {
 	for len(data) > 0 {
 		var f field
@@ -173,8 +183,8 @@ func (k *keyParts) add(data []byte) {
 	}
 }
 
-// join returns a and b one after the other. It copies neither if b follows a in memory, as
-// fields do that are encoded in their order. Joined messages are a merged one.
+// join returns the concatenation of a and b, which for encoded messages is their merge. It avoids copying
+// if b directly follows a in memory, as consecutive fields do.
 func join(a, b []byte) []byte {
 	if a == nil {
 		return b

@@ -47,7 +47,7 @@ const (
 	escapedNUL = "\x00\xff"
 )
 
-// slot is where a record is: its type, and its key in the table of this type.
+// slot locates a record by its type and its key in that type's table.
 type slot struct {
 	of  statev1.Type
 	key string
@@ -62,13 +62,13 @@ func (s slot) parts() (account, region, id string) {
 	return account, region, strings.TrimSuffix(id, terminator)
 }
 
-// name is the key of the slot in the other table: by id, region and account.
+// name returns the slot's key in the names table, which is ordered by ID, region and account.
 func (s slot) name() string {
 	account, region, id := s.parts()
 	return id + terminator + region + terminator + account + terminator
 }
 
-// Key returns the key that has the slot.
+// Key returns the Key that corresponds to the slot.
 func (s slot) Key() Key {
 	account, region, id := s.parts()
 	return Key{Type: s.of, Account: unescaped(account), Region: unescaped(region), ID: unescaped(id)}
@@ -78,7 +78,8 @@ func encode(a, b, c string) string {
 	return escaped(a) + terminator + escaped(b) + terminator + escaped(c) + terminator
 }
 
-// escaped returns an unterminated part: a prefix of all parts that begin with it.
+// escaped encodes a key part without its terminator. The result is a prefix of the encoding of every part
+// that starts with part.
 func escaped(part string) string {
 	if strings.IndexByte(part, 0) < 0 {
 		return part
@@ -106,7 +107,7 @@ func TypeName(t statev1.Type) string {
 	return strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(name, "TYPE_")), "_", "-")
 }
 
-// members are the members of a record's value, by the message that they hold.
+// members maps each message type that the state stores to the Record field that holds it.
 var members = sync.OnceValue(func() map[protoreflect.MessageDescriptor]protoreflect.FieldDescriptor {
 	all := map[protoreflect.MessageDescriptor]protoreflect.FieldDescriptor{}
 	fields := (*statev1.Record)(nil).ProtoReflect().Descriptor().Oneofs().ByName("value").Fields()

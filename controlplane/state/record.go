@@ -14,26 +14,30 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// record is a record of a table. Its value is decoded when somebody reads it, which on most
-// nodes rarely happens before it changes again. Decoded, it takes several times as much memory,
-// so a large one, such as a deployment, stays so only while somebody uses it.
+// record is an entry of a table. Its value is decoded lazily, because on most nodes a record is rarely read
+// before it changes again. A decoded value takes several times as much memory, so a large record, such as a
+// deployment, stays decoded only while it is in use.
 type record struct {
 	created, modified uint64
-	decoded           atomic.Pointer[statev1.Record] // nil for a large one
-	seal              *seal                          // nil unless the record is sealed and the store has a keyring
+	// decoded caches the decoded record. It stays nil for a large record.
+	decoded atomic.Pointer[statev1.Record]
+	// seal is nil unless the record is sealed and the store has a keyring.
+	seal *seal
 
-	mu      sync.Mutex
-	encoded []byte // A small record in clear text drops it when it is decoded.
+	mu sync.Mutex
+	// encoded is dropped when a small, unencrypted record is decoded.
+	encoded []byte
 	inUse   weak.Pointer[statev1.Record]
 }
 
-// large is the size from which a record is decoded anew for later readers.
+// large is the size from which a decoded record is not retained, so that later readers decode it again.
 const large = 8 << 10
 
 // restored returns an encoded record with its slot.
 func restored(keys Keyring, encoded []byte) (slot, *record, error) {
 	var k keyParts
-	r := &record{encoded: bytes.Clone(encoded)} // which may be a part of something larger
+	// Copy the bytes, because they may be part of a larger buffer.
+	r := &record{encoded: bytes.Clone(encoded)}
 	for data := r.encoded; len(data) > 0; {
 		var f field
 		f, data = next(data)
@@ -55,7 +59,7 @@ func restored(keys Keyring, encoded []byte) (slot, *record, error) {
 	return at, r, err
 }
 
-// modifyIndex is 0 for nil, as guards expect it.
+// modifyIndex returns the index of the record's last change, or 0 for a nil record, as guards expect.
 func (r *record) modifyIndex() uint64 {
 	if r == nil {
 		return 0
@@ -63,7 +67,7 @@ func (r *record) modifyIndex() uint64 {
 	return r.modified
 }
 
-// read returns the record, or nil if there is none. Readers at the same time get the same one.
+// read returns the decoded record, or nil if there is none. Concurrent readers get the same value.
 func (r *record) read() *statev1.Record {
 	if r == nil {
 		return nil
@@ -85,11 +89,13 @@ func (r *record) decode() *statev1.Record {
 	}
 	decoded := &statev1.Record{}
 	if err := proto.Unmarshal(r.encoded, decoded); err != nil {
-		panic(fmt.Sprintf("state: decode a record of entry %d: %v", r.modified, err)) // DecodeEntry has checked it
+		// This cannot happen, because DecodeEntry has validated the record.
+		panic(fmt.Sprintf("state: decode a record of entry %d: %v", r.modified, err))
 	}
 	if r.seal != nil {
 		if err := r.seal.open(decoded); err != nil {
-			panic(fmt.Sprintf("state: open a record of entry %d: %v", r.modified, err)) // sealOf has opened it before.
+			// This cannot happen, because sealOf has already opened the record once.
+			panic(fmt.Sprintf("state: open a record of entry %d: %v", r.modified, err))
 		}
 	}
 	decoded.CreateIndex, decoded.ModifyIndex = r.created, r.modified
@@ -104,7 +110,7 @@ func (r *record) decode() *statev1.Record {
 	return decoded
 }
 
-// marshal returns the encoded record, without decoding one that nobody has read. A sealed record
+// marshal returns the encoded record, without decoding a record that has not been read. A sealed record
 // stays sealed.
 func (r *record) marshal() []byte {
 	r.mu.Lock()
@@ -121,7 +127,8 @@ func (r *record) marshal() []byte {
 func mustMarshal(r *statev1.Record) []byte {
 	b, err := proto.Marshal(r)
 	if err != nil {
-		panic(fmt.Sprintf("state: marshal %v: %v", KeyOf(r.GetKey()), err)) // can't happen: it was unmarshaled
+		// This cannot happen, because the record was unmarshaled from bytes.
+		panic(fmt.Sprintf("state: marshal %v: %v", KeyOf(r.GetKey()), err))
 	}
 	return b
 }

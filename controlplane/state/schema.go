@@ -23,7 +23,7 @@ var types = func() []statev1.Type {
 	return all
 }()
 
-// isType has an element for each number up to that of the last type.
+// isType reports, for each number up to the highest record type, whether it is a valid type.
 var isType = func() []bool {
 	is := make([]bool, types[len(types)-1]+1)
 	for _, t := range types {
@@ -34,24 +34,26 @@ var isType = func() []bool {
 
 func known(t statev1.Type) bool { return t > 0 && int(t) < len(isType) && isType[t] }
 
-// private reports whether only those look for a record who know its key: there are no names, and
-// nothing is derived from it. Each write makes a token, so this saves a tenth of its processor time.
+// private reports whether records of a type are only ever looked up by their full key. Such records have no
+// entry in the names table, and nothing is derived from them. Every write creates a token, so this saves a
+// tenth of a write's CPU time.
 func private(t statev1.Type) bool { return t == statev1.Type_TYPE_TOKEN }
 
-// degree keeps the nodes of a table small. Each write copies those on the way to its record,
-// once for all writes of an entry.
+// degree keeps the B-tree nodes of a table small. A write copies the nodes on the path to its record, at
+// most once per log entry.
 const degree = 8
 
-// table holds the records of one type. It is copied in no time: the copies share their nodes
-// until one of them changes.
+// table holds the records of one type. Copying a table is cheap, because the copies share their nodes until
+// one of them is modified.
 type table struct {
-	records *btree.Map[string, *record] // by account, region and id
-	// names has the keys of the records by id, region and account, for Find across
-	// accounts. It changes only when a record comes or goes.
+	// records is ordered by account, region and ID.
+	records *btree.Map[string, *record]
+	// names indexes the records' keys by ID, region and account, so that Find can search across accounts.
+	// It changes only when a record is created or deleted.
 	names *btree.Map[string, string]
 }
 
-// tables has a table for each known type, at its number.
+// tables holds a table for each known record type, indexed by the type's number.
 type tables []table
 
 func newTables() tables {
@@ -77,7 +79,7 @@ func (t table) scan(prefix string) iter.Seq[*statev1.Record] {
 	}
 }
 
-// named returns the records whose id, region and account begin with a prefix, in this order.
+// named returns the records whose key in the names table (ID, region, account) starts with prefix.
 func (t table) named(prefix string) iter.Seq[*statev1.Record] {
 	return func(yield func(*statev1.Record) bool) {
 		t.names.Ascend(prefix, func(name, key string) bool {

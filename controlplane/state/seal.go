@@ -17,8 +17,8 @@ import (
 // in their logs, raft snapshots and backups. A Store with a Keyring opens the value for its readers,
 // who can't tell a sealed record from any other.
 
-// Keyring encrypts and decrypts the values of records. A box opens only for the place that it was
-// sealed for.
+// Keyring encrypts and decrypts the values of records. A ciphertext (box) can be opened only with the place
+// name that it was sealed with.
 type Keyring interface {
 	Seal(plain []byte, place string) (keyID string, box []byte)
 	Open(keyID string, box []byte, place string) ([]byte, error)
@@ -107,7 +107,7 @@ func contentHashes(r *statev1.Record) *statev1.Record {
 	return part
 }
 
-// seal says how to open a sealed record.
+// seal holds what is needed to open a sealed record.
 type seal struct {
 	keys  Keyring
 	keyID string

@@ -14,8 +14,8 @@ func SettingsKey() Key {
 	return Key{Type: statev1.Type_TYPE_SETTINGS, ID: "settings"}
 }
 
-// DNSHistoryKey is the key of the one record of what remains of forgotten DNS
-// changes. Like the settings, it survives a reset.
+// DNSHistoryKey is the key of the single record that summarizes the forgotten DNS changes. Like the
+// settings, it survives a reset.
 func DNSHistoryKey() Key {
 	return Key{Type: statev1.Type_TYPE_SETTINGS, ID: "dns-history"}
 }
@@ -55,14 +55,14 @@ func withDefaults(s *statev1.Settings) *statev1.Settings {
 	}
 	filled.ResourcesPerApi = cmp.Or(filled.ResourcesPerApi, 300)
 	if filled.DnsClock == nil {
-		// DNS time is wall time.
+		// By default, the DNS clock follows the wall clock.
 		filled.DnsClock = &statev1.DnsClock{Speed: 1}
 	}
 	return filled
 }
 
-// Functions returns where functions are invoked: those that no setting names, where deployed
-// functions run.
+// Functions returns the setting that maps functions to the servers that invoke them. Unless the setting has
+// its own entry for "*", all other functions map to the server that runs deployed functions.
 func Functions(s *statev1.Settings) map[string]string {
 	const others = "*"
 	if s.GetDeployedFunctions() == "" || s.GetFunctions()[others] != "" {

@@ -15,7 +15,8 @@ import (
 // Store holds the newest state and applies entries to it.
 type Store struct {
 	current atomic.Pointer[published]
-	keys    Keyring // nil if sealed records are not opened
+	// keys is nil if the store does not open sealed records.
+	keys Keyring
 }
 
 // published is a View with the channel that is closed when its successor is
@@ -154,9 +155,9 @@ func (s *Store) ApplyEntry(index uint64, e *Entry) []Result {
 	return results
 }
 
-// Restore replaces all records with the given ones, encoded, which come in the order of Encoded,
-// and wakes the watchers. On an error nothing changes. The index of a node never decreases, even
-// when an operator restores an older state. Changed does not reach back across a restore.
+// Restore replaces all records with the given encoded records, which must be in the order of Encoded, and
+// wakes the watchers. On an error nothing changes. The index of a node never decreases, even when an
+// operator restores an older state. Changed does not reach back across a restore.
 func (s *Store) Restore(index uint64, records iter.Seq2[[]byte, error]) error {
 	all := newTables()
 	n, audits := 0, auditLog(nil)

@@ -47,7 +47,7 @@ func (v *View) List(t statev1.Type, account, region, idPrefix string) iter.Seq[*
 	return v.records(t, escaped(account)+terminator+escaped(region)+terminator+escaped(idPrefix))
 }
 
-// Ref is a record that nobody has read yet.
+// Ref refers to a record without decoding it.
 type Ref struct {
 	Key                      Key
 	CreateIndex, ModifyIndex uint64
@@ -57,8 +57,8 @@ type Ref struct {
 // Read returns the record.
 func (r Ref) Read() *statev1.Record { return r.record.read() }
 
-// Refs is List for those who read few of the records, which may be large. Without an account, it
-// has the records of all accounts. There are none of audit events.
+// Refs is like List, but does not decode the records. It is for callers that read only a few of many
+// possibly large records. If account is empty, it covers all accounts. It returns no audit events.
 func (v *View) Refs(t statev1.Type, account, region, idPrefix string) iter.Seq[Ref] {
 	return func(yield func(Ref) bool) {
 		if !known(t) {
@@ -172,7 +172,8 @@ func (v *View) sum() [32]byte {
 	h := sha256.New()
 	var length [8]byte
 	var b []byte
-	// Records would leave every record decoded in memory. The stored encoding is not canonical.
+	// Decode temporary copies, because Records would leave every record decoded in memory. The stored bytes
+	// cannot be hashed directly, because their encoding is not canonical.
 	for encoded := range v.Encoded() {
 		r := &statev1.Record{}
 		err := proto.Unmarshal(encoded, r)
@@ -200,7 +201,7 @@ func (v *View) records(t statev1.Type, prefix string) iter.Seq[*statev1.Record] 
 	return v.tables[t].scan(prefix)
 }
 
-// named returns the records whose id, region and account begin with prefix, in this order.
+// named returns the records whose key in the names table (ID, region, account) starts with prefix.
 func (v *View) named(t statev1.Type, prefix string) iter.Seq[*statev1.Record] {
 	switch {
 	case !known(t):

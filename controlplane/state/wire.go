@@ -6,8 +6,10 @@ import "google.golang.org/protobuf/encoding/protowire"
 type field struct {
 	number protowire.Number
 	kind   protowire.Type
-	value  uint64 // of a VarintType
-	bytes  []byte // of a BytesType
+	// value is set for a field of VarintType.
+	value uint64
+	// bytes is set for a field of BytesType.
+	bytes []byte
 }
 
 // next returns the first field of an encoded message, and what follows it. It panics on a

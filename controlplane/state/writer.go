@@ -10,14 +10,18 @@ import (
 
 // writer applies the transactions of one entry and records their changes.
 type writer struct {
-	index   uint64
-	tables  tables
-	before  tables // of the last entry; a table that is still the same must not be written
+	index  uint64
+	tables tables
+	// before holds the tables as of the previous entry. A table that is still shared with before must be
+	// copied before it is written.
+	before  tables
 	changes []change
-	again   bool // a record was written more than once
-	audits  auditLog
-	events  int // audit events written by this entry
-	keys    Keyring
+	// again is true if a record was written more than once.
+	again  bool
+	audits auditLog
+	// events is the number of audit events that this entry has written.
+	events int
+	keys   Keyring
 }
 
 // records and names return a table to write to.
@@ -103,7 +107,7 @@ func (w *writer) record(p put, created, modified uint64) *record {
 	if err != nil {
 		panic(fmt.Sprintf("state: entry %d: %v", w.index, err))
 	}
-	// The record outlives its entry, which may be much larger.
+	// Copy the bytes, because the record outlives its entry, which may be much larger.
 	return &record{created: created, modified: modified, seal: seal, encoded: bytes.Clone(p.encoded)}
 }
 

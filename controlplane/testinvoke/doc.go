@@ -1,8 +1,7 @@
-// Package testinvoke makes the calls of test invocations: TestInvokeMethod and
-// TestInvokeAuthorizer. They go out from the node that received the request, by the code,
-// the limits and the timeouts of an edge.
+// Package testinvoke makes the outgoing calls of TestInvokeMethod and TestInvokeAuthorizer. The node that
+// received the request makes the calls, using the same code, limits and timeouts as an edge.
 //
-// An author of APIs chooses the URL of a backend. A node can reach what edges and clients
-// can't, such as its own ports, so a Network refuses backends on the node itself. URLs of
-// functions and of issuers are settings of the cluster, and are called wherever they are.
+// The author of an API chooses the URL of a backend. A node can reach addresses that edges and clients
+// cannot, such as its own ports, so a Network refuses backends on the node itself. The URLs of functions
+// and token issuers are cluster settings, and are called without this restriction.
 package testinvoke

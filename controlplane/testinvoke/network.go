@@ -11,21 +11,22 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// Network refuses connections to the node itself and to its links: loopback, the node's own
-// addresses, and link-local ones, where clouds have the credentials of machines.
+// Network refuses connections to loopback addresses, to the node's own addresses, and to link-local
+// addresses, where clouds serve a machine's credentials.
 type Network struct {
 	netx.Network
-	// Resolve returns the addresses of a name; nil: by the system's resolver.
+	// Resolve returns the addresses of a name. If it is nil, the system's resolver is used.
 	Resolve func(ctx context.Context, name string) ([]netip.Addr, error)
-	// Own returns the addresses of this machine; nil: those of its interfaces.
+	// Own returns the addresses of this machine. If it is nil, the addresses of the network interfaces are
+	// used.
 	Own func() ([]net.Addr, error)
 }
 
 // errOwn says that an address is refused.
 var errOwn = errors.New("test invocations can't call the control-plane node itself: deploy the API and call it through an edge")
 
-// Dial connects to an address that is allowed. It resolves names itself, so that what was
-// checked is what is called.
+// Dial connects to an address if it is allowed. It resolves names itself, so that it connects to the same
+// address that it checked.
 func (n Network) Dial(ctx context.Context, network, address string, opts ...netx.Option) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -79,7 +80,7 @@ func (n Network) own() (list []netip.Addr, err error) {
 	return list, err
 }
 
-// refused reports whether an address is the node's, or on one of its links.
+// refused reports whether an address belongs to the node or is link-local.
 func refused(a netip.Addr, own []netip.Addr) bool {
 	a = a.Unmap().WithZone("")
 	if a.IsLoopback() || a.IsUnspecified() || a.IsLinkLocalUnicast() || a.IsMulticast() {

@@ -44,7 +44,8 @@ func contentTypeOf(given string) string {
 }
 
 func failure(status int, message, why string) *service.TestResult {
-	text, _ := json.Marshal(message) // strings always encode
+	// Encoding a string cannot fail.
+	text, _ := json.Marshal(message)
 	return &service.TestResult{
 		Status: status, Header: map[string][]string{"Content-Type": {"application/json"}}, Body: []byte(`{"message": ` + string(text) + `}`), Failure: why,
 	}

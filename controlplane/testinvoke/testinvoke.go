@@ -30,9 +30,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Config is what an Invoker needs.
+// Config configures an Invoker.
 type Config struct {
-	// Network reaches functions, issuers and load balancers, Backends the backends of HTTP integrations.
+	// Network connects to functions, token issuers and load balancers. Backends connects to the backends of
+	// HTTP integrations.
 	Network, Backends netx.Network
 	// Credentials sign the calls of functions.
 	Credentials aws.Credentials
@@ -41,13 +42,15 @@ type Config struct {
 
 // Invoker implements service.TestInvoker.
 type Invoker struct {
-	configured *integration.Pool // for what settings name
-	backends   *integration.Pool // for what authors of APIs name
-	keys       *issuer.Keys
-	room       chan struct{}
+	// configured connects to the addresses in the cluster's settings.
+	configured *integration.Pool
+	// backends connects to the addresses that the authors of APIs choose.
+	backends *integration.Pool
+	keys     *issuer.Keys
+	room     chan struct{}
 }
 
-// maxInvocations bounds the invocations at the same time, each of which can take 20 MB.
+// maxInvocations limits the number of concurrent invocations, each of which can use 20 MB.
 const maxInvocations = 16
 
 // New returns an Invoker. It opens no connection before the first call.
@@ -61,7 +64,7 @@ func New(cfg Config) *Invoker {
 	return t
 }
 
-// Close ends what is under way in the background.
+// Close stops the Invoker's background work.
 func (t *Invoker) Close() {
 	t.keys.Close()
 	t.configured.Close()
@@ -119,7 +122,7 @@ func (t *Invoker) Method(ctx context.Context, invocation service.TestInvocation,
 	return r
 }
 
-// request returns the request of a client who is not there.
+// request builds the HTTP request that a real client would have sent.
 func request(ctx context.Context, in *mapping.Input) *http.Request {
 	r := &http.Request{
 		Method: in.Method, Host: in.Host, Header: in.Header, URL: &url.URL{Path: "/", RawQuery: in.RawQuery},
@@ -150,8 +153,8 @@ func (r *response) Write(p []byte) (int, error) { return r.body.Write(p) }
 
 const configuration = "Execution failed due to configuration error: "
 
-// refusals are what callers get if an integration fails, as from an edge, and the words of
-// AWS's logs for it.
+// refusals maps each integration fault to the response that an edge would send, and to its wording in AWS's
+// logs.
 var refusals = map[integration.Fault]struct {
 	status       int
 	message, why string
@@ -180,7 +183,8 @@ func callOf(t *integration.Trace) *service.TestCall {
 		return nil
 	}
 	sent := t.Request.Clone()
-	for _, name := range []string{"Authorization", "X-Amz-Security-Token"} { // of the node's credentials
+	// Mask these headers, because they carry the node's own credentials.
+	for _, name := range []string{"Authorization", "X-Amz-Security-Token"} {
 		for i, v := range sent[name] {
 			sent[name][i] = stagelog.Hide(v)
 		}
@@ -233,7 +237,7 @@ func (t *Invoker) Authorizer(ctx context.Context, invocation service.TestInvocat
 	return out
 }
 
-// ask asks the function of an authorizer. It returns the policy as the function wrote it.
+// ask invokes an authorizer's function. It returns the policy exactly as the function wrote it.
 func (t *Invoker) ask(ctx context.Context, invocation service.TestInvocation, plan *authorizer.Plan, identity []string, trace *integration.Trace) (*authorizer.Answer, string, error) {
 	event, err := plan.Event(&invocation.Input, identity, invocation.SourceARN)
 	if err != nil {

@@ -1,11 +1,11 @@
-// Package vpcserver keeps the programs of this host that are servers in a VPC
-// (`postern vpc exec --name`): for each one a record, a network interface, and an A
-// record in a private hosted zone, all written and deleted in one transaction.
+// Package vpcserver manages the programs on this host that act as servers in a VPC (`postern vpc exec
+// --name`). Each server has a record, a network interface, and an A record in a private hosted zone, which
+// are written and deleted in one transaction.
 //
-// A server is a lease. Its command keeps it by calling KeepServer again and again; the
-// leader remembers when, without writing to the log, and removes what was not kept
-// (Expire). A new leader knows no calls, so it counts from its own election.
+// A server is a lease, which its command renews by calling KeepServer repeatedly. The leader tracks the
+// renewals in memory, without writing to the log, and removes the servers whose lease has run out (Expire).
+// A new leader has seen no renewals, so it counts from its own election.
 //
-// Servers is safe for concurrent use. It implements the operations of package admin that
-// need more than one service: ec2 makes the interface, route53 the name.
+// Servers is safe for concurrent use. It implements the operations of package admin that need more than one
+// service: ec2 creates the interface, and route53 creates the name.
 package vpcserver

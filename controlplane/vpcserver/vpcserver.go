@@ -23,11 +23,11 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// life is how long a server stays after the last call of Keep. It bridges a change of
-// the leader.
+// life is how long a server exists after the last call of KeepServer. It is long enough to span a change of
+// leader.
 const life = 10 * time.Second
 
-// maxPorts bounds the record of a server.
+// maxPorts limits the number of ports, and so the size of a server's record.
 const maxPorts = 1000
 
 // Servers writes the records of servers.
@@ -35,19 +35,19 @@ type Servers struct {
 	cfg   service.Config
 	names *route53.Names
 
-	mu   sync.Mutex
-	kept map[state.Key]time.Time // when each server was kept, or first seen
+	mu sync.Mutex
+	// kept records when each server's lease was last renewed, or when the server was first seen.
+	kept map[state.Key]time.Time
 }
 
-// New returns a Servers that knows of no calls.
+// New returns a Servers that has seen no renewals yet.
 func New(cfg service.Config) *Servers {
 	cfg = cfg.WithDefaults()
 	return &Servers{cfg: cfg, names: route53.NewNames(cfg), kept: map[state.Key]time.Time{}}
 }
 
-// KeepServer creates a server in a VPC, or extends its life and records its ports. It
-// also creates a server that was known once but is gone, such as after a reset; it then
-// has another address.
+// KeepServer creates a server in a VPC, or renews its lease and records its ports. It also recreates a
+// server that has disappeared, for example after a reset. The server then gets a different address.
 func (s *Servers) KeepServer(ctx context.Context, req *adminv1.KeepServerRequest) (*adminv1.KeepServerResponse, error) {
 	name, err := fullName(req.GetName())
 	if err != nil {
@@ -105,7 +105,7 @@ func (s *Servers) KeepServer(ctx context.Context, req *adminv1.KeepServerRequest
 	if err != nil {
 		return nil, fmt.Errorf("address of %s: %w", server.GetNetworkInterfaceId(), err)
 	}
-	// Unlike the View on which the write was decided, the newest one has its result.
+	// Read the newest View, because the View on which the write was decided lacks its result.
 	v := s.cfg.Cluster.StaleView()
 	octet := vpc.GetVpc().GetLoopbackOctet()
 	answer := &adminv1.KeepServerResponse{
@@ -120,8 +120,7 @@ func (s *Servers) KeepServer(ctx context.Context, req *adminv1.KeepServerRequest
 	return answer, nil
 }
 
-// RemoveServer removes a server with its interface and its name. One that is gone is no
-// error.
+// RemoveServer removes a server with its interface and its name. It succeeds if the server does not exist.
 func (s *Servers) RemoveServer(ctx context.Context, req *adminv1.RemoveServerRequest) (*adminv1.RemoveServerResponse, error) {
 	index, err := service.Commit(ctx, s.cfg, func(v *state.View) (*statev1.Txn, error) {
 		_, c, err := s.owned(ctx, v, req.GetVpc())
@@ -191,8 +190,8 @@ func (s *Servers) removal(v *state.View, c service.Caller, vpc, id string) (*sta
 	return txn, s.names.Remove(v, c, txn, vpc, name, server.GetAddress())
 }
 
-// Expire removes the servers that were not kept in time. The leader calls it every few
-// seconds. leads is false on other nodes, whose knowledge ends.
+// Expire removes the servers whose lease was not renewed in time. It is called every few seconds. If leads
+// is false, this node is not the leader, and Expire only discards the recorded renewals.
 func (s *Servers) Expire(ctx context.Context, leads bool) error {
 	if !leads {
 		s.mu.Lock()
@@ -200,7 +199,8 @@ func (s *Servers) Expire(ctx context.Context, leads bool) error {
 		s.mu.Unlock()
 		return nil
 	}
-	var errs []error // one server that can't be removed must not keep the others
+	// Collect the errors, so that one failure does not prevent the removal of the other servers.
+	var errs []error
 	for _, key := range s.overdue(s.cfg.Cluster.StaleView()) {
 		vpc, id, _ := strings.Cut(key.ID, "/")
 		c := service.Caller{Account: key.Account, Region: key.Region}

@@ -35,11 +35,12 @@ type action struct {
 type lookup struct {
 	Account, Region string
 	View            *state.View
-	// Caller is the subject of an operation on a user if the request names none.
+	// Caller is the default subject of user operations whose request names no user.
 	Caller *identity.Holder
 
-	imports *openapi.API // what the request imports; nil for others
-	// functionURL is set for an invocation that a signed request to the URL of a function makes.
+	// imports is the definition that the request imports, or nil if it is not an import.
+	imports *openapi.API
+	// functionURL is true if the invocation comes from a signed request to a function URL.
 	functionURL bool
 }
 
@@ -60,15 +61,15 @@ func apiGatewayActions(w lookup, _ string, method protoreflect.MethodDescriptor,
 	arn := partition.ARN("apigateway", w.Region, "", "")
 	path := rule.PathFor(req.ProtoReflect())
 	if tagged := text(req.ProtoReflect(), "resource_arn"); tagged != "" {
-		// AWS has the ARN as it is in the request line. The client's own is not taken: the
-		// service goes by its path, whatever partition is in front.
+		// As on AWS, the resource contains the tagged ARN in URL-encoded form. Rebuild that ARN instead of
+		// using the client's, because the service looks only at its path and ignores its partition.
 		path = "/tags/" + url.QueryEscape(arn+pathOf(tagged))
 	}
 	if strings.HasPrefix(path, "/domainname") || strings.Contains(path, url.QueryEscape("/domainname")) {
 		return w.domainActions("apigateway:"+rule.Method, path, req)
 	}
 	if r, ok := req.(*apigatewayv1.TestInvokeMethodRequest); ok {
-		// The method ANY answers for a verb that has no method of its own.
+		// The method ANY handles the HTTP methods that the resource does not define.
 		methods := w.View.Get(w.key(statev1.Type_TYPE_RESOURCE, r.GetRestApiId()+"/"+r.GetResourceId())).GetResource().GetResourceMethods()
 		if methods[r.GetHttpMethod()] == nil && methods["ANY"] != nil {
 			path = strings.TrimSuffix(path, r.GetHttpMethod()) + "ANY"
@@ -88,7 +89,7 @@ func apiGatewayActions(w lookup, _ string, method protoreflect.MethodDescriptor,
 			all = append(all, action{"apigateway:UpdateRestApiPolicy", []string{arn + "/restapis/*"}})
 		}
 	case *apigatewayv1.PutRestApiRequest:
-		// To overwrite an API with a definition that has no policy removes the API's.
+		// Overwriting an API with a definition that has no policy removes the API's policy.
 		before := w.View.Get(state.Key{Type: statev1.Type_TYPE_REST_API, Account: w.Account, Region: w.Region, ID: r.GetRestApiId()})
 		if r.GetMode() == "overwrite" && before.GetRestApi().GetPolicy() != "" || setsPolicy(r.GetBody()) {
 			all = append(all, action{"apigateway:UpdateRestApiPolicy", []string{arn + "/restapis/" + r.GetRestApiId()}})
@@ -104,11 +105,11 @@ func apiGatewayActions(w lookup, _ string, method protoreflect.MethodDescriptor,
 	return all
 }
 
-// maxDefinition is above the size of any OpenAPI definition that is imported.
+// maxDefinition exceeds the size of any OpenAPI definition that can be imported.
 const maxDefinition = 16 << 20
 
-// setsPolicy reports whether an OpenAPI definition may have a resource policy. Variables that are
-// replaced at the import can make one readable that is not yet.
+// setsPolicy reports whether an OpenAPI definition may contain a resource policy. It returns true for a
+// definition that cannot be parsed, because substituting variables during the import can make it valid.
 func setsPolicy(definition []byte) bool {
 	root, err := document.Parse(definition, maxDefinition)
 	return err != nil || !root.Get("x-amazon-apigateway-policy").IsNull()
@@ -121,9 +122,9 @@ func pathOf(arn string) string {
 	return parts[len(parts)-1]
 }
 
-// route53Resources returns the hosted zone or the change that a request names, the
-// resources of an operation on tags, or "*". ListHostedZonesByName lists all zones:
-// the one that it names is where the page begins.
+// route53Resources returns the hosted zone or the change that a request names, the resources of a tag
+// operation, or "*". ListHostedZonesByName applies to all zones, because the zone in its request only marks
+// the start of the page.
 func route53Resources(req proto.Message) []string {
 	switch r := req.(type) {
 	case *route53v1.ListHostedZonesByNameRequest:

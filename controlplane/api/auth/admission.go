@@ -19,9 +19,9 @@ import (
 // when they began. Each can hold a message of some megabytes in memory.
 const maxUnauthenticated = 32
 
-// Tap sees a gRPC call when only its headers have arrived. It limits the calls of
-// unauthenticated callers, and makes the call's envelope: interceptors would get a copy of the
-// headers, which costs more than all else here. HTTP/2 has their keys in lower case.
+// Tap runs as soon as the headers of a gRPC call have arrived. It limits the calls of unauthenticated
+// callers and builds the call's envelope. Building the envelope in an interceptor would require a copy of
+// the headers, which costs more than everything else here. HTTP/2 header keys are already in lower case.
 func (g *Guard) Tap(ctx context.Context, call *tap.Info) (context.Context, error) {
 	if err := g.admit(ctx, call.FullMethodName, call.Header); err != nil {
 		return ctx, err

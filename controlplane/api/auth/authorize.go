@@ -24,18 +24,19 @@ import (
 type Caller struct {
 	*identity.Holder
 	held identity.Held
-	view *state.View // in which the caller was authenticated
+	// view is the View in which the caller was authenticated.
+	view *state.View
 	// stale means that view may be old, because the call asked for a stale answer.
 	stale bool
 }
 
-// free lists the operations that need no permission, and AssumeRole, which the STS
-// service authorizes itself, because the role's trust policy has a say.
+// free lists the operations that need no permission. It includes AssumeRole, which the STS service
+// authorizes itself because the role's trust policy is involved.
 var free = map[string]bool{"sts:GetCallerIdentity": true, "sts:GetSessionToken": true, "sts:AssumeRole": true, "postern:CreateConsoleLink": true, "postern:UseConsoleLink": true}
 
-// ownAccount lists Postern's own operations that identities of every account can be
-// allowed: they change only the caller's own resources, and reveal nothing of other
-// accounts. All others are for the account that runs the cluster.
+// ownAccount lists Postern's own operations that identities of any account may be granted. They change only
+// the caller's own resources and reveal nothing about other accounts. All other such operations are
+// reserved for the account that operates the cluster.
 var ownAccount = map[string]bool{"postern:Wait": true, "postern:EnsureClient": true, "postern:KeepServer": true, "postern:RemoveServer": true, "postern:ListServers": true, "postern:GetSettings": true, "postern:ReadLogs": true, "postern:ExplainConnection": true, "postern:ExplainDecision": true, "postern:ListDecisions": true, "postern:TryPolicy": true}
 
 // judge authorizes a call, and records a refusal.
@@ -86,7 +87,8 @@ func (g *Guard) allow(ctx context.Context, c *Caller, method protoreflect.Method
 	return nil
 }
 
-// request returns an action on a resource as policies see it, with the condition keys that all services have.
+// request returns the policy request for an action on a resource, with the condition keys that are common
+// to all services.
 func (g *Guard) request(ctx context.Context, where lookup, action, resource string) *policy.Request {
 	r := &policy.Request{Action: action, Resource: []byte(partition.Of(where.Region).Local(resource)), Time: g.cfg.Now()}
 	envelope.Describe(ctx, r)
@@ -131,10 +133,10 @@ func (c *Caller) outcome(r *policy.Request) policy.Outcome {
 	return all.Outcome()
 }
 
-// unproven reports whether the credentials are temporary ones that a user, or the
-// root user, obtained without MFA. Like AWS, the guard refuses them for all of IAM,
-// and so for creating accounts. Otherwise, someone who has an access key for a
-// moment could gain permanent access. GetSessionToken refuses them, too.
+// unproven reports whether the credentials are temporary credentials that a user or the root user obtained
+// without MFA. Like AWS, the Guard refuses them for all IAM operations, and therefore for creating
+// accounts. Otherwise, brief possession of an access key could be turned into permanent access.
+// GetSessionToken refuses them, too.
 func (c *Caller) unproven() bool {
 	return c.Session != nil && c.Role == nil && c.Session.GetMfaAt() == 0
 }
@@ -143,13 +145,14 @@ func protocolOf(method protoreflect.MethodDescriptor) awsv1.Protocol_Kind {
 	service := method.Parent().(protoreflect.ServiceDescriptor)
 	protocol, _ := proto.GetExtension(service.Options(), awsv1.E_Protocol).(*awsv1.Protocol)
 	if protocol == nil {
-		return awsv1.Protocol_KIND_REST_JSON // Postern's own services use the codes of REST-JSON
+		// Postern's own services use the error codes of REST-JSON.
+		return awsv1.Protocol_KIND_REST_JSON
 	}
 	return protocol.GetKind()
 }
 
-// why holds the phrases that end AWS's refusals, by the kind of policy that
-// decided: without an allow, and with an explicit deny.
+// why maps the kind of the deciding policy to the phrases that end AWS's denial messages. The first phrase
+// is for a missing allow, and the second for an explicit deny.
 var why = map[policy.Source][2]string{
 	policy.SourceIdentity: {"no identity-based policy allows", "an identity-based policy"},
 	policy.SourceBoundary: {"no permissions boundary allows", "a permissions boundary"},

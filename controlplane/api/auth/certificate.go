@@ -66,12 +66,13 @@ func certified(ctx context.Context) bool {
 	return ok
 }
 
-// checkRole decides what the caller's certificate decides. Nodes may call everything, because what
-// they forward was authorized where it arrived. Where callers are authorized, edges and DNS servers
-// may call their stream and the removal of their own places. The request is nil for a stream.
+// checkRole authorizes a call by the role in the caller's certificate. Nodes may call everything, because
+// the calls that they forward were authorized on arrival. When authentication is on, edges and DNS servers
+// may only open their stream and remove their own places. req is nil for a stream.
 func (g *Guard) checkRole(ctx context.Context, method string, req any) error {
 	role, id, known := RoleOf(ctx)
-	if req != nil { // a stream ends with a message, see controlplane.authorizePlaces
+	// Streams are checked elsewhere, so that they can end with a message. See controlplane.authorizePlaces.
+	if req != nil {
 		if err := g.CheckRevoked(ctx); err != nil {
 			return err
 		}
@@ -110,9 +111,8 @@ func CheckPlaces(ctx context.Context, domain syncv1.Domain, carrier string) erro
 	return nil
 }
 
-// stamp writes into the metadata of a call where it came from. A call that a node
-// forwards already has this from the node where it arrived. What any other client
-// says about its own origin is removed.
+// stamp records a call's origin in its metadata. A forwarded call already carries the origin from the node
+// where it first arrived. Origin metadata from any other client is removed.
 func stamp(ctx context.Context, md metadata.MD) {
 	role, id, known := RoleOf(ctx)
 	if known && role == pki.RoleServer && len(md[envelope.Forwarded]) > 0 {
@@ -142,13 +142,14 @@ func stamp(ctx context.Context, md metadata.MD) {
 	}
 }
 
-// origin returns the context of a gRPC call with its envelope, which says where the call
-// came from. Servers with a tap have done this when the headers arrived.
+// origin returns the context of a gRPC call with the envelope that records the call's origin. On servers
+// that use Tap, the envelope was already added when the headers arrived.
 func origin(ctx context.Context) context.Context {
 	if envelope.Has(ctx) {
 		return ctx
 	}
-	md, _ := metadata.FromIncomingContext(ctx) // a copy, with keys in lower case
+	// FromIncomingContext returns a copy with lower-case keys.
+	md, _ := metadata.FromIncomingContext(ctx)
 	if md == nil {
 		md = metadata.MD{}
 	}

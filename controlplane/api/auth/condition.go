@@ -25,8 +25,8 @@ func (w lookup) describe(r *policy.Request, req proto.Message) {
 	termsOf(service).describe(w, r, req)
 }
 
-// tagValues are values of tags by key in lower case. Names of condition keys ignore
-// case, so tags whose keys differ only in case are the values of one condition key.
+// tagValues maps lower-case tag keys to their values. Condition keys are case-insensitive, so tags whose
+// keys differ only in case become multiple values of one condition key.
 type tagValues map[string][]string
 
 func (v tagValues) add(key, value string) {
@@ -84,8 +84,8 @@ func eachTag(m protoreflect.Message, visit func(key, value string)) {
 	})
 }
 
-// tagged returns the function that sets the tags of the request, and those of the records that a
-// resource has.
+// tagged returns a describe function that sets the condition keys for the request's tags and for the tags
+// on the resource's records.
 func tagged(records func(w lookup, resource string) []state.Key) func(lookup, *policy.Request, proto.Message) {
 	return func(w lookup, r *policy.Request, req proto.Message) {
 		requestTags(r, req.ProtoReflect())
@@ -119,7 +119,7 @@ func (w lookup) key(t statev1.Type, id string) state.Key {
 	return state.Key{Type: t, Account: w.Account, Region: w.Region, ID: id}
 }
 
-// apiRecords has the types of API Gateway's resources with tags, by their names in ARNs.
+// apiRecords maps the resource type names in API Gateway ARNs to the record types that can have tags.
 var apiRecords = map[string]statev1.Type{
 	"restapis": statev1.Type_TYPE_REST_API, "apikeys": statev1.Type_TYPE_API_KEY, "usageplans": statev1.Type_TYPE_USAGE_PLAN,
 	"vpclinks": statev1.Type_TYPE_VPC_LINK, "clientcertificates": statev1.Type_TYPE_CLIENT_CERTIFICATE, "domainnames": statev1.Type_TYPE_DOMAIN_NAME,
@@ -129,7 +129,8 @@ var apiRecords = map[string]statev1.Type{
 // of the API, stage, API key, usage plan, VPC link, client certificate or domain name.
 func (w lookup) describeAPI(r *policy.Request, req proto.Message) {
 	path := pathOf(string(r.Resource))
-	if arn := text(req.ProtoReflect(), "resource_arn"); arn != "" { // an operation on tags
+	// This is a tag operation, so describe the tagged resource.
+	if arn := text(req.ProtoReflect(), "resource_arn"); arn != "" {
 		path = pathOf(arn)
 	}
 	all := map[string]string{}
@@ -144,7 +145,8 @@ func (w lookup) describeAPI(r *policy.Request, req proto.Message) {
 			r.SetContext("apigateway:Resource/EndpointType", types...)
 		}
 	}
-	if len(names) > 4 && names[3] == "stages" { // its own tags override those of its API
+	// A stage's own tags override the tags of its API.
+	if len(names) > 4 && names[3] == "stages" {
 		stored(statev1.Type_TYPE_STAGE, names[2]+"/"+names[4])
 	}
 	if len(names) > 4 && names[3] == "authorizers" {
@@ -219,7 +221,8 @@ func patched(r *policy.Request, patches []*awsv1.PatchOperation, keys map[string
 	for _, p := range patches {
 		path := strings.Trim(p.GetPath(), "/")
 		if strings.HasPrefix(path, "endpointConfiguration/types") {
-			path = "endpointConfiguration/types" // the next element is the type that is replaced
+			// Drop the last path element, which names the type being replaced.
+			path = "endpointConfiguration/types"
 		}
 		key, value := keys[path], p.GetValue()
 		if key == "" || p.GetOp() == "remove" {

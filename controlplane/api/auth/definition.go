@@ -12,8 +12,8 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// definition returns what the OpenAPI definition in a request says. It returns nil for a request
-// without one, and for a definition that cannot be parsed, which the service will refuse.
+// definition returns the parsed OpenAPI definition in a request. It returns nil if the request has no
+// definition, or if the definition cannot be parsed and the service will reject it.
 func (w lookup) definition(req proto.Message) *openapi.API {
 	var text []byte
 	switch r := req.(type) {
@@ -32,8 +32,8 @@ func (w lookup) definition(req proto.Message) *openapi.API {
 	return d.API(openapi.Options{NoDocumentation: true})
 }
 
-// describeImport sets the condition keys of single calls that could have made what an import does.
-// Those of methods and authorizers have the values of all.
+// describeImport sets the condition keys that the equivalent individual operations would have set. The keys
+// for methods and authorizers hold the values of all methods and authorizers in the definition.
 func (w lookup) describeImport(r *policy.Request, req proto.Message) {
 	if w.imports == nil {
 		return
@@ -41,7 +41,8 @@ func (w lookup) describeImport(r *policy.Request, req proto.Message) {
 	said := w.imports.Content
 	a := said.GetRestApi()
 	put, again := req.(*apigatewayv1.PutRestApiRequest)
-	if merges := again && put.GetMode() != "overwrite"; a.DisableExecuteApiEndpoint != nil || !merges { // a merge keeps what the definition lacks
+	// A merge keeps the current value if the definition omits the field.
+	if merges := again && put.GetMode() != "overwrite"; a.DisableExecuteApiEndpoint != nil || !merges {
 		r.SetContext("apigateway:Request/DisableExecuteApiEndpoint", boolean(a.GetDisableExecuteApiEndpoint()))
 	}
 	if a.Name != nil {

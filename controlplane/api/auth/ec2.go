@@ -43,7 +43,8 @@ func (w lookup) ec2Resources(name string, m protoreflect.Message) []string {
 	}
 	var all []string
 	made := ec2kind.MadeBy(name)
-	if made != nil { // it has no id yet
+	// The new resource has no ID yet.
+	if made != nil {
 		all = append(all, w.ec2ARN(made.Name, "*"))
 	}
 	eachMessage(m, func(m protoreflect.Message) {
@@ -64,8 +65,7 @@ func (w lookup) ec2Resources(name string, m protoreflect.Message) []string {
 	return all
 }
 
-// meant returns the resource that a request names by one of its associations, or by its public
-// address.
+// meant resolves an association ID or a public address to the ARN of the resource that it belongs to.
 func (w lookup) meant(text string) []string {
 	kind, digits, _ := strings.Cut(text, "-")
 	switch _, err := netip.ParseAddr(text); {
@@ -77,7 +77,8 @@ func (w lookup) meant(text string) []string {
 				}
 			}
 		}
-		return []string{w.ec2ARN("route-table", "rtb-"+digits)} // a main association has the digits of its table
+		// The ID of a main association has the same digits as the ID of its table.
+		return []string{w.ec2ARN("route-table", "rtb-"+digits)}
 	case kind == "aclassoc":
 		for r := range w.View.List(statev1.Type_TYPE_NETWORK_ACL, w.Account, w.Region, "") {
 			for _, a := range r.GetNetworkAcl().GetAssociations() {
@@ -86,7 +87,8 @@ func (w lookup) meant(text string) []string {
 				}
 			}
 		}
-		return []string{w.ec2ARN("subnet", "subnet-"+digits)} // with the VPC's default ACL
+		// This is a subnet's implicit association with the VPC's default ACL.
+		return []string{w.ec2ARN("subnet", "subnet-"+digits)}
 	case kind == "eipassoc" || err == nil:
 		for r := range w.View.List(statev1.Type_TYPE_ADDRESS, w.Account, w.Region, "") {
 			if a := r.GetAddress(); a.GetAssociationId() == text || a.GetPublicIp() == text {
@@ -97,8 +99,8 @@ func (w lookup) meant(text string) []string {
 	return nil
 }
 
-// groupsNamed returns the security groups with the group name in a request, in all
-// VPCs: it may turn out to mean any of them.
+// groupsNamed returns the security groups, in all VPCs, that have the group name given in a request. The
+// request could refer to any of them.
 func (w lookup) groupsNamed(m protoreflect.Message) (all []string) {
 	name := text(m, "group_name")
 	if name == "" {

@@ -21,7 +21,8 @@ func ecrActions(w lookup, name string, _ protoreflect.MethodDescriptor, req prot
 	prefix := partition.ARN("ecr", w.Region, w.Account, "repository/")
 	var all []string
 	for _, one := range names {
-		all = append(all, prefix+strings.TrimPrefix(one, prefix)) // The service takes an ARN for a name.
+		// The service accepts an ARN in place of a name.
+		all = append(all, prefix+strings.TrimPrefix(one, prefix))
 	}
 	return []action{{name, all}}
 }

@@ -58,7 +58,8 @@ func (g *Guard) authenticate(ctx context.Context, fullMethod string) (context.Co
 	}
 	r := Request{
 		Request: SignedRequest(fullMethod, envelope.Metadata(ctx)), Protocol: awsv1.Protocol_KIND_REST_JSON, Service: SigningName,
-		Leaderless: fullMethod == adminv1.Admin_Status_FullMethodName, // operators need it most then
+		// Status must work without a leader, because that is when operators need it most.
+		Leaderless: fullMethod == adminv1.Admin_Status_FullMethodName,
 	}
 	r.AsksFor(envelope.Get(ctx, envelope.Consistency), envelope.Get(ctx, envelope.MinIndex))
 	c, _, refused := g.Authenticate(ctx, r)
@@ -121,10 +122,11 @@ func (g *Guard) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServe
 	return handler(srv, envelope.Stream(ctx, stream))
 }
 
-// Authorize is the interceptor of all calls, those from HTTP and from this process, too. It authorizes
-// those of authenticated callers, and writes the caller into the envelope of the call. Calls without a
-// caller are the cluster's own and pass, as do those that another node forwards. A service that calls
-// another one for its caller passes the access key on, and the key's owner is judged as of now.
+// Authorize is the interceptor for all calls, including calls from HTTP and from this process. It
+// authorizes the calls of authenticated callers, and writes the caller into the call's envelope. Calls
+// without a caller come from the cluster itself and are allowed, as are calls that another node forwards. A
+// service that calls another service on behalf of its caller passes the access key on, and the key's owner
+// is authorized against the current state.
 func (g *Guard) Authorize(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	if g.cfg.Open {
 		if len(envelope.Metadata(ctx)[envelope.Forwarded]) == 0 {
@@ -156,7 +158,8 @@ func (g *Guard) Authorize(ctx context.Context, req any, info *grpc.UnaryServerIn
 	return handler(asCaller(ctx, c.Holder), req)
 }
 
-var methods sync.Map // full method → protoreflect.MethodDescriptor
+// methods caches the protoreflect.MethodDescriptor for each full method name.
+var methods sync.Map
 
 // methodOf finds an operation by its full name, /package.Service/Method. It returns
 // nil if there is none.

@@ -22,7 +22,7 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// Config of a Guard.
+// Config configures a Guard.
 type Config struct {
 	// View returns a View that holds every write acknowledged before.
 	View func(context.Context) (*state.View, error)
@@ -31,8 +31,8 @@ type Config struct {
 	Latest func() *state.View
 	// Keyring opens the secrets of access keys.
 	Keyring *pki.Keyring
-	// Open lets everyone call everything. Access keys identify their owners, and nothing is
-	// verified.
+	// Open turns authentication off, so that everyone may call everything. Access keys still identify their
+	// owners, but nothing is verified.
 	Open bool
 	// The following fields are optional.
 	Now        func() time.Time
@@ -46,7 +46,8 @@ type Guard struct {
 	policies identity.Compiler
 	refusals *prometheus.CounterVec
 
-	unauthenticated atomic.Int32 // calls that Tap counts
+	// unauthenticated is the number of unauthenticated calls in flight, as counted by Tap.
+	unauthenticated atomic.Int32
 }
 
 // New returns a Guard.
@@ -75,15 +76,15 @@ type Request struct {
 	// service.
 	Protocol awsv1.Protocol_Kind
 	Service  string
-	// Stored is set for Amazon S3, whose bodies are not read here: they can be large, and who stores
-	// one compares it with the hash that is signed.
+	// Stored is set for Amazon S3, whose bodies can be large and are not read here. The code that stores a
+	// body compares it with the signed hash.
 	Stored bool
 	// Leaderless lets the node authenticate and authorize the caller by its newest
 	// View if View returns none within leaderPatience.
 	Leaderless bool
-	// Stale lets the node authenticate and authorize the caller by its newest View, if
-	// that has reached AtLeast. It is for calls that ask for a stale answer. Authorize
-	// judges their writes by a new View nevertheless.
+	// Stale lets the node authenticate and authorize the caller by its newest View, provided that View has
+	// reached AtLeast. It is for calls that accept a stale response. Authorize still checks their writes
+	// against a current View.
 	Stale   bool
 	AtLeast uint64
 }
@@ -116,7 +117,7 @@ func (g *Guard) Authenticate(ctx context.Context, r Request) (*Caller, Scope, *a
 	if r.Stale {
 		if view := g.cfg.Latest(); view.Index() >= max(1, r.AtLeast) {
 			h, refused := g.verify(view, r, v, claim, scope)
-			// A key that this node doesn't know may be new.
+			// Trust the local View unless the key is unknown, because the key may have just been created.
 			if refused == nil || refused.flaw != unknownKey {
 				return g.caller(ctx, r, scope, view, h, refused)
 			}
@@ -147,8 +148,8 @@ func (g *Guard) caller(ctx context.Context, r Request, scope Scope, view *state.
 	return &Caller{Holder: h, held: held, view: view, stale: r.Stale}, scope, nil
 }
 
-// renewed returns the owner of an access key as the newest version knows it, or refuses the one whose
-// key has been revoked since.
+// renewed looks up the owner of an access key in the newest version. It refuses the call if the key has
+// been revoked in the meantime.
 func (g *Guard) renewed(ctx context.Context, accessKeyID string, protocol awsv1.Protocol_Kind) (*Caller, *apierr.Error) {
 	view, err := g.cfg.View(ctx)
 	if err != nil {
@@ -157,8 +158,8 @@ func (g *Guard) renewed(ctx context.Context, accessKeyID string, protocol awsv1.
 	return g.held(ctx, Request{Protocol: protocol}, view, accessKeyID)
 }
 
-// held returns the holder of an access key that was verified before as the caller, or refuses
-// the one whose key has been revoked since.
+// held returns the caller for an access key that was verified earlier. It refuses the call if the key has
+// been revoked in the meantime.
 func (g *Guard) held(ctx context.Context, r Request, view *state.View, accessKeyID string) (*Caller, *apierr.Error) {
 	h, status := identity.Find(view, accessKeyID, g.cfg.Now())
 	var refused *refusal
@@ -175,9 +176,8 @@ func (g *Guard) held(ctx context.Context, r Request, view *state.View, accessKey
 	return nil, refused.answer
 }
 
-// view returns the View by which a request is judged. If there is none from
-// Config.View, it returns that error, and with it the node's newest View if the
-// request is Leaderless.
+// view returns the View against which a request is checked. If Config.View fails, view returns that error,
+// together with the node's newest View if the request is Leaderless.
 func (g *Guard) view(ctx context.Context, r Request) (*state.View, error) {
 	if !r.Leaderless {
 		return g.cfg.View(ctx)
@@ -245,8 +245,10 @@ const (
 	unknownKey
 	expiredToken
 
-	denied // the caller is authenticated, but not authorized
-	fault  // any other error, not of the credentials
+	// denied means that the caller is authenticated but not authorized.
+	denied
+	// fault is any error that is unrelated to the credentials.
+	fault
 )
 
 // flawCodes holds the error codes of each protocol, by flaw.
@@ -264,7 +266,8 @@ func (r Request) refuse(f flaw, message string) *refusal {
 		case noSignature:
 			message = "The request must contain the parameter AWSAccessKeyId"
 		case wrongSignature:
-			message, _, _ = strings.Cut(message, "\n") // EC2 does not tell what should have been signed
+			// EC2's message omits the expected string to sign.
+			message, _, _ = strings.Cut(message, "\n")
 		case unknownKey:
 			message = "AWS was not able to validate the provided access credentials"
 		}

@@ -41,9 +41,9 @@ func (w lookup) namedResources(m protoreflect.Message) []string {
 	return append(all, identity.UserARN(w.Account, cmp.Or(path, oldPath), cmp.Or(user, oldName)))
 }
 
-// entity returns what a request is about, or nil if it is about nothing in
-// particular. An inline policy belongs to its user, role or group. A request about
-// a user that names none is about the caller.
+// entity returns the entity that a request refers to, or nil if it refers to no particular entity. A
+// request for an inline policy refers to the policy's user, role or group. A user operation that names no
+// user refers to the caller.
 func (w lookup) entity(m protoreflect.Message) *entity {
 	fields := m.Descriptor().Fields()
 	path := cmp.Or(text(m, "path"), "/")
@@ -62,9 +62,11 @@ func (w lookup) entity(m protoreflect.Message) *entity {
 		name := strings.TrimPrefix(identity.GlobalARN(e.arn), identity.SAMLProviderARN(w.Account, ""))
 		e.tags = w.View.Get(state.Key{Type: statev1.Type_TYPE_SAML_PROVIDER, Account: w.Account, ID: name}).GetSamlProvider().GetTags()
 		return e
-	case text(m, "saml_metadata_document") != "": // of a new one
+	case text(m, "saml_metadata_document") != "":
+		// The request creates a SAML provider.
 		return &entity{arn: identity.SAMLProviderARN(w.Account, text(m, "name"))}
-	case text(m, "url") != "": // of a new identity provider
+	case text(m, "url") != "":
+		// The request creates an OpenID Connect provider.
 		issuer := strings.TrimSuffix(strings.TrimPrefix(text(m, "url"), "https://"), "/")
 		return &entity{arn: identity.OIDCProviderARN(w.Account, issuer)}
 	case text(m, "group_name") != "":

@@ -7,9 +7,9 @@ import (
 	"github.com/posternhq/postern/controlplane/model/identity"
 )
 
-// identify determines the caller of a request where nobody is authenticated. If the request has an
-// existing access key, the key's owner is the caller, whatever else the request says. Otherwise,
-// the request belongs to the account that it names.
+// identify determines the caller of a request when authentication is off. If the request has an existing
+// access key, the key's owner is the caller, regardless of the rest of the request. Otherwise, the request
+// belongs to the account that it names.
 //
 // Nothing is verified, so inactive and expired keys identify their owners, too.
 func (g *Guard) identify(ctx context.Context) context.Context {

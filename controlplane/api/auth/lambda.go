@@ -57,7 +57,7 @@ func (w lookup) lambdaARN(kind, name, qualifier string) string {
 	return partition.ARN("lambda", w.Region, w.Account, kind+":"+name)
 }
 
-// layersOf returns the ARNs of the layer versions whose code a request gives to a function or to the caller.
+// layersOf returns the ARNs of the layer versions that a request attaches to a function or downloads.
 func (w lookup) layersOf(req proto.Message) []string {
 	var given []string
 	switch r := req.(type) {
@@ -98,8 +98,9 @@ func (w lookup) storedLayers(function string) []string {
 	return arns
 }
 
-// functionSynonyms returns the function's own ARN for that of a version or an alias. Invocations are the exception,
-// except for $LATEST: as on AWS, a policy can deny calls of the function itself and allow those of an alias.
+// functionSynonyms returns the unqualified function ARN as a synonym for the ARN of a version or alias.
+// Invocations of anything but $LATEST have no synonym: as on AWS, a policy can deny invoking the function
+// itself and still allow invoking an alias.
 func functionSynonyms(action, arn string) []string {
 	_, qualifier := lambda.Split(arn)
 	invokes := strings.HasPrefix(action, invokeFunction)

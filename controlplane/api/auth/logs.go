@@ -22,7 +22,8 @@ func logsActions(w lookup, name string, _ protoreflect.MethodDescriptor, req pro
 	return []action{{name, []string{prefix + group + ":log-stream:" + text(m, "log_stream_name")}}}
 }
 
-// groupSynonyms returns the ARN of a group without the part for a stream, as DescribeLogGroups also has it.
+// groupSynonyms returns a log group's ARN without the stream suffix, a form that DescribeLogGroups also
+// returns.
 func groupSynonyms(_, arn string) []string {
 	if group, ok := strings.CutSuffix(arn, ":log-stream:"); ok {
 		return []string{group}

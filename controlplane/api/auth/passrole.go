@@ -18,7 +18,8 @@ import (
 // passRole is the action that a caller needs for each role that a request hands to a service.
 const passRole = "iam:PassRole"
 
-// callerCredentials is the value of an integration's credentials that stands for the API's caller, and so for no role.
+// callerCredentials is the value of an integration's credentials that means the API's caller rather than a
+// role.
 const callerCredentials = ":iam::*:user/*"
 
 // passedRoles returns the ARNs of the roles that a request passes, and the principal of the service that gets them.
@@ -110,8 +111,9 @@ func patchedValues(patches []*awsv1.PatchOperation, path string) []string {
 	return values
 }
 
-// storedRole returns the ARN by which policies know a passed role, and the role if it exists. An ARN with another
-// path or in another letter case cannot name a second role, so it counts as the ARN of the stored one.
+// storedRole returns the ARN under which policies refer to a passed role, and the role if it exists. An ARN
+// that differs only in path or letter case cannot name a different role, so it is replaced by the ARN of
+// the stored role.
 func (w lookup) storedRole(arn string) (string, *statev1.Role) {
 	account, _, name, ok := identity.SplitARN(identity.GlobalARN(arn), "role")
 	if !ok {

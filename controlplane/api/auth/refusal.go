@@ -17,7 +17,7 @@ var reasons = [...]string{
 	denied: "denied",
 }
 
-// refusal is the answer to a call that could not be authenticated.
+// refusal describes why a call could not be authenticated.
 type refusal struct {
 	flaw   flaw
 	answer *apierr.Error
@@ -28,7 +28,8 @@ func newRefusals() *prometheus.CounterVec {
 		Name: "postern_guard_refusals_total", Help: "Control-plane calls that were refused, by reason.",
 	}, []string{"reason"})
 	for _, r := range reasons {
-		c.WithLabelValues(r) // so that every series exists from the start
+		// Create the series now, so that every series exists from the start.
+		c.WithLabelValues(r)
 	}
 	return c
 }

@@ -10,10 +10,10 @@ import (
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
 
-// bucketPrefix begins the ARNs of buckets and objects.
+// bucketPrefix is the prefix of the ARNs of buckets and objects.
 const bucketPrefix = "arn:aws:s3:::"
 
-// s3Names are the operations whose actions have other names.
+// s3Names maps operations to their policy actions, where the names differ.
 var s3Names = map[protoreflect.Name]string{
 	"ListBuckets":             "ListAllMyBuckets",
 	"HeadBucket":              "ListBucket",
@@ -41,7 +41,8 @@ func s3Actions(_ lookup, name string, method protoreflect.MethodDescriptor, req 
 	case *s3v1.PutBucketSettingRequest:
 		name = "s3:Put" + r.GetSetting()
 		if r.GetSetting() == "BucketPolicy" && r.GetDocument() == "" {
-			name = "s3:DeleteBucketPolicy" // the only one whose deletion is an action
+			// The bucket policy is the only setting with a separate action for deletion.
+			name = "s3:DeleteBucketPolicy"
 		}
 	case *s3v1.PutObjectRequest:
 		if r.Tags != nil {

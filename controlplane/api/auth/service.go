@@ -7,7 +7,7 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// terms is how policies speak of the operations of one service.
+// terms describes how the operations of one service appear in policies.
 type terms struct {
 	// actions returns the actions of a request, whose operation has the given name in
 	// policies.
@@ -18,8 +18,8 @@ type terms struct {
 	synonyms func(action, arn string) []string
 }
 
-// services has the terms of each service by its signing name. Services without a row,
-// such as Postern's own, have no resources in policies.
+// services maps each service's signing name to its terms. Services without an entry, such as Postern's own,
+// have no resources in policies.
 var services = map[string]terms{
 	"apigateway": {
 		actions: apiGatewayActions,
@@ -49,7 +49,8 @@ var services = map[string]terms{
 		actions: func(_ lookup, name string, _ protoreflect.MethodDescriptor, req proto.Message) []action {
 			return []action{{name, route53Resources(req)}}
 		},
-		describe: func(lookup, *policy.Request, proto.Message) {}, // no policy can refer to its tags
+		// Policies cannot refer to this service's tags.
+		describe: func(lookup, *policy.Request, proto.Message) {},
 		synonyms: inOtherPartitions,
 	},
 	"route53resolver": {actions: resolverActions, describe: tagged(resolverKeys)},

@@ -13,15 +13,16 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// Browsers can't sign calls. A user of the web pages proves an access key once, and the browser
-// then keeps a session: the id of that key, and until when it may be used. It is sealed with the
-// cluster's keyring, so every node can read it and nobody else can make one. It is good for as
-// long as the key is: the cluster stores nothing.
+// Browsers cannot sign calls. A console user proves possession of an access key once, and the browser then
+// stores a session, which consists of the key's ID and an expiry time. The session is sealed with the
+// cluster's keyring, so every node can read it and nobody else can forge it. The cluster stores nothing
+// about sessions, and a session is valid only as long as its key is.
 
 // SessionLife is how long a user stays signed in.
 const SessionLife = 12 * time.Hour
 
-// sessionPlace is what sessions are sealed for, so that no other secret passes for one.
+// sessionPlace is the name under which sessions are sealed, so that no other sealed secret can be used as a
+// session.
 const sessionPlace = "console-session"
 
 // SignIn verifies an access key as if a call from that address were signed with it, and returns a
@@ -38,14 +39,15 @@ func (g *Guard) SignIn(ctx context.Context, key sigv4.Credentials, from string) 
 	return g.Session(key.KeyID), nil
 }
 
-// Session returns a session of the holder of an access key. Its user must have proved that.
+// Session returns a session for the holder of an access key. The caller must already have verified that the
+// user holds the key.
 func (g *Guard) Session(accessKeyID string) string {
 	end := g.cfg.Now().Add(SessionLife).Unix()
 	sealedBy, box := g.cfg.Keyring.Seal([]byte(accessKeyID+" "+strconv.FormatInt(end, 10)), sessionPlace)
 	return sealedBy + "." + base64.RawURLEncoding.EncodeToString(box)
 }
 
-// keyOf returns the access key of a session, or "" if the session has ended or is none.
+// keyOf returns the access key ID of a session, or "" if the session is expired or invalid.
 func (g *Guard) keyOf(session string) string {
 	sealedBy, text, _ := strings.Cut(session, ".")
 	box, err := base64.RawURLEncoding.DecodeString(text)
@@ -63,8 +65,8 @@ func (g *Guard) keyOf(session string) string {
 	return id
 }
 
-// Resume returns the caller whose session it is. It refuses a session that has ended, or whose
-// access key is no longer valid. Without a leader, it goes by what this node knows.
+// Resume returns the caller that a session belongs to. It refuses a session that has expired or whose
+// access key is no longer valid. Without a leader, it uses this node's newest View.
 func (g *Guard) Resume(ctx context.Context, session string) (*Caller, *apierr.Error) {
 	r := Request{Protocol: awsv1.Protocol_KIND_REST_JSON, Leaderless: true}
 	id := g.keyOf(session)
@@ -75,16 +77,18 @@ func (g *Guard) Resume(ctx context.Context, session string) (*Caller, *apierr.Er
 	r.Stale = err != nil
 	c, refused := g.held(ctx, r, view, id)
 	if refused != nil && err != nil {
-		return nil, apierr.FromGRPC(err) // after a restart, the node's View is empty until there is a leader
+		// After a restart, the node's View is empty until there is a leader.
+		return nil, apierr.FromGRPC(err)
 	}
 	return c, refused
 }
 
-// Lasts reports whether a session is still good. It is cheap while that is so.
+// Lasts reports whether a session is still valid. It is cheap for a valid session.
 func (g *Guard) Lasts(ctx context.Context, session string) bool {
 	if _, status := identity.Find(g.cfg.Latest(), g.keyOf(session), g.cfg.Now()); status == identity.Active {
 		return true
 	}
-	_, refused := g.Resume(ctx, session) // this node may not have heard of a new key
+	// Check against a current View, because this node may not know a new key yet.
+	_, refused := g.Resume(ctx, session)
 	return refused == nil || refused.Kind != apierr.KindUnauthenticated
 }

@@ -26,7 +26,8 @@ func ssmActions(w lookup, name string, _ protoreflect.MethodDescriptor, req prot
 	var all []string
 	for _, one := range named {
 		if one != "" {
-			bare, _, _ := strings.Cut(strings.TrimPrefix(one, prefix), ":") // without the version
+			// Strip the version.
+			bare, _, _ := strings.Cut(strings.TrimPrefix(one, prefix), ":")
 			all = append(all, prefix+strings.TrimPrefix(bare, "/"))
 		}
 	}
@@ -58,7 +59,8 @@ func describeParameters(w lookup, r *policy.Request, req proto.Message) {
 	}
 }
 
-// parametersOf returns two keys: an ARN lacks the slash that a name can begin with.
+// parametersOf returns the keys for the parameter's name with and without a leading slash, because the ARN
+// is the same for both.
 func parametersOf(w lookup, resource string) []state.Key {
 	name := strings.TrimPrefix(resource, "parameter/")
 	return []state.Key{w.key(statev1.Type_TYPE_PARAMETER, name), w.key(statev1.Type_TYPE_PARAMETER, "/"+name)}

@@ -7,8 +7,9 @@ import (
 	"github.com/posternhq/postern/internal/aws/partition"
 )
 
-// A resource can have several ARNs. Policies must allow the one that AWS evaluates for the request. The others are its
-// synonyms: they need no Allow, but a Deny that names one of them refuses the request, too.
+// A resource can have several ARNs. Policies must allow the ARN that AWS evaluates for the request. The
+// other ARNs are its synonyms. They need no Allow, but a Deny that names a synonym also refuses the
+// request.
 
 // synonyms returns the other ARNs of the resource of a request.
 func synonyms(r *policy.Request) []string {
@@ -20,8 +21,8 @@ func synonyms(r *policy.Request) []string {
 	return nil
 }
 
-// inOtherPartitions returns the synonyms of a resource that belongs to no region. The caller chooses the partition of
-// its ARN by the region of the signature, and reaches the same record in all of them.
+// inOtherPartitions returns the synonyms of a global resource, which are its ARNs in the other partitions.
+// The region in the caller's signature selects the partition, but every partition reaches the same record.
 func inOtherPartitions(_, arn string) []string {
 	var all []string
 	for _, id := range partition.IDs() {
@@ -51,8 +52,8 @@ func (c *Caller) deniedSynonym(r *policy.Request) (string, policy.Outcome) {
 		if o.Effect != policy.ExplicitDeny {
 			continue
 		}
-		// A Deny with NotResource or a negated condition applies to every ARN that it does not list. It does not
-		// name the synonym, and the request's own ARN has passed it.
+		// A Deny with NotResource or a negated condition matches every ARN that it does not list. Ignore
+		// such a Deny, because it does not name the synonym and did not match the request's own ARN.
 		if c.outcome(renamed(r, unnamed)).Effect != policy.ExplicitDeny {
 			return arn, o
 		}
@@ -60,7 +61,8 @@ func (c *Caller) deniedSynonym(r *policy.Request) (string, policy.Outcome) {
 	return "", policy.Outcome{}
 }
 
-// renamed gives a request another resource, and moves the ARN of the policy that it attaches into the same partition.
+// renamed sets the request's resource to arn. If the request attaches a policy, it also moves that policy's
+// ARN into the same partition.
 func renamed(r *policy.Request, arn string) *policy.Request {
 	r.Resource = []byte(arn)
 	if attached := r.Extra["iam:policyarn"]; len(attached) == 1 {

@@ -18,8 +18,8 @@ const (
 	contentXML  = "text/xml;charset=UTF-8"
 )
 
-// write sends a complete answer. Its content is known before, so it has a
-// Content-Length and never breaks off because of an error on this side.
+// write sends a complete response. The body is already known, so the response has a Content-Length and is
+// never cut short by an error on this side.
 func write(w http.ResponseWriter, status int, contentType string, body []byte) {
 	header := w.Header()
 	if len(body) > 0 {
@@ -29,7 +29,8 @@ func write(w http.ResponseWriter, status int, contentType string, body []byte) {
 		header.Set("Content-Length", strconv.Itoa(len(body)))
 	}
 	w.WriteHeader(status)
-	_, _ = w.Write(body) // the client may be gone
+	// A write error only means that the client has disconnected.
+	_, _ = w.Write(body)
 }
 
 // setServerHeaders turns header metadata of an RPC into HTTP headers.
@@ -57,7 +58,9 @@ func (g *Gateway) fail(w http.ResponseWriter, r *http.Request, c *call, protocol
 	if protocol.GetKind() == awsv1.Protocol_KIND_REST_JSON {
 		setExact(w.Header(), "x-amzn-ErrorType", code)
 		body := []byte(`{"message":`)
-		if protocol.GetUpperMembers() { // Lambda, whose errors say who is to blame, and spell the message in two ways
+		// Only Lambda sets this option. Its errors say which side is at fault, and spell the message key in
+		// two ways.
+		if protocol.GetUpperMembers() {
 			body = []byte(`{"Type":"User","message":`)
 			if status >= http.StatusInternalServerError {
 				body = []byte(`{"Type":"Service","Message":`)

@@ -6,8 +6,8 @@ import (
 	"github.com/posternhq/postern/internal/httpguard"
 )
 
-// checkBrowser returns an error for a request that a page of another site made a browser send. If
-// signatures are verified, all requests pass: such a page can't sign, and may use a presigned URL.
+// checkBrowser returns an error for a cross-site request from a browser. If signatures are verified, it
+// allows all requests, because another site cannot sign requests and may legitimately use a presigned URL.
 func (g *Gateway) checkBrowser(r *http.Request) error {
 	if g.auth != nil {
 		return nil
@@ -18,8 +18,9 @@ func (g *Gateway) checkBrowser(r *http.Request) error {
 	return httpguard.CheckHost(r)
 }
 
-// checkHost returns an error for a host name that another site may have pointed at this machine. With
-// authentication any name is accepted, because that site has neither signatures nor sessions.
+// checkHost returns an error for a host name that another site may have pointed at this machine (DNS
+// rebinding). With authentication any name is accepted, because that site has neither signatures nor
+// sessions.
 func (g *Gateway) checkHost(r *http.Request) error {
 	if g.auth != nil {
 		return nil

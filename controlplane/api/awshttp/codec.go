@@ -16,12 +16,13 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// codec is what the services of all protocols have.
+// codec holds the state that the services of all protocols share.
 type codec struct {
 	g          *Gateway
 	protocol   *awsv1.Protocol
 	operations map[string]*operation
-	known      *awsmodel.Service // with the operations that AWS has and Postern lacks
+	// known describes the service as AWS has it, including the operations that Postern lacks.
+	known *awsmodel.Service
 }
 
 func newCodec(g *Gateway, row row) (codec, error) {
@@ -34,11 +35,14 @@ func (c codec) wire() *awsv1.Protocol { return c.protocol }
 
 // operation is one RPC.
 type operation struct {
-	name    string
-	method  string // full gRPC name
+	name string
+	// method is the full gRPC method name.
+	method  string
 	in, out protoreflect.MessageType
-	status  int  // of a successful answer
-	empty   bool // the answer has no body
+	// status is the HTTP status of a successful response.
+	status int
+	// empty is true if the response has no body.
+	empty bool
 }
 
 // operationsOf returns the operations of a service by their names.

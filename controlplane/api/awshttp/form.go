@@ -14,7 +14,7 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 )
 
-// Limits on a query request. EC2's longest documented lists have 1,000 entries.
+// These limits apply to a query request. EC2's longest documented lists have 1,000 entries.
 const (
 	maxParameters = 4000
 	maxListLength = 1000
@@ -78,7 +78,7 @@ func unknownParameter(name string) *apierr.Error {
 	return apierr.New(apierr.KindInvalid, "UnknownParameter", "The parameter %s is not recognized", name)
 }
 
-// read fills a message. prefix is the path of f, with a dot at its end.
+// read fills a message from the parameters in f. prefix is the path of f, including a trailing dot.
 func (f *form) read(into protoreflect.Message, prefix string) *apierr.Error {
 	s := shapeOf(into.Descriptor())
 	for _, name := range slices.Sorted(maps.Keys(f.children)) {
@@ -192,7 +192,7 @@ func (f *form) scalar(desc protoreflect.FieldDescriptor, path string) (protorefl
 	return value, nil
 }
 
-// parseScalar returns the value of a text, or what the text must be.
+// parseScalar parses a scalar value. If the text is invalid, must describes the expected format.
 func parseScalar(desc protoreflect.FieldDescriptor, text string) (value protoreflect.Value, must string) {
 	var err error
 	switch desc.Kind() {

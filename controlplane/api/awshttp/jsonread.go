@@ -28,7 +28,8 @@ func readJSON(data []byte, into protoreflect.Message) *apierr.Error {
 	if values := countValues(data); values > maxValues {
 		return apierr.New(apierr.KindTooLarge, "", "The request body has more than %d values", maxValues)
 	}
-	if !utf8.Valid(data) { // the decoder would replace letters without a word
+	// Reject invalid UTF-8, because the decoder would silently replace it.
+	if !utf8.Valid(data) {
 		return serialization("Could not parse the request body as JSON: it is not UTF-8")
 	}
 	decoder := json.NewDecoder(bytes.NewReader(data))
@@ -49,9 +50,8 @@ func readJSON(data []byte, into protoreflect.Message) *apierr.Error {
 	return readStructure(into, value)
 }
 
-// maxValues limits the memory that a body takes: a parsed value needs many times
-// the two bytes that it may have in the body. AWS's own limits on lists and maps
-// are far below.
+// maxValues limits the memory used for a body. A value can take only two bytes in the body but many times
+// that once parsed. AWS's own limits on lists and maps are far lower.
 const maxValues = 200_000
 
 // countValues estimates the number of values in a JSON text.
@@ -89,7 +89,8 @@ func readStructure(into protoreflect.Message, value any) *apierr.Error {
 	for _, m := range s.lacking {
 		switch v := object[m.json].(type) {
 		case nil:
-		case bool, string: // most SDKs leave such values out, some don't
+		case bool, string:
+			// Most SDKs omit such values, but some send them.
 			if v != false && v != "" {
 				return lacking(m.json)
 			}
@@ -130,7 +131,7 @@ func readMap(into protoreflect.Map, desc protoreflect.FieldDescriptor, value any
 	if err != nil {
 		return err
 	}
-	// In the order of keys, so that the same error is reported every time.
+	// Iterate in key order, so that the same error is reported every time.
 	for _, key := range slices.Sorted(maps.Keys(object)) {
 		v, err := readElement(into.NewValue, desc, object[key])
 		if err != nil {

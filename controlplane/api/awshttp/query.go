@@ -27,7 +27,8 @@ func (s *queryService) serve(w http.ResponseWriter, r *http.Request, c *call, va
 		return
 	}
 	if action := values.Get("Action"); s.protocol.GetSigningName() == "iam" && (action == "CreateRole" || action == "DeleteRole") {
-		// A server of functions refuses those whose role it doesn't know.
+		// Also send the request to the external Lambda server, which rejects functions whose role it does
+		// not know.
 		s.g.forward.Repeat(r, data, "lambda")
 	}
 	write(w, http.StatusOK, contentXML, body)

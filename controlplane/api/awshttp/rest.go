@@ -18,7 +18,7 @@ import (
 type restService struct {
 	codec
 	routes []*route
-	// unknown is the answer to a request line that AWS does not know either.
+	// unknown is the error for a request line that AWS does not recognize either.
 	unknown *apierr.Error
 }
 
@@ -37,7 +37,8 @@ func newRESTService(c codec, row row) (*restService, error) {
 	return s, nil
 }
 
-// claims goes by the version, too, with which the paths of some services begin.
+// claims reports whether the request belongs to this service. It also matches the API version with which
+// the paths of some services begin.
 func (s *restService) claims(r *http.Request, _ string) bool {
 	if strings.HasPrefix(r.URL.Path, "/"+s.protocol.GetVersion()+"/") {
 		return true
@@ -53,7 +54,8 @@ func (s *restService) claims(r *http.Request, _ string) bool {
 func (s *restService) find(r *http.Request, query url.Values) (*route, []string) {
 	path := r.URL.EscapedPath()
 	if s.isXML() {
-		path = strings.TrimSuffix(path, "/") // only some clients send it
+		// Only some clients send a trailing slash.
+		path = strings.TrimSuffix(path, "/")
 	}
 	segments := strings.Split(strings.TrimPrefix(path, "/"), "/")
 	for _, to := range s.routes {
@@ -113,8 +115,8 @@ func (s *restService) lacking(r *http.Request) *apierr.Error {
 	return s.unknown
 }
 
-// read returns the request of an operation. Its members are in the path, the query, headers and the
-// body; the path wins.
+// read builds the request of an operation from the path, the query, the headers and the body. A value in
+// the path takes precedence.
 func (s *restService) read(to *route, path []string, query url.Values, header http.Header, data []byte) (protoreflect.Message, *apierr.Error) {
 	in := to.in.New()
 	var err *apierr.Error

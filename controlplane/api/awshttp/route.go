@@ -12,13 +12,14 @@ import (
 	"github.com/posternhq/postern/controlplane/api/httprule"
 )
 
-// route is the request line of an operation, and where a request has those members that are not
-// in its path.
+// route describes the request line of an operation, and where the members that are not in the path are
+// sent.
 type route struct {
 	*operation
 	*httprule.Rule
-	query []*member // sent in the query
-	// file is the member that is the body as it is, nil for most operations.
+	// query lists the members that are sent in the query string.
+	query []*member
+	// file is the member that holds the raw body. It is nil for most operations.
 	file protoreflect.FieldDescriptor
 }
 
@@ -28,7 +29,8 @@ func newRoute(m protoreflect.MethodDescriptor, op *operation) (*route, error) {
 	if r.Rule == nil {
 		return nil, fmt.Errorf("%s has no google.api.http annotation", m.FullName())
 	}
-	placed := map[protoreflect.FieldDescriptor]bool{} // members that are in the path or the body
+	// placed is the set of members that are sent in the path or the body.
+	placed := map[protoreflect.FieldDescriptor]bool{}
 	for _, s := range r.Path {
 		placed[s.Field] = true
 		if strings.HasPrefix(s.Text, "{") && (s.Field == nil || s.Field.Kind() != protoreflect.StringKind || s.Field.IsList()) {
@@ -58,7 +60,7 @@ func newRoute(m protoreflect.MethodDescriptor, op *operation) (*route, error) {
 	return r, nil
 }
 
-// sortRoutes puts the more specific routes first: those with a part of the query, then those
+// sortRoutes puts the more specific routes first: routes that require a query parameter, and then routes
 // with more literal text.
 func sortRoutes(all []*route) {
 	literals := func(r *route) (n int) {
@@ -92,7 +94,7 @@ func (r *route) match(method string, path []string, query url.Values) (values []
 			return append(values, value), err == nil && r.asks(query)
 		default:
 			value, err := url.PathUnescape(path[i])
-			// No id has a slash, and AWS refuses it.
+			// No ID contains a slash, and AWS rejects such a value.
 			if err != nil || value == "" || strings.Contains(value, "/") {
 				return nil, false
 			}
@@ -102,7 +104,7 @@ func (r *route) match(method string, path []string, query url.Values) (values []
 	return values, len(path) == len(r.Path) && r.asks(query)
 }
 
-// asks reports whether a query has the part that tells the operation from others.
+// asks reports whether a query contains the parameter that distinguishes this operation from others.
 func (r *route) asks(query url.Values) bool {
 	if r.Query == "" {
 		return true

@@ -15,21 +15,23 @@ import (
 	"github.com/posternhq/postern/internal/tracing"
 )
 
-// call is what is known about a request before its operation is: who asks, and for
-// what.
+// call holds what is known about a request before its operation is identified: the caller and the
+// credential scope.
 type call struct {
 	// service is the signing name, "" if the request is not signed.
 	service         string
 	accessKey       string
 	account, region string
-	source          string // address of the client
-	secure          bool   // over TLS
-	userAgent       string
-	requestID       string
-	consistency     string
-	minIndex        string
-	invocation      string
-	traceparent     string
+	// source is the client's address.
+	source string
+	// secure is true if the request arrived over TLS.
+	secure      bool
+	userAgent   string
+	requestID   string
+	consistency string
+	minIndex    string
+	invocation  string
+	traceparent string
 }
 
 // newCall reads the credential scope of a request. It does not verify the
@@ -85,7 +87,7 @@ func credentialScope(authorization string, query url.Values) (accessKey, region,
 	if len(parts) < 5 || parts[len(parts)-1] != "aws4_request" {
 		return "", "", "", false
 	}
-	// From the end: an access key may contain slashes, the scope can't.
+	// Split from the end, because an access key may contain slashes but the scope cannot.
 	n := len(parts)
 	return strings.Join(parts[:n-4], "/"), parts[n-3], parts[n-2], true
 }

@@ -29,17 +29,19 @@ import (
 
 // row is one service of AWS. Its signing name, protocol and operations are in the .proto file.
 type row struct {
-	id   string // in package awsmodel
+	// id is the service's ID in package awsmodel.
+	id   string
 	file protoreflect.FileDescriptor
-	// unknown is the answer to a request line that AWS does not know either. Only REST protocols
-	// have it.
+	// unknown is the error for a request line that AWS does not recognize either. It is set only for REST
+	// protocols.
 	unknown *apierr.Error
-	// yields is for a service that Postern has only as far as tools need it to deploy APIs. A server
-	// in --other-services that gets its requests, by name or not, has all of it, and the user's data.
+	// yields marks a service that Postern implements only as far as deployment tools need it. If
+	// --other-services has a server for the service, whether by name or as the default, its requests go to
+	// that server, which has the complete service and the user's data.
 	yields bool
 }
 
-// rows lists the services. A request without a signature is for the first that claims it.
+// rows lists the services. An unsigned request goes to the first service that claims it.
 var rows = []row{
 	{
 		id: "apigateway", file: apigatewayv1.File_postern_apigateway_v1_apigateway_proto,
@@ -64,7 +66,7 @@ var rows = []row{
 	{id: "ec2", file: ec2v1.File_postern_ec2_v1_ec2_proto},
 }
 
-// The services that get a request without a signature if no service claims it.
+// These services receive the unsigned requests that no service claims.
 const (
 	defaultService = "apigateway"
 	defaultQuery   = "ec2"
@@ -73,14 +75,14 @@ const (
 // service serves the requests of one service of AWS.
 type service interface {
 	wire() *awsv1.Protocol
-	// claims reports whether the service has the operation that a request asks for, on AWS at
-	// least. The action is that of a query protocol, and "" before the body is read.
+	// claims reports whether the requested operation belongs to the service on AWS, even if Postern lacks
+	// it. action is the Action parameter of a query protocol, and is "" before the body has been read.
 	claims(r *http.Request, action string) bool
-	// serve answers a request. The values are those of its query and form.
+	// serve handles a request. values holds the parameters from its query string and its form body.
 	serve(w http.ResponseWriter, r *http.Request, c *call, values url.Values, data []byte)
 }
 
-// register makes the services of all rows.
+// register creates the service for each row.
 func (g *Gateway) register(rows []row) error {
 	g.services, g.siblings = map[string][]service{}, map[string][]*awsmodel.Service{}
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r row) bool {
@@ -117,7 +119,7 @@ func (g *Gateway) register(rows []row) error {
 	return nil
 }
 
-// served returns the signing names of the services, in words.
+// served lists the signing names of the services, for use in a message.
 func (g *Gateway) served() string {
 	names := slices.Sorted(maps.Keys(g.services))
 	last := len(names) - 1
@@ -140,8 +142,8 @@ func (g *Gateway) signed(name string, r *http.Request, action string) service {
 	return all[0]
 }
 
-// sibling returns the service of AWS, and its operation, that a REST request is for if Postern serves
-// only others with the same signing name. Else it returns nil.
+// sibling identifies a REST request for an AWS service that Postern lacks but that shares its signing name
+// with a service that Postern serves. It returns that service and the operation, or nil.
 func (g *Gateway) sibling(r *http.Request, name string) (*awsmodel.Service, string) {
 	for _, s := range g.siblings[name] {
 		if operation := s.Match(r); operation != "" {
@@ -179,8 +181,8 @@ func (g *Gateway) dispatch(w http.ResponseWriter, r *http.Request, c *call, prot
 	s.serve(w, r, c, values, data)
 }
 
-// protocol returns the protocol for the answer to a request that is refused before
-// its service is known, or whose service does not exist here.
+// protocol returns the protocol in which to report an error for a request that is refused before its
+// service is known, or whose service Postern lacks.
 func (g *Gateway) protocol(c *call, r *http.Request, query url.Values) *awsv1.Protocol {
 	form := query.Has("Action") || isForm(r)
 	switch {

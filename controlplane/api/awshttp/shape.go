@@ -11,14 +11,12 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// shape is what the codecs know about a message: its members, by the name that each
-// protocol gives them.
+// shape describes a message for the codecs. It indexes the members by their names in each protocol.
 type shape struct {
-	// inner is the only member of a message that is written as this member alone,
-	// else nil.
+	// inner is the only member of a wrapper message, which is encoded as that member alone. It is nil for
+	// other messages.
 	inner *member
-	// members are in the order of their field numbers, without internal ones and
-	// those outside the body.
+	// members lists the members in the body in order of field number, excluding internal members.
 	members []*member
 	query   map[string]*member
 	headers []*member
@@ -27,9 +25,9 @@ type shape struct {
 	// lacking are members that AWS has and Postern lacks.
 	lacking []*member
 	xmlRoot string
-	// payload is the member that is the whole body of an answer, else nil.
+	// payload is the member that forms the whole body of a response, or nil.
 	payload protoreflect.FieldDescriptor
-	// status is the member that is the HTTP status of an answer, else nil.
+	// status is the member that holds the HTTP status of a response, or nil.
 	status protoreflect.FieldDescriptor
 }
 
@@ -52,11 +50,11 @@ type member struct {
 	xml   string
 	item  string
 	flat  bool
-	// always: an empty list is written, too.
+	// always is true if the list is written even when it is empty.
 	always bool
-	// sparse: an empty list is not written in XML.
+	// sparse is true if an empty list is omitted from XML.
 	sparse bool
-	// header is the name of the header that carries the member. It is then in no body.
+	// header is the name of the header that carries the member. Such a member is not part of the body.
 	header string
 }
 

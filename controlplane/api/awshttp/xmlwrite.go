@@ -19,7 +19,7 @@ func writeXML(b *bytes.Buffer, msg protoreflect.Message) {
 	for _, m := range s.members {
 		switch {
 		case m.desc.IsMap():
-			// No operation in scope answers a map in XML.
+			// No supported operation returns a map in XML.
 		case m.desc.IsList():
 			writeXMLList(b, m, msg.Get(m.desc).List())
 		case msg.Has(m.desc):

@@ -70,7 +70,7 @@ func Validate(method string, request proto.Message) error {
 	return apierr.Validation("%d validation errors detected: %s", len(violations), strings.Join(violations, "; "))
 }
 
-// emptyText reports whether a field is an empty string, which EC2 takes for a missing one.
+// emptyText reports whether a field is an empty string, which EC2 treats as missing.
 func emptyText(f protoreflect.FieldDescriptor, msg protoreflect.Message) bool {
 	return f.Kind() == protoreflect.StringKind && !f.IsList() && msg.Get(f).String() == ""
 }
@@ -91,17 +91,21 @@ func missingParameter(m *method, msg protoreflect.Message) error {
 
 // method holds the constraints of one RPC.
 type method struct {
-	name     string // lowerCamel, as constraint paths begin
+	// name is the method's name in lower camel case, which starts the paths in error messages.
+	name     string
 	protocol awsv1.Protocol_Kind
-	uri      map[protoreflect.Name]bool // members that travel in path or query
-	input    *shape
+	// uri is the set of members that are sent in the path or the query.
+	uri   map[protoreflect.Name]bool
+	input *shape
 }
 
 // shape holds the constraints of one message.
 type shape struct {
-	desc   protoreflect.MessageDescriptor
-	fields []field // by number, the order in which AWS reports
-	inner  bool    // some field, at any depth, is constrained
+	desc protoreflect.MessageDescriptor
+	// fields is sorted by field number, which is the order in which AWS reports violations.
+	fields []field
+	// inner is true if some field at any depth is constrained.
+	inner bool
 }
 
 type field struct {
@@ -110,17 +114,20 @@ type field struct {
 	required bool
 	values   []string
 	pattern  *regexp.Regexp
-	text     string // the pattern as written
-	min, max *int64 // bounds on the length of a string or list, or on a number
-	message  *shape // for a message, or the entries of a list
-	list     protoreflect.FieldDescriptor
-	// patch is set for the list of patch operations if nothing but the operations' names is
-	// constrained. It has these.
+	// text is the source of the pattern.
+	text string
+	// min and max bound a number, or the length of a string or a list.
+	min, max *int64
+	// message holds the constraints of a message field, or of the entries of a list.
+	message *shape
+	list    protoreflect.FieldDescriptor
+	// patch lists the allowed operation names. It is set only for a list of patch operations that has no
+	// other constraints.
 	patch []string
 }
 
-// validPatch reports whether the patch operations of a request are valid. Most writes have
-// one, which takes many times longer to check by reflection.
+// validPatch reports whether the patch operations of a request are valid. It is a fast path: most writes
+// contain patch operations, and checking them by reflection is many times slower.
 func validPatch(request proto.Message, names []string) bool {
 	r, ok := request.(interface {
 		GetPatchOperations() []*awsv1.PatchOperation
@@ -136,10 +143,11 @@ func validPatch(request proto.Message, names []string) bool {
 	return true
 }
 
-// violation is what is wrong with a member. Its path grows on the way out, so that valid
-// requests need none.
+// violation describes a member that breaks a constraint. Its path is built as the recursion returns, so
+// that valid requests build no paths.
 type violation struct {
-	value  string // with its blank before "at"
+	// value includes the space that precedes "at" in the message.
+	value  string
 	path   string
 	broken string
 }
@@ -162,7 +170,8 @@ func (f *field) check(to []violation, msg protoreflect.Message) []violation {
 	}
 	value := msg.Get(f.desc)
 	switch {
-	case f.list != nil: // a list wrapped in a message, for field presence
+	case f.list != nil:
+		// The list is wrapped in a message so that it has field presence.
 		return f.checkList(to, value.Message().Get(f.list).List())
 	case f.desc.IsMap():
 		return to
@@ -214,8 +223,8 @@ func (f *field) outside(n int64, of string) []string {
 	return nil
 }
 
-// check appends the violations in a message that is the value of a member or, if entry is
-// not 0, the entry of that number in its list.
+// check appends the violations in msg, which is the value of the given member. If entry is not 0, msg is
+// the list entry with that number.
 func (s *shape) check(to []violation, msg protoreflect.Message, member string, entry int) []violation {
 	before := len(to)
 	for i := range s.fields {
@@ -261,7 +270,9 @@ func (f *field) broken(text string) []string {
 	out = append(out, f.outside(int64(utf8.RuneCountInString(text)), "length")...)
 	if f.pattern != nil && !f.pattern.MatchString(text) {
 		unsatisfied := "Member must satisfy regular expression pattern: " + f.text
-		if strings.HasPrefix(text, "\ufeff") { // from a file that the AWS CLI read; it can't be seen in the message
+		// Point out a byte-order mark, which is invisible in the message. The AWS CLI passes it on from a
+		// file.
+		if strings.HasPrefix(text, "\ufeff") {
 			unsatisfied += " (it begins with a byte-order mark: save the file as UTF-8 without one)"
 		}
 		out = append(out, unsatisfied)
@@ -377,8 +388,8 @@ func newShape(desc protoreflect.MessageDescriptor, seen map[protoreflect.FullNam
 	return s
 }
 
-// onlyOperation returns the values of a patch operation's name if that is all that is
-// constrained in this message, else nil.
+// onlyOperation returns the allowed names of a patch operation if they are the only constraint in this
+// message, and nil otherwise.
 func (s *shape) onlyOperation() []string {
 	if s.desc.FullName() != (*awsv1.PatchOperation)(nil).ProtoReflect().Descriptor().FullName() || len(s.fields) != 1 {
 		return nil

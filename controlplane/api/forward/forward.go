@@ -27,30 +27,33 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// Config of a Forwarder.
+// Config configures a Forwarder.
 type Config struct {
-	Targets    Targets
-	Network    netx.Network          // nil: the host's
-	Logger     *slog.Logger          // nil: discards
-	Registerer prometheus.Registerer // nil: no metrics
+	Targets Targets
+	// Network defaults to the host's network.
+	Network netx.Network
+	// If Logger is nil, logs are discarded.
+	Logger *slog.Logger
+	// If Registerer is nil, no metrics are exported.
+	Registerer prometheus.Registerer
 }
 
 // Forwarder passes requests on to their targets.
 type Forwarder struct {
-	targets  Targets
-	proxy    *httputil.ReverseProxy
-	logger   *slog.Logger
-	broken   sync.Map // hosts of targets whose last request failed
+	targets Targets
+	proxy   *httputil.ReverseProxy
+	logger  *slog.Logger
+	// broken is the set of target hosts whose last request failed.
+	broken   sync.Map
 	requests *prometheus.CounterVec
 	seconds  *prometheus.HistogramVec
 }
 
 const (
-	// connectPatience limits how long a target may take to accept a connection. Answers
-	// may take any time: to receive messages is a long poll.
+	// connectPatience limits how long a target may take to accept a connection. Responses have no timeout,
+	// because some operations, such as receiving messages, are long polls.
 	connectPatience = 5 * time.Second
-	// continuePatience is how long a client that asks whether to send its body waits for
-	// the target.
+	// continuePatience is how long a request with "Expect: 100-continue" waits for the target's go-ahead.
 	continuePatience = time.Second
 	// idleConns is how many unused connections are kept to each target.
 	idleConns = 64
@@ -59,7 +62,7 @@ const (
 	pseudonym = "postern"
 )
 
-// errLoop says that a request came back.
+// errLoop means that a forwarded request arrived at Postern again.
 var errLoop = errors.New("it leads back to Postern")
 
 // New returns a Forwarder, or nil if there are no targets.
@@ -95,12 +98,14 @@ func New(cfg Config) *Forwarder {
 				defer cancel()
 				return cfg.Network.Dial(ctx, network, address)
 			},
-			DisableCompression:    true, // the client gets what it asked for
+			// Pass on the encoding that the client asked for.
+			DisableCompression:    true,
 			ExpectContinueTimeout: continuePatience,
 			MaxIdleConnsPerHost:   idleConns,
 			IdleConnTimeout:       idleTime,
 		},
-		FlushInterval: -1, // events arrive one by one
+		// Flush immediately, so that streamed events are not delayed.
+		FlushInterval: -1,
 		ModifyResponse: func(answer *http.Response) error {
 			if _, was := f.broken.LoadAndDelete(answer.Request.URL.Host); was {
 				f.logger.Info("the server of other services answers again", "target", answer.Request.URL.Host)
@@ -113,17 +118,18 @@ func New(cfg Config) *Forwarder {
 	return f
 }
 
-// passed is one request on its way.
+// passed holds the state of one forwarded request.
 type passed struct {
 	target *url.URL
-	failed error // before there was an answer
+	// failed is the error that occurred before any response arrived.
+	failed error
 }
 
 type passedKey struct{}
 
 func passedOn(r *http.Request) *passed { return r.Context().Value(passedKey{}).(*passed) }
 
-// rewrite changes nothing that clients sign.
+// rewrite directs a request to its target without changing anything that clients sign.
 func rewrite(r *httputil.ProxyRequest) {
 	target := passedOn(r.In).target
 	r.Out.URL.Scheme, r.Out.URL.Host = target.Scheme, target.Host
@@ -163,7 +169,8 @@ func (f *Forwarder) Serve(w http.ResponseWriter, r *http.Request, service string
 
 func (f *Forwarder) observe(r *http.Request, service string, p *passed, code int, took time.Duration) {
 	if len(awsmodel.Signed(service)) == 0 {
-		service = "unknown" // the client chose the name
+		// The client controls the name, so do not use it as a metric label.
+		service = "unknown"
 	}
 	level, message := slog.LevelDebug, "passed a request on"
 	switch {

@@ -11,9 +11,9 @@ import (
 // repeatPatience limits how long a client waits for a repeated request.
 const repeatPatience = 5 * time.Second
 
-// Repeat sends a request that Postern has served to the server of another service, too, and
-// waits for the answer without reporting it: that server may know already what it is told, or
-// not care. It does nothing if the service has no target.
+// Repeat also sends a request that Postern has already served to the server of another service. It waits
+// for the response but ignores it, because that server may already have the resource or may not need it.
+// Repeat does nothing if the service has no target.
 func (f *Forwarder) Repeat(r *http.Request, body []byte, service string) {
 	if !f.Has(service) {
 		return
@@ -22,10 +22,11 @@ func (f *Forwarder) Repeat(r *http.Request, body []byte, service string) {
 	defer cancel()
 	again := r.Clone(ctx)
 	again.Body, again.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
-	_ = f.Serve(unread{}, again, service) // which logs a failure
+	// Serve logs any failure.
+	_ = f.Serve(unread{}, again, service)
 }
 
-// unread is a response that nobody reads.
+// unread is an http.ResponseWriter that discards the response.
 type unread struct{}
 
 func (unread) Header() http.Header         { return http.Header{} }

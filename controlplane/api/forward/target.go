@@ -10,8 +10,8 @@ import (
 	"github.com/posternhq/postern/internal/aws/awsmodel"
 )
 
-// Targets are the servers that requests are passed on to, by signing name. The one of ""
-// gets what no other is for.
+// Targets maps signing names to the servers that their requests are forwarded to. The key "" holds the
+// default target.
 type Targets map[string]*url.URL
 
 // UnmarshalText adds targets such as "http://127.0.0.1:5000,s3=http://127.0.0.1:9000".
@@ -49,7 +49,7 @@ func (t Targets) add(word string) error {
 	return nil
 }
 
-// String returns the text from which the targets can be read again.
+// String returns the targets in the format that UnmarshalText reads.
 func (t Targets) String() string {
 	var words []string
 	for _, service := range slices.Sorted(maps.Keys(t)) {

@@ -1,5 +1,5 @@
-// Package httprule reads the google.api.http annotations of RPCs, which say by which request
-// line and body AWS's REST protocols ask for an operation.
+// Package httprule reads the google.api.http annotations of RPCs, which define the request line and body of
+// an operation in AWS's REST protocols.
 package httprule
 
 import (
@@ -14,19 +14,21 @@ import (
 type Rule struct {
 	Method string
 	Path   []Segment
-	// Query is the part of the query that tells the operation from another one with the same
-	// method and path, such as "mode=import". google.api.http has no place for it: it follows the path.
+	// Query is the query parameter that distinguishes the operation from another with the same method and
+	// path, such as "mode=import". google.api.http has no field for it, so annotations append it to the
+	// path.
 	Query string
-	// Body is the field with the body as it is, "*" if the body is a document with the fields that
-	// are not in the path, or "" if there is no body.
+	// Body names the field that holds the raw body. It is "*" if the body is a document with all fields
+	// that are not in the path, and "" if there is no body.
 	Body string
 }
 
 // Segment is a part of a path between slashes.
 type Segment struct {
-	Text  string
-	Field protoreflect.FieldDescriptor // whose value the segment is; nil: it is Text
-	// Rest: the value is all that remains of the path, with its slashes.
+	Text string
+	// Field is the field whose value fills the segment. If it is nil, the segment is the literal Text.
+	Field protoreflect.FieldDescriptor
+	// Rest is true if the value is the whole remainder of the path, including slashes.
 	Rest bool
 }
 
@@ -51,7 +53,7 @@ func Of(rpc protoreflect.MethodDescriptor) *Rule {
 	return r
 }
 
-// PathFor returns the path of a request, with the values of its fields as they are.
+// PathFor returns the path of a request, with the field values inserted unescaped.
 func (r *Rule) PathFor(request protoreflect.Message) string {
 	var path strings.Builder
 	for _, s := range r.Path {

@@ -15,32 +15,31 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// leaderPatience bounds how long a write waits for a leader to appear. It is a
-// few election timeouts; after that the client learns that there is none. A node
-// that knows that it is cut off says so at once.
+// leaderPatience limits how long a write waits for a leader to be elected. It spans a few election
+// timeouts, after which the client gets an error. A node that knows that it is cut off fails immediately.
 const leaderPatience = 10 * time.Second
 
-// supersededGrace is how long a node that was asked as leader may still answer
-// after another one has taken over. A live node needs a fraction of it.
+// supersededGrace is how long a former leader may take to respond to a forwarded call after another node
+// has taken over. A healthy node needs only a fraction of that time.
 const supersededGrace = 500 * time.Millisecond
 
 // errSuperseded means that the node that was asked no longer leads, and has not
 // answered.
 var errSuperseded = unavailable(reasonUnknownOutcome, "another node became the leader before the previous leader answered: the outcome of the write is unknown")
 
-// forward runs writes on the leader. It forwards the request, not the outcome: the
-// leader's service checks the request on the leader's own View, so writers of one
-// root record queue there instead of colliding at their guards.
+// forward runs writes on the leader. It forwards the request rather than a decision. The leader's service
+// checks the request on the leader's own View, so writers of one root record queue there instead of failing
+// each other's guards.
 //
-// Reads are answered on this node, with one exception: a read that has to write
-// first, such as an account's first EC2 call in a region, which creates the default
-// VPC. The same holds for Postern's own writes that are marked as stale: there may be
-// nothing to write. AWS's writes ignore the mark, and so can be retried as below.
+// Reads run on this node unless they have to write first, like an account's first EC2 call in a region,
+// which creates the default VPC. Postern's own writes that are marked as stale also start on this node,
+// because there may be nothing to write. AWS's writes ignore the stale mark, and so can be retried as
+// described below.
 //
-// A write is retried if the error says that nothing was written (ErrNotLeader), or
-// if the leader applies a repeated write once: those of AWS's operations. Otherwise, if a
-// connection breaks after the request was sent, the outcome is unknown. The client
-// then gets UNAVAILABLE, and may repeat the write with a client token.
+// A write is retried if the error says that nothing was written (ErrNotLeader), or if the leader
+// deduplicates it, which it does for AWS's operations. For any other write, the outcome is unknown if the
+// connection breaks after the request was sent. The client then gets UNAVAILABLE, and may repeat the write
+// with a client token.
 func (s *Server) forward(ctx context.Context, m *method, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	if m == nil || s.cfg.Leadership == nil {
 		return handler(ctx, req)
@@ -65,7 +64,7 @@ func (s *Server) forward(ctx context.Context, m *method, req any, info *grpc.Una
 		return handler(ctx, req)
 	}
 	if m.appliesOnce() {
-		// The leader may be replaced during the write, also if it is this node.
+		// Assign an invocation ID even if this node leads, because the leader may change during the write.
 		incoming = s.identified(incoming)
 		ctx = envelope.With(ctx, incoming)
 	}
@@ -94,7 +93,8 @@ func (s *Server) forward(ctx context.Context, m *method, req any, info *grpc.Una
 	}
 }
 
-// peer returns the connection to a node, nil if it can't be reached: then nothing was sent.
+// peer returns the connection to a node. It returns nil if the node is unreachable, in which case nothing
+// was sent.
 func (s *Server) peer(ctx context.Context, address string) grpc.ClientConnInterface {
 	conn, err := s.cfg.Peer(address)
 	if err != nil {
@@ -106,8 +106,8 @@ func (s *Server) peer(ctx context.Context, address string) grpc.ClientConnInterf
 	return conn
 }
 
-// forwardedMetadata returns the metadata that goes to the leader: all but what belongs to HTTP/2
-// or gRPC.
+// forwardedMetadata returns the metadata to send to the leader, which excludes the keys that belong to
+// HTTP/2 or gRPC.
 func forwardedMetadata(incoming metadata.MD) metadata.MD {
 	out := make(metadata.MD, len(incoming)+1)
 	for key, values := range incoming {
@@ -136,7 +136,8 @@ func (s *Server) attempt(ctx context.Context, m *method, incoming metadata.MD, r
 	}
 	conn := s.peer(ctx, address)
 	if conn == nil {
-		return nil, false, ErrNotLeader // another node may lead soon
+		// Another node may become the leader soon.
+		return nil, false, ErrNotLeader
 	}
 	var header metadata.MD
 	reply := m.reply.New().Interface()
@@ -163,8 +164,8 @@ func (s *Server) attempt(ctx context.Context, m *method, incoming metadata.MD, r
 	return reply, repeatable, nil
 }
 
-// broken explains a connection that ended during a call. Errors of the leader's
-// services have details, and pass unchanged.
+// broken converts the error of a connection that broke during a call. Errors from the leader's services
+// carry status details and are returned unchanged.
 func broken(err error) error {
 	st, ok := status.FromError(err)
 	if !ok || st.Code() != codes.Unavailable || len(st.Details()) > 0 {

@@ -24,7 +24,8 @@ func (c inProcess) Invoke(ctx context.Context, name string, args, reply any, opt
 	if m == nil {
 		return status.Errorf(codes.Unimplemented, "unknown method %s", name)
 	}
-	outgoing, _ := metadata.FromOutgoingContext(ctx) // a copy
+	// FromOutgoingContext returns a copy.
+	outgoing, _ := metadata.FromOutgoingContext(ctx)
 	stream := &headers{method: name}
 	ctx = envelope.With(ctx, outgoing)
 	ctx = grpc.NewContextWithServerTransportStream(ctx, stream)
@@ -70,7 +71,8 @@ func (h *headers) Method() string { return h.method }
 
 func (h *headers) SetHeader(md metadata.MD) error {
 	if h.header == nil {
-		h.header = md // nobody else has it: handlers make one for each call
+		// No copy is needed, because handlers create new metadata for each call.
+		h.header = md
 		return nil
 	}
 	h.header = metadata.Join(h.header, md)

@@ -11,30 +11,34 @@ import (
 )
 
 const (
-	// loadPatience is how long calls may take before others are refused. It is below
-	// the time-outs of AWS's clients.
+	// loadPatience is the call latency above which new calls are refused. It is lower than the timeouts of
+	// AWS's clients.
 	loadPatience = 4 * time.Second
-	// loadFloor is the number of calls of a kind that always may wait.
+	// loadFloor is the number of calls of each kind that are always admitted.
 	loadFloor = 256
-	// loadCeiling bounds them in every case, and so their memory.
+	// loadCeiling is the hard limit on the calls of each kind in flight, which bounds their memory.
 	loadCeiling = 16 << 10
 	// loadWindow is the time over which calls are observed.
 	loadWindow = time.Second
 )
 
-// load refuses calls of one kind while this node can't keep up with them. Otherwise
-// they would all wait, until their clients give up and call again.
+// load refuses calls of one kind while this node cannot keep up with them. Otherwise all calls would wait
+// until their clients time out and retry.
 //
-// A node keeps up as long as some calls are fast: a single slow one says nothing. So
-// the measure is the fastest success of a window. A refused call is fast on any node,
-// and is no success.
+// A single slow call does not indicate overload, and a node is keeping up as long as some calls are fast.
+// The measure is therefore the fastest successful call in a window. Refused calls are not counted, because
+// they are fast on any node.
 type load struct {
 	mu       sync.Mutex
 	inFlight int
-	fastest  time.Duration // in the window that began at since; 0 if there was none
-	since    time.Time
-	before   time.Duration // the same for the last window with successes
-	answered time.Time     // when the last call was answered, or the first of a busy period began
+	// fastest is the duration of the fastest success in the window that began at since, or 0 if there was
+	// none.
+	fastest time.Duration
+	since   time.Time
+	// before is the value of fastest for the last window that had a success.
+	before time.Duration
+	// answered is when the last call completed, or when the first call of a busy period began.
+	answered time.Time
 }
 
 // enter counts a call, or returns how long its client should wait before the next
@@ -63,12 +67,14 @@ func (l *load) leave(began, now time.Time, err error) {
 	l.inFlight--
 	code := status.Code(err)
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		code = codes.Canceled // a service may return the error of its context as it is
+		// A service may return its context's error unwrapped.
+		code = codes.Canceled
 	}
 	switch code {
 	case codes.OK:
 	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled, codes.ResourceExhausted:
-		return // the node gave no answer
+		// The node did not answer the call, so its duration says nothing about the load.
+		return
 	default:
 		l.answered = now
 		return
@@ -90,9 +96,8 @@ func (l *load) turn(now time.Time) {
 	l.since, l.fastest = now, 0
 }
 
-// enter counts a call of AWS's operations. If this node is overloaded, it returns how long the
-// client should wait instead. Reads and writes are told apart, since a slow disk slows only
-// writes down.
+// enter admits a call of an AWS operation. If this node is overloaded, it returns how long the client
+// should wait instead. Reads and writes are tracked separately, because a slow disk delays only writes.
 func (s *Server) enter(m *method, now time.Time) (counted *load, wait time.Duration) {
 	if m == nil || !m.aws {
 		return nil, 0

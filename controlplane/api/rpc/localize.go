@@ -12,10 +12,9 @@ import (
 	"github.com/posternhq/postern/internal/aws/partition"
 )
 
-// localize translates the ARNs in requests to IAM and STS, and in their answers. These
-// services are global: their records have the ARNs of the partition "aws", while a
-// region of another partition has its own. The translation can be repeated, as it is
-// when a request is forwarded.
+// localize translates the partition of the ARNs in IAM and STS requests and responses. These services are
+// global and store their ARNs in the partition "aws", whereas callers in another partition use that
+// partition's ARNs. The translation is idempotent, so a forwarded request can be translated twice.
 func (s *Server) localize(ctx context.Context, m *method, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	if !strings.HasPrefix(info.FullMethod, "/postern.iam.") && !strings.HasPrefix(info.FullMethod, "/postern.sts.") {
 		return s.forward(ctx, m, req, info, handler)
@@ -34,7 +33,7 @@ func (s *Server) localize(ctx context.Context, m *method, req any, info *grpc.Un
 	return translated(answer.(proto.Message), p.Local), nil
 }
 
-// translated returns a copy of a message with all texts changed.
+// translated returns a copy of a message with change applied to every string.
 func translated(m proto.Message, change func(string) string) proto.Message {
 	out := proto.Clone(m)
 	translate(out.ProtoReflect(), change)

@@ -15,8 +15,8 @@ import (
 
 // Peers keeps one connection to each other node, made on first use.
 type Peers struct {
-	// Dial connects to a node; nil means the host's network. It is set before the
-	// first use.
+	// Dial connects to a node. If it is nil, the host's network is used. It must be set before the first
+	// use.
 	Dial  channel.Dialer
 	creds credentials.TransportCredentials
 
@@ -59,7 +59,8 @@ const dialPatience = time.Second
 // is no connection, so nothing can have been sent on it.
 func (s shared) reachable(ctx context.Context) bool {
 	if s.GetState() == connectivity.Ready {
-		return true // nearly always, and without a timer
+		// This is the usual case, and it avoids creating a timer.
+		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialPatience)
 	defer cancel()

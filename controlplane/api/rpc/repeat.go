@@ -14,23 +14,23 @@ import (
 	"github.com/posternhq/postern/controlplane/envelope"
 )
 
-// A write of a service that AWS has takes effect once, however often it arrives with the same
-// invocation id (see service.Write). So a node that forwards a write gives it an id if the client has
-// not, and sends it again when the leader dies in the middle of it.
+// A write to an AWS service takes effect only once, however often it arrives with the same invocation ID
+// (see service.Write). A node that forwards a write therefore adds an ID if the client sent none, and
+// resends the write if the leader dies while handling it.
 
-// ErrUnknownOutcome says that a write was started and may be committed or not.
+// ErrUnknownOutcome means that a write was started and may or may not have been committed.
 var ErrUnknownOutcome = unavailable(reasonUnknownOutcome, "the leadership was lost during the write: its outcome is unknown; read the resource, or repeat the write with a client token")
 
 // errBroken is ErrUnknownOutcome for a connection that ended during a call.
 var errBroken = unavailable(reasonUnknownOutcome, "the connection to the leader broke: the outcome of the write is unknown; read the resource, or repeat the write with a client token")
 
-// errNoLeader says that a call that needs a leader found none, and did nothing.
+// errNoLeader means that a call needed a leader, found none, and had no effect.
 var errNoLeader = unavailable(reasonNoLeader, "no leader: a majority of the control-plane nodes must be up; see `postern status`")
 
 const reasonNoLeader = "NO_LEADER"
 
-// NothingStarted reports whether a call had no effect because the node had no leader.
-// It can be made at another node.
+// NothingStarted reports whether a call had no effect because the node had no leader. Such a call can be
+// retried on another node.
 func NothingStarted(err error) bool { return hasReason(err, reasonNoLeader) }
 
 const reasonUnknownOutcome = "UNKNOWN_OUTCOME"
@@ -55,8 +55,8 @@ func hasReason(err error, reason string) bool {
 // isUnknownOutcome reports whether a write with an invocation id may be sent again.
 func isUnknownOutcome(err error) bool { return hasReason(err, reasonUnknownOutcome) }
 
-// headerOnce is in the answers of leaders that know invocation ids. A leader of an
-// older version would apply a repeated write twice.
+// headerOnce marks the responses of leaders that support invocation IDs. A leader of an older version would
+// apply a repeated write twice.
 const headerOnce = "x-postern-once"
 
 // appliesOnce reports whether a repeated write takes effect once.
@@ -70,7 +70,8 @@ func (s *Server) identified(md metadata.MD) metadata.MD {
 	md = md.Copy()
 	var id [16]byte
 	if _, err := io.ReadFull(s.cfg.Rand, id[:]); err != nil {
-		panic(fmt.Sprintf("random source: %v", err)) // equal ids would give one call the answer of another
+		// Continuing without randomness could give one call the response of another.
+		panic(fmt.Sprintf("random source: %v", err))
 	}
 	md.Set(envelope.Invocation, hex.EncodeToString(id[:]))
 	return md

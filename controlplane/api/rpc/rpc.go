@@ -1,14 +1,12 @@
-// Package rpc carries calls to the services of a control-plane node, over the
-// network and within the process, through one chain of interceptors.
+// Package rpc carries calls to the services of a control-plane node, over the network and within the
+// process, through one chain of interceptors.
 //
-// It owns the chain (recovery, metrics, identification and authorization of the
-// caller, constraint checks, forwarding of writes to the leader), the in-process
-// connection that the HTTP gateway uses, and the connections to other nodes. It
-// does not know individual services: the options in the .proto files say what it
-// needs to know about an operation.
+// It owns the chain (recovery, metrics, identification and authorization of the caller, constraint checks,
+// forwarding of writes to the leader), the in-process connection that package awshttp uses, and the
+// connections to other nodes. It does not know individual services: the options in the .proto files say
+// what it needs to know about an operation.
 //
-// A Server is set up by one goroutine (RegisterService), and is safe for concurrent
-// use after that.
+// A Server is set up by one goroutine (RegisterService), and is safe for concurrent use after that.
 package rpc
 
 import (
@@ -39,22 +37,22 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// Leadership is what forwarding needs of a cluster node.
+// Leadership is the part of a cluster node's interface that forwarding uses.
 type Leadership interface {
 	// IsLeader says whether this node leads.
 	IsLeader() bool
 	// Leader returns the id and gRPC address of the leader, empty if unknown.
 	Leader() (id, address string)
-	// LeadershipChanged returns a channel that is closed at the next change of
-	// either. Get the channel before asking.
+	// LeadershipChanged returns a channel that is closed when the result of IsLeader or Leader next
+	// changes. Get the channel before calling those methods.
 	LeadershipChanged() <-chan struct{}
 }
 
-// Config of a Server.
+// Config configures a Server.
 type Config struct {
 	Leadership Leadership
-	// Blocked returns why no node will lead until an operator acts, nil if one may.
-	// It may be nil.
+	// Blocked returns an error if no node can become the leader until an operator acts. The field may be
+	// nil.
 	Blocked func() error
 	// Peer returns a connection to another node. The callee caches connections.
 	Peer func(address string) (grpc.ClientConnInterface, error)
@@ -67,9 +65,11 @@ type Config struct {
 	// everything is allowed.
 	Authorize grpc.UnaryServerInterceptor
 	// Validate checks a request's constraints before its handler runs.
-	Validate   func(method string, request proto.Message) error
-	Sched      sched.Scheduler // nil: goroutines on real time
-	Rand       io.Reader       // source of invocation ids; nil: crypto/rand
+	Validate func(method string, request proto.Message) error
+	// Sched defaults to ordinary goroutines and real time.
+	Sched sched.Scheduler
+	// Rand is the source of invocation IDs. It defaults to crypto/rand.
+	Rand       io.Reader
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }
@@ -82,9 +82,9 @@ type Server struct {
 	chain    grpc.UnaryServerInterceptor
 	requests *prometheus.CounterVec
 	seconds  *prometheus.HistogramVec
-	// reads and writes are the calls in flight.
+	// reads and writes track the calls in flight.
 	reads, writes load
-	// knowOnce has the addresses of the nodes that have sent headerOnce.
+	// knowOnce is the set of addresses of the nodes that have sent headerOnce.
 	knowOnce sync.Map
 }
 
@@ -97,11 +97,12 @@ type method struct {
 	service *service
 	desc    *grpc.MethodDesc
 	write   bool
-	aws     bool // of a service that AWS has
-	// reply makes an empty answer message.
+	// aws is true if the method belongs to an AWS service.
+	aws bool
+	// reply is the type of the response message.
 	reply protoreflect.MessageType
-	// succeeded and seconds are the metrics of calls without an error. They appear with the
-	// first one.
+	// succeeded and seconds return the metrics for successful calls. The series are created on the first
+	// such call.
 	succeeded func() prometheus.Counter
 	seconds   func() prometheus.Observer
 }
@@ -176,15 +177,15 @@ func (s *Server) ServerOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{grpc.ChainUnaryInterceptor(s.chain)}
 }
 
-// handle takes a call through all steps between its front and its handler. They are plain
-// functions, since each interceptor costs a closure for every call, and a forwarded write
-// passes them twice.
+// handle runs all steps that precede a call's handler. The steps are plain functions rather than
+// interceptors, because each interceptor allocates a closure per call and a forwarded write passes through
+// the chain twice.
 func (s *Server) handle(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (resp any, err error) {
 	m := s.methods[info.FullMethod]
 	began := s.cfg.Sched.Now()
 	calls, wait := s.enter(m, began)
 	defer func() {
-		// One bad request must not end the node, and with it a vote.
+		// One bad request must not crash the node and cost the cluster a voter.
 		if p := recover(); p != nil {
 			s.cfg.Logger.Error("handler panicked", "component", "rpc", "method", info.FullMethod, "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
 			resp, err = nil, status.Error(codes.Internal, "internal error")
@@ -226,7 +227,7 @@ func (s *Server) check(ctx context.Context, m *method, req any, info *grpc.Unary
 	if m == nil || !m.write || !tracing.On() {
 		return s.localize(ctx, m, req, info, handler)
 	}
-	// The leader, and what is committed, get to know the span by the metadata.
+	// The span reaches the leader and the committed entry through the metadata.
 	span, within := tracing.Write(strings.TrimPrefix(info.FullMethod, "/"), envelope.Get(ctx, tracing.Parent))
 	md := envelope.Metadata(ctx).Copy()
 	md.Set(tracing.Parent, within)

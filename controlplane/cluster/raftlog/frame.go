@@ -11,11 +11,15 @@ import (
 )
 
 const (
-	headerBytes = 32 // also what frames are aligned to
+	// headerBytes is the size of a header, and also the alignment of frames.
+	headerBytes = 32
 	sectorBytes = 512
-	endByte     = 0xff // no sector that has a frame's end consists of zeros
+	// endByte ends each frame, so that the sector with the end of a frame is never all zeros.
+	endByte = 0xff
 
-	entryHead = 12 // length of the extensions 4, time 8
+	// entryHead is the size of the fixed start of an entry: 4 bytes for the length of the extensions and 8
+	// for the time.
+	entryHead = 12
 )
 
 // Kinds of frames.
@@ -32,7 +36,8 @@ const flagFirst byte = 1
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 type header struct {
-	body        uint32 // checksum
+	// body is the checksum of the body.
+	body        uint32
 	length      uint32
 	kind        byte
 	entryType   raft.LogType
@@ -45,7 +50,7 @@ func (h header) size() int { return align(headerBytes + int(h.length) + 1) }
 
 func align(n int) int { return (n + headerBytes - 1) &^ (headerBytes - 1) }
 
-// readHeader returns false if the header isn't one of this file.
+// readHeader decodes a frame header. It returns false if the checksum does not match the file's salt.
 func readHeader(b []byte, salt uint32) (header, bool) {
 	b = b[:headerBytes]
 	return header{
@@ -83,7 +88,7 @@ func zeros(b []byte) bool { return len(bytes.TrimLeft(b, "\x00")) == 0 }
 
 var errChanged = errors.New("it has changed since it was written")
 
-// entry decodes an intact frame. The result refers to its memory.
+// entry decodes an intact frame. The result shares memory with frame.
 func (h header) entry(frame []byte) (*raft.Log, error) {
 	body := frame[headerBytes : headerBytes+int(h.length)]
 	if len(body) < entryHead {

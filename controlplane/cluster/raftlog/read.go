@@ -25,7 +25,7 @@ var ErrDamaged = errors.New("damaged file")
 type Log struct {
 	// Entries have consecutive indexes.
 	Entries []*raft.Log
-	// Values are raft's term and votes, by its names for them.
+	// Values holds raft's term and votes, under raft's keys.
 	Values map[string][]byte
 }
 
@@ -53,7 +53,7 @@ func Read(dir string) (*Log, error) {
 			if f.used {
 				return nil, before.damage(before.next, "the last entries are missing")
 			}
-			// The change to this file was never completed, and the one before may have newer values.
+			// The switch to this file was never completed, so the previous file may have newer values.
 			l.Values = values
 			break
 		}
@@ -85,8 +85,8 @@ func list(dir string) (numbers []uint64, err error) {
 	return numbers, nil
 }
 
-// add adds an entry. It replaces earlier ones from its index on. After a gap, those before it are
-// not needed: a raft snapshot has them.
+// add adds an entry, replacing any entries at or after its index. If there is a gap, the entries before the
+// gap are dropped, because a raft snapshot covers them.
 func (l *Log) add(e *raft.Log) {
 	if n := uint64(len(l.Entries)); n > 0 {
 		if first := l.Entries[0].Index; e.Index < first || e.Index > first+n {
@@ -104,17 +104,20 @@ type file struct {
 	number uint64
 	data   []byte
 	salt   uint32
-	next   int  // the end of the last frame
-	used   bool // it has entries
-	ended  bool // another file follows
+	// next is the offset of the end of the last frame.
+	next int
+	// used is true if the file contains entries.
+	used bool
+	// ended is true if another file follows.
+	ended bool
 }
 
-// damage returns an error with its place.
+// damage returns an error that names the file and the offset.
 func (f *file) damage(at int, format string, args ...any) error {
 	return fmt.Errorf("%w %s, byte %d: %s", ErrDamaged, f.name, at, fmt.Sprintf(format, args...))
 }
 
-// read adds what the file has to a log.
+// read adds the file's contents to l.
 func (f *file) read(l *Log) error {
 	if len(f.data) < headerBytes || string(f.data[:len(magic)]) != magic {
 		return f.damage(0, "it does not begin like a raft log of this version")
@@ -183,8 +186,8 @@ func (h header) String() string {
 	return "a term or vote"
 }
 
-// checkEnd looks at what follows the last complete frame: zeros, or an incomplete write. If a
-// later write follows, what is missing was on disk before.
+// checkEnd checks the data after the last complete frame, which must be zeros or an incomplete write. If a
+// later write follows, the missing data was once on disk, so the file is damaged.
 func (f *file) checkEnd() error {
 	rest := bytes.TrimRight(f.data[f.next:], "\x00")
 	for at := headerBytes; at+headerBytes <= len(rest); at += headerBytes {

@@ -1,5 +1,5 @@
-// Package ec2kind is the table of the kinds of EC2 resources. A kind has one row, which
-// the EC2 service and the guard in front of it share. It is pure, and never changes.
+// Package ec2kind is the table of the kinds of EC2 resources. Each kind has one row, which the EC2 service
+// and package auth share. The package is pure, and the table is immutable.
 package ec2kind
 
 import (
@@ -12,18 +12,19 @@ import (
 // Kind is a kind of EC2 resource.
 type Kind struct {
 	ID
-	// Name is what ARNs, tag specifications and the filter resource-type call it.
+	// Name is the kind's name in ARNs, tag specifications and the resource-type filter.
 	Name string
-	// Record is the type of the records that hold such resources. Their key ends with
-	// the resource's id; before it, some have that of the VPC.
+	// Record is the type of the records that hold such resources. A record's key ends with the resource's
+	// ID, which for some kinds is preceded by the VPC's ID.
 	Record statev1.Type
-	// Makers are the operations that create one.
+	// Makers lists the operations that create a resource of this kind.
 	Makers []string
 
-	tags func(*statev1.Record) *[]*ec2v1.Tag // nil for SecurityGroupRule
+	// tags returns a pointer to a record's tags. It is nil for SecurityGroupRule.
+	tags func(*statev1.Record) *[]*ec2v1.Tag
 }
 
-// All has all kinds.
+// All lists all kinds.
 var All []*Kind
 
 func row(k Kind) *Kind {
@@ -31,7 +32,7 @@ func row(k Kind) *Kind {
 	return &k
 }
 
-// The table.
+// These are the rows of the table.
 var (
 	VPC = row(Kind{
 		ID:   ID{"vpc-", "InvalidVpcID.NotFound", "InvalidVpcID.Malformed", "vpc ID", `Invalid id: "%s"`},
@@ -48,7 +49,7 @@ var (
 		Name: "security-group", Record: statev1.Type_TYPE_SECURITY_GROUP, Makers: []string{"CreateSecurityGroup"},
 		tags: func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetSecurityGroup().Group.Tags },
 	})
-	// SecurityGroupRule is in the record of its group.
+	// SecurityGroupRule resources are stored in the record of their group.
 	SecurityGroupRule = row(Kind{
 		ID:   ID{"sgr-", "InvalidSecurityGroupRuleId.NotFound", "InvalidSecurityGroupRuleId.Malformed", "security group rule ID", `Invalid id: "%s" (expecting "sgr-...")`},
 		Name: "security-group-rule", Record: statev1.Type_TYPE_SECURITY_GROUP,
@@ -177,8 +178,8 @@ func (k *Kind) IDs(r *statev1.Record) (ids []string) {
 	return nil
 }
 
-// Tags returns where a record of type k.Record has the tags of a resource of this kind. It returns
-// nil if it doesn't hold the resource.
+// Tags returns a pointer to the tags of the resource id in a record of type k.Record. It returns nil if the
+// record does not hold that resource.
 func (k *Kind) Tags(r *statev1.Record, id string) *[]*ec2v1.Tag {
 	if k == SecurityGroupRule {
 		for _, rule := range r.GetSecurityGroup().GetRules() {

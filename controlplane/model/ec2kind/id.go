@@ -7,12 +7,13 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// ID is the format of an id, with the errors about it.
+// ID describes the format of a resource ID and the errors for malformed or unknown IDs.
 type ID struct {
-	Prefix string // with the hyphen
-	// Error codes.
+	// Prefix includes the hyphen.
+	Prefix string
+	// NotFound and Malformed are error codes.
 	NotFound, Malformed string
-	// Noun names the resource in the message about a missing one.
+	// Noun is the word for the resource in the not-found message.
 	Noun string
 	// MalformedText is the format of the message about a malformed id; its only verb is the id.
 	MalformedText string

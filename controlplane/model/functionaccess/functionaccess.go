@@ -51,12 +51,13 @@ func (s *Stage) policy(uri, credentials string) string {
 	filled, err := mapping.FillVariables(uri, s.Variables)
 	arn, ok := lambda.ARNOf(filled)
 	if err != nil || !ok {
-		return "" // The edge reads the URI in the same way, and calls nothing.
+		// The edge parses the URI in the same way, and so calls nothing.
+		return ""
 	}
 	name, qualifier := lambda.Split(arn)
 	parts := strings.SplitN(arn, ":", 6)
 	if len(parts) < 6 {
-		// The server of the function completes a short name with its own account, which may be any.
+		// The function's server resolves a short name in its own account, which could be any account.
 		s.Foreign = true
 		if s.nameOfAnother(name) {
 			return denyAll
@@ -122,8 +123,8 @@ func document(statements []statement) string {
 	return string(text)
 }
 
-// forService returns the policy with the statements that apply to API Gateway itself. They lose their principal,
-// because API Gateway is the only caller for which the policy is evaluated.
+// forService returns a policy of the statements that apply to API Gateway itself. Their principal is
+// removed, because API Gateway is the only caller for which the policy is evaluated.
 func forService(granted []statement) string {
 	var kept []statement
 	for _, s := range granted {

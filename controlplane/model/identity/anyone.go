@@ -10,9 +10,9 @@ import (
 // anyone is the name of the user that Anyone returns.
 const anyone = "postern"
 
-// Anyone is the caller of whom a cluster that verifies no signatures knows nothing but the
-// account: a user with all rights. It is not the root user, because that one can't assume
-// roles, as clients are often configured to do first. It has no record.
+// Anyone returns the default caller of an account in a cluster that verifies no signatures. It is a user
+// with all permissions and without a record. It is not the root user, because the root user cannot assume
+// roles, and clients are often configured to assume a role first.
 func Anyone(account string) *Holder {
 	arn := UserARN(account, "/", anyone)
 	return &Holder{Account: account, User: &statev1.User{
@@ -26,7 +26,7 @@ func (h *Holder) IsAnyone() bool {
 	return h.User != nil && h.User.GetId() == Anyone(h.Account).User.GetId()
 }
 
-// derivedID returns the unique id of something that has no record.
+// derivedID returns the unique ID of an identity that has no record.
 func derivedID(prefix, arn string) string {
 	sum := sha256.Sum256([]byte(arn))
 	return prefix + base32.StdEncoding.EncodeToString(sum[:])[:17]

@@ -9,8 +9,8 @@ import (
 	"github.com/posternhq/postern/internal/pki"
 )
 
-// CodePath begins the path of a link to the code of a function. A token from CodeToken follows it. No bucket can have
-// such a name.
+// CodePath is the path prefix of a link to a function's code. A token from CodeToken follows it. The prefix
+// cannot collide with a bucket name.
 const CodePath = "/_postern/code/"
 
 // codeLifetime is how long a link to the code of a function is valid, as on AWS.

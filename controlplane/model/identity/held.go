@@ -105,7 +105,8 @@ func (c *Compiler) program(text string) (*policy.Program, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.programs) >= maxPrograms || c.programs == nil {
-		c.programs = map[string]*policy.Program{} // compiling again is cheaper than tracking use
+		// Drop the whole cache, because recompiling is cheaper than tracking use.
+		c.programs = map[string]*policy.Program{}
 	}
 	c.programs[text] = p
 	return p, nil

@@ -14,13 +14,13 @@ import (
 type Status int
 
 const (
-	// Unknown: the key does not exist, or its owner was deleted.
+	// Unknown means that the key does not exist, or that its owner was deleted.
 	Unknown Status = iota
-	// Active: the key is valid.
+	// Active means that the key is valid.
 	Active
-	// Inactive: the key was deactivated.
+	// Inactive means that the key was deactivated.
 	Inactive
-	// Expired: the key is that of a session that has ended.
+	// Expired means that the key belongs to a session that has expired.
 	Expired
 )
 
@@ -37,12 +37,11 @@ type Holder struct {
 	Sealed  *statev1.Sealed
 	// IssuedAt is when the credentials were created.
 	IssuedAt time.Time
-	// Partition is that of the ARNs by which the holder is named. The zero value means
-	// "aws".
+	// Partition is the partition of the holder's ARNs. The zero value means "aws".
 	Partition partition.Partition
 }
 
-// In returns the holder as a region names it.
+// In returns the holder with the partition of the given region.
 func (h *Holder) In(region string) *Holder {
 	p := partition.Of(region)
 	if p.ID == "aws" {

@@ -12,15 +12,12 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Unnameable returns the users and roles that a policy names as principals, but that
-// their account does not have, or that are too new, each with the reason. now is a
-// DNS-clock instant, and account the one whose policy it is. Other accounts may be
-// outside the cluster: their principals are checked only if the cluster has the
-// account.
+// Unnameable returns the users and roles that a policy names as principals although they do not exist or
+// are too new, each with the reason. now is a DNS-clock instant, and account owns the policy. Other
+// accounts may be outside the cluster, so their principals are checked only if the cluster has the account.
 //
-// region is that of the policy's resource. Callers there have ARNs of its partition, so
-// principals of others match nobody and are refused. It is empty for policies that
-// belong to no region.
+// region is the region of the policy's resource, or "" for a global resource. Callers in a region have ARNs
+// of its partition, so principals of other partitions match nobody and are refused.
 func Unnameable(v *state.View, region, account string, document []byte, now time.Time) []string {
 	var wrong []string
 	for _, arn := range principals(document, "AWS") {
@@ -35,7 +32,8 @@ func Unnameable(v *state.View, region, account string, document []byte, now time
 				continue
 			}
 			if !ok || strings.HasPrefix(path, "/aws-service-role/") || strings.HasPrefix(path, "/aws-reserved/") || owner != account && !hasAccount(v, owner) {
-				continue // services make these roles themselves
+				// AWS services create these roles themselves.
+				continue
 			}
 			foundPath, since := "", int64(0)
 			if kind == "user" {
@@ -68,7 +66,7 @@ func Trusts(v *state.View, region, arn, service string) bool {
 		})
 }
 
-// GlobalARN returns the ARN by which a user or role of any partition is known here.
+// GlobalARN returns the ARN under which a user or role of any partition is stored.
 func GlobalARN(arn string) string {
 	if parts := strings.SplitN(arn, ":", 3); len(parts) == 3 && parts[0] == "arn" {
 		return partition.Partition{ID: parts[1]}.Global(arn)

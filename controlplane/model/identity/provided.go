@@ -13,16 +13,16 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// AWS's managed policies have no records and are the same in every account. The file has
-// a line for each: path, name, number of the newest version, when the policy and that
-// version were made, and the document. The data are AWS's, from the copy in
+// AWS's managed policies have no records and are the same in every account. The embedded file has one
+// line per policy, with its path, its name, the number of its newest version, the creation times of the
+// policy and of that version, and the document. The data are AWS's, from the copy in
 // moto/iam/aws_managed_policies.py of the moto project (github.com/getmoto/moto, Apache-2.0).
 //
 //go:generate python3 provided.py
 //go:embed provided.txt.gz
 var providedFile string
 
-// providedIndex has all of AWS's policies by ARN, without their documents.
+// providedIndex returns all AWS managed policies without their documents, keyed by ARN.
 var providedIndex = sync.OnceValue(func() map[string]*statev1.ManagedPolicy {
 	all := map[string]*statev1.ManagedPolicy{}
 	eachProvided(func(arn string, fields []string) bool {
@@ -43,7 +43,8 @@ var providedIndex = sync.OnceValue(func() map[string]*statev1.ManagedPolicy {
 	return all
 })
 
-// described has what the file lacks, for the policies that concern services of Postern.
+// described holds the IDs and descriptions, which the file lacks, of the policies that concern Postern's
+// services.
 var described = map[string]struct{ id, description string }{
 	"AdministratorAccess":              {"ANPAIWMBCKSKIEE64ZLYK", "Provides full access to AWS services and resources."},
 	"AmazonAPIGatewayAdministrator":    {"ANPAJ4PT6VY5NLKTNUYSI", "Provides full access to create/edit/delete APIs in Amazon API Gateway via the AWS Management Console."},
@@ -77,8 +78,9 @@ func eachProvided(do func(arn string, fields []string) bool) {
 	}
 }
 
-// providedRead has the policies that were asked for, with their documents.
-var providedRead sync.Map // ARN → *statev1.ManagedPolicy
+// providedRead maps the ARN of each policy that has been looked up to its *statev1.ManagedPolicy, including
+// the document.
+var providedRead sync.Map
 
 // provided returns the policy of AWS with an ARN, or nil. It must not be modified.
 func provided(arn string) *statev1.ManagedPolicy {

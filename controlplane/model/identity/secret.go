@@ -33,24 +33,29 @@ func OpenSeed(k *pki.Keyring, serial string, s *statev1.Sealed) (string, error) 
 	return open(k, seedPlace(serial), s)
 }
 
-// Secret is a kind of secret that belongs to a resource of a region. The values must never change: a
-// sealed secret opens only with the one that it was sealed with.
+// Secret is a kind of secret that belongs to a regional resource. The constants' values must never change,
+// because a sealed secret opens only with the value that it was sealed with.
 type Secret string
 
 // The kinds of secrets.
 const (
-	APIKey         Secret = "api-key"            // its value
-	ClientKey      Secret = "client-certificate" // its private key
-	CertificateKey Secret = "domain-name"        // the private key of its certificate
-	Parameter      Secret = "parameter"          // its value
-	Environment    Secret = "function"           // its variables
+	// APIKey is the value of an API key.
+	APIKey Secret = "api-key"
+	// ClientKey is the private key of a client certificate.
+	ClientKey Secret = "client-certificate"
+	// CertificateKey is the private key of a domain name's certificate.
+	CertificateKey Secret = "domain-name"
+	// Parameter is the value of a parameter.
+	Parameter Secret = "parameter"
+	// Environment is the environment variables of a function.
+	Environment Secret = "function"
 )
 
 func (s Secret) place(account, region, id string) string {
 	return string(s) + "/" + account + "/" + region + "/" + id
 }
 
-// Seal encrypts the secret of a resource. The result can be opened only for the same one.
+// Seal encrypts the secret of a resource. The result can be opened only for the same resource.
 func (s Secret) Seal(k *pki.Keyring, account, region, id, secret string) *statev1.Sealed {
 	return seal(k, s.place(account, region, id), secret)
 }
@@ -60,9 +65,9 @@ func (s Secret) Open(k *pki.Keyring, account, region, id string, sealed *statev1
 	return open(k, s.place(account, region, id), sealed)
 }
 
-// CheckKeyring returns an error if this node's sealing key is not that of the other
-// nodes: they could not open what is sealed here. It tries to open one existing
-// secret, which is enough because a cluster has one keyring.
+// CheckKeyring returns an error if this node's sealing key differs from the other nodes' key, in which case
+// they could not open secrets sealed here. It tries to open one existing secret, which is enough because a
+// cluster has one keyring.
 func CheckKeyring(k *pki.Keyring, v *state.View) error {
 	if k == nil {
 		return errors.New("no keyring: secrets can't be sealed")

@@ -14,8 +14,8 @@ import (
 // calls carry a name that identifies the role. The name has no secret, so no client can sign with it. It
 // is valid on every node for as long as the role exists, however long an operation takes.
 
-// serviceKeyPrefix begins such a name. The account, the role's name and id, and the session's name follow,
-// separated by colons.
+// serviceKeyPrefix is the prefix of the name that identifies a service's role. It is followed by the
+// account, the role's name and ID, and the session's name, separated by colons.
 const serviceKeyPrefix = "service-role:"
 
 // ServiceRole is a request of an AWS service to assume a role.

@@ -16,15 +16,15 @@ import (
 // LastEntry is the number of the entry that every network ACL ends with.
 const LastEntry = 32767
 
-// Answers go to the ports from which clients connect. An ACL must allow all that systems
-// commonly choose, since the port of the next connection is not known.
+// Responses go to the ephemeral ports from which clients connect. An ACL must allow the whole range that
+// operating systems commonly use, because the port of the next connection is unknown.
 const (
 	firstClientPort = 32768
 	lastClientPort  = 60999
 )
 
-// NewNetworkACL returns an ACL that denies everything, or one that is as every VPC's
-// default ACL is at first: allowing everything.
+// NewNetworkACL returns a new ACL. A VPC's default ACL initially allows everything, and any other ACL
+// denies everything.
 func NewNetworkACL(vpc *statev1.Vpc, id string) *ec2v1.NetworkAcl {
 	main := id == vpc.GetDefaultNetworkAclId()
 	acl := &ec2v1.NetworkAcl{NetworkAclId: &id, VpcId: vpc.GetVpc().VpcId, OwnerId: vpc.GetVpc().OwnerId, Default: &main}
@@ -43,9 +43,9 @@ func anywhere(egress bool, number int32, action string) *ec2v1.NetworkAclEntry {
 	}
 }
 
-// NetworkACLs returns the ACLs of a VPC, the default one first, with the associations of
-// all subnets. The default ACL has a record only once it was changed, and subnets that no
-// record names belong to it.
+// NetworkACLs returns the ACLs of a VPC, starting with the default ACL, with the associations of all
+// subnets. The default ACL is not stored until it is changed. Subnets without a stored association belong
+// to it.
 func NetworkACLs(v *state.View, vpc *statev1.Record) []*ec2v1.NetworkAcl {
 	k := state.KeyOf(vpc.GetKey())
 	all := []*ec2v1.NetworkAcl{nil}
@@ -76,7 +76,7 @@ func NetworkACLs(v *state.View, vpc *statev1.Record) []*ec2v1.NetworkAcl {
 	return all
 }
 
-// aclOf returns the ACL of a subnet: the one that is associated with it, else the first.
+// aclOf returns the ACL that is associated with a subnet, or else the first ACL in the list.
 func aclOf(acls []*ec2v1.NetworkAcl, subnet string) *ec2v1.NetworkAcl {
 	for _, acl := range acls {
 		if slices.ContainsFunc(acl.GetAssociations(), func(a *ec2v1.NetworkAclAssociation) bool { return a.GetSubnetId() == subnet }) {
@@ -86,17 +86,18 @@ func aclOf(acls []*ec2v1.NetworkAcl, subnet string) *ec2v1.NetworkAcl {
 	return acls[0]
 }
 
-// Rule says whether the clients of a range pass.
+// Rule allows or denies the clients in an address range.
 type Rule struct {
 	Range netip.Prefix
 	Allow bool
 
-	number int32 // of the ACL's entry
+	// number is the rule number of the ACL's entry.
+	number int32
 }
 
-// rules returns what an ACL says about TCP packets of one direction, in the order of its
-// entries. An entry that allows a part of the ports says nothing, one that denies a part
-// denies them.
+// rules returns an ACL's rules for TCP packets in one direction and for the ports from first to last, in
+// the order of its entries. An allow entry counts only if it covers all of these ports, whereas a deny
+// entry counts if it covers any of them.
 func rules(acl *ec2v1.NetworkAcl, egress bool, first, last int32) []Rule {
 	entries := slices.Clone(acl.GetEntrys())
 	slices.SortFunc(entries, func(a, b *ec2v1.NetworkAclEntry) int { return int(a.GetRuleNumber() - b.GetRuleNumber()) })
@@ -119,10 +120,11 @@ func rules(acl *ec2v1.NetworkAcl, egress bool, first, last int32) []Rule {
 	return all
 }
 
-// passes reports whether the first rule with the address lets it pass.
+// passes reports whether the first rule that matches the address allows it.
 func passes(all []Rule, a netip.Addr) bool { return deciding(all, a).Allow }
 
-// deciding returns the first rule with the address, or one that denies and has no number.
+// deciding returns the first rule that matches the address, or a deny rule without a number if none
+// matches.
 func deciding(all []Rule, a netip.Addr) Rule {
 	if i := slices.IndexFunc(all, func(r Rule) bool { return r.Range.Contains(a) }); i >= 0 {
 		return all[i]
@@ -130,9 +132,9 @@ func deciding(all []Rule, a netip.Addr) Rule {
 	return Rule{}
 }
 
-// Filters returns what the network ACLs of a VPC say about the clients that connect to a
-// port of an interface. A client passes if in each list the first rule with its address
-// allows it, or there is none. ACLs don't apply inside a subnet.
+// Filters returns the rule lists that a VPC's network ACLs impose on clients that connect to a port of an
+// interface. A client passes if, in each list, the first rule that matches its address allows it or no rule
+// matches. ACLs do not apply inside a subnet.
 func Filters(v *state.View, vpc *statev1.Record, subnet string, address netip.Addr, port int32) [][]Rule {
 	k := state.KeyOf(vpc.GetKey())
 	changed := false
@@ -141,11 +143,13 @@ func Filters(v *state.View, vpc *statev1.Record, subnet string, address netip.Ad
 		break
 	}
 	if !changed {
-		return nil // as in most VPCs
+		// This is the usual case.
+		return nil
 	}
 	acls := NetworkACLs(v, vpc)
 	var own netip.Prefix
-	var stopped []Rule // clients that the ACLs of their own subnets stop
+	// stopped lists the clients that are blocked by the ACLs of their own subnets.
+	var stopped []Rule
 	for r := range v.List(statev1.Type_TYPE_SUBNET, k.Account, k.Region, k.ID+"/") {
 		p, err := netip.ParsePrefix(r.GetSubnet().GetCidrBlock())
 		switch acl := aclOf(acls, r.GetSubnet().GetSubnetId()); {
@@ -169,7 +173,8 @@ func Filters(v *state.View, vpc *statev1.Record, subnet string, address netip.Ad
 	return all
 }
 
-// networkACLs returns the hop of the ACLs between two subnets, and false inside one.
+// networkACLs returns the hop for the ACLs between two subnets. It returns false if both interfaces are in
+// the same subnet.
 func networkACLs(v *state.View, from, to Interface, port int32) (Hop, bool) {
 	if from.subnet == to.subnet {
 		return Hop{}, false

@@ -21,10 +21,11 @@ const (
 	KindIngress = "ingress rules"
 )
 
-// Hop is one condition on the way from a client to an address.
+// Hop is one check on the path from a client to an address.
 type Hop struct {
 	Kind string
-	// Subject has the ids of what decides: a route table, a connection, security groups.
+	// Subject holds the IDs of the deciding resources, such as a route table, a peering connection or
+	// security groups.
 	Subject string
 	// Passes is false for the hop that stops the connection.
 	Passes bool
@@ -35,16 +36,17 @@ type Hop struct {
 
 // Interface is a network interface in a VPC, the end of a path.
 type Interface struct {
-	vpc     *statev1.Record
-	subnet  string
-	zone    string
-	table   *ec2v1.RouteTable // of the subnet
+	vpc    *statev1.Record
+	subnet string
+	zone   string
+	// table is the route table of the interface's subnet.
+	table   *ec2v1.RouteTable
 	address netip.Addr
 	groups  []string
 }
 
-// At returns the end of a path for a network interface in the account and region of like. It
-// reports false for one outside VPCs.
+// At returns the Interface for a network interface in the same account and region as the key like. It
+// returns false if the interface is not in a VPC.
 func At(v *state.View, like *statev1.Key, eni *ec2v1.NetworkInterface) (Interface, bool) {
 	vpc := v.Get(state.Key{Type: statev1.Type_TYPE_VPC, Account: like.GetAccount(), Region: like.GetRegion(), ID: eni.GetVpcId()})
 	address, err := netip.ParseAddr(eni.GetPrivateIpAddress())
@@ -100,8 +102,8 @@ func Network(v *state.View, from, to Interface) []Hop {
 	return append(hops, back)
 }
 
-// leads says whether the route table of one end has a route to the other. It returns the
-// peering connection that the route uses, or "" within a VPC.
+// leads checks whether the route table of one end has a route to the other end. It also returns the peering
+// connection that the route uses, or "" within a VPC.
 func leads(v *state.View, kind string, from, to Interface) (Hop, string) {
 	hop := Hop{Kind: kind, Subject: from.table.GetRouteTableId()}
 	r, prefix := choose(from.table, to.address)
@@ -182,7 +184,7 @@ func Target(r *ec2v1.Route) string {
 	return r.GetGatewayId() + r.GetEgressOnlyInternetGatewayId() + r.GetNatGatewayId() + r.GetNetworkInterfaceId() + r.GetVpcPeeringConnectionId()
 }
 
-// egress tells what the client's groups say. Edges do not enforce their egress rules.
+// egress evaluates the egress rules of the client's security groups. Edges do not enforce these rules.
 func egress(v *state.View, from, to Interface, port int32) Hop {
 	hop := Hop{Kind: KindEgress, Subject: strings.Join(from.groups, ","), Passes: true}
 	if rule := admitting(v, from, to, port, true); rule != nil {
@@ -231,7 +233,7 @@ func admitting(v *state.View, at, other Interface, port int32, egress bool) *ec2
 	return nil
 }
 
-// Covers reports whether a rule is about this TCP port.
+// Covers reports whether a rule applies to the given TCP port.
 func Covers(r *ec2v1.SecurityGroupRule, port int32) bool {
 	switch r.GetIpProtocol() {
 	case "-1":

@@ -19,7 +19,8 @@ const (
 	blackhole = "blackhole"
 )
 
-// NewRouteTable returns a table as it is stored: without what RouteTables adds.
+// NewRouteTable returns a route table in its stored form, without the implicit content that RouteTables
+// adds.
 func NewRouteTable(vpc *statev1.Vpc, id string) *ec2v1.RouteTable {
 	return &ec2v1.RouteTable{RouteTableId: &id, VpcId: vpc.GetVpc().VpcId, OwnerId: vpc.GetVpc().OwnerId}
 }
@@ -45,7 +46,7 @@ func RouteTables(v *state.View, vpc *statev1.Record) []*ec2v1.RouteTable {
 // table has its own, so a change of the main table changes the association too.
 func MainAssociation(table string) string { return "rtbassoc-" + strings.TrimPrefix(table, "rtb-") }
 
-// Complete adds to a stored table what RouteTables shows beside it.
+// Complete adds to a stored table the implicit content that RouteTables returns.
 func Complete(v *state.View, vpc *statev1.Record, t *ec2v1.RouteTable) {
 	k, id := state.KeyOf(vpc.GetKey()), t.GetRouteTableId()
 	for _, a := range t.GetAssociations() {
@@ -144,8 +145,8 @@ func VPNGateway(v *state.View, vpc state.Key) string {
 	return ""
 }
 
-// Peering returns a peering connection, or nil if there is none. Each side has a record of
-// it, which differ in the tags.
+// Peering returns a peering connection, or nil if there is none. Each side stores its own record of the
+// connection, and the two records differ only in their tags.
 func Peering(v *state.View, id string) *ec2v1.VpcPeeringConnection {
 	return v.Find(statev1.Type_TYPE_VPC_PEERING_CONNECTION, "", id).GetVpcPeeringConnection()
 }

@@ -1,6 +1,6 @@
-// Package usage reads and writes the records of the calls that API keys have made under
-// usage plans: how many on each day, and what remained of the quota. Services write them,
-// and snapshots tell edges what follows from them. It is pure.
+// Package usage reads and writes the records of the calls that API keys have made under usage plans. A
+// record holds the number of calls and the remaining quota for each day. Services write the records, and
+// snapshots send the resulting allowances to edges. The package is pure.
 //
 // Days are counted from 1970-01-01, UTC.
 package usage
@@ -26,8 +26,8 @@ type Record struct {
 	Quota *apigatewayv1.QuotaSettings
 }
 
-// Copy returns a record that can be changed, without the days that are too old to be
-// kept, and without those to come, which only a wrong clock can have written.
+// Copy returns a modifiable copy of a record. It drops the days that are too old to retain, and future
+// days, which only a wrong clock can have written.
 func Copy(u *statev1.Usage, q *apigatewayv1.QuotaSettings, today int32) Record {
 	out := &statev1.Usage{}
 	if u != nil {
@@ -39,8 +39,8 @@ func Copy(u *statev1.Usage, q *apigatewayv1.QuotaSettings, today int32) Record {
 
 func (r Record) limit() int64 { return int64(r.Quota.GetLimit()) }
 
-// first returns the first day of the period that contains a day. Without a quota, each day
-// is by itself.
+// first returns the first day of the quota period that contains day. Without a quota, each day is its own
+// period.
 func (r Record) first(day int32) int32 {
 	return quota.FirstDay(r.Quota.GetPeriod(), r.Quota.GetOffset(), day)
 }
@@ -49,8 +49,8 @@ func (r Record) find(day int32) (int, bool) {
 	return slices.BinarySearchFunc(r.GetDays(), day, func(d *statev1.UsageDay, day int32) int { return int(d.GetDay()) - int(day) })
 }
 
-// quotaAt returns how the quota stands at the end of a day: what remains, and the limit
-// that it was counted from, nil if it was set by hand.
+// quotaAt returns the quota that remains at the end of a day, and the limit from which it was computed.
+// limit is nil if the remaining quota was set explicitly.
 func (r Record) quotaAt(day int32) (remaining int64, limit *int64) {
 	i, ok := r.find(day)
 	if !ok {
@@ -82,7 +82,7 @@ func (r Record) at(day int32) *statev1.UsageDay {
 	return r.Days[i]
 }
 
-// Add counts calls of a day. They can arrive later than those of the next one.
+// Add adds calls to the count of a day. They may be reported after the calls of the next day.
 func (r Record) Add(day int32, calls int64) {
 	r.at(day).Used += calls
 	for _, d := range r.Days {
@@ -92,8 +92,8 @@ func (r Record) Add(day int32, calls int64) {
 	}
 }
 
-// Grant sets what remains of the quota on a day. Later limits of the plan leave it alone
-// in this period.
+// Grant sets the remaining quota on a day. Later changes to the plan's limit do not affect it during this
+// period.
 func (r Record) Grant(day int32, remaining int64) {
 	d := r.at(day)
 	d.Remaining, d.Limit = remaining, nil
@@ -112,7 +112,8 @@ func (r Record) Day(day, today int32) (used, remaining int64) {
 	return used, max(remaining, 0)
 }
 
-// Use returns what edges must know of the latest period, nil if they need only the plan.
+// Use returns the usage in the latest period that edges must know about, or nil if the plan alone is
+// enough.
 func (r Record) Use() *edgev1.QuotaUse {
 	if r.Quota == nil || len(r.GetDays()) == 0 {
 		return nil

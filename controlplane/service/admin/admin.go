@@ -32,23 +32,23 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Membership is what the admin service needs of the consensus group.
+// Membership is the part of the consensus group's interface that the admin service uses.
 type Membership interface {
 	Peers(ctx context.Context) ([]*adminv1.Node, error)
 	AddPeer(ctx context.Context, id, address string, nonvoter bool) error
-	// RemovePeer refuses to cost the cluster its majority, unless force is set.
+	// RemovePeer removes a node. Unless force is set, it refuses if the cluster would lose its majority.
 	RemovePeer(ctx context.Context, id string, force bool) error
 	// TransferLeader hands leadership to the node, or to the most up-to-date one if id is empty.
 	TransferLeader(ctx context.Context, id string) error
-	// Certificates returns those of all nodes.
+	// Certificates returns the certificates that each node holds.
 	Certificates(ctx context.Context) ([]*adminv1.HeldCertificates, error)
 	// IsLeader says whether this node leads; Leader names the leader, empty if unknown.
 	IsLeader() bool
 	Leader() (id, address string)
 }
 
-// Places is what the admin service needs of the publisher. Only the leader's
-// publisher knows what every place has acknowledged.
+// Places is the part of the publisher's interface that the admin service uses. Only the leader's publisher
+// knows what every place has acknowledged.
 type Places interface {
 	// Places returns the registered places in the View, with what is known about
 	// them.
@@ -106,9 +106,9 @@ func (a *server) leaderConn() (grpc.ClientConnInterface, error) {
 	return a.cfg.Peer(address)
 }
 
-// statusPatience bounds how long the leader may be silent before a follower answers
-// with what it knows itself: status must work when little else does. The status of
-// thousands of places takes longer over a slow link.
+// statusPatience is how long the leader may send nothing before a follower responds with its own knowledge.
+// Status must work even when little else does. The limit applies to silence rather than to the whole call,
+// because the status of thousands of places takes longer over a slow link.
 const statusPatience = 2 * time.Second
 
 var errSilentLeader = errors.New("the leader stopped sending")
@@ -161,7 +161,8 @@ const electionPatience = 10 * time.Second
 // it is needed most.
 func (a *server) Wait(req *adminv1.WaitRequest, stream grpc.ServerStreamingServer[adminv1.WaitResponse]) error {
 	ctx := stream.Context()
-	// Nodes forward streams without a principal, and withhold what their callers must not see.
+	// A forwarded stream has no principal. The node that forwarded it withholds the details that its caller
+	// must not see.
 	if a.cfg.Guarded && envelope.Get(ctx, envelope.Principal) != "" && service.CallerOf(ctx).Account != identity.Operator(a.cfg.Cluster.StaleView()) {
 		stream = discreet{stream}
 	}
@@ -184,7 +185,8 @@ func (a *server) Wait(req *adminv1.WaitRequest, stream grpc.ServerStreamingServe
 		if ms := req.GetTimeoutMs(); ms > 0 {
 			left.TimeoutMs = max(1, ms-time.Since(began).Milliseconds())
 		}
-		select { // don't retry in a busy loop if the leader can't be reached yet
+		// Pause, to avoid a busy loop while the leader is unreachable.
+		select {
 		case <-ctx.Done():
 			return status.FromContextError(ctx.Err()).Err()
 		case <-time.After(50 * time.Millisecond):
@@ -243,7 +245,7 @@ func (a *server) waitOnce(req *adminv1.WaitRequest, stream grpc.ServerStreamingS
 		defer cancel()
 	}
 	result, err := a.cfg.Places.Wait(ctx, index, kinds, func(progress *adminv1.WaitResponse) {
-		// A client that went away ends ctx, which ends the wait.
+		// Ignore the error: if the client has disconnected, ctx is canceled and that ends the wait.
 		_ = stream.Send(progress)
 	})
 	switch {
@@ -310,12 +312,13 @@ func (a *server) RemovePeer(ctx context.Context, req *adminv1.RemovePeerRequest)
 }
 
 func (a *server) TransferLeader(ctx context.Context, req *adminv1.TransferLeaderRequest) (*adminv1.TransferLeaderResponse, error) {
-	a.note(ctx) // before the transfer: afterwards this node can't write any more
+	// Write the audit event first, because this node cannot write after the transfer.
+	a.note(ctx)
 	return &adminv1.TransferLeaderResponse{}, a.cfg.Membership.TransferLeader(ctx, req.GetId())
 }
 
-// Reset wipes a laboratory. Index numbers continue, and settings and places stay:
-// places are processes, which a reset does not end.
+// Reset deletes all of the cluster's resources. Version numbers keep increasing, and the settings and
+// places remain. Places represent processes, which keep running after a reset.
 func (a *server) Reset(ctx context.Context, _ *adminv1.ResetRequest) (*adminv1.ResetResponse, error) {
 	if !a.cfg.AllowReset {
 		return nil, apierr.New(apierr.KindAccessDenied, "", "reset is available only with --auth=none")
@@ -328,7 +331,8 @@ func (a *server) Reset(ctx context.Context, _ *adminv1.ResetRequest) (*adminv1.R
 	return &adminv1.ResetResponse{Index: index}, err
 }
 
-// commit is service.Commit for a write that the client asked for: the answer has its version.
+// commit is like service.Commit, for a write that a client requested. It also sets the write's version on
+// the response.
 func (a *server) commit(ctx context.Context, decide func(*state.View) (*statev1.Txn, error)) (uint64, error) {
 	index, err := service.Commit(ctx, a.cfg.Config, decide)
 	if err == nil {

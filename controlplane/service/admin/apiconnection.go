@@ -19,14 +19,14 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Kinds of hops on the way to an API, beside those of package reach.
+// These are the kinds of hops on the path to an API, in addition to the kinds in package reach.
 const (
 	hopName = "name"
 	hopAPI  = "API"
 )
 
-// apiNamed returns the API that a target means, by its id, a host name or a URL, and the host name.
-// The record is nil if the target is none of the caller's APIs.
+// apiNamed resolves a target, which is an API's ID, a host name or a URL, to the API's record and the host
+// name. The record is nil if the target is not one of the caller's APIs.
 func (a *server) apiNamed(v *state.View, c service.Caller, target string) (api *statev1.Record, host string) {
 	host = target
 	if u, err := url.Parse(target); err == nil && u.Host != "" {
@@ -44,7 +44,7 @@ func (a *server) apiNamed(v *state.View, c service.Caller, target string) (api *
 	return api, route.Name(host)
 }
 
-// pathsToAPI returns the path to each address that the client's resolver has for a name of an API.
+// pathsToAPI returns the network path to each address that the client's resolver returns for an API's name.
 func (a *server) pathsToAPI(
 	ctx context.Context, v *state.View, from reach.Interface, api *statev1.Record, host string, port int32,
 ) ([]*adminv1.ConnectionPath, error) {
@@ -78,7 +78,7 @@ func (a *server) pathsToAPI(
 	return paths, nil
 }
 
-// addressesIn returns the addresses in records of type A, as in a zone file.
+// addressesIn returns the addresses of the A records among records, which are in zone file format.
 func addressesIn(records []string) (addresses []string) {
 	for _, record := range records {
 		if fields := strings.Fields(record); len(fields) == 5 && fields[3] == "A" {
@@ -102,7 +102,7 @@ func isPrivate(api *statev1.Record) bool {
 	return slices.Contains(api.GetRestApi().GetEndpointConfiguration().GetTypes().GetValues(), "PRIVATE")
 }
 
-// hopsByName returns the hops to an address that a name of an API has.
+// hopsByName returns the hops to one of the addresses that an API's name resolves to.
 func (a *server) hopsByName(
 	v *state.View, c service.Caller, from reach.Interface, api *statev1.Record, host, address string, port int32,
 ) []reach.Hop {
@@ -129,7 +129,7 @@ func (a *server) hopsByName(
 	return []reach.Hop{resolved, captured}
 }
 
-// endpointOf returns the endpoint for APIs that has a network interface, nil if there is none.
+// endpointOf returns the execute-api endpoint that owns a network interface, or nil if there is none.
 func endpointOf(v *state.View, at reach.Interface) *ec2v1.VpcEndpoint {
 	vpc := at.VPC()
 	for r := range v.List(statev1.Type_TYPE_VPC_ENDPOINT, vpc.GetAccount(), vpc.GetRegion(), "") {

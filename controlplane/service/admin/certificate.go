@@ -25,7 +25,8 @@ func (a *server) ListCertificates(ctx context.Context, _ *adminv1.ListCertificat
 	for _, asked := range []struct {
 		domain syncv1.Domain
 		role   pki.Role
-		kinds  []string // of its places
+		// kinds lists the kinds of places that such a process has.
+		kinds []string
 	}{
 		{syncv1.Domain_DOMAIN_EDGE, pki.RoleEdge, []string{"edge"}},
 		{syncv1.Domain_DOMAIN_DNS, pki.RoleDNS, []string{"authority", "resolver"}},
@@ -83,7 +84,8 @@ func (a *server) RevokeCertificate(ctx context.Context, req *adminv1.RevokeCerti
 	if err != nil {
 		return nil, err
 	}
-	// Certificates have whole seconds. One that is issued after the answer must be newer.
+	// Certificate times have a resolution of one second. Wait for the next second, so that a certificate
+	// issued after this response is newer than the revocation.
 	select {
 	case <-ctx.Done():
 	case <-time.After(time.Unix(at+1, 0).Sub(a.cfg.Now())):

@@ -19,7 +19,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// The places of clients that are in no VPC.
+// These constants describe clients that are outside any VPC.
 const (
 	placeInternet = "internet"
 	placeOnPrem   = "onprem"
@@ -31,8 +31,8 @@ const (
 // onPremNetwork is the network behind Direct Connect.
 var onPremNetwork = netip.MustParsePrefix("192.168.0.0/16")
 
-// publicHost is the address of public clients and of their resolver. The public
-// internet of the laboratory is the loopback network outside every VPC's prefix.
+// publicHost is the address of public clients and of their resolver. Postern simulates the public internet
+// with the part of the loopback network that no VPC uses.
 const publicHost = "127.0.0.1"
 
 // EnsureClient returns the network interface of a client in a VPC or on premises,
@@ -97,8 +97,8 @@ func (a *server) ensureInVPC(ctx context.Context, req *adminv1.EnsureClientReque
 	}), nil
 }
 
-// ensure commits what build wants. A stale call only finds what is there already, and so
-// needs no leader.
+// ensure commits the Txn that build returns. A stale call needs no leader, and so succeeds only if there is
+// nothing to write.
 func (a *server) ensure(ctx context.Context, build func(*state.View) (*statev1.Txn, error)) (index uint64, err error) {
 	if !service.Stale(ctx) {
 		return a.commit(ctx, build)
@@ -113,8 +113,8 @@ func (a *server) ensure(ctx context.Context, build func(*state.View) (*statev1.T
 	return 0, apierr.New(apierr.KindUnavailable, "", "This client does not exist yet, and a stale call can't create it")
 }
 
-// findVPC returns the VPC with an id or, for configurations that are written before the
-// VPC exists, with a tag Name.
+// findVPC looks up a VPC by ID or by its Name tag. The tag lets a configuration refer to a VPC that did not
+// exist when the configuration was written.
 func (a *server) findVPC(v *state.View, c service.Caller, name string) (*statev1.Record, error) {
 	if r := v.Find(statev1.Type_TYPE_VPC, "", name); r != nil && a.mayUse(c, r) {
 		return r, nil
@@ -136,7 +136,7 @@ func (a *server) findVPC(v *state.View, c service.Caller, name string) (*statev1
 	return found, nil
 }
 
-// octet returns the octet of a VPC, or 0 if addresses are not translated.
+// octet returns the x in a VPC's loopback range 127.x.0.0/16, or 0 if addresses are not translated.
 func octet(v *state.View, vpc *statev1.Vpc) uint32 {
 	if v.Settings().GetAddresses() == "as-is" {
 		return 0
@@ -220,8 +220,8 @@ func onPremClaim(address string) state.Key {
 	return state.Key{Type: statev1.Type_TYPE_TOKEN, ID: placeOnPrem + "/" + address}
 }
 
-// lostRoute reports whether an on-premises client has a route to a VPC that is gone.
-// Nobody can ask for such a client any more.
+// lostRoute reports whether an on-premises client has a route to a deleted VPC. No request can select such
+// a client again.
 func lostRoute(v *state.View, eni *ec2v1.NetworkInterface) bool {
 	routes := tagValue(eni.GetTags(), tagRoutes)
 	return routes != "" && slices.ContainsFunc(strings.Split(routes, ","), func(vpc string) bool { return v.Find(statev1.Type_TYPE_VPC, "", vpc) == nil })
@@ -247,9 +247,8 @@ func (a *server) mayUse(c service.Caller, r *statev1.Record) bool {
 	return !a.cfg.Guarded || r.GetKey().GetAccount() == c.Account
 }
 
-// withNetwork completes an answer with the VPCs that the caller may use, and the
-// ports of the DNS servers and edges. If edges have different ports, that of a ready one
-// is returned.
+// withNetwork adds to a response the VPCs that the caller may use, and the ports of the DNS servers and
+// edges. If edges use different ports, it returns the port of a ready edge.
 func (a *server) withNetwork(ctx context.Context, v *state.View, answer *adminv1.EnsureClientResponse) *adminv1.EnsureClientResponse {
 	c := service.CallerOf(ctx)
 	if v.Settings().GetAddresses() != "as-is" {
@@ -283,8 +282,8 @@ func (a *server) withNetwork(ctx context.Context, v *state.View, answer *adminv1
 	return answer
 }
 
-// resolverPorts returns the ports of the VPCs' resolvers, those of ready DNS servers first.
-// DNS servers on several machines may share one.
+// resolverPorts returns the ports of the VPCs' resolvers, starting with the ports of ready DNS servers. DNS
+// servers on different machines may use the same port.
 func resolverPorts(places []*adminv1.Place) []uint32 {
 	var ready, others []uint32
 	for _, p := range places {

@@ -15,8 +15,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// ExplainConnection tells whether a client reaches a target, hop by hop. It changes nothing:
-// a client that does not exist yet is judged as if it did.
+// ExplainConnection reports, hop by hop, whether a client can reach a target. It writes nothing: a client
+// that does not exist yet is evaluated as if it did.
 func (a *server) ExplainConnection(ctx context.Context, req *adminv1.ExplainConnectionRequest) (*adminv1.ExplainConnectionResponse, error) {
 	v, err := service.View(ctx, a.cfg.Config)
 	if err != nil {
@@ -52,7 +52,8 @@ func (a *server) ExplainConnection(ctx context.Context, req *adminv1.ExplainConn
 
 func addHops(path *adminv1.ConnectionPath, hops ...reach.Hop) {
 	for _, h := range hops {
-		path.Reached = h.Passes // the last hop decides: none follows one that stops
+		// The last hop determines the result, because the list ends at the first hop that blocks.
+		path.Reached = h.Passes
 		path.Hops = append(path.Hops, &adminv1.Hop{Kind: h.Kind, Subject: h.Subject, Passes: h.Passes, Ignored: h.Ignored, Detail: h.Detail})
 	}
 }
@@ -86,8 +87,8 @@ func noInterface(name string) error {
 		"There is no API and no network interface in a VPC '%s': give the ID of a VPC endpoint or of a network interface, the private IP address of one, or the ID or URL of an API", name)
 }
 
-// interfaceEnd returns the interface with an id or a private address. VPCs may have the same
-// addresses. Of several interfaces it is the one to which the client's routes lead, if any does.
+// interfaceEnd looks up an interface by ID or private address. Several VPCs can use the same address, in
+// which case it prefers the interface that the client's routes lead to.
 func (a *server) interfaceEnd(v *state.View, c service.Caller, client *reach.Interface, name string) (reach.Interface, error) {
 	var found []reach.Interface
 	for r := range v.FindPrefix(statev1.Type_TYPE_NETWORK_INTERFACE, "", "vpc-") {

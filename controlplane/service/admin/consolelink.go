@@ -14,17 +14,17 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// linkLife is how long a link of `postern console` is good.
+// linkLife is how long a link from `postern console` stays valid.
 const linkLife = time.Minute
 
-// linkKey is the key of the record that the link of an access key has until it is used. There is
-// one for each key, so that links can't fill the state.
+// linkKey returns the key of the record that stores an access key's unused console link. Each access key
+// has at most one link, so that links cannot fill up the state.
 func linkKey(accessKeyID string) state.Key {
 	return state.Key{Type: statev1.Type_TYPE_TOKEN, ID: "console-link/" + accessKeyID}
 }
 
-// CreateConsoleLink makes a link for the holder of the access key that the call was signed with,
-// in place of an earlier one. Where nobody signs in, it has no token.
+// CreateConsoleLink creates a sign-in link for the holder of the access key that signed the call, replacing
+// any earlier link. If authentication is off, the link has no token.
 func (a *server) CreateConsoleLink(ctx context.Context, req *adminv1.CreateConsoleLinkRequest) (*adminv1.CreateConsoleLinkResponse, error) {
 	if !a.cfg.Guarded {
 		return &adminv1.CreateConsoleLinkResponse{}, nil
@@ -43,7 +43,7 @@ func (a *server) CreateConsoleLink(ctx context.Context, req *adminv1.CreateConso
 	})
 }
 
-// UseConsoleLink ends the caller's link. Of several calls with the same token, one succeeds.
+// UseConsoleLink redeems the caller's link. If several calls present the same token, only one succeeds.
 func (a *server) UseConsoleLink(ctx context.Context, req *adminv1.UseConsoleLinkRequest) (*adminv1.UseConsoleLinkResponse, error) {
 	return service.Change(ctx, a.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[*adminv1.UseConsoleLinkResponse], error) {
 		link := v.Get(linkKey(c.AccessKeyID))

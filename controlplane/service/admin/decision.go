@@ -27,9 +27,9 @@ const (
 	maxDecisions     = 200
 )
 
-// ExplainDecision returns a refusal by its id, whichever node the edge that made it
-// is connected to. Edges don't receive inactive access keys, so it adds whether the
-// key of an unauthenticated request is one.
+// ExplainDecision looks up a refusal by its ID on all edges, whichever node they are connected to. For an
+// unauthenticated request it also reports whether the access key is inactive, which edges cannot know
+// because they do not receive inactive keys.
 func (a *server) ExplainDecision(ctx context.Context, req *adminv1.ExplainDecisionRequest) (*adminv1.ExplainDecisionResponse, error) {
 	id := req.GetId()
 	if !decisionID().MatchString(id) {
@@ -58,7 +58,7 @@ func (a *server) ExplainDecision(ctx context.Context, req *adminv1.ExplainDecisi
 	return nil, apierr.NotFound("no edge holds decision %s. An edge keeps its last refusals until it stops. %s", id, a.lookedFor(asked))
 }
 
-// onlyOf returns the account whose APIs alone the caller may see, "" for all.
+// onlyOf returns the account to whose APIs the caller is restricted, or "" if the caller may see all APIs.
 func (a *server) onlyOf(ctx context.Context, v *state.View) string {
 	if c := service.CallerOf(ctx); a.cfg.Guarded && c.Account != identity.Operator(v) {
 		return c.Account
@@ -66,8 +66,8 @@ func (a *server) onlyOf(ctx context.Context, v *state.View) string {
 	return ""
 }
 
-// withhold removes the policies that belong to other accounts: of the caller, and of the VPC
-// endpoint.
+// withhold removes the caller's policies and the VPC endpoint's policy from a decision if they belong to
+// another account.
 func withhold(v *state.View, d *edgev1.Decision, account string) {
 	owners := map[string]string{
 		"resource": account, "authorizer": account,
@@ -90,7 +90,7 @@ func withhold(v *state.View, d *edgev1.Decision, account string) {
 	}
 }
 
-// lookedFor says which edges were asked in vain, and which could not be asked.
+// lookedFor describes which edges were asked without result, and which edges could not be asked.
 func (a *server) lookedFor(f *Asked) string {
 	asked := map[string]string{}
 	for _, r := range f.Replies {

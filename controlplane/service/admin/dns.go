@@ -35,7 +35,8 @@ func (a *server) ListDnsChanges(ctx context.Context, req *adminv1.ListDnsChanges
 	return answer, err
 }
 
-// listChanges is ListDnsChanges. It also returns which of the changes are spent.
+// listChanges implements ListDnsChanges. It also returns the set of changes that are spent, which means
+// that no name server will use them again.
 func (a *server) listChanges(ctx context.Context, req *adminv1.ListDnsChangesRequest) (*adminv1.ListDnsChangesResponse, map[string]bool, error) {
 	if req.GetLimit() > maxTraced {
 		return nil, nil, apierr.BadRequest("Invalid limit %d: must be at most %d", req.GetLimit(), maxTraced)
@@ -199,8 +200,7 @@ func (a *server) ExplainName(ctx context.Context, req *adminv1.ExplainNameReques
 	return nil, apierr.New(apierr.KindUnavailable, "", "no DNS server answers. Not reached: %s", listed(answer.Unreached))
 }
 
-// unreachedServers returns the DNS servers that have not answered, with the
-// reasons.
+// unreachedServers maps each DNS server that did not respond to the reason.
 func (a *server) unreachedServers(asked *Asked, heard map[string]bool) map[string]string {
 	return a.unreached(asked, "authority", func(carrier string) bool { return heard[carrier] })
 }
@@ -208,9 +208,8 @@ func (a *server) unreachedServers(asked *Asked, heard map[string]bool) map[strin
 // maxFollowed limits the changes that DNS servers are asked about at a time.
 const maxFollowed = 32
 
-// FollowDnsChanges is ListDnsChanges with what the DNS servers know about their
-// caches. It asks them about a limited number of changes: pending ones first, then
-// the newest.
+// FollowDnsChanges is like ListDnsChanges, but adds the state of the DNS servers' caches. It asks the
+// servers about a limited number of changes, taking pending changes first and then the newest.
 func (a *server) FollowDnsChanges(ctx context.Context, req *adminv1.FollowDnsChangesRequest) (*adminv1.FollowDnsChangesResponse, error) {
 	list, spent, err := a.listChanges(ctx, &adminv1.ListDnsChangesRequest{Subject: req.GetSubject(), Index: req.GetIndex()})
 	if err != nil {
@@ -237,7 +236,7 @@ func (a *server) FollowDnsChanges(ctx context.Context, req *adminv1.FollowDnsCha
 	for _, r := range asked.Replies {
 		if p := r.GetAnswer().GetProgress(); p != nil && !heard[r.GetCarrier()] {
 			heard[r.GetCarrier()] = true
-			// A server drops a spent change when no cache has an older answer.
+			// A server forgets a spent change once no cache holds an older answer.
 			p.Changes = slices.DeleteFunc(p.GetChanges(), func(c *dnsv1.ChangeProgress) bool {
 				return len(c.GetPlaces()) == 0 && spent[c.GetChange()]
 			})

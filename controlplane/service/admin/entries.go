@@ -11,11 +11,11 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// maxEntries keeps the settings, which every edge gets whole, small.
+// maxEntries keeps the settings small, because every edge receives all of them.
 const maxEntries = 1000
 
-// setEntries changes where functions are invoked, who issues the tokens of user pools, and
-// where load balancers are.
+// setEntries updates the settings that locate functions, the token issuers of user pools, and load
+// balancers.
 func setEntries(s *statev1.Settings, given *adminv1.Settings) (err error) {
 	if s.Functions, err = changed("function", s.GetFunctions(), given.GetFunctions(), func(function, to string) error {
 		_, err := lambda.ParseEndpoint(function, to)
@@ -36,7 +36,7 @@ func setEntries(s *statev1.Settings, given *adminv1.Settings) (err error) {
 	return err
 }
 
-// changed returns the entries with those given; an empty value removes one.
+// changed returns the entries in before with the given entries applied. An empty value removes an entry.
 func changed(noun string, before, given map[string]string, check func(name, to string) error) (map[string]string, error) {
 	if len(given) == 0 {
 		return before, nil

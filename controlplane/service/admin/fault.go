@@ -21,8 +21,8 @@ const maxDNSFaults = 64
 // maxFaultDuration is the limit that also applies to advancing the DNS clock.
 const maxFaultDuration = maxAdvance
 
-// SetDnsFault puts a fault into force. There is one of each kind and target, so
-// setting it again changes its lag and its end.
+// SetDnsFault activates a fault. There is at most one fault per kind and target, so setting it again
+// updates its lag and its end time.
 func (a *server) SetDnsFault(ctx context.Context, req *adminv1.SetDnsFaultRequest) (*adminv1.SetDnsFaultResponse, error) {
 	if ms := req.GetLagMs(); ms < 0 || ms > maxFaultDuration.Milliseconds() {
 		return nil, apierr.BadRequest("Invalid lag %d ms", ms)

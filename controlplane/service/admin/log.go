@@ -19,11 +19,11 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// statusPattern matches the statuses that a query can ask for.
+// statusPattern matches the status filters that a query accepts, such as 403 or 5xx.
 var statusPattern = pattern.Lazy(`^([1-5][0-9]{2}|[1-5][xX]{2})?$`)
 
-// ReadLogs returns the requests that a stage has logged, from the edges that have them. They
-// also have calls that failed at a stage that logs nothing.
+// ReadLogs collects a stage's logged requests from the edges. Edges also retain failed calls to a stage
+// whose logging is off.
 func (a *server) ReadLogs(ctx context.Context, req *adminv1.ReadLogsRequest) (*adminv1.ReadLogsResponse, error) {
 	q := req.GetQuery()
 	if !statusPattern().MatchString(q.GetStatus()) {
@@ -55,7 +55,8 @@ func (a *server) ReadLogs(ctx context.Context, req *adminv1.ReadLogsRequest) (*a
 			answer.Pages[r.GetCarrier()] = page
 		}
 	}
-	// Whoever follows has positions from the second time on.
+	// Explain an empty result only on the first request. A client that follows the log sends positions from
+	// its second request on.
 	if len(q.GetAfter()) == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(answer.Pages)), func(p *edgev1.LogPage) bool { return len(p.GetRequests()) > 0 }) {
 		if err := checkLogs(v, api, stage); err != nil {
 			return nil, err
@@ -65,10 +66,9 @@ func (a *server) ReadLogs(ctx context.Context, req *adminv1.ReadLogsRequest) (*a
 	return answer, nil
 }
 
-// findAPI returns an API by its id or, if only one has it, by its name.
+// findAPI looks up an API by ID, or by name if the name is unique.
 func (a *server) findAPI(v *state.View, c service.Caller, name string) (*statev1.Record, error) {
-	// With authentication, an account sees its own APIs only; the one that runs the cluster
-	// sees all.
+	// With authentication, an account sees only its own APIs. The operator's account sees all APIs.
 	visible := func(r *statev1.Record) bool {
 		return !a.cfg.Guarded || r.GetKey().GetAccount() == c.Account || c.Account == identity.Operator(v)
 	}
@@ -146,7 +146,7 @@ func checkLogs(v *state.View, api *statev1.Record, stage *apigatewayv1.Stage) er
 		"aws apigateway update-stage --rest-api-id %[2]s --stage-name %[1]s --patch-operations op=replace,path='/*/*/logging/loglevel',value=INFO", stage.GetStageName(), api.GetRestApi().GetId(), first)
 }
 
-// mayLog reports whether the account has the role without which no stage can log.
+// mayLog reports whether the account has the CloudWatch role that stages need for logging.
 func mayLog(v *state.View, of *statev1.Key) bool {
 	for r := range v.List(statev1.Type_TYPE_ACCOUNT, of.GetAccount(), of.GetRegion(), "") {
 		return r.GetAccount().GetCloudwatchRoleArn() != ""

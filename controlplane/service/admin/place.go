@@ -17,7 +17,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// idlePatience is longer than the time between two messages of a place.
+// idlePatience is longer than the interval between two messages from a running place.
 const idlePatience = 3 * time.Second
 
 // RegisterPlaces registers the places of one process. Barriers wait for them from
@@ -88,7 +88,7 @@ func placesOf(v *state.View, id string) (found []*statev1.Record) {
 // RemovePlace removes a place, or those of a process, so that barriers no longer wait for it. If the place
 // connects again, it is refused and must not serve any more.
 func (a *server) RemovePlace(ctx context.Context, req *adminv1.RemovePlaceRequest) (*adminv1.RemovePlaceResponse, error) {
-	// Edges and DNS servers remove their own places, when they stop.
+	// Skip the check for edges and DNS servers, which remove their own places when they stop.
 	if own := envelope.Get(ctx, envelope.Role); !req.GetForce() && (own == "" || strings.HasPrefix(own, pki.Name(pki.RoleServer, ""))) {
 		if err := a.checkIdle(ctx, req.GetId()); err != nil {
 			return nil, err
@@ -107,8 +107,8 @@ func (a *server) RemovePlace(ctx context.Context, req *adminv1.RemovePlaceReques
 	return &adminv1.RemovePlaceResponse{Index: index}, err
 }
 
-// checkIdle returns an error if a place serves. The leader may not have noticed yet that its
-// process has ended, so only what it hears from now on counts.
+// checkIdle returns an error if a place is still serving. The leader may not have noticed yet that the
+// place's process has exited, so only messages that arrive from now on count.
 func (a *server) checkIdle(ctx context.Context, id string) error {
 	v, err := service.View(ctx, a.cfg.Config)
 	if err != nil {

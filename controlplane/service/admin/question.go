@@ -21,11 +21,10 @@ type Questions interface {
 
 // Asked is the result of a question.
 type Asked struct {
-	// Replies has the result for each client that was asked. If one answer is
-	// conclusive, it is the only one.
+	// Replies holds the result from each client that was asked. If one reply is conclusive, Replies holds
+	// only that reply.
 	Replies []*clusterv1.Reply
-	// Silent has the nodes, by id, whose clients could not be asked, with the
-	// reasons.
+	// Silent maps the ID of each node whose clients could not be asked to the reason.
 	Silent map[string]string
 }
 

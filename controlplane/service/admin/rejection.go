@@ -7,13 +7,14 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// markRejected returns what name servers and resolvers rejected: those of the
-// changes, which get the status REJECTED, and all other resources. The schedule of
-// a change says when a name server would show it, not whether it can.
+// markRejected sets the status REJECTED on each change that a name server or resolver has rejected. It
+// returns the rejections of those changes and of all other DNS resources. A change's schedule alone says
+// when a name server would serve the change, but not whether it can.
 func (a *server) markRejected(ctx context.Context, changes []*adminv1.DnsChangeStatus) []*adminv1.Rejection {
 	status, err := a.Status(ctx, &adminv1.StatusRequest{})
 	if err != nil {
-		return nil // no node knows
+		// Without a status, no rejections are known.
+		return nil
 	}
 	byID := map[string]*adminv1.DnsChangeStatus{}
 	for _, change := range changes {

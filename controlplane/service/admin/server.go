@@ -7,7 +7,7 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Servers keeps the programs of this host that are servers in VPCs.
+// Servers manages the programs on this host that act as servers in VPCs.
 type Servers interface {
 	KeepServer(context.Context, *adminv1.KeepServerRequest) (*adminv1.KeepServerResponse, error)
 	RemoveServer(context.Context, *adminv1.RemoveServerRequest) (*adminv1.RemoveServerResponse, error)

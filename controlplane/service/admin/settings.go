@@ -27,7 +27,7 @@ import (
 // maxDNSSpeed keeps a TTL of a minute above a millisecond.
 const maxDNSSpeed = 10_000
 
-// maxResourcesPerAPI is how many resources a definition can have, too.
+// maxResourcesPerAPI equals the maximum number of resources in an imported definition.
 const maxResourcesPerAPI = 3000
 
 // maxAdvance keeps the DNS clock within what a Unix nanosecond count can hold.
@@ -92,7 +92,8 @@ func (a *server) UpdateSettings(ctx context.Context, req *adminv1.UpdateSettings
 		if given.DnsProfile != nil {
 			content := given.GetCustomDnsProfile()
 			if content == nil && given.GetDnsProfile() == before.GetDnsProfile() {
-				content = before.GetCustomDnsProfile() // the same profile, named again
+				// The request names the current profile again, so keep its content.
+				content = before.GetCustomDnsProfile()
 			}
 			_, err := propagation.Resolve(given.GetDnsProfile(), content)
 			if err == nil {

@@ -27,7 +27,7 @@ func (a *server) SaveSnapshot(_ *adminv1.SaveSnapshotRequest, stream grpc.Server
 	return w.Flush()
 }
 
-// parts sends what is written to it.
+// parts is an io.Writer that sends its input as messages on a stream.
 type parts struct {
 	to grpc.ServerStreamingServer[adminv1.SaveSnapshotResponse]
 }
@@ -35,7 +35,7 @@ type parts struct {
 func (p parts) Write(b []byte) (int, error) {
 	for rest := b; len(rest) > 0; {
 		n := min(len(rest), savePart)
-		// Send encodes the message before it returns.
+		// Send encodes the message before it returns, so the data does not need to be copied.
 		if err := p.to.Send(&adminv1.SaveSnapshotResponse{Data: rest[:n]}); err != nil {
 			return 0, err
 		}
@@ -44,7 +44,7 @@ func (p parts) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// HashState hashes this node's own View, whoever leads.
+// HashState hashes this node's own View, whether or not the node is the leader.
 func (a *server) HashState(context.Context, *adminv1.HashStateRequest) (*adminv1.HashStateResponse, error) {
 	v := a.cfg.Cluster.StaleView()
 	sum := v.Hash()

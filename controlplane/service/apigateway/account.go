@@ -16,7 +16,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-const accountID = "account" // id of the account's only settings record in a region
+// accountID is the ID of the single settings record that an account has in each region.
+const accountID = "account"
 
 // accountOf returns the account's settings and a guard for them. An account
 // that never changed its settings has no record, and AWS's defaults apply.

@@ -36,15 +36,15 @@ func New(cfg service.Config) apigatewayv1.ApiGatewayServer {
 	return &server{cfg: cfg, changes: dnschange.NewLedger(cfg)}
 }
 
-// Lengths of ids, as on AWS.
+// These ID lengths match AWS's.
 const (
 	apiIDLength  = 10
 	rootIDLength = 10
 	idLength     = 6
 )
 
-// decided returns the Decision to answer with what was saved. It adds a warning for everything in
-// it that has no effect or can't have been meant so.
+// decided returns a Decision that responds with the saved object m. It adds a warning for each setting in m
+// that has no effect in Postern or is probably an error.
 func decided[M proto.Message](txn *statev1.Txn, m M, warnings ...string) *service.Decision[M] {
 	return service.Decided(txn, m, slices.Concat(gaps.In(m), doubts.In(m), warnings)...)
 }
@@ -55,12 +55,12 @@ type restAPI struct {
 	record *statev1.Record
 	view   *state.View
 	who    service.Caller
-	// draft, if set, takes the place of the API's records in the View.
+	// draft, if set, is read instead of the API's records in the View.
 	draft *draft
 }
 
-// findAPI finds one of the caller's APIs. If there is none, it returns unknown, or a general error
-// if unknown is nil.
+// findAPI looks up one of the caller's APIs. If the API does not exist, it returns the error unknown, or a
+// generic error if unknown is nil.
 func findAPI(v *state.View, who service.Caller, id string, unknown error) (*restAPI, error) {
 	r := v.Get(who.Key(statev1.Type_TYPE_REST_API, id))
 	switch {
@@ -72,7 +72,7 @@ func findAPI(v *state.View, who service.Caller, id string, unknown error) (*rest
 	return nil, apierr.NotFound("Invalid API identifier specified %s:%s", who.Account, id)
 }
 
-// readAPI is findAPI for reads.
+// readAPI obtains a View for a read-only request and calls findAPI.
 func (s *server) readAPI(ctx context.Context, id string, unknown error) (*restAPI, error) {
 	v, err := service.View(ctx, s.cfg)
 	if err != nil {
@@ -81,7 +81,7 @@ func (s *server) readAPI(ctx context.Context, id string, unknown error) (*restAP
 	return findAPI(v, service.CallerOf(ctx), id, unknown)
 }
 
-// inAPI returns the decision of a request about an API, for which findAPI looks.
+// inAPI returns a decision function that looks up an API with findAPI and passes it to decide.
 func inAPI[M proto.Message](id string, unknown error, decide func(*restAPI) (*service.Decision[M], error)) service.Decide[M] {
 	return func(v *state.View, who service.Caller) (*service.Decision[M], error) {
 		a, err := findAPI(v, who, id, unknown)
@@ -100,7 +100,7 @@ func (a *restAPI) child(t statev1.Type, id string) *statev1.Record {
 	return a.view.Get(childKey(a.who, t, a.GetId(), id))
 }
 
-// children returns all records of a type that belong to the API, by id.
+// children returns all records of a type that belong to the API, sorted by ID.
 func (a *restAPI) children(t statev1.Type) []*statev1.Record {
 	if a.draft != nil {
 		return a.draft.byType[t]
@@ -134,7 +134,7 @@ func (a *restAPI) change(puts ...*statev1.Record) *statev1.Txn {
 	return txn
 }
 
-// remove is change for a write that deletes records.
+// remove is like change, for a write that deletes records.
 func (a *restAPI) remove(records ...*statev1.Record) *statev1.Txn {
 	txn := a.change()
 	for _, r := range records {
@@ -147,7 +147,7 @@ func childKey(who service.Caller, t statev1.Type, apiID, id string) state.Key {
 	return who.Key(t, apiID+"/"+id)
 }
 
-// Page sizes of lists.
+// These are the page sizes of list operations.
 const (
 	defaultLimit = 25
 	maxLimit     = 500
@@ -158,7 +158,8 @@ func byCreation(r *statev1.Record) string {
 	return ordinal(r.GetCreateIndex(), r.GetKey().GetId())
 }
 
-// ordinal is %020d/%s, which takes most of the time of a page of a long list.
+// ordinal returns fmt.Sprintf("%020d/%s", n, id). It avoids fmt, which would dominate the cost of paging
+// through a long list.
 func ordinal(n uint64, id string) string {
 	var digits [20]byte
 	for i := len(digits) - 1; i >= 0; i-- {

@@ -23,8 +23,9 @@ const (
 	apiKeyValueLength = 40
 	minAPIKeyValue    = 20
 	maxAPIKeyValue    = 128
-	maxAPIKeyText     = 1024 // characters of a name or a description
-	maxAPIKeys        = 10_000
+	// maxAPIKeyText is the maximum length of a name or a description, in characters.
+	maxAPIKeyText = 1024
+	maxAPIKeys    = 10_000
 
 	apiKeyAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 )
@@ -33,7 +34,7 @@ func errNoAPIKey() error { return apierr.NotFound("Invalid API Key identifier sp
 
 var findAPIKey = owned(statev1.Type_TYPE_API_KEY, errNoAPIKey)
 
-// apiKeyValueKey returns the key of the record that reserves a value.
+// apiKeyValueKey returns the key of the record that reserves an API key's value, given the value's hash.
 func apiKeyValueKey(who service.Caller, hash []byte) state.Key {
 	return who.Key(statev1.Type_TYPE_API_KEY_VALUE, hex.EncodeToString(hash))
 }
@@ -56,7 +57,9 @@ func (s *server) CreateApiKey(ctx context.Context, req *apigatewayv1.CreateApiKe
 		if err != nil {
 			return nil, err
 		}
-		if d.Txn == nil { // the answer to an earlier request, which is kept without the value
+		// This is the stored response to an earlier attempt of the request, and stored responses omit the
+		// key's value.
+		if d.Txn == nil {
 			r, err := findAPIKey(v, who, d.Answer.GetId())
 			if err != nil {
 				return nil, err
@@ -71,7 +74,7 @@ func (s *server) CreateApiKey(ctx context.Context, req *apigatewayv1.CreateApiKe
 	})
 }
 
-// moreAPIKeys returns how many keys the caller may create.
+// moreAPIKeys returns how many more API keys the caller may create.
 func moreAPIKeys(v *state.View, who service.Caller) int {
 	return maxAPIKeys - len(ownedBy(v, who, statev1.Type_TYPE_API_KEY, ""))
 }
@@ -142,7 +145,7 @@ func checkAPIKey(m *apigatewayv1.ApiKey) error {
 	return checkTags(m.GetTags().GetEntries())
 }
 
-// checkStageKey checks that the stage of an "API id/stage name" exists.
+// checkStageKey checks that the stage identified by key, in the form "API id/stage name", exists.
 func checkStageKey(v *state.View, who service.Caller, key string) error {
 	if apiID, stage, ok := strings.Cut(key, "/"); !ok || v.Get(childKey(who, statev1.Type_TYPE_STAGE, apiID, stage)) == nil {
 		return errNoStage()
@@ -150,13 +153,13 @@ func checkStageKey(v *state.View, who service.Caller, key string) error {
 	return nil
 }
 
-// openAPIKey returns the value of a stored key.
+// openAPIKey decrypts and returns the value of a stored API key.
 func (s *server) openAPIKey(r *statev1.Record) (string, error) {
 	k := state.KeyOf(r.GetKey())
 	return identity.APIKey.Open(s.cfg.Keyring, k.Account, k.Region, k.ID, r.GetApiKey().GetSealed())
 }
 
-// answerAPIKey returns a stored key, with its value if it was asked for.
+// answerAPIKey returns a stored API key as a response. It includes the key's value only if value is true.
 func (s *server) answerAPIKey(r *statev1.Record, value bool) (*apigatewayv1.ApiKey, error) {
 	out := r.GetApiKey().GetKey()
 	if !value {
@@ -259,7 +262,7 @@ func apiKeyPatch(v *state.View, who service.Caller) *patchTable[*apigatewayv1.Ap
 			m.StageKeys = append(m.StageKeys, p.value)
 			return checkStageKey(v, who, p.value)
 		}},
-		// AWS accepts labels and shows them nowhere.
+		// AWS accepts labels but never returns them.
 		{"/labels", opsAddRemove, func(key, *patch) error { return nil }},
 	})
 }

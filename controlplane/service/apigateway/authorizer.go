@@ -55,8 +55,8 @@ func (s *server) CreateAuthorizer(ctx context.Context, req *apigatewayv1.CreateA
 	}))
 }
 
-// fillAuthorizer sets the defaults of what a request or a definition left out. One without a TTL gets
-// none from a definition, and then keeps answers as long as with the default.
+// fillAuthorizer sets defaults for the fields that a request or an OpenAPI definition omitted. It leaves a
+// missing TTL unset, and such an authorizer caches results for the default TTL.
 func fillAuthorizer(m *apigatewayv1.Authorizer) {
 	authType := "custom"
 	if m.GetType() == authorizerCognito {
@@ -110,8 +110,8 @@ func errAuthorizerTTL() error {
 	return apierr.BadRequest("Authorizer result TTL outside allowable range. TTL must be between 0 and %d seconds.", maxAuthorizerTTL)
 }
 
-// checkIdentitySources checks where an authorizer finds the caller's identity: one
-// header, or for the type REQUEST a list of sources.
+// checkIdentitySources validates an authorizer's identity source, which is a single header or, for the type
+// REQUEST, a list of sources.
 func checkIdentitySources(m *apigatewayv1.Authorizer) error {
 	sources := []string{m.GetIdentitySource()}
 	if m.GetType() == authorizerRequest {
@@ -176,8 +176,7 @@ func (s *server) UpdateAuthorizer(ctx context.Context, req *apigatewayv1.UpdateA
 	})
 }
 
-// authorizes reports whether methods with the authorization type of m can use the
-// authorizer.
+// authorizes reports whether the authorizer's type matches the authorization type of method m.
 func authorizes(by *apigatewayv1.Authorizer, m *apigatewayv1.Method) bool {
 	return by != nil && (by.GetType() == authorizerCognito) == (m.GetAuthorizationType() == authorizerCognito)
 }

@@ -13,8 +13,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// none is how API Gateway writes an empty base path, and the stage of a mapping that
-// leaves it to the caller.
+// none is API Gateway's notation for an empty base path, and for the stage of a mapping whose callers put
+// the stage in the URL.
 const none = "(none)"
 
 const maxBasePath = 300
@@ -43,8 +43,8 @@ func (d *domainName) mappingKey(basePath string) state.Key {
 	return k
 }
 
-// checkMapping validates a complete mapping before it is stored. It guards the API, so that
-// it stays as it is until then.
+// checkMapping validates a complete mapping before it is stored. It adds the API's record to txn, so that a
+// concurrent change of the API conflicts with the write.
 func (d *domainName) checkMapping(who service.Caller, m *apigatewayv1.BasePathMapping, txn *statev1.Txn) error {
 	switch path := m.GetBasePath(); {
 	case strings.Contains(path, "/"):
@@ -167,7 +167,8 @@ var mappingPatch = func() *patchTable[*apigatewayv1.BasePathMapping] {
 			return nil
 		}},
 		{"/restapiId", opsReplace, setAPI},
-		{"/restApiId", opsReplace, setAPI}, // as the member is written elsewhere
+		// Also accept the spelling that the rest of the API uses for this field.
+		{"/restApiId", opsReplace, setAPI},
 		{"/stage", opsReplace, func(m mapping, p *patch) error {
 			m.Stage = stageGiven(p.value)
 			return nil
@@ -187,8 +188,8 @@ func (s *server) DeleteBasePathMapping(ctx context.Context, req *apigatewayv1.De
 	}))
 }
 
-// domains returns the domain names whose base path mappings lead to the API, or only to one
-// stage of it if that is not "".
+// domains returns the domain names that have a base path mapping to the API. If stage is not empty, only
+// mappings to that stage count.
 func (a *restAPI) domains(stage string) []string {
 	var names []string
 	for _, r := range ownedBy(a.view, a.who, statev1.Type_TYPE_BASE_PATH_MAPPING, "") {

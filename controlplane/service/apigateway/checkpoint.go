@@ -11,18 +11,19 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Checkpoints let the rollback of a stack take back a definition. No operation of AWS can: an import deletes
-// parts, and those that are made again have other ids. Its callers check permissions.
+// Checkpoints saves and restores the content of an API, so that a stack rollback can undo an OpenAPI
+// import. No AWS operation can do that, because an import deletes objects and recreating them assigns new
+// IDs. Callers must check permissions themselves.
 type Checkpoints struct{ s *server }
 
-// NewCheckpoints returns those of the service with a configuration.
+// NewCheckpoints returns a Checkpoints that uses the given service configuration.
 func NewCheckpoints(cfg service.Config) Checkpoints {
 	cfg = cfg.WithDefaults()
 	return Checkpoints{&server{cfg: cfg, changes: dnschange.NewLedger(cfg)}}
 }
 
-// Save returns all that a definition can change of an API but its policy, which has a permission of its own.
-// Equal APIs have equal checkpoints.
+// Save returns a checkpoint of everything that an import can change in an API, except the resource policy,
+// which requires a separate permission. Equal APIs produce equal checkpoints.
 func (c Checkpoints) Save(ctx context.Context, id string) ([]byte, error) {
 	a, err := c.s.readAPI(ctx, id, nil)
 	if err != nil {
@@ -37,7 +38,7 @@ func (c Checkpoints) Save(ctx context.Context, id string) ([]byte, error) {
 	return proto.MarshalOptions{Deterministic: true}.Marshal(saved)
 }
 
-// Restore makes an API what it was at a checkpoint.
+// Restore returns an API to the state saved in a checkpoint.
 func (c Checkpoints) Restore(ctx context.Context, id string, checkpoint []byte) error {
 	_, err := service.Commit(ctx, c.s.cfg, func(v *state.View) (*statev1.Txn, error) {
 		saved := &statev1.Txn{}

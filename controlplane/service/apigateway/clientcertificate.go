@@ -21,9 +21,11 @@ import (
 )
 
 const (
-	maxClientCertificates = 60 // AWS's quota for a region
+	// maxClientCertificates is AWS's quota per region.
+	maxClientCertificates = 60
 
-	certificateLifetime = 365 * 24 * time.Hour // as on AWS
+	// certificateLifetime is the same as on AWS.
+	certificateLifetime = 365 * 24 * time.Hour
 )
 
 func errNoClientCertificate() error {
@@ -32,8 +34,8 @@ func errNoClientCertificate() error {
 
 var findClientCertificate = owned(statev1.Type_TYPE_CLIENT_CERTIFICATE, errNoClientCertificate)
 
-// GenerateClientCertificate makes a certificate that signs itself. Backends that know it can tell
-// that a request comes from a stage of this account.
+// GenerateClientCertificate creates a self-signed certificate. A backend that trusts the certificate can
+// verify that a request comes from a stage of this account.
 func (s *server) GenerateClientCertificate(ctx context.Context, req *apigatewayv1.GenerateClientCertificateRequest) (*apigatewayv1.ClientCertificate, error) {
 	return service.Create(ctx, s.cfg, req, func(v *state.View, who service.Caller) (*service.Decision[*apigatewayv1.ClientCertificate], error) {
 		now := s.cfg.Now().Truncate(time.Second)
@@ -84,11 +86,13 @@ func selfSigned(now time.Time) (certificate, key []byte, err error) {
 	template := &x509.Certificate{
 		SerialNumber: serial,
 		Subject:      pkix.Name{CommonName: "ApiGateway"},
-		NotBefore:    now.Add(-time.Hour), // a backend's clock may be behind
-		NotAfter:     now.Add(certificateLifetime),
-		KeyUsage:     x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign, // it is its own issuer
-		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-		IsCA:         true, BasicConstraintsValid: true,
+		// Allow for a backend whose clock is behind.
+		NotBefore: now.Add(-time.Hour),
+		NotAfter:  now.Add(certificateLifetime),
+		// The certificate is its own issuer, so it needs KeyUsageCertSign.
+		KeyUsage:    x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		IsCA:        true, BasicConstraintsValid: true,
 	}
 	if certificate, err = x509.CreateCertificate(rand.Reader, template, template, private.Public(), private); err != nil {
 		return nil, nil, err
@@ -134,8 +138,8 @@ var clientCertificatePatch = modernTable([]patchRow[*apigatewayv1.ClientCertific
 	{"/description", opsReplace, setString(func(m *apigatewayv1.ClientCertificate) **string { return &m.Description })},
 })
 
-// useCertificate checks the client certificate that a stage begins to use, and keeps it from being
-// deleted meanwhile.
+// useCertificate checks the client certificate that a stage starts to use, and makes a concurrent deletion
+// of the certificate conflict with txn.
 func useCertificate(a *restAPI, txn *statev1.Txn, before, after *apigatewayv1.Stage) error {
 	id := after.GetClientCertificateId()
 	if id == "" || id == before.GetClientCertificateId() {
@@ -148,7 +152,7 @@ func useCertificate(a *restAPI, txn *statev1.Txn, before, after *apigatewayv1.St
 	return err
 }
 
-// clientCertificate finds a certificate that a request wants to use.
+// clientCertificate looks up a client certificate that a request refers to.
 func (a *restAPI) clientCertificate(id string) (*statev1.Record, error) {
 	r := a.view.Get(a.who.Key(statev1.Type_TYPE_CLIENT_CERTIFICATE, id))
 	if r == nil {
@@ -157,7 +161,7 @@ func (a *restAPI) clientCertificate(id string) (*statev1.Record, error) {
 	return r, nil
 }
 
-// openClientCertificate returns a certificate with its key.
+// openClientCertificate returns a client certificate with its decrypted private key.
 func (s *server) openClientCertificate(a *restAPI, id string) (*edgev1.ClientCertificate, error) {
 	r, err := a.clientCertificate(id)
 	if err != nil {

@@ -12,14 +12,14 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// collection is a type of objects inside an API, with what the operations on all such types
-// have in common. If an operation names an object or an API that does not exist, it returns
-// the error unknown.
+// collection implements the operations that are common to all types of objects inside an API. If an
+// operation names an object or an API that does not exist, it returns the error in the field unknown.
 type collection[M proto.Message] struct {
 	kind  statev1.Type
 	value func(*statev1.Record) M
-	id    func(M) string // in its record's key
-	// order returns the sort key of lists.
+	// id returns the ID under which an object's record is stored.
+	id func(M) string
+	// order returns the key by which list operations sort a record.
 	order func(*statev1.Record) string
 }
 
@@ -27,8 +27,8 @@ func (c collection[M]) record(who service.Caller, apiID string, m M) *statev1.Re
 	return state.NewRecord(childKey(who, c.kind, apiID, c.id(m)), m)
 }
 
-// inside returns the decision of a request about an object of an API. It returns unknown if one of
-// them does not exist.
+// inside returns a decision function for a request about one object in an API. The decision fails with
+// c.unknown if the API or the object does not exist.
 func inside[A proto.Message](t statev1.Type, apiID, id string, unknown error, decide func(*restAPI, *statev1.Record) (*service.Decision[A], error)) service.Decide[A] {
 	return inAPI(apiID, unknown, func(a *restAPI) (*service.Decision[A], error) {
 		if r := a.child(t, id); r != nil {
@@ -60,7 +60,7 @@ func (c collection[M]) all(a *restAPI) []M {
 	return out
 }
 
-// list returns a page of the objects for which keep is true. A nil keep keeps all.
+// list returns a page of the objects for which keep returns true. If keep is nil, all objects are included.
 func (c collection[M]) list(ctx context.Context, s *server, apiID string, limit *int32, position *string, keep func(M) bool) (page []M, next *string, err error) {
 	a, err := s.readAPI(ctx, apiID, nil)
 	if err != nil {
@@ -73,7 +73,7 @@ func (c collection[M]) list(ctx context.Context, s *server, apiID string, limit 
 	return valuePage(records, c.order, c.value, limit, position)
 }
 
-// update replaces an object by what change returns.
+// update replaces an object with the result of change.
 func (c collection[M]) update(ctx context.Context, s *server, req proto.Message, apiID, id string, unknown error, change func(a *restAPI, before M) (M, error)) (M, error) {
 	return service.Change(ctx, s.cfg, req, inside(c.kind, apiID, id, unknown, func(a *restAPI, r *statev1.Record) (*service.Decision[M], error) {
 		after, err := change(a, c.value(r))

@@ -11,10 +11,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// The content of an API is everything that a deployment of it contains. It has the
-// form of a stored deployment, so that deploying, cloning and deleting agree on it.
+// The content of an API is everything that a deployment of the API contains. Content is represented as a
+// stored deployment, so that deploying, cloning and deleting an API all cover the same records.
 
-// part is a type of record in the content of an API.
+// part describes one type of record in the content of an API.
 type part struct {
 	kind statev1.Type
 	// take adds the value of a record to the content.
@@ -23,8 +23,7 @@ type part struct {
 	records func(c *statev1.Deployment, who service.Caller, apiID string) []*statev1.Record
 }
 
-// parts has one line for each type. What edges need of it is taken over by package
-// snapshot.
+// parts has one entry for each record type. Package snapshot copies the parts that edges need.
 var parts = []part{
 	partOf(resources,
 		func(c *statev1.Deployment) *[]*apigatewayv1.Resource { return &c.Resources }),
@@ -64,7 +63,7 @@ func (a *restAPI) content() *statev1.Deployment {
 	return c
 }
 
-// recordsOf returns the content as records of an API, without that of the API itself.
+// recordsOf converts content to the records of an API, excluding the API's own record.
 func recordsOf(c *statev1.Deployment, who service.Caller, apiID string) []*statev1.Record {
 	var out []*statev1.Record
 	for _, p := range parts {
@@ -88,7 +87,7 @@ func (a *restAPI) belongings() []*statev1.Record {
 	return slices.Concat(a.editable(), a.children(statev1.Type_TYPE_DEPLOYMENT), a.children(statev1.Type_TYPE_STAGE), a.children(statev1.Type_TYPE_DOCUMENTATION_VERSION))
 }
 
-// copyContent returns a copy of the API's content with new ids, for the API to.
+// copyContent returns a copy of the content of the API from, with new IDs, for use in the API to.
 func (s *server) copyContent(from *restAPI, to *apigatewayv1.RestApi) *statev1.Deployment {
 	if len(to.BinaryMediaTypes) == 0 {
 		to.BinaryMediaTypes = slices.Clone(from.BinaryMediaTypes)
@@ -125,7 +124,7 @@ func (s *server) copyContent(from *restAPI, to *apigatewayv1.RestApi) *statev1.D
 	return c
 }
 
-// newIDs replaces the ids in a copy, the same id by the same new one.
+// newIDs assigns new IDs while content is copied. It always maps the same old ID to the same new ID.
 type newIDs struct {
 	s    *server
 	ids  map[string]string
@@ -142,7 +141,7 @@ func (n *newIDs) renew(id **string) {
 	*id = new(n.ids[**id])
 }
 
-// newID returns an id that is not among the used ones, and adds it to them.
+// newID returns an ID that is not in used, and adds it to used.
 func (s *server) newID(used map[string]bool) string {
 	for {
 		if id := s.cfg.Alphanumeric(idLength); !used[id] {

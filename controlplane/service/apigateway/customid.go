@@ -8,12 +8,12 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// customID is the tag that chooses the id of a new API, so that tests and compose files
-// know its URL beforehand. LocalStack has the same one.
+// customID is the tag that sets the ID of a new API, so that tests and compose files can know its URL in
+// advance. LocalStack uses the same tag.
 const customID = "_custom_id_"
 
-// newAPIID returns the id of a new API. Where callers are authenticated, they are of
-// different people, and nobody may choose an id.
+// newAPIID returns the ID for a new API. Choosing an ID is not allowed when authentication is on, because
+// different people then share the cluster.
 func (s *server) newAPIID(v *state.View, region string, tags map[string]string) (string, error) {
 	id, chosen := tags[customID]
 	if !chosen || s.cfg.Guarded {

@@ -44,7 +44,8 @@ func (s *server) createDeployment(a *restAPI, req *apigatewayv1.CreateDeployment
 	}
 	content, err := freeze(a)
 	if err != nil {
-		return nil, service.Explained(err, withoutIntegration(content)...) // AWS's message names no method
+		// AWS's message does not say which methods are at fault, so add them.
+		return nil, service.Explained(err, withoutIntegration(content)...)
 	}
 	made := &apigatewayv1.Deployment{
 		Id:          new(s.unusedID(a, statev1.Type_TYPE_DEPLOYMENT)),
@@ -90,7 +91,7 @@ func checkCanaryDeployment(a *restAPI, req *apigatewayv1.CreateDeploymentRequest
 	return checkPercent(req.GetCanarySettings().GetPercentTraffic())
 }
 
-// freeze returns a deployment with the current content of the API, and why it can't be
+// freeze returns a deployment with the current content of the API, and an error if that content cannot be
 // deployed.
 func freeze(a *restAPI) (*statev1.Deployment, error) {
 	d := a.content()
@@ -106,7 +107,7 @@ func freeze(a *restAPI) (*statev1.Deployment, error) {
 	return d, nil
 }
 
-// withoutIntegration names the methods that nothing would answer.
+// withoutIntegration lists the methods that have no integration.
 func withoutIntegration(d *statev1.Deployment) []string {
 	var out []string
 	for _, r := range d.GetResources() {

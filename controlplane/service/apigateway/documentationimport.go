@@ -17,13 +17,13 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// ignoresDocumentation reads the parameter ignore of an import.
+// ignoresDocumentation reports whether the "ignore" parameter of an import excludes documentation.
 func ignoresDocumentation(ignore string) bool {
 	return slices.Contains(strings.Split(ignore, ","), "documentation")
 }
 
-// adoptDocumentation joins the documentation that the definition has with that of the API, by
-// location.
+// adoptDocumentation merges the definition's documentation parts with the API's existing parts, matching
+// them by location.
 func (i *imported) adoptDocumentation(before []*apigatewayv1.DocumentationPart, overwrite bool) {
 	known := make(map[string]*apigatewayv1.DocumentationPart, len(before))
 	for _, m := range before {
@@ -40,7 +40,7 @@ func (i *imported) adoptDocumentation(before []*apigatewayv1.DocumentationPart, 
 		func(m *apigatewayv1.DocumentationPart) **string { return &m.Id })
 }
 
-// mergeProperties adds to a part the properties that it lacks and an older one has.
+// mergeProperties copies to m the properties of older that m lacks.
 func mergeProperties(m, older *apigatewayv1.DocumentationPart) {
 	all, err := propertiesOf(older)
 	if err != nil {
@@ -56,8 +56,8 @@ func mergeProperties(m, older *apigatewayv1.DocumentationPart) {
 	}
 }
 
-// ImportDocumentationParts reads the documentation parts of a definition, and leaves the API as
-// it is.
+// ImportDocumentationParts imports only the documentation parts of a definition. The rest of the API does
+// not change.
 func (s *server) ImportDocumentationParts(ctx context.Context, req *apigatewayv1.ImportDocumentationPartsRequest) (*apigatewayv1.DocumentationPartIds, error) {
 	return service.Change(ctx, s.cfg, req, func(v *state.View, who service.Caller) (*service.Decision[*apigatewayv1.DocumentationPartIds], error) {
 		definition, err := openapi.Parse(req.GetBody(), who.Account, who.Region)

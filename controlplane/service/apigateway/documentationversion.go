@@ -21,8 +21,8 @@ func errNoDocumentationVersion() error {
 	return apierr.NotFound("Invalid Documentation version specified")
 }
 
-// CreateDocumentationVersion keeps the documentation parts of the API as they are, and gives
-// them to a stage if the request names one.
+// CreateDocumentationVersion saves a snapshot of the API's documentation parts, and associates it with a
+// stage if the request names one.
 func (s *server) CreateDocumentationVersion(ctx context.Context, req *apigatewayv1.CreateDocumentationVersionRequest) (*apigatewayv1.DocumentationVersion, error) {
 	return service.Create(ctx, s.cfg, req, inAPI(req.GetRestApiId(), nil, func(a *restAPI) (*service.Decision[*apigatewayv1.DocumentationVersion], error) {
 		switch name := req.GetDocumentationVersion(); {
@@ -72,7 +72,7 @@ func (s *server) GetDocumentationVersions(ctx context.Context, req *apigatewayv1
 	return out, err
 }
 
-// DeleteDocumentationVersion refuses to delete the documentation of a stage.
+// DeleteDocumentationVersion deletes a documentation version unless a stage uses it.
 func (s *server) DeleteDocumentationVersion(ctx context.Context, req *apigatewayv1.DeleteDocumentationVersionRequest) (*apigatewayv1.Empty, error) {
 	return documentationVersions.delete(ctx, s, req, req.GetRestApiId(), req.GetDocumentationVersion(), errNoDocumentationVersion(),
 		func(a *restAPI, m *statev1.DocumentationVersion) error {
@@ -92,7 +92,7 @@ func (s *server) UpdateDocumentationVersion(ctx context.Context, req *apigateway
 		if err != nil {
 			return nil, err
 		}
-		// The answer has no parts, which can be megabytes.
+		// The parts are stored but left out of the response, because they can amount to megabytes.
 		stored := &statev1.DocumentationVersion{Version: after, Parts: before.GetParts()}
 		return decided(a.change(documentationVersions.record(a.who, a.GetId(), stored)), after), nil
 	}))

@@ -21,7 +21,7 @@ const maxAccessAssociations = 100
 // associateAction is the action for which management policies are evaluated.
 const associateAction = "apigateway:CreateAccessAssociation"
 
-// associations returns the access associations of a domain name, of all accounts.
+// associations returns the domain name's access associations from all accounts.
 func (d *domainName) associations() []*statev1.Record {
 	k := d.record.GetKey()
 	return slices.Collect(d.view.FindPrefix(statev1.Type_TYPE_DOMAIN_NAME_ACCESS_ASSOCIATION, k.GetRegion(), k.GetId()+"/"))
@@ -52,7 +52,8 @@ func (d *domainName) admits(who service.Caller) bool {
 	}
 	r := &policy.Request{Action: associateAction, Resource: []byte(d.GetDomainNameArn())}
 	caller, err := policy.ParsePrincipal(who.ARN)
-	if err != nil { // unsigned calls have none
+	// Unsigned requests have no principal ARN, so use the account's root user.
+	if err != nil {
 		caller = &policy.Principal{Type: policy.TypeAccount, ARN: partition.Of(who.Region).ARN("iam", "", who.Account, "root"), Account: who.Account}
 	}
 	r.SetPrincipal(caller)
@@ -78,7 +79,8 @@ func compileManagementPolicy(text string) (*policy.Program, error) {
 func sharedDomains(v *state.View, who service.Caller) []*statev1.Record {
 	var out []*statev1.Record
 	for r := range v.All(statev1.Type_TYPE_DOMAIN_NAME) {
-		d := &domainName{DomainName: r.GetDomainName().GetDomain(), record: r, view: v} // nil in a reservation
+		// GetDomain returns nil if the record only reserves a name.
+		d := &domainName{DomainName: r.GetDomainName().GetDomain(), record: r, view: v}
 		if r.GetKey().GetRegion() == who.Region && r.GetKey().GetAccount() != who.Account && d.GetManagementPolicy() != "" && d.admits(who) {
 			out = append(out, r)
 		}
@@ -131,8 +133,8 @@ func (s *server) CreateDomainNameAccessAssociation(ctx context.Context, req *api
 	})
 }
 
-// GetDomainNameAccessAssociations lists the caller's associations, or those of others with
-// the caller's domain names.
+// GetDomainNameAccessAssociations lists the caller's own associations, or the associations of other
+// accounts with the caller's domain names.
 func (s *server) GetDomainNameAccessAssociations(ctx context.Context, req *apigatewayv1.GetDomainNameAccessAssociationsRequest) (*apigatewayv1.GetDomainNameAccessAssociationsResponse, error) {
 	v, err := service.View(ctx, s.cfg)
 	if err != nil {
@@ -168,7 +170,7 @@ func findAccess(v *state.View, region, arn string) *statev1.Record {
 	return v.Get(state.Key{Type: statev1.Type_TYPE_DOMAIN_NAME_ACCESS_ASSOCIATION, Account: parts[4], Region: region, ID: id + "/" + endpoint})
 }
 
-// removeAccess removes an association that may returns true for.
+// removeAccess removes an association if may returns true for it.
 func (s *server) removeAccess(ctx context.Context, req proto.Message, arn string, may func(who service.Caller, r *statev1.Record) bool) (*apigatewayv1.Empty, error) {
 	return service.Change(ctx, s.cfg, req, func(v *state.View, who service.Caller) (*service.Decision[*apigatewayv1.Empty], error) {
 		r := findAccess(v, who.Region, arn)

@@ -16,7 +16,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// givenCertificate returns the certificate in a request, nil if there is none.
+// givenCertificate returns the certificate in a request, or nil if there is none.
 func (s *server) givenCertificate(v *state.View, domain state.Key, req *apigatewayv1.CreateDomainNameRequest) (*statev1.Certificate, error) {
 	body, key := req.GetCertificateBody(), req.GetCertificatePrivateKey()
 	switch {
@@ -30,7 +30,7 @@ func (s *server) givenCertificate(v *state.View, domain state.Key, req *apigatew
 	if err := identity.CheckKeyring(s.cfg.Keyring, v); err != nil {
 		return nil, err
 	}
-	// Never with the cause: it could have a part of the key.
+	// Never report the underlying error, because it could contain part of the private key.
 	pair, err := tls.X509KeyPair([]byte(body+"\n"+req.GetCertificateChain()), []byte(key))
 	if err != nil {
 		return nil, apierr.BadRequest("The certificate is invalid: certificateBody and certificateChain must be certificates in PEM, and certificatePrivateKey the unencrypted key of certificateBody.")
@@ -62,16 +62,17 @@ func checkLeaf(leaf *x509.Certificate, name string) error {
 	if !strong {
 		return apierr.BadRequest("The certificate must have an RSA key of at least 2048 bits or an ECDSA key of at least 256 bits.")
 	}
-	covered := strings.Replace(name, "*.", "any.", 1) // a wildcard covers one label
+	// A wildcard covers exactly one label, so test it with an arbitrary label.
+	covered := strings.Replace(name, "*.", "any.", 1)
 	if err := leaf.VerifyHostname(covered); err != nil {
 		return apierr.BadRequest("The certificate does not cover the domain name %s.", name)
 	}
 	return nil
 }
 
-// checkCertificateARNs checks that a domain name has only the certificates of its kind, and
-// that they are of its region. Whatever they are, edges get one for the name from the
-// cluster's CA, so ARNs of another account do no harm.
+// checkCertificateARNs checks that a domain name sets only the certificate fields for its endpoint type,
+// and that the certificates are in the right region. An ARN from another account is harmless, because edges
+// get the name's certificate from the cluster's CA regardless of the ARN.
 func checkCertificateARNs(d *apigatewayv1.DomainName, who service.Caller, kind string) error {
 	arn, region := d.GetCertificateArn(), who.Region
 	switch kind {

@@ -20,8 +20,10 @@ import (
 
 const (
 	domainNameIDLength = 8
-	regionalNameLength = 10 // of the part after "d-"
-	distributionLength = 13 // of the part after "d"
+	// regionalNameLength is the number of characters after "d-" in a regional domain name.
+	regionalNameLength = 10
+	// distributionLength is the number of characters after "d" in a distribution's domain name.
+	distributionLength = 13
 
 	maxPublicDomainNames  = 120
 	maxPrivateDomainNames = 50
@@ -31,7 +33,7 @@ const (
 
 	tls10 = "TLS_1_0"
 	tls12 = "TLS_1_2"
-	// ownSecurityPolicy begins the names of API Gateway's own policies.
+	// ownSecurityPolicy is the name prefix of API Gateway's own security policies.
 	ownSecurityPolicy = "SecurityPolicy_"
 
 	accessBasic  = "BASIC"
@@ -50,8 +52,8 @@ type domainName struct {
 	view   *state.View
 }
 
-// domainID returns the id of a domain name's record. Private names have an id of their
-// own, since several can have the same name.
+// domainID returns the ID of a domain name's record. Private domain names have a separate ID, because
+// several of them can share a name.
 func domainID(name, id string) string {
 	if id == "" {
 		return name
@@ -67,7 +69,7 @@ func findDomain(v *state.View, who service.Caller, name, id string) (*domainName
 	return &domainName{DomainName: r.GetDomainName().GetDomain(), record: r, view: v}, nil
 }
 
-// inDomain returns the decision of a request about a domain name.
+// inDomain returns a decision function that looks up the request's domain name first.
 func inDomain[M proto.Message](req interface {
 	GetDomainName() string
 	GetDomainNameId() string
@@ -85,7 +87,7 @@ func (d *domainName) private() bool {
 	return slices.Contains(d.GetEndpointConfiguration().GetTypes().GetValues(), typePrivate)
 }
 
-// change returns the Txn of a write to the domain name or to what belongs to it.
+// change returns the Txn for a write to the domain name or to one of the records that belong to it.
 func (d *domainName) change(puts ...*statev1.Record) *statev1.Txn {
 	txn := &statev1.Txn{}
 	touch(txn, d.record)
@@ -93,8 +95,8 @@ func (d *domainName) change(puts ...*statev1.Record) *statev1.Txn {
 	return txn
 }
 
-// reservation is the key of the record that reserves a public name. Its owner has another
-// one.
+// reservation returns the key of the record that reserves a public domain name across accounts. The domain
+// name itself is a separate record in the owner's account.
 func reservation(region, name string) state.Key {
 	return state.Key{Type: statev1.Type_TYPE_DOMAIN_NAME, Region: region, ID: name}
 }
@@ -238,7 +240,8 @@ func (s *server) setTargets(d *apigatewayv1.DomainName, who service.Caller) {
 
 func setRoutingMode(d *apigatewayv1.DomainName, mode string) error {
 	switch mode {
-	case "", basePathsOnly, "API_MAPPING_ONLY": // the second is the word of the API's second version
+	case "", basePathsOnly, "API_MAPPING_ONLY":
+		// API_MAPPING_ONLY is the name that API Gateway V2 uses for the same mode.
 		return nil
 	case "ROUTING_RULE_ONLY", "ROUTING_RULE_THEN_BASE_PATH_MAPPING", "ROUTING_RULE_THEN_API_MAPPING":
 		return apierr.Unsupported("Postern does not implement routing rules: routingMode must be %s", basePathsOnly)
@@ -293,7 +296,7 @@ func (s *server) GetDomainName(ctx context.Context, req *apigatewayv1.GetDomainN
 	return d.DomainName, nil
 }
 
-// GetDomainNames lists the caller's domain names, or the private ones of others with which
+// GetDomainNames lists the caller's domain names, or the private domain names of other accounts with which
 // the caller may associate endpoints.
 func (s *server) GetDomainNames(ctx context.Context, req *apigatewayv1.GetDomainNamesRequest) (*apigatewayv1.GetDomainNamesResponse, error) {
 	v, err := service.View(ctx, s.cfg)
@@ -308,7 +311,7 @@ func (s *server) GetDomainNames(ctx context.Context, req *apigatewayv1.GetDomain
 	page, next, err := valuePage(records, byCreation, func(r *statev1.Record) *apigatewayv1.DomainName {
 		d := r.GetDomainName().GetDomain()
 		if r.GetKey().GetAccount() != who.Account {
-			// Others see neither policy.
+			// Hide both policies from other accounts.
 			d = proto.CloneOf(d)
 			d.Policy, d.ManagementPolicy, d.Tags = nil, nil, nil
 		}

@@ -31,7 +31,8 @@ func (s *server) UpdateDomainName(ctx context.Context, req *apigatewayv1.UpdateD
 		}
 		stored := proto.CloneOf(d.record.GetDomainName())
 		if given(after.CertificateArn) != nil || given(after.RegionalCertificateArn) != nil {
-			stored.Certificate = nil // replaced by the one that the ARN stands for
+			// The certificate that the ARN refers to replaces the uploaded certificate.
+			stored.Certificate = nil
 		}
 		stored.Domain = after
 		key := state.KeyOf(d.record.Key)
@@ -49,8 +50,8 @@ func (d *domainName) mapsPrivate(who service.Caller) bool {
 	})
 }
 
-// setDomainPolicy sets the policy that says who may call a private name; without one,
-// nobody may.
+// setDomainPolicy sets the policy that controls who may call a private domain name. Without a policy, all
+// calls are denied.
 func setDomainPolicy(d *apigatewayv1.DomainName, text string) error {
 	return setDocument(&d.Policy, text, func(doc *policy.Document) bool {
 		problems, _ := doc.Validate(policy.PrivateResourcePolicy)
@@ -58,8 +59,8 @@ func setDomainPolicy(d *apigatewayv1.DomainName, text string) error {
 	})
 }
 
-// setDocument stores a valid policy document as AWS returns it: plain, whatever escapes the
-// request had. An empty text clears it.
+// setDocument validates a policy document and stores it unescaped, as AWS returns it, however the request
+// escaped it. An empty string clears the document.
 func setDocument(member **string, text string, valid func(*policy.Document) bool) error {
 	if text == "" {
 		*member = nil
@@ -148,7 +149,7 @@ func patchDomainType(d *apigatewayv1.DomainName, p *patch) error {
 	}
 	if p.value != kind {
 		d.EndpointConfiguration.Types = &awsv1.StringList{Values: []string{p.value}}
-		// The certificate of the other type has no effect any more.
+		// The certificate for the previous endpoint type no longer applies.
 		if p.value == typeEdge {
 			d.RegionalCertificateArn, d.RegionalCertificateName = nil, nil
 		} else {

@@ -5,8 +5,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// draft has the records of an API as they will be, so that the checks of single calls can check
-// a whole API before it is written.
+// draft holds the records that an API will have after a write. It lets the checks written for individual
+// operations validate a whole API before it is stored.
 type draft struct {
 	records map[state.Key]*statev1.Record
 	byType  map[statev1.Type][]*statev1.Record

@@ -14,10 +14,11 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// notInName matches what a file name in a header can't have.
+// notInName matches the characters that are not allowed in the file name in a response header.
 var notInName = pattern.Lazy(`[^a-zA-Z0-9._:+-]+`)
 
-// GetExport returns what a stage serves: its deployment, not the API as it was changed since.
+// GetExport exports the deployment that a stage serves. Changes made to the API since that deployment are
+// not included.
 func (s *server) GetExport(ctx context.Context, req *apigatewayv1.GetExportRequest) (*apigatewayv1.ExportResponse, error) {
 	a, err := s.readAPI(ctx, req.GetRestApiId(), nil)
 	if err != nil {
@@ -41,7 +42,8 @@ func (s *server) GetExport(ctx context.Context, req *apigatewayv1.GetExportReque
 			e.ListDocumentation = true
 		case "apigateway":
 			e.Integrations, e.Authorizers, e.ListDocumentation = true, true, true
-		case "", "postman": // Postman reads plain definitions
+		case "", "postman":
+		// Postman can import a plain definition.
 		default:
 			return nil, apierr.BadRequest("Invalid extensions specified: %s. Valid options are integrations,authorizers,documentation,apigateway,postman", extension)
 		}
@@ -57,7 +59,8 @@ func (s *server) GetExport(ctx context.Context, req *apigatewayv1.GetExportReque
 		return nil, apierr.BadRequest("Unable to export stage %s: %v. Give the stage another documentationVersion.", stage.GetStageName(), err)
 	}
 	body, form := openapi.JSON(definition, "  "), "json"
-	if len(body) > openapi.MaxBytes { // without its spaces it may fit into an import
+	// Drop the indentation, so that the export may still fit the size limit of an import.
+	if len(body) > openapi.MaxBytes {
 		body = openapi.JSON(definition, "")
 	}
 	if strings.Contains(strings.ToLower(req.GetAccepts()), "yaml") {
@@ -68,7 +71,8 @@ func (s *server) GetExport(ctx context.Context, req *apigatewayv1.GetExportReque
 	}
 	name := notInName().ReplaceAllString(fmt.Sprintf("%s_%s.%s", req.GetExportType(), openapi.Version(d.GetRestApi()), form), "_")
 	return &apigatewayv1.ExportResponse{
-		ContentType:        new("application/octet-stream"), // as on AWS, whatever the form
+		// AWS uses this content type for both JSON and YAML.
+		ContentType:        new("application/octet-stream"),
 		ContentDisposition: new(`attachment; filename="` + name + `"`),
 		Body:               body,
 	}, nil

@@ -23,8 +23,8 @@ const (
 	ownCertificate = "certificates of ACM are not known here: edges get one from the cluster's CA"
 )
 
-// gaps lists everything that an API may contain and that edges don't do. Saving and
-// deploying it returns these warnings.
+// gaps lists the settings that an API can store but edges do not implement. Saving or deploying such a
+// setting returns its warning.
 var gaps = service.NewGaps(service.GapRows{
 	"postern.apigateway.v1.RestApi.endpoint_configuration": service.GapIf(func(a *apigatewayv1.RestApi) bool {
 		// Private APIs are always dualstack, even if their endpoints have IPv4 only.
@@ -71,9 +71,8 @@ var gaps = service.NewGaps(service.GapRows{
 	"postern.apigateway.v1.Account.cloudwatch_role_arn": service.GapAlways("cloudwatchRoleArn: " + noLogs + "; postern logs shows the logs of stages"),
 })
 
-// doubts finds mapping templates that can't have been meant so. Saving and importing them
-// returns these warnings, but not deploying them: reading all templates of an API again takes
-// too long.
+// doubts finds probable errors in mapping templates. Its warnings are returned when a template is saved or
+// imported, but not on deployment, because parsing all of an API's templates again would take too long.
 var doubts = service.NewGaps(service.GapRows{
 	"postern.apigateway.v1.Integration.request_templates": service.Gap(func(in *apigatewayv1.Integration) string {
 		return doubtful("requestTemplates", in.GetRequestTemplates().GetEntries())
@@ -83,13 +82,14 @@ var doubts = service.NewGaps(service.GapRows{
 	}),
 })
 
-// doubtful names the first thing in mapping templates that can't have been meant, such as
-// $util.toJson. AWS says nothing about it, and renders an empty text.
+// doubtful describes the first probable error in the mapping templates, such as a call to $util.toJson. AWS
+// does not report such errors and renders an empty string.
 func doubtful(field string, templates map[string]*awsv1.NullableString) string {
 	for _, contentType := range slices.Sorted(maps.Keys(templates)) {
 		t, err := template.Parse(templates[contentType].GetValue())
 		if err != nil {
-			continue // of an older release; edges say so
+			// An older release stored this invalid template. The edges report the error.
+			continue
 		}
 		if found := t.Doubts(); len(found) > 0 {
 			return fmt.Sprintf("%s, %s: %s", field, contentType, found[0])
@@ -115,7 +115,7 @@ func logs(m *apigatewayv1.MethodSetting) bool {
 	return m.GetLoggingLevel() != "" && m.GetLoggingLevel() != "OFF"
 }
 
-// deploymentGaps returns the warnings for what a stage begins to serve.
+// deploymentGaps returns the gap warnings for deployments that a stage starts to serve.
 func deploymentGaps(deployments ...*statev1.Deployment) []string {
 	f := gaps.Find()
 	for _, d := range deployments {
@@ -149,7 +149,7 @@ func servedSince(a *restAPI, before, after *apigatewayv1.Stage) []*statev1.Deplo
 	return out
 }
 
-// addResource adds the methods of a resource.
+// addResource adds the gaps in a resource's methods to f.
 func addResource(f *service.FoundGaps, r *apigatewayv1.Resource) {
 	for _, verb := range slices.Sorted(maps.Keys(r.GetResourceMethods())) {
 		f.Add(verb+" "+r.GetPath(), r.GetResourceMethods()[verb])

@@ -15,7 +15,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// gatewayStatus has the types of gateway responses with their default statuses.
+// gatewayStatus maps each gateway response type to its default status code.
 var gatewayStatus = map[string]string{
 	"ACCESS_DENIED":                  "403",
 	"API_CONFIGURATION_ERROR":        "500",
@@ -51,8 +51,8 @@ var gatewayResponses = collection[*apigatewayv1.GatewayResponse]{
 	statev1.Type_TYPE_GATEWAY_RESPONSE, (*statev1.Record).GetGatewayResponse, (*apigatewayv1.GatewayResponse).GetResponseType, byCreation,
 }
 
-// gatewayResponse returns the response that the API gives for a type: its own, else
-// that of the customized DEFAULT_4XX or DEFAULT_5XX, else AWS's.
+// gatewayResponse returns the API's effective response for a type: the customized response for that type if
+// there is one, then a customized DEFAULT_4XX or DEFAULT_5XX, and finally AWS's default.
 func (a *restAPI) gatewayResponse(kind string) *apigatewayv1.GatewayResponse {
 	if own := a.child(statev1.Type_TYPE_GATEWAY_RESPONSE, kind).GetGatewayResponse(); own != nil {
 		return own
@@ -104,8 +104,7 @@ func (s *server) PutGatewayResponse(ctx context.Context, req *apigatewayv1.PutGa
 	}))
 }
 
-// withoutNulls returns the map of a request, in which AWS allows no null and no empty
-// value.
+// withoutNulls converts a map from a request. Like AWS, it rejects null and empty values.
 func withoutNulls(m *awsv1.NullableStringMap, member string) (*awsv1.StringMap, error) {
 	out := &awsv1.StringMap{}
 	for key, value := range m.GetEntries() {
@@ -129,7 +128,7 @@ func checkGatewayResponse(m *apigatewayv1.GatewayResponse) error {
 	for contentType, t := range m.GetResponseTemplates().GetEntries() {
 		templates[contentType] = &awsv1.NullableString{Value: new(t)}
 	}
-	// These are not in the language of mapping templates: any text is one.
+	// Gateway response templates do not use the mapping template language, so any string is valid.
 	if err := checkTexts(templates, func(string) error { return nil }); err != nil {
 		return err
 	}
@@ -179,8 +178,8 @@ func (s *server) DeleteGatewayResponse(ctx context.Context, req *apigatewayv1.De
 	}))
 }
 
-// UpdateGatewayResponse customizes a type that is not customized yet, starting with
-// what the API gives for it.
+// UpdateGatewayResponse patches a gateway response. If the type is not customized yet, the patch applies to
+// the API's effective response for that type.
 func (s *server) UpdateGatewayResponse(ctx context.Context, req *apigatewayv1.UpdateGatewayResponseRequest) (*apigatewayv1.GatewayResponse, error) {
 	return service.Change(ctx, s.cfg, req, inAPI(req.GetRestApiId(), nil, func(a *restAPI) (*service.Decision[*apigatewayv1.GatewayResponse], error) {
 		before := a.gatewayResponse(req.GetResponseType())
@@ -211,8 +210,8 @@ var gatewayResponsePatch = classicTable([]patchRow[*apigatewayv1.GatewayResponse
 	{"/responseTemplates/{}", opsEdit, gatewayResponseEntries("responseTemplates", errNoContentType, func(m *apigatewayv1.GatewayResponse) **awsv1.StringMap { return &m.ResponseTemplates })},
 })
 
-// gatewayResponseEntries returns the function of a row for the entries of a map. The
-// map itself is always there.
+// gatewayResponseEntries returns a patch function for the entries of a map field. The map stays present
+// even when it is empty.
 func gatewayResponseEntries(member string, missing func(*patch) error, of func(*apigatewayv1.GatewayResponse) **awsv1.StringMap) func(*apigatewayv1.GatewayResponse, *patch) error {
 	entries := stringEntries(of)
 	entries.missing = missing

@@ -20,15 +20,15 @@ import (
 )
 
 const (
-	// maxImportedResources is above AWS's quota for an API, which AWS raises on request. So is the
-	// highest value of the setting resources-per-api, for single calls.
+	// maxImportedResources is higher than AWS's default quota of resources per API, because AWS raises that
+	// quota on request. The setting resources-per-api, which limits individual calls, has the same maximum.
 	maxImportedResources = 3000
-	// maxImportedBytes bounds the content of an API after references are replaced. A deployment
-	// repeats it, and must fit into a transaction.
+	// maxImportedBytes limits the size of an API's content after references are expanded. A deployment
+	// copies the content and must fit into one transaction.
 	maxImportedBytes = 12 << 20
 )
 
-// ImportRestApi creates an API from an OpenAPI definition, as a whole or not at all.
+// ImportRestApi atomically creates an API from an OpenAPI definition.
 func (s *server) ImportRestApi(ctx context.Context, req *apigatewayv1.ImportRestApiRequest) (*apigatewayv1.RestApi, error) {
 	return service.Create(ctx, s.cfg, req, func(v *state.View, who service.Caller) (*service.Decision[*apigatewayv1.RestApi], error) {
 		definition, err := readDefinition(req.GetBody(), who)
@@ -82,7 +82,7 @@ func (i *imported) newAPI(req *apigatewayv1.ImportRestApiRequest, id string) *ap
 	}
 }
 
-// PutRestApi changes an API to what an OpenAPI definition says. What belongs to its stages stays.
+// PutRestApi updates an API from an OpenAPI definition. The API's stages and their data do not change.
 func (s *server) PutRestApi(ctx context.Context, req *apigatewayv1.PutRestApiRequest) (*apigatewayv1.RestApi, error) {
 	return service.Change(ctx, s.cfg, req, func(v *state.View, who service.Caller) (*service.Decision[*apigatewayv1.RestApi], error) {
 		definition, err := readDefinition(req.GetBody(), who)
@@ -105,7 +105,7 @@ func (s *server) PutRestApi(ctx context.Context, req *apigatewayv1.PutRestApiReq
 		i := &imported{s: s, view: v, who: who, definition: definition.API(options)}
 		a := proto.CloneOf(before.RestApi)
 		i.adopt(before.content(), a, overwrite)
-		// Without documentation in the request, that of the API stays.
+		// Keep the API's documentation if the request excludes documentation from the import.
 		i.adoptDocumentation(documentationParts.all(before), overwrite && !options.NoDocumentation)
 		if endpoints := i.definition.Content.GetRestApi().GetEndpointConfiguration(); overwrite || endpoints != nil {
 			a.EndpointConfiguration.VpcEndpointIds = distinct(endpoints.GetVpcEndpointIds())
@@ -118,7 +118,8 @@ func (s *server) PutRestApi(ctx context.Context, req *apigatewayv1.PutRestApiReq
 	})
 }
 
-// replace returns the Txn that gives an API other settings, and other records in the place of its editable ones.
+// replace returns the Txn that replaces an API's settings with after, and its editable records with
+// records.
 func (s *server) replace(before *restAPI, after *apigatewayv1.RestApi, records []*statev1.Record) *statev1.Txn {
 	txn := service.Replaced(before.record, after)
 	stays := make(map[state.Key]bool)
@@ -138,8 +139,8 @@ func (s *server) replace(before *restAPI, after *apigatewayv1.RestApi, records [
 	return txn
 }
 
-// readDefinition parses the body of a request. The message is AWS's, followed by the place of the
-// mistake.
+// readDefinition parses the body of a request. Its error consists of AWS's message followed by the position
+// of the problem.
 func readDefinition(body []byte, who service.Caller) (*openapi.Definition, error) {
 	if len(body) > openapi.MaxBytes {
 		return nil, apierr.New(apierr.KindTooLarge, "", "The definition has %d bytes, and at most %d (6 MB) are allowed", len(body), openapi.MaxBytes)
@@ -159,7 +160,7 @@ func atPlace(e *document.Error) string {
 	return fmt.Sprintf("%s (line %d, column %d)", e.Message, e.Line, e.Column)
 }
 
-// imported is an API as a definition makes it.
+// imported is the API that results from importing a definition.
 type imported struct {
 	s          *server
 	view       *state.View
@@ -168,11 +169,13 @@ type imported struct {
 	after      *statev1.Deployment
 	documented []*apigatewayv1.DocumentationPart
 	errors     []string
-	used       map[string]bool // ids
-	policy     []string        // what is unusual in it
+	// used is the set of IDs that are taken.
+	used map[string]bool
+	// policy holds the warnings about unusual parts of the resource policy.
+	policy []string
 }
 
-// adopt joins what the definition says with what an API had before.
+// adopt merges the definition's content with the API's previous content.
 func (i *imported) adopt(before *statev1.Deployment, a *apigatewayv1.RestApi, overwrite bool) {
 	i.used = make(map[string]bool)
 	for _, r := range before.GetResources() {
@@ -206,7 +209,7 @@ func (i *imported) adopt(before *statev1.Deployment, a *apigatewayv1.RestApi, ov
 	i.adoptResources(before, read.GetResources(), overwrite)
 }
 
-// records returns the imported objects as records of an API, without that of the API itself.
+// records returns the imported objects as records of an API, excluding the API's own record.
 func (i *imported) records(apiID string) []*statev1.Record {
 	out := recordsOf(i.after, i.who, apiID)
 	for _, m := range i.documented {
@@ -215,8 +218,8 @@ func (i *imported) records(apiID string) []*statev1.Record {
 	return out
 }
 
-// adoptSettings sets the members of the API itself. What a definition lacks gets its default back,
-// or stays in a merge. The name stays in both cases.
+// adoptSettings sets the fields of the API itself. A field that the definition omits is reset to its
+// default by an overwrite and kept by a merge. An omitted name is kept in both modes.
 func (i *imported) adoptSettings(a, read *apigatewayv1.RestApi, overwrite bool) {
 	if read.Name != nil {
 		a.Name = read.Name
@@ -244,7 +247,7 @@ func (i *imported) adoptSettings(a, read *apigatewayv1.RestApi, overwrite bool) 
 	}
 }
 
-// importedOr returns what a definition says, or in a merge what was there before.
+// importedOr returns the value from the definition. In a merge it falls back to the previous value.
 func importedOr[T any](before, read *T, overwrite bool) *T {
 	if read == nil && !overwrite {
 		return before
@@ -252,8 +255,8 @@ func importedOr[T any](before, read *T, overwrite bool) *T {
 	return read
 }
 
-// adoptNamed joins objects that a definition has by name, and returns their ids by name. An object
-// keeps its id while its name stays.
+// adoptNamed merges the definition's objects with the existing objects, matching them by name, and returns
+// a map from names to IDs. An object keeps its ID as long as its name is unchanged.
 func adoptNamed[M any](i *imported, before, read []M, overwrite bool, name func(M) string, id func(M) **string) (after []M, ids map[string]string) {
 	ids = make(map[string]string)
 	replaced := make(map[string]bool, len(read))
@@ -261,7 +264,8 @@ func adoptNamed[M any](i *imported, before, read []M, overwrite bool, name func(
 		replaced[name(m)] = true
 	}
 	for _, m := range before {
-		first := id == nil || ids[name(m)] == "" // several request validators may have one name
+		// Several request validators can have the same name.
+		first := id == nil || ids[name(m)] == ""
 		if id != nil && first {
 			ids[name(m)] = **id(m)
 		}
@@ -272,7 +276,8 @@ func adoptNamed[M any](i *imported, before, read []M, overwrite bool, name func(
 	if id == nil {
 		return append(after, read...), ids
 	}
-	// Lists are in the order of creation, then of ids. So the new ones have the order of the definition.
+	// Lists are sorted by creation and then by ID. Assign the new IDs in sorted order, so that new objects
+	// are listed in the order of the definition.
 	var fresh []string
 	for _, m := range read {
 		if ids[name(m)] == "" {
@@ -291,14 +296,16 @@ func adoptNamed[M any](i *imported, before, read []M, overwrite bool, name func(
 
 func (i *imported) newID() string { return i.s.newID(i.used) }
 
-// adoptResources joins resources by their paths. Methods are replaced as a whole.
+// adoptResources merges resources, matching them by path. Each imported method replaces the existing method
+// completely.
 func (i *imported) adoptResources(before *statev1.Deployment, read []*apigatewayv1.Resource, overwrite bool) {
 	known := make(map[string]*apigatewayv1.Resource)
 	for _, r := range before.GetResources() {
 		known[r.GetPath()] = r
 	}
 	ids := map[string]string{"/": i.after.GetRestApi().GetRootResourceId()}
-	for _, r := range read { // parents come first
+	// Parents precede their children in read.
+	for _, r := range read {
 		path := r.GetPath()
 		old := known[path]
 		delete(known, path)
@@ -311,7 +318,8 @@ func (i *imported) adoptResources(before *statev1.Deployment, read []*apigateway
 		if r.ParentId != nil {
 			r.ParentId = new(ids[r.GetParentId()])
 		}
-		// API Gateway gives the methods of a resource that it fills again a namespace of their own.
+		// When API Gateway overwrites an existing resource, it gives the resource's methods a new cache
+		// namespace.
 		namespace := r.GetId()
 		if old != nil && overwrite {
 			namespace = i.newID()
@@ -342,7 +350,7 @@ func (i *imported) adoptResources(before *statev1.Deployment, read []*apigateway
 	}
 }
 
-// result returns the error for what is wrong, in AWS's form.
+// result returns the problems that the import found as one error in AWS's format, or nil if there are none.
 func (i *imported) result(failOnWarnings bool) error {
 	warnings := i.definition.Warnings
 	lines := func(title string, list []string) string {
@@ -372,7 +380,7 @@ func (i *imported) answer(a *apigatewayv1.RestApi) *apigatewayv1.RestApi {
 	return out
 }
 
-// warnings returns those that AWS doesn't have.
+// warnings returns Postern's own warnings, which AWS does not report.
 func (i *imported) warnings() []string {
 	return slices.Concat(i.policy, i.definition.Notes, deploymentGaps(i.after), importedDoubts(i.after))
 }

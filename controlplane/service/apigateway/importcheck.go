@@ -41,7 +41,8 @@ func reason(err error) string {
 	return err.Error()
 }
 
-// FillDefaults adds the defaults of single calls to what a definition describes.
+// FillDefaults sets the defaults that the individual API operations would apply to content read from a
+// definition.
 func FillDefaults(c *statev1.Deployment) {
 	for _, m := range c.GetAuthorizers() {
 		fillAuthorizer(m)
@@ -59,14 +60,15 @@ func FillDefaults(c *statev1.Deployment) {
 	}
 }
 
-// check checks the API by the rules of the single calls that could have made it, and adds the
-// defaults of these calls. It finds all mistakes, not only the first.
+// check validates the imported API by the rules of the individual operations that could have built it, and
+// applies the defaults of those operations. It collects all errors instead of stopping at the first.
 func (i *imported) check(before *apigatewayv1.RestApi) {
 	for _, e := range i.definition.Errors {
 		i.errors = append(i.errors, atPlace(e))
 	}
 	if len(i.errors) > 0 {
-		return // the rest may follow from these
+		// Stop here, because further errors may be consequences of these errors.
+		return
 	}
 	size := proto.Size(i.after)
 	for _, m := range i.documented {
@@ -153,10 +155,11 @@ func (i *imported) checkGatewayResponse(m *apigatewayv1.GatewayResponse) {
 	}
 }
 
-// checkPlaces checks the path parts of all resources. It looks at each sibling once.
+// checkPlaces validates the path parts of all resources in a single pass over the siblings.
 func (i *imported) checkPlaces() {
 	parents := make(map[string]*apigatewayv1.Resource)
-	variables := make(map[string]string) // by parent
+	// variables maps a parent resource to the variable path part among its children.
+	variables := make(map[string]string)
 	for _, r := range i.after.GetResources() {
 		parents[r.GetId()] = r
 	}

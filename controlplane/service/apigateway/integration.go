@@ -149,7 +149,8 @@ func checkURI(in *apigatewayv1.Integration) error {
 // isHTTPEndpoint reports whether the text is an HTTP or HTTPS URL. Its host and
 // path may contain stage variables and path parameters in braces.
 func isHTTPEndpoint(uri string) bool {
-	u, err := url.Parse(uriVariable().ReplaceAllString(uri, "1")) // 1 is valid in a host, a port and a path
+	// Substitute "1" for the variables, because it is valid in a host, a port and a path.
+	u, err := url.Parse(uriVariable().ReplaceAllString(uri, "1"))
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
 		return false
 	}
@@ -242,7 +243,7 @@ func integrationPatch(m *apigatewayv1.Method) *patchTable[*apigatewayv1.Integrat
 	})
 }
 
-// patchContentHandling returns the function of a row for contentHandling.
+// patchContentHandling returns the patch function for contentHandling.
 func patchContentHandling[M proto.Message](member func(M) **string) func(M, *patch) error {
 	return func(m M, p *patch) error {
 		if p.op == "replace" && p.value != "" && p.value != "CONVERT_TO_BINARY" && p.value != "CONVERT_TO_TEXT" {
@@ -252,7 +253,8 @@ func patchContentHandling[M proto.Message](member func(M) **string) func(M, *pat
 	}
 }
 
-// patchCacheKeys takes the parameter from the path, as patchMediaTypes does.
+// patchCacheKeys changes the cache key parameters. Like patchMediaTypes, it takes the affected element from
+// the patch path.
 func patchCacheKeys(in *apigatewayv1.Integration, p *patch) error {
 	name := p.args[0]
 	keys := slices.DeleteFunc(slices.Clone(in.GetCacheKeyParameters().GetValues()), func(k string) bool { return k == name })

@@ -41,7 +41,7 @@ func checkIntegrationResponse(m *apigatewayv1.Method, r *apigatewayv1.Integratio
 	if err := checkTemplates(r.GetResponseTemplates().GetEntries()); err != nil {
 		return err
 	}
-	// Edges match with these types only.
+	// Edges evaluate selection patterns only for these integration types.
 	if t := m.GetMethodIntegration().GetType(); t == "MOCK" || t == "HTTP" {
 		if _, err := selection.Compile(r.GetSelectionPattern()); err != nil {
 			return apierr.BadRequest("Invalid selection pattern specified: %v", err)

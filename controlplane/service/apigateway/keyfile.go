@@ -22,7 +22,8 @@ type keyRow struct {
 	plans                  []string
 }
 
-// The columns of a file of API keys, by their names in lower case. All others are ignored.
+// keyColumns maps the lower-case column names of an API key file to their parsers. Other columns are
+// ignored.
 var keyColumns = map[string]struct {
 	shown string
 	set   func(r *keyRow, value string) error
@@ -47,8 +48,8 @@ var keyColumns = map[string]struct {
 	}},
 }
 
-// readKeyFile reads a CSV file of API keys. Rows that can't be used are left out, with a
-// warning each that names line and column.
+// readKeyFile parses a CSV file of API keys. It skips invalid rows and returns a warning with the line and
+// column for each.
 func readKeyFile(data []byte) (rows []keyRow, warnings []string, err error) {
 	text, err := textfile.Decode(data)
 	if err == nil {
@@ -90,7 +91,8 @@ func readKeyFile(data []byte) (rows []keyRow, warnings []string, err error) {
 			return nil, nil, errKeyFile(err)
 		}
 		if !slices.ContainsFunc(fields, func(f string) bool { return strings.TrimSpace(f) != "" }) {
-			continue // spreadsheets leave such lines
+			// Spreadsheet programs often write empty rows.
+			continue
 		}
 		line, _ := r.FieldPos(0)
 		row, err := keyRowOf(columns, fields)
@@ -109,7 +111,7 @@ func errKeyFile(err error) error {
 	return apierr.BadRequest("Invalid API key file: %v", err)
 }
 
-// keyRowOf reads the fields of a line. Missing ones have their defaults.
+// keyRowOf parses the fields of one line. Missing fields get their default values.
 func keyRowOf(columns, fields []string) (keyRow, error) {
 	row := keyRow{enabled: true}
 	if fields = joinQuoted(fields); len(fields) > len(columns) {
@@ -130,8 +132,8 @@ func keyRowOf(columns, fields []string) (keyRow, error) {
 	return row, nil
 }
 
-// joinQuoted joins the fields of a list in single quotes, which CSV doesn't know and AWS
-// allows: 'a,b'.
+// joinQuoted rejoins a single-quoted list such as 'a,b' that the CSV reader has split. AWS accepts single
+// quotes, although CSV does not define them.
 func joinQuoted(fields []string) []string {
 	var out []string
 	for i := 0; i < len(fields); i++ {

@@ -18,15 +18,15 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// maxKeyWarnings is how many warnings the error of an import has.
+// maxKeyWarnings is the maximum number of warnings in the error of a failed import.
 const maxKeyWarnings = 10
 
-// rowErrors are the errors that concern one row.
+// rowErrors lists the kinds of errors that affect only one row and not the whole import.
 var rowErrors = []apierr.Kind{apierr.KindInvalid, apierr.KindNotFound, apierr.KindConflict}
 
-// ImportApiKeys creates the keys of a file, or changes those that have the same value, and
-// adds them to usage plans. What can't be imported is left out with a warning; with
-// failOnWarnings, nothing is imported then.
+// ImportApiKeys creates the API keys in a file, updates existing keys that have the same value, and adds
+// the keys to usage plans. Rows that cannot be imported are skipped with a warning. With failOnWarnings,
+// any warning cancels the whole import.
 func (s *server) ImportApiKeys(ctx context.Context, req *apigatewayv1.ImportApiKeysRequest) (*apigatewayv1.ApiKeyIds, error) {
 	return service.Create(ctx, s.cfg, req, func(v *state.View, who service.Caller) (*service.Decision[*apigatewayv1.ApiKeyIds], error) {
 		rows, unread, err := readKeyFile(req.GetBody())
@@ -75,17 +75,19 @@ func latestRows(rows []keyRow) []keyRow {
 	return out
 }
 
-// keyImport is one Txn that imports keys.
+// keyImport builds the single Txn that imports a file of API keys.
 type keyImport struct {
-	s       *server
-	v       *state.View
-	who     service.Caller
-	txn     *statev1.Txn
-	touched map[string]bool // usage plans
-	more    int             // so many keys may still be created
+	s   *server
+	v   *state.View
+	who service.Caller
+	txn *statev1.Txn
+	// touched is the set of usage plans that the Txn already rewrites.
+	touched map[string]bool
+	// more is the number of keys that may still be created.
+	more int
 }
 
-// add adds the changes for one row to the Txn, or none if it returns an error.
+// add adds the changes for one row to the Txn. If it returns an error, the Txn is unchanged.
 func (i *keyImport) add(row keyRow) (id string, err error) {
 	txn := &statev1.Txn{}
 	hash := apikey.Hash(i.who.Account, i.who.Region, row.key)
@@ -127,7 +129,7 @@ func (i *keyImport) add(row keyRow) (id string, err error) {
 	return id, nil
 }
 
-// inColumn puts the column in front of an error about a key that was read from a row.
+// inColumn prefixes an error about a row's key with the column that caused it.
 func inColumn(row keyRow, err error) error {
 	refused, ok := errors.AsType[*apierr.Error](err)
 	if !ok || refused.Kind != apierr.KindInvalid {
@@ -143,7 +145,7 @@ func inColumn(row keyRow, err error) error {
 	return apierr.BadRequest("%s: %s", column, refused.Message)
 }
 
-// join adds a key to those usage plans that don't have it, and returns them.
+// join adds a key to each of the usage plans that does not contain it yet, and returns those plans.
 func (i *keyImport) join(txn *statev1.Txn, keyID string, isNew bool, planIDs []string) (joined []*statev1.Record, err error) {
 	var has []*statev1.Record
 	if !isNew && len(planIDs) > 0 {

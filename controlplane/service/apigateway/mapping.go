@@ -57,9 +57,8 @@ func isBody(expression, body string) bool {
 	return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
 }
 
-// checkRequestMapping checks one request mapping of an integration and returns
-// the fault, "" if there is none. The method must declare the parameter that
-// the source names.
+// checkRequestMapping checks one request mapping of an integration and describes its problem, or returns ""
+// if it is valid. The method must declare the parameter that the source names.
 func checkRequestMapping(m *apigatewayv1.Method, destination, source string) (fault string) {
 	if _, _, ok := cutParameter(destination, "integration.request.", "header", "querystring", "path"); !ok {
 		return "Invalid mapping expression specified: " + destination
@@ -120,7 +119,7 @@ func checkTemplates(templates map[string]*awsv1.NullableString) error {
 	})
 }
 
-// checkTexts checks the sizes and content types of templates, and each text by parse.
+// checkTexts checks the sizes and content types of templates, and validates each template with parse.
 func checkTexts(templates map[string]*awsv1.NullableString, parse func(text string) error) error {
 	var faults []string
 	for _, contentType := range slices.Sorted(maps.Keys(templates)) {

@@ -29,8 +29,8 @@ func checkVerb(verb string) error {
 	return nil
 }
 
-// inResource returns the decision of a request that changes one resource. change gets a
-// copy, and returns the answer. An unknown API causes the same error as an unknown resource.
+// inResource returns a decision function for a request that changes one resource. change receives a copy of
+// the resource and returns the response. An unknown API causes the same error as an unknown resource.
 func inResource[M proto.Message](apiID, resourceID string, change func(a *restAPI, r *apigatewayv1.Resource) (M, error)) service.Decide[M] {
 	return inside(statev1.Type_TYPE_RESOURCE, apiID, resourceID, errNoResource(), func(a *restAPI, record *statev1.Record) (*service.Decision[M], error) {
 		r := proto.CloneOf(record.GetResource())
@@ -55,7 +55,7 @@ func inMethod[M proto.Message](apiID, resourceID, verb string, missing error, ch
 	})
 }
 
-// readMethod returns a method.
+// readMethod looks up a method for a read-only request.
 func (s *server) readMethod(ctx context.Context, apiID, resourceID, verb string) (*apigatewayv1.Method, error) {
 	r, err := resources.get(ctx, s, apiID, resourceID, errNoResource())
 	m := r.GetResourceMethods()[verb]
@@ -120,8 +120,8 @@ func checkMethod(a *restAPI, m *apigatewayv1.Method) error {
 	return checkModels(a, m.GetRequestModels().GetEntries())
 }
 
-// setAuthorizer checks the authorizer of a method that needs one. Others have none,
-// whatever was asked for.
+// setAuthorizer validates the authorizer of a method whose authorization type needs one. For other types it
+// clears the authorizer, regardless of the request.
 func setAuthorizer(a *restAPI, m *apigatewayv1.Method) error {
 	if !usesAuthorizer(m) {
 		m.AuthorizerId = nil

@@ -13,11 +13,11 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// refusedKeywords are those for which API Gateway was seen to refuse a model.
+// refusedKeywords lists the schema keywords that API Gateway has been observed to reject in a model.
 var refusedKeywords = []string{"discriminator", "example"}
 
-// checkSchema checks the schema of a new or changed model together with the models that it
-// refers to. API Gateway's error does not say what is wrong; this one does.
+// checkSchema validates the schema of a new or changed model, together with the models that it refers to.
+// Unlike API Gateway's error, the returned error says what is wrong.
 func (a *restAPI) checkSchema(m *apigatewayv1.Model) error {
 	texts := a.schemas()
 	texts[m.GetName()] = m.GetSchema()

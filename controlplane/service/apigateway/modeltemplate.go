@@ -27,16 +27,17 @@ func (s *server) GetModelTemplate(ctx context.Context, req *apigatewayv1.GetMode
 	return &apigatewayv1.Template{Value: new(t.String())}, nil
 }
 
-// sample is a mapping template as it is written.
+// sample builds the mapping template that GetModelTemplate returns.
 type sample struct {
 	strings.Builder
-	schemas map[string]string // by the model's name
+	// schemas maps model names to their schemas.
+	schemas map[string]string
 }
 
 const (
-	// A model that contains itself ends at this depth.
+	// maxSampleDepth limits the expansion of a recursive model.
 	maxSampleDepth = 8
-	// maxSample bounds a template, because references can repeat a model in itself.
+	// maxSample limits the size of a template in bytes, because references can expand a model many times.
 	maxSample = 64 << 10
 )
 
@@ -49,7 +50,8 @@ func (t *sample) schema(text, from string, depth int) {
 	t.value(v, v, from, depth)
 }
 
-// value writes what a schema describes. from is the part of the input that has it.
+// value writes the template text for the schema v. from is the template expression for the corresponding
+// part of the input.
 func (t *sample) value(root, v *document.Value, from string, depth int) {
 	if depth > maxSampleDepth || t.Len() > maxSample {
 		t.WriteString("null")
@@ -75,7 +77,8 @@ func (t *sample) value(root, v *document.Value, from string, depth int) {
 			if i > 0 {
 				t.WriteString(",")
 			}
-			name, _ := json.Marshal(f.Key) // a string can always be encoded
+			// Encoding a string cannot fail.
+			name, _ := json.Marshal(f.Key)
 			t.WriteString("\n" + indent + "  " + string(name) + " : ")
 			t.value(root, f.Value, member(from, f.Key), depth+1)
 		}
@@ -96,7 +99,7 @@ func (t *sample) value(root, v *document.Value, from string, depth int) {
 
 var plainName = pattern.Lazy(`^[a-zA-Z][a-zA-Z0-9_]*$`)
 
-// member returns a member of a value in the language of mapping templates.
+// member returns the template expression that selects the field name of the expression from.
 func member(from, name string) string {
 	if plainName().MatchString(name) {
 		return from + "." + name

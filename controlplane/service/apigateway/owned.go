@@ -13,10 +13,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// API keys, usage plans and VPC links belong to the account, not to an API. Each has a record that
-// guards it, which every write to it puts again.
+// API keys, usage plans and VPC links belong to the account rather than to an API. Each of them has a root
+// record, which every write to the object guards and rewrites.
 
-// owned returns the Finder of the caller's records of a type.
+// owned returns a Finder that looks up the caller's records of type t.
 func owned(t statev1.Type, unknown func() error) service.Finder {
 	return func(v *state.View, who service.Caller, id string) (*statev1.Record, error) {
 		if r := v.Get(who.Key(t, id)); r != nil {
@@ -35,7 +35,7 @@ func (s *server) unusedOwnedID(v *state.View, who service.Caller, t statev1.Type
 	}
 }
 
-// listOwned returns a page of what the caller has of a type.
+// listOwned returns a page of the caller's objects of one type.
 func listOwned[M any](ctx context.Context, s *server, t statev1.Type, value func(*statev1.Record) M, limit *int32, position *string) (page []M, next *string, err error) {
 	v, err := service.View(ctx, s.cfg)
 	if err != nil {
@@ -44,7 +44,7 @@ func listOwned[M any](ctx context.Context, s *server, t statev1.Type, value func
 	return valuePage(ownedBy(v, service.CallerOf(ctx), t, ""), byCreation, value, limit, position)
 }
 
-// valuePage is listPage for what value returns of each record.
+// valuePage is like listPage, but converts each record with value.
 func valuePage[M any](records []*statev1.Record, order func(*statev1.Record) string, value func(*statev1.Record) M, limit *int32, position *string) (page []M, next *string, err error) {
 	records, next, err = listPage(records, order, limit, position)
 	for _, r := range records {
@@ -53,13 +53,12 @@ func valuePage[M any](records []*statev1.Record, order func(*statev1.Record) str
 	return page, next, err
 }
 
-// ownedBy returns the caller's records of a type whose id begins with the prefix, by id.
+// ownedBy returns the caller's records of type t whose ID starts with prefix, sorted by ID.
 func ownedBy(v *state.View, who service.Caller, t statev1.Type, prefix string) []*statev1.Record {
 	return slices.Collect(v.List(t, who.Account, who.Region, prefix))
 }
 
-// touch puts a record again as it is, so that concurrent writes that depend on it
-// conflict.
+// touch rewrites a record unchanged, so that concurrent writes that depend on the record conflict.
 func touch(txn *statev1.Txn, r *statev1.Record) {
 	txn.Guards = append(txn.Guards, service.Guard(r))
 	txn.Puts = append(txn.Puts, &statev1.Record{Key: r.Key, Value: r.Value})
@@ -70,7 +69,8 @@ func newestFirst(r state.Ref) string {
 	return ordinal(math.MaxUint64-r.CreateIndex, r.Key.ID)
 }
 
-// withTags returns an object with an empty map if it has no tags, as AWS answers for a single one.
+// withTags returns m with an empty tag map if it has no tags, as AWS does in responses about a single
+// object.
 func withTags[M interface {
 	proto.Message
 	GetTags() *awsv1.StringMap

@@ -42,9 +42,11 @@ type patchRow[M proto.Message] struct {
 
 // patch is one operation with its parsed path.
 type patch struct {
-	op    string
-	path  string // as given; "null" if absent
-	value string // "" if absent
+	op string
+	// path is the path as the request gave it, or "null" if it is absent.
+	path string
+	// value is "" if the operation has no value.
+	value string
 	from  string
 	// args are the unescaped elements that the row's wildcards matched; raw are the
 	// same elements as given.
@@ -150,7 +152,7 @@ func refuseModern[M proto.Message](t *patchTable[M], p *patch, _ []string) error
 	return refuseListed(t, p, func(path string) string { return path })
 }
 
-// refuseListed is refuseModern for a resource whose paths AWS writes in another way.
+// refuseListed is like refuseModern, for resources whose paths AWS lists in a different notation.
 func refuseListed[M proto.Message](t *patchTable[M], p *patch, shown func(path string) string) error {
 	if !slices.Contains(opsEdit, p.op) {
 		return apierr.BadRequest("Invalid patch operation specified. Must be 'add'|'remove'|'replace'")
@@ -167,7 +169,7 @@ func refuseListed[M proto.Message](t *patchTable[M], p *patch, shown func(path s
 	return apierr.BadRequest("Invalid patch path  '%s' specified for op '%s'. Must be one of: [%s]", p.path, p.op, strings.Join(paths, ", "))
 }
 
-// Sets of operations, in the order in which AWS prints them.
+// These sets of operations are in the order in which AWS prints them.
 var (
 	opsReplace       = []string{"replace"}
 	opsReplaceRemove = []string{"replace", "remove"}
@@ -178,8 +180,8 @@ var (
 	opsCopy          = []string{"copy"}
 )
 
-// setString returns the function of a row for a string member. An empty value
-// or a remove clears the member.
+// setString returns a patch function for a string field. An empty value or a remove operation clears the
+// field.
 func setString[M proto.Message](member func(M) **string) func(M, *patch) error {
 	return func(m M, p *patch) error {
 		if p.op == "remove" || p.value == "" {
@@ -206,12 +208,12 @@ func errEmptyDescription() error {
 	return apierr.BadRequest("Description cannot be an empty string")
 }
 
-// lacks returns the function of a row for a member that AWS has and Postern lacks.
+// lacks returns a patch function that rejects a field which AWS supports and Postern does not.
 func lacks[M proto.Message](member string) func(M, *patch) error {
 	return func(M, *patch) error { return apierr.Unsupported("Postern does not implement %s", member) }
 }
 
-// setBool returns the function of a row for a boolean.
+// setBool returns a patch function for a boolean field.
 func setBool[M proto.Message](member func(M) **bool) func(M, *patch) error {
 	return func(m M, p *patch) error {
 		*member(m) = new(isTrue(p.value))
@@ -222,7 +224,7 @@ func setBool[M proto.Message](member func(M) **bool) func(M, *patch) error {
 // isTrue parses a boolean as AWS does: anything but "true", in any case, is false.
 func isTrue(value string) bool { return strings.EqualFold(value, "true") }
 
-// setInt returns the function of a row for an integer from low to high.
+// setInt returns a patch function for an integer field whose value must be between low and high.
 func setInt[M proto.Message](member func(M) **int32, low, high int32, refusal func(*patch) error) func(M, *patch) error {
 	return func(m M, p *patch) error {
 		n, err := strconv.ParseInt(p.value, 10, 32)
@@ -234,21 +236,25 @@ func setInt[M proto.Message](member func(M) **int32, low, high int32, refusal fu
 	}
 }
 
-// Errors of operations on a map entry that does not exist.
+// These functions return the errors for operations on a map entry that does not exist.
 func errNoParameter(*patch) error   { return apierr.NotFound("Invalid parameter name specified") }
 func errNoContentType(*patch) error { return apierr.NotFound("Content-Type specified was not found") }
 
 // mapEntry describes how to change one entry of a map member.
 type mapEntry[M proto.Message, V any] struct {
-	entries func(M) map[string]V    // nil if there are none
-	set     func(M, map[string]V)   // nil clears
-	parse   func(string) (V, error) // the value of an operation
-	missing func(*patch) error      // error for an entry that should exist
+	// entries returns the map, or nil if it has no entries.
+	entries func(M) map[string]V
+	// set stores the map. A nil map clears the field.
+	set func(M, map[string]V)
+	// parse converts the value of an operation.
+	parse func(string) (V, error)
+	// missing returns the error for an entry that should exist but does not.
+	missing func(*patch) error
 	// upsert lets replace create a missing entry.
 	upsert bool
 }
 
-// apply is the function of a row whose last wildcard is the entry's key.
+// apply is the patch function for a row whose last wildcard matches the entry's key.
 func (e mapEntry[M, V]) apply(m M, p *patch) error {
 	key := p.args[len(p.args)-1]
 	entries := e.entries(m)
@@ -258,7 +264,8 @@ func (e mapEntry[M, V]) apply(m M, p *patch) error {
 	if p.op == "remove" {
 		delete(entries, key)
 		if len(entries) == 0 {
-			entries = nil // a map emptied by PATCH is omitted
+			// A map that a PATCH has emptied is omitted from responses.
+			entries = nil
 		}
 		e.set(m, entries)
 		return nil
@@ -317,7 +324,8 @@ func templateEntries[M proto.Message](member func(M) **awsv1.NullableStringMap) 
 		},
 		parse: func(s string) (*awsv1.NullableString, error) {
 			if s == "" {
-				return &awsv1.NullableString{}, nil // an empty template reads back as null
+				// An empty template is returned as null.
+				return &awsv1.NullableString{}, nil
 			}
 			return &awsv1.NullableString{Value: new(s)}, nil
 		},

@@ -14,7 +14,8 @@ import (
 // deployment replaces it.
 type policyChange struct {
 	api, stage string
-	under      string // prefix of the ARNs of the stage's resources
+	// under is the ARN prefix of the stage's resources.
+	under      string
 	live, next string
 }
 

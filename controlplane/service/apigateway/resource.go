@@ -22,7 +22,7 @@ var resources = collection[*apigatewayv1.Resource]{
 func errNoResource() error { return apierr.NotFound("Invalid Resource identifier specified") }
 
 var (
-	// AWS accepts a dollar sign, too, which its message leaves out.
+	// AWS also accepts a dollar sign, although its error message does not list it.
 	plainPart    = pattern.Lazy(`^[a-zA-Z0-9._:$-]+$`)
 	variablePart = pattern.Lazy(`^\{[a-zA-Z0-9._:$-]+\+?\}$`)
 )
@@ -79,7 +79,8 @@ func (t *resourceTree) below(id, top string) bool {
 		}
 		id = r.GetParentId()
 	}
-	return true // a cycle: refuse the change
+	// The parents form a cycle, so make the caller reject the change.
+	return true
 }
 
 // checkPlace checks whether a resource may have this path part under that

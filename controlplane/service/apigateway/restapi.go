@@ -86,7 +86,7 @@ func (s *server) CreateRestApi(ctx context.Context, req *apigatewayv1.CreateRest
 	})
 }
 
-// rename adds to a Txn what a write to an API changes in DNS.
+// rename adds the DNS changes that a write to an API causes to txn.
 func (s *server) rename(txn *statev1.Txn, v *state.View, before, after *apigatewayv1.RestApi, key state.Key) {
 	dnschange.TouchEndpoints(txn, v, before, after, key.Region)
 	if change := s.changes.OfAPI(v, before, after, key); change != nil {
@@ -130,7 +130,7 @@ func newRestAPI(req *apigatewayv1.CreateRestApiRequest, id string) (*apigatewayv
 	return a, checkSecurity(a)
 }
 
-// checkSecurity checks the members that say how clients may connect to an API.
+// checkSecurity validates the fields that control how clients may connect to an API.
 func checkSecurity(a *apigatewayv1.RestApi) error {
 	own := strings.HasPrefix(a.GetSecurityPolicy(), ownSecurityPolicy)
 	switch {
@@ -269,12 +269,14 @@ func setPolicy(v *state.View, now time.Time, a *apigatewayv1.RestApi, text strin
 	return doc, nil
 }
 
-// errPolicy is AWS's error for an invalid policy. It doesn't say why, but a byte-order mark can't be seen.
+// errPolicy returns AWS's error for an invalid policy. AWS gives no reason, so errPolicy adds a hint if the
+// policy starts with a byte-order mark, which users cannot see.
 func errPolicy(text string) error {
 	return apierr.BadRequest("Invalid policy document. Please check the policy syntax and ensure that Principals are valid.%s", markOf(text))
 }
 
-// markOf names the byte-order mark with which a text begins. The AWS CLI sends that of a file.
+// markOf describes the byte-order mark at the start of text, if any. The AWS CLI passes on the mark when it
+// reads a policy from a file.
 func markOf(text string) string {
 	if !strings.HasPrefix(text, "\ufeff") {
 		return ""
@@ -299,7 +301,7 @@ func policyWarnings(a *apigatewayv1.RestApi, doc *policy.Document, who service.C
 	return service.PolicyWarnings(append(unusual, doc.Elsewhere(target(a, who))...))
 }
 
-// target returns the API as its policy's resources name it.
+// target returns the values by which resource ARNs in a policy identify the API.
 func target(a *apigatewayv1.RestApi, who service.Caller) policy.Target {
 	return policy.Target{Region: who.Region, Account: who.Account, APIID: a.GetId()}
 }

@@ -19,9 +19,11 @@ import (
 // restAPIPatch is one PATCH request for an API.
 type restAPIPatch struct {
 	view *state.View
-	now  time.Time // of the DNS clock
-	who  service.Caller
-	doc  *policy.Document // policy in the request, if any
+	// now is the current time on the DNS clock.
+	now time.Time
+	who service.Caller
+	// doc is the policy that the request sets, or nil.
+	doc *policy.Document
 }
 
 func (c *restAPIPatch) table() *patchTable[*apigatewayv1.RestApi] {
@@ -85,7 +87,7 @@ func (c *restAPIPatch) warnings(before, after *apigatewayv1.RestApi) []string {
 	return policyWarnings(after, doc, c.who)
 }
 
-// patchAccessMode returns the function of a row for endpointAccessMode.
+// patchAccessMode returns the patch function for endpointAccessMode.
 func patchAccessMode[M proto.Message](member func(M) **string) func(M, *patch) error {
 	return func(m M, p *patch) error {
 		if p.value != accessBasic && p.value != accessStrict && p.value != "" {
@@ -104,8 +106,8 @@ func patchKeySource(a *apigatewayv1.RestApi, p *patch) error {
 	return nil
 }
 
-// patchMediaTypes takes the media type from the path. The replacement goes to
-// the end of the list.
+// patchMediaTypes changes the binary media types. It takes the affected type from the patch path, and
+// appends a replacement to the end of the list.
 func patchMediaTypes(a *apigatewayv1.RestApi, p *patch) error {
 	media := p.args[0]
 	add := media

@@ -10,17 +10,17 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// sdkTypes are the kinds of client libraries that Postern writes.
+// sdkTypes lists the kinds of client libraries that Postern generates.
 var sdkTypes = []*apigatewayv1.SdkType{{
 	Id:           new("javascript"),
 	FriendlyName: new("JavaScript"),
 	Description:  new("A client for browsers and Node.js"),
 }}
 
-// foreignSDKTypes are those that AWS writes as well.
+// foreignSDKTypes lists the kinds of client libraries that AWS generates and Postern does not.
 var foreignSDKTypes = map[string]bool{"android": true, "java": true, "objectivec": true, "swift": true, "ruby": true}
 
-// GetSdk returns a client library for what a stage serves.
+// GetSdk generates a client library for the deployment that a stage serves.
 func (s *server) GetSdk(ctx context.Context, req *apigatewayv1.GetSdkRequest) (*apigatewayv1.SdkResponse, error) {
 	a, err := s.readAPI(ctx, req.GetRestApiId(), nil)
 	if err != nil {

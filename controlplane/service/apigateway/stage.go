@@ -35,7 +35,7 @@ var stages = collection[*apigatewayv1.Stage]{statev1.Type_TYPE_STAGE, (*statev1.
 
 func errNoStage() error { return apierr.NotFound("Invalid stage identifier specified") }
 
-// inStage returns the decision of a request about a stage.
+// inStage returns a decision function that looks up the request's stage first.
 func inStage[A proto.Message](req interface {
 	GetRestApiId() string
 	GetStageName() string
@@ -200,8 +200,8 @@ func (s *server) DeleteStage(ctx context.Context, req *apigatewayv1.DeleteStageR
 	}))
 }
 
-// FlushStageCache empties the stage's cache at all edges, which learn of it as of any other
-// change of the stage.
+// FlushStageCache empties the stage's cache on all edges. The flush reaches them like any other change to
+// the stage.
 func (s *server) FlushStageCache(ctx context.Context, req *apigatewayv1.FlushStageCacheRequest) (*apigatewayv1.Empty, error) {
 	return service.Change(ctx, s.cfg, req, inStage(req, func(a *restAPI, r *statev1.Record) (*service.Decision[*apigatewayv1.Empty], error) {
 		stage := proto.CloneOf(r.GetStage())
@@ -239,10 +239,11 @@ func (s *server) UpdateStage(ctx context.Context, req *apigatewayv1.UpdateStageR
 	}))
 }
 
-// maxLogFormat is the length of an access log's format, as AWS counts it: in UTF-16.
+// maxLogFormat is the maximum length of an access log format. AWS counts it in UTF-16 code units.
 const maxLogFormat = 3000
 
-// checkAccessLog validates settings that are new. Those that were stored before may stay.
+// checkAccessLog validates the access log settings that changed. Unchanged settings are accepted even if
+// they are invalid.
 func checkAccessLog(before, after *apigatewayv1.AccessLogSettings) error {
 	if arn := after.GetDestinationArn(); arn != before.GetDestinationArn() && arn != "" && !strings.HasPrefix(arn, "arn:") {
 		return apierr.BadRequest("Invalid ARN specified in the request. ARNs must start with 'arn:'")
@@ -262,8 +263,8 @@ func checkAccessLog(before, after *apigatewayv1.AccessLogSettings) error {
 	return nil
 }
 
-// checkLogging refuses to enable logs for CloudWatch before the account has a role to
-// write them. A stage that has them already may keep them.
+// checkLogging rejects enabling CloudWatch logs if the account has no role for writing them. Logs that are
+// already enabled on the stage are accepted.
 func checkLogging(a *restAPI, before, after *apigatewayv1.Stage) error {
 	if account, _ := accountOf(a.view, a.who); account.GetCloudwatchRoleArn() != "" {
 		return nil

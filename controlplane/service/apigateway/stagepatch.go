@@ -16,8 +16,8 @@ import (
 
 type stageTable = patchTable[*apigatewayv1.Stage]
 
-// allMethods is the key of the settings for all methods, which new settings of
-// a single method start from.
+// allMethods is the key of the settings that apply to all methods. New settings for a single method start
+// as a copy of them.
 const allMethods = "*/*"
 
 // stagePatch returns the PATCH operations of a stage.
@@ -142,7 +142,7 @@ const stagePaths = "[/deploymentId, /description, /cacheClusterEnabled, /cacheCl
 	"/*/*/caching/enabled, /*/*/caching/dataEncrypted, /*/*/caching/requireAuthorizationForCacheControl, " +
 	"/*/*/caching/unauthorizedCacheControlHeaderStrategy, /variables/{variable_name}, /tracingEnabled]"
 
-// promote returns the function of a row that copies from the stage's canary.
+// promote returns a patch function that copies a value from the stage's canary to the stage.
 func promote(take func(*apigatewayv1.Stage, *apigatewayv1.CanarySettings)) func(*apigatewayv1.Stage, *patch) error {
 	sources := map[string]string{
 		"/deploymentId": "/canarySettings/deploymentId",
@@ -160,8 +160,8 @@ func promote(take func(*apigatewayv1.Stage, *apigatewayv1.CanarySettings)) func(
 	}
 }
 
-// inCanary returns the function of a row for a canary setting. Changing any
-// setting creates the canary if there is none.
+// inCanary returns a patch function for a canary setting. Changing any setting creates the canary if there
+// is none.
 func inCanary(apply func(*apigatewayv1.Stage, *patch) error) func(*apigatewayv1.Stage, *patch) error {
 	return func(s *apigatewayv1.Stage, p *patch) error {
 		if s.CanarySettings == nil {
@@ -190,7 +190,7 @@ func patchAccessLog(s *apigatewayv1.Stage, p *patch) error {
 	return nil
 }
 
-// methodSettings has the settings of a method.
+// methodSettings lists the PATCH operations on the settings of a method.
 var methodSettings = []patchRow[*apigatewayv1.MethodSetting]{
 	{"metrics/enabled", opsAddReplace, setBool(func(m *apigatewayv1.MethodSetting) **bool { return &m.MetricsEnabled })},
 	{"logging/dataTrace", opsAddReplace, setBool(func(m *apigatewayv1.MethodSetting) **bool { return &m.DataTraceEnabled })},
@@ -226,9 +226,9 @@ func settingOneOf(member func(*apigatewayv1.MethodSetting) **string, valid ...st
 	}
 }
 
-// settingsOf returns the settings of a method, to be changed. The key is the
-// path as given. New settings are a copy of those for all methods; later
-// changes of the latter do not affect them.
+// settingsOf returns a method's settings for modification. They are keyed by the path as the request gave
+// it. New settings start as a copy of the settings for all methods, and do not follow later changes to
+// those defaults.
 func settingsOf(s *apigatewayv1.Stage, raw []string) *apigatewayv1.MethodSetting {
 	key := strings.Join(raw, "/")
 	if s.MethodSettings == nil {

@@ -47,7 +47,7 @@ func checkTags(tags map[string]string) error {
 	return nil
 }
 
-// tagsOf returns where a record has its tags.
+// tagsOf returns a pointer to the field that holds a record's tags.
 func tagsOf(r *statev1.Record) **awsv1.StringMap {
 	switch value := r.GetValue().(type) {
 	case *statev1.Record_RestApi:
@@ -76,7 +76,8 @@ func findTagged(v *state.View, who service.Caller, arn string) (*statev1.Record,
 	if len(parts) < 6 || parts[0] != "arn" || parts[2] != "apigateway" || parts[3] != who.Region {
 		return nil, invalid
 	}
-	if parts[4] == who.Account { // only private domain names, and what belongs to them
+	// Only the ARNs of private domain names and their dependent resources contain an account.
+	if parts[4] == who.Account {
 		if d, err := domainByARN(v, who.Region, arn); err == nil {
 			return d.record, nil
 		}

@@ -15,8 +15,8 @@ import (
 // authorizerStage is the stage in the ARN that functions get from TestInvokeAuthorizer.
 const authorizerStage = "ESTestInvoke-stage"
 
-// TestInvokeAuthorizer asks the current authorizer, deployed or not. Nothing is taken from a
-// cache.
+// TestInvokeAuthorizer calls the authorizer as currently configured, whether or not it is deployed. It
+// bypasses the cache.
 func (s *server) TestInvokeAuthorizer(ctx context.Context, req *apigatewayv1.TestInvokeAuthorizerRequest) (*apigatewayv1.TestInvokeAuthorizerResponse, error) {
 	a, err := s.readAPI(ctx, req.GetRestApiId(), errNoAuthorizer())
 	if err != nil {
@@ -65,7 +65,7 @@ func (s *server) TestInvokeAuthorizer(ctx context.Context, req *apigatewayv1.Tes
 	return answer, nil
 }
 
-// hidden returns the end of a value that may be a secret, as AWS's logs do.
+// hidden masks a value that may be a secret, leaving at most its last characters visible, as AWS's logs do.
 func hidden(s string) string {
 	const shown = 4
 	if len(s) < 3*shown {
@@ -74,8 +74,8 @@ func hidden(s string) string {
 	return "****" + s[len(s)-shown:]
 }
 
-// FlushStageAuthorizersCache makes edges forget what the authorizers of a stage answered. It
-// is a change of the stage like any other, so postern wait tells when all have.
+// FlushStageAuthorizersCache makes edges discard the cached authorizer results of a stage. The flush is an
+// ordinary change to the stage, so `postern wait` reports when all edges have applied it.
 func (s *server) FlushStageAuthorizersCache(ctx context.Context, req *apigatewayv1.FlushStageAuthorizersCacheRequest) (*apigatewayv1.Empty, error) {
 	return service.Change(ctx, s.cfg, req, inStage(req, func(a *restAPI, r *statev1.Record) (*service.Decision[*apigatewayv1.Empty], error) {
 		stage := proto.CloneOf(r.GetStage())

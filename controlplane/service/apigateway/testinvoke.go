@@ -83,20 +83,23 @@ type invocationRequest interface {
 
 // testInvocation is one test call and its log.
 type testInvocation struct {
-	cfg         service.Config
-	id          string
-	started     time.Time
-	api         *restAPI
-	resource    *apigatewayv1.Resource
-	request     invocationRequest
-	method      string
-	variables   map[string]string
-	stage       *edgev1.Stage // of TestInvokeMethod: the method alone
+	cfg       service.Config
+	id        string
+	started   time.Time
+	api       *restAPI
+	resource  *apigatewayv1.Resource
+	request   invocationRequest
+	method    string
+	variables map[string]string
+	// stage contains only the tested method. It is set for TestInvokeMethod.
+	stage       *edgev1.Stage
 	integration *mapping.Integration
 	input       mapping.Input
-	path        string            // without the query
-	additional  map[string]string // $context values that the caller gives
-	log         strings.Builder
+	// path excludes the query string.
+	path string
+	// additional holds the $context values that the caller supplied.
+	additional map[string]string
+	log        strings.Builder
 }
 
 // testOf prepares a test invocation.
@@ -131,7 +134,7 @@ func (t *testInvocation) logf(format string, args ...any) {
 	fmt.Fprintf(&t.log, "%s : %s\n", at, fmt.Sprintf(format, args...))
 }
 
-// invocation describes the invocation to those who make its calls.
+// invocation returns the description of the test call that the code which invokes backends needs.
 func (t *testInvocation) invocation(method string) service.TestInvocation {
 	return service.TestInvocation{
 		ID: t.id, APIID: t.api.GetId(), Time: t.started, Input: t.input, Variables: t.variables, Settings: t.api.view.Settings(),
@@ -142,7 +145,8 @@ func (t *testInvocation) invocation(method string) service.TestInvocation {
 	}
 }
 
-// run lets the integration answer. configured is the method as the API has it.
+// run executes the test call and logs it. configured is the HTTP method under which the API defines the
+// method, which may be ANY.
 func (t *testInvocation) run(ctx context.Context, configured string) *apigatewayv1.TestInvokeMethodResponse {
 	query, _ := url.ParseQuery(t.input.RawQuery)
 	t.logf("Starting execution for request: %s", t.id)
@@ -165,7 +169,7 @@ func (t *testInvocation) run(ctx context.Context, configured string) *apigateway
 	return answer
 }
 
-// answer lets the method's validator refuse the request, or else the integration answer it.
+// answer runs the method's request validator and, if the request is valid, its integration.
 func (t *testInvocation) answer(ctx context.Context, invocation service.TestInvocation) service.TestResult {
 	if t.cfg.TestInvoker != nil {
 		if refused := t.cfg.TestInvoker.Refuse(invocation, t.stage); refused != nil {
@@ -182,7 +186,7 @@ func (t *testInvocation) answer(ctx context.Context, invocation service.TestInvo
 	return t.cfg.TestInvoker.Method(ctx, invocation, t.integration)
 }
 
-// access finds out what functions of other accounts allow the invocation.
+// access determines whether the policies of functions in other accounts allow this invocation.
 func (t *testInvocation) access() *functionaccess.Stage {
 	return &functionaccess.Stage{View: t.api.view, Account: t.api.who.Account, Region: t.api.who.Region, Variables: t.variables}
 }
@@ -218,7 +222,7 @@ func (t *testInvocation) called(c *service.TestCall) {
 	}
 }
 
-// mock answers as a MOCK integration, for which nothing is called.
+// mock returns the result of a MOCK integration, which calls no backend.
 func (t *testInvocation) mock() service.TestResult {
 	headers := make(map[string][]string)
 	reply, err := t.integration.Mock(&t.input, headers)
@@ -228,7 +232,7 @@ func (t *testInvocation) mock() service.TestResult {
 	return service.TestResult{Status: reply.Status, Header: headers, Body: reply.Body}
 }
 
-// failed answers as an edge does when a mapping fails.
+// failed returns the response that an edge sends when a mapping fails.
 func failed(err error) service.TestResult {
 	r := service.TestResult{
 		Status: 500, Header: map[string][]string{"Content-Type": {"application/json"}}, Body: []byte(`{"message": "Internal server error"}`),
@@ -244,7 +248,7 @@ func failed(err error) service.TestResult {
 	return r
 }
 
-// ContextValue returns a $context value, as AWS has them in test calls.
+// ContextValue returns the value that AWS gives a $context variable in test calls.
 func (t *testInvocation) ContextValue(name string) (string, bool) {
 	v := t.additional[name]
 	switch name {
@@ -303,7 +307,7 @@ func testAnswer(status int, body string, headers map[string][]string) *apigatewa
 	}
 }
 
-// joined returns the values of headers, several as one.
+// joined returns the headers with the values of each header joined into one string.
 func joined(headers map[string][]string) map[string]string {
 	out := make(map[string]string, len(headers))
 	for name, values := range headers {
@@ -312,7 +316,7 @@ func joined(headers map[string][]string) map[string]string {
 	return out
 }
 
-// valid returns a text as it can stand in an answer: backends may send anything.
+// valid replaces invalid UTF-8, which a backend may send but a response must not contain.
 func valid(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
 
 // pathParameters returns the values of a resource path's variables in a request path;
@@ -364,7 +368,7 @@ func canonicalHeaders(req invocationRequest) map[string][]string {
 	return out
 }
 
-// spelling has the names of a test invocation's headers.
+// spelling holds the header names of a test invocation as the caller spelled them.
 type spelling map[string]string
 
 // WrittenNames implements mapping.Spelling.
@@ -373,7 +377,7 @@ func (s spelling) WrittenNames() map[string]string { return s }
 // Known implements mapping.Spelling.
 func (spelling) Known() bool { return true }
 
-// writtenNames returns the names that the caller gave.
+// writtenNames returns the header names as the caller spelled them.
 func writtenNames(req invocationRequest) spelling {
 	out := spelling{}
 	for name := range requestHeaders(req) {

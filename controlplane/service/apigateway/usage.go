@@ -87,7 +87,7 @@ func dailyUsages(r usage.Record, first, last, today int32) *apigatewayv1.DailyUs
 	return out
 }
 
-// UpdateUsage sets what remains of the quota in the current period.
+// UpdateUsage sets an API key's remaining quota for the current period.
 func (s *server) UpdateUsage(ctx context.Context, req *apigatewayv1.UpdateUsageRequest) (*apigatewayv1.Usage, error) {
 	return service.Change(ctx, s.cfg, req, func(v *state.View, who service.Caller) (*service.Decision[*apigatewayv1.Usage], error) {
 		planID, keyID := req.GetUsagePlanId(), req.GetKeyId()
@@ -110,7 +110,7 @@ func (s *server) UpdateUsage(ctx context.Context, req *apigatewayv1.UpdateUsageR
 		after.Grant(today, left.GetCounts()[0])
 		date := time.Unix(int64(today)*24*60*60, 0).UTC().Format(time.DateOnly)
 		txn := &statev1.Txn{
-			// The plan's record shows that the key is still in it.
+			// Guard the plan's record to ensure that the key is still in the plan.
 			Guards: []*statev1.Guard{service.Guard(plan), {Key: key.Proto(), ModifyIndex: r.GetModifyIndex()}},
 			Puts:   []*statev1.Record{state.NewRecord(key, after.Usage)},
 		}
@@ -121,10 +121,11 @@ func (s *server) UpdateUsage(ctx context.Context, req *apigatewayv1.UpdateUsageR
 	})
 }
 
-// usagePatch changes the remaining quota, which is the only count.
+// usagePatch changes the remaining quota, which is the only element of Counts.
 var usagePatch = modernTable([]patchRow[*apigatewayv1.DailyUsage]{
 	{"/remaining", opsReplace, func(u *apigatewayv1.DailyUsage, p *patch) error {
-		n, err := strconv.ParseInt(p.value, 10, 54) // sums must not overflow
+		// Limit the value to 54 bits, so that sums cannot overflow.
+		n, err := strconv.ParseInt(p.value, 10, 54)
 		if err != nil || n < 0 {
 			return apierr.BadRequest("Invalid remaining quota specified: %s. It must be a non-negative integer", p.value)
 		}

@@ -17,9 +17,10 @@ import (
 )
 
 const (
-	maxUsagePlans      = 300
-	maxPlanStages      = 1000
-	maxMethodThrottles = 1000 // of one stage in a plan
+	maxUsagePlans = 300
+	maxPlanStages = 1000
+	// maxMethodThrottles is the maximum number of per-method limits for one stage in a usage plan.
+	maxMethodThrottles = 1000
 )
 
 func errNoUsagePlan() error { return apierr.NotFound("Invalid Usage Plan ID specified") }
@@ -144,7 +145,7 @@ func checkMethodThrottles(m *apigatewayv1.UsagePlan, stage *apigatewayv1.ApiStag
 	return nil
 }
 
-// checkMethodKey checks a "resource path/VERB".
+// checkMethodKey validates a method key of the form "resource path/VERB".
 func checkMethodKey(method string) error {
 	if at := strings.LastIndexByte(method, '/'); at < 1 || at == len(method)-1 {
 		return apierr.BadRequest("Invalid method {resourcePath: %s,method: } specified", method)
@@ -152,7 +153,7 @@ func checkMethodKey(method string) error {
 	return nil
 }
 
-// quotaPeriods has the periods with the largest offset of each.
+// quotaPeriods maps each quota period to its largest allowed offset.
 var quotaPeriods = map[string]int32{"DAY": 0, "WEEK": 6, "MONTH": 27}
 
 func checkQuota(q *apigatewayv1.QuotaSettings) error {
@@ -181,8 +182,9 @@ func errQuotaLimit() error {
 	return apierr.BadRequest("Usage Plan quota limit must be a non-negative numeric")
 }
 
-// openStages checks the stages that a change adds to a plan. It guards what must stay
-// so: that they exist, and that none of the plan's keys opens them through another plan.
+// openStages validates the stages that a change adds to a usage plan. The stages must exist, and none of
+// the plan's keys may already have access to them through another plan. It adds guards to txn that keep
+// both conditions true until the commit.
 func openStages(v *state.View, who service.Caller, txn *statev1.Txn, before, after *apigatewayv1.UsagePlan) error {
 	had := stageSet(before)
 	added := slices.DeleteFunc(slices.Clone(after.GetApiStages()), func(m *apigatewayv1.ApiStage) bool { return had[stageOf(m)] })
@@ -232,7 +234,7 @@ func stageSet(m *apigatewayv1.UsagePlan) map[string]bool {
 	return set
 }
 
-// sharedStage returns one of the stages that the plan has too, or "".
+// sharedStage returns one of the given stages that is also in the plan, or "" if there is none.
 func sharedStage(m *apigatewayv1.UsagePlan, stages []*apigatewayv1.ApiStage) string {
 	set := stageSet(m)
 	for _, stage := range stages {
@@ -243,8 +245,8 @@ func sharedStage(m *apigatewayv1.UsagePlan, stages []*apigatewayv1.ApiStage) str
 	return ""
 }
 
-// closeStages removes a deleted stage, or with "" all stages of an API, from the usage
-// plans. A later stage of the same name must not inherit their keys.
+// closeStages removes a deleted stage from all usage plans, so that a later stage with the same name does
+// not inherit their keys. If stage is "", it removes all stages of the API.
 func (a *restAPI) closeStages(txn *statev1.Txn, stage string) {
 	for _, r := range ownedBy(a.view, a.who, statev1.Type_TYPE_USAGE_PLAN, "") {
 		gone := func(m *apigatewayv1.ApiStage) bool {

@@ -12,7 +12,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-const planKeyType = "API_KEY" // the only one
+// planKeyType is the only type of usage plan key.
+const planKeyType = "API_KEY"
 
 func planKeyKey(who service.Caller, planID, keyID string) state.Key {
 	return who.Key(statev1.Type_TYPE_USAGE_PLAN_KEY, planID+"/"+keyID)
@@ -22,7 +23,8 @@ func planKeyRecord(who service.Caller, planID, keyID string) *statev1.Record {
 	return state.NewRecord(planKeyKey(who, planID, keyID), &statev1.UsagePlanKey{Type: planKeyType})
 }
 
-// planKeyRecords returns the keys of what is stored for an API key in a usage plan.
+// planKeyRecords returns the keys of the records that are stored for an API key's membership in a usage
+// plan.
 func planKeyRecords(v *state.View, who service.Caller, planID, keyID string) []*statev1.Key {
 	var out []*statev1.Key
 	for _, k := range []state.Key{planKeyKey(who, planID, keyID), usageKey(who, planID, keyID)} {
@@ -46,7 +48,8 @@ func (s *server) CreateUsagePlanKey(ctx context.Context, req *apigatewayv1.Creat
 		if r == nil {
 			return nil, errNoAPIKey()
 		}
-		value, err := s.openAPIKey(r) // the answer that is kept for the client token doesn't have it
+		// The response that is stored for retries omits the value, so read it from the key's record.
+		value, err := s.openAPIKey(r)
 		if err != nil {
 			return nil, err
 		}

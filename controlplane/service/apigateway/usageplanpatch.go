@@ -12,7 +12,8 @@ import (
 
 type plan = *apigatewayv1.UsagePlan
 
-// planPaths writes the paths below as AWS lists them in an error, with its misspelling.
+// planPaths rewrites the patch paths below to the notation of AWS's error message, including AWS's
+// misspelling.
 var planPaths = strings.NewReplacer("/apiStages/{}", "/apiStages/<apidId:stageName>", "{...}/{}", "<resourcePath>/<httpMethod>")
 
 // usagePlanPatch has the rows in the order in which AWS lists them.
@@ -130,7 +131,7 @@ func planStage(m plan, name string) (*apigatewayv1.ApiStage, error) {
 	return nil, apierr.NotFound("Invalid API Stage {api: %s, stage: %s} specified for usageplan %s", apiID, stage, m.GetId())
 }
 
-// patchMethod returns the function of a row for one limit of a method.
+// patchMethod returns a patch function for one throttling limit of a method.
 func patchMethod(set func(*apigatewayv1.ThrottleSettings, string) error) func(plan, *patch) error {
 	return func(m plan, p *patch) error {
 		stage, err := planStage(m, p.args[0])

@@ -13,16 +13,17 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// maxCalls is more than an edge can count between two reports. Sums of it don't overflow.
+// maxCalls exceeds any number of calls that an edge can count between two reports, and is small enough that
+// sums do not overflow.
 const maxCalls = 1 << 40
 
-// recordAttempts is how often RecordUsage tries to commit. Only UpdateUsage and the
-// reports of other nodes write the same records.
+// recordAttempts is how many times RecordUsage tries to commit. It can conflict only with UpdateUsage and
+// with reports from other nodes.
 const recordAttempts = 8
 
-// RecordUsage adds what edges have counted to the usage of API keys. With the counts it
-// commits which report they came from, and so ignores a repeated one. Only the leader
-// calls it. It writes no audit events, since it answers no call.
+// RecordUsage adds the calls that edges have counted to the usage of API keys. It stores the identity of
+// each report together with the counts, and so ignores a repeated report. Only the leader calls it. It
+// writes no audit events, because it does not handle an API request.
 func RecordUsage(ctx context.Context, cfg service.Config, reports []*clusterv1.EdgeUsage) error {
 	cfg = cfg.WithDefaults()
 	for range recordAttempts {
@@ -41,7 +42,7 @@ func RecordUsage(ctx context.Context, cfg service.Config, reports []*clusterv1.E
 	return apierr.New(apierr.KindUnavailable, "", "The usage of API keys is being written by others")
 }
 
-// usageTxn returns the Txn that records the reports which v does not have.
+// usageTxn returns the Txn that records the reports that are not yet recorded in v.
 func usageTxn(v *state.View, reports []*clusterv1.EdgeUsage, today int32) *statev1.Txn {
 	txn := &statev1.Txn{}
 	put := func(k state.Key, u *statev1.Usage) {
@@ -73,7 +74,8 @@ func usageTxn(v *state.View, reports []*clusterv1.EdgeUsage, today int32) *state
 			if !ok {
 				member := v.Find(statev1.Type_TYPE_USAGE_PLAN_KEY, "", id)
 				if member == nil {
-					continue // the key was taken out of the plan
+					// The key has been removed from the plan.
+					continue
 				}
 				k := state.KeyOf(member.GetKey())
 				plan := v.Get(state.Key{Type: statev1.Type_TYPE_USAGE_PLAN, Account: k.Account, Region: k.Region, ID: c.GetUsagePlanId()})
@@ -92,8 +94,8 @@ func usageTxn(v *state.View, reports []*clusterv1.EdgeUsage, today int32) *state
 // clearedAtOnce is how many records one write of ClearUsage changes.
 const clearedAtOnce = 500
 
-// ClearUsage deletes the usage of days that are no longer kept, and what was recorded about
-// edges that are gone. The leader calls it now and then.
+// ClearUsage deletes usage that is older than the retention period, and the records about edges that no
+// longer exist. The leader calls it periodically.
 func ClearUsage(ctx context.Context, cfg service.Config) error {
 	cfg = cfg.WithDefaults()
 	v, err := cfg.Cluster.ReadView(ctx)
@@ -121,7 +123,8 @@ func ClearUsage(ctx context.Context, cfg service.Config) error {
 			}
 		}
 		if result, err := cfg.Cluster.Propose(ctx, txn); err != nil || result.Refused != nil {
-			return err // the next call begins anew
+			// The next call starts over.
+			return err
 		}
 	}
 	return nil

@@ -31,7 +31,8 @@ func errNoVPCLink() error { return apierr.NotFound("Invalid Vpc Link identifier 
 
 var findVPCLink = owned(statev1.Type_TYPE_VPC_LINK, errNoVPCLink)
 
-// CreateVpcLink answers PENDING, as clients expect it, and the link is ready at once.
+// CreateVpcLink responds with the status PENDING, as clients expect, although the link is ready
+// immediately.
 func (s *server) CreateVpcLink(ctx context.Context, req *apigatewayv1.CreateVpcLinkRequest) (*apigatewayv1.VpcLink, error) {
 	return service.Create(ctx, s.cfg, req, func(v *state.View, who service.Caller) (*service.Decision[*apigatewayv1.VpcLink], error) {
 		made := &apigatewayv1.VpcLink{
@@ -116,7 +117,7 @@ func (s *server) DeleteVpcLink(ctx context.Context, req *apigatewayv1.DeleteVpcL
 	}))
 }
 
-// maxLinkUsers is how many methods the refusal to delete a link names.
+// maxLinkUsers is the maximum number of methods listed in the error for deleting a link that is in use.
 const maxLinkUsers = 20
 
 // usersOfLink returns the methods that stages serve through a link.
@@ -149,7 +150,8 @@ func verbsThrough(r *apigatewayv1.Resource, link string, variables map[string]st
 	return verbs
 }
 
-// brokenLinks says why methods with a VPC link can't be called at a stage, nil for none.
+// brokenLinks explains which methods of a stage cannot be called because of their VPC link. It returns nil
+// if there are none.
 func brokenLinks(v *state.View, who service.Caller, d *statev1.Deployment, stage *apigatewayv1.Stage) []string {
 	var out []string
 	if stage == nil {

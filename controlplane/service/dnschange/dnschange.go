@@ -31,7 +31,8 @@ import (
 func (l *Ledger) OfAPI(v *state.View, before, after *apigatewayv1.RestApi, key state.Key) *statev1.Record {
 	if had, has := before.GetEndpointConfiguration(), after.GetEndpointConfiguration(); before != nil && after != nil &&
 		slices.Equal(had.GetTypes().GetValues(), has.GetTypes().GetValues()) && slices.Equal(had.GetVpcEndpointIds(), has.GetVpcEndpointIds()) {
-		return nil // as nearly always: the names depend on nothing else
+		// This is the usual case. The names depend only on the endpoint type and the associated endpoints.
+		return nil
 	}
 	return l.ofNames(v, key, apiNames(v, before, key.Region), apiNames(v, after, key.Region))
 }
@@ -42,9 +43,10 @@ func (l *Ledger) OfEndpoint(v *state.View, before, after *statev1.VpcEndpoint, e
 	had := endpointNames(before, key.Region, enis.Before)
 	has := endpointNames(after, key.Region, enis.After)
 	if before == nil {
-		return l.ofNames(v, key, had, has) // no API can be associated with a new endpoint
+		// A new endpoint has no associated APIs yet.
+		return l.ofNames(v, key, had, has)
 	}
-	// The alias names of every API associated with the endpoint follow it.
+	// The alias names of all APIs associated with the endpoint change along with the endpoint's addresses.
 	for r := range v.FindPrefix(statev1.Type_TYPE_REST_API, key.Region, "") {
 		api := r.GetRestApi()
 		if !slices.Contains(api.GetEndpointConfiguration().GetVpcEndpointIds(), key.ID) {
@@ -69,7 +71,8 @@ func TouchEndpoints(txn *statev1.Txn, v *state.View, before, after *apigatewayv1
 		return slices.Contains(known, id)
 	})
 	if len(added) == 0 {
-		return // as nearly always
+		// This is the usual case.
+		return
 	}
 	slices.Sort(added)
 	var guards []*statev1.Guard
@@ -112,7 +115,7 @@ func (l *Ledger) Retry(v *state.View, key state.Key) []*statev1.Record {
 // subject is an API or an endpoint.
 type subject struct{ region, id string }
 
-// subjectsOf returns what a change is of, and the APIs whose aliases it has.
+// subjectsOf returns the subject of a change, and the APIs whose alias names the change contains.
 func subjectsOf(c *statev1.DnsChange) []subject {
 	all := []subject{{c.GetRegion(), c.GetSubject()}}
 	for _, r := range c.GetRecords() {

@@ -7,16 +7,15 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// The domain of the distributions in front of edge-optimized domain names, and its hosted
-// zone id on AWS.
+// These are the domain of the CloudFront distributions in front of edge-optimized domain names, and its
+// hosted zone ID on AWS.
 const (
 	DistributionDomain = "cloudfront.net"
 	DistributionZone   = "Z2FDTNDATAQYW2"
 )
 
-// OfDomain returns the records for the changes of the names that a custom domain name has
-// as its targets: that of its region, or that of its distribution. before is nil for a
-// create, after for a delete.
+// OfDomain returns the records for the DNS changes to a custom domain name's target names, which are its
+// regional name and its distribution's name. before is nil for a create, and after is nil for a delete.
 func (l *Ledger) OfDomain(v *state.View, before, after *apigatewayv1.DomainName, key state.Key) []*statev1.Record {
 	var out []*statev1.Record
 	if c := l.ofNames(v, key, regionalNames(before), regionalNames(after)); c != nil {
@@ -43,9 +42,8 @@ func regionalNames(d *apigatewayv1.DomainName) nameSet {
 	return names
 }
 
-// distribution returns the change that makes the name of a distribution exist, or removes
-// it. Each is a public zone of its own: the rest of its domain stays with those that have
-// it.
+// distribution returns the change that creates or removes the name of a distribution. Each such name is a
+// public zone of its own, so that the rest of the domain still resolves through its real name servers.
 func (l *Ledger) distribution(v *state.View, key state.Key, name string, exists bool) *statev1.Record {
 	apex, ttl := name+".", positiveTTL(v)
 	soa := &statev1.RRset{Ttl: ttl, Values: []string{rdata.NameServer(0) + " " + rdata.Hostmaster + " 1 7200 900 1209600 60"}}

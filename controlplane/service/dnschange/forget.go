@@ -16,14 +16,15 @@ import (
 )
 
 const (
-	// SpentKept and SpentFor bound how many spent changes are kept, and for how long
-	// after their submission. Until then, GetChange and traces know them.
+	// SpentKept and SpentFor limit how many spent changes are retained, and for how long after their
+	// submission. GetChange and traces can report a change as long as it is retained.
 	SpentKept = 5000
 	SpentFor  = time.Hour
-	// skew is how far the clocks of the machines may differ. A change is spent only
-	// when it is so by the slowest of them.
+	// skew is the maximum assumed difference between the machines' clocks. A change counts as spent only
+	// when it is spent according to the slowest clock.
 	skew = 10 * time.Second
-	// orphanRetry is how long, on the DNS clock, an orphan waits for its next attempt.
+	// orphanRetry is how long, on the DNS clock, an orphaned change waits for its next attempt. See
+	// orphans.
 	orphanRetry = time.Hour
 	// maxForgotten and maxForgottenBytes limit the changes that one write marks or
 	// deletes.
@@ -31,12 +32,11 @@ const (
 	maxForgottenBytes = 512 << 10
 )
 
-// Forget marks the changes that no name server will use again as spent, and
-// deletes spent changes that are too old or too many. It returns the number of
-// changes that it marked or deleted.
+// Forget marks the changes that no name server will use again as spent, and deletes spent changes that are
+// too old or too many. It returns the number of changes that it marked or deleted.
 //
-// Only the leader calls it, by itself. Its writes affect no answer, so they have
-// no audit events.
+// Only the leader calls it, as a background task. Its writes affect no DNS answer, so they have no audit
+// events.
 func Forget(ctx context.Context, cfg service.Config) (int, error) {
 	cfg = cfg.WithDefaults()
 	v, err := cfg.Cluster.ReadView(ctx)
@@ -55,16 +55,17 @@ func Forget(ctx context.Context, cfg service.Config) (int, error) {
 		plan = plan[len(part):]
 		result, err := cfg.Cluster.Propose(ctx, forgetting(cfg.Cluster.StaleView(), part))
 		if err != nil || result.Refused != nil {
-			return done, err // the next call begins anew, from a newer View
+			// The next call starts over from a newer View.
+			return done, err
 		}
 		done += len(part)
 	}
 	return done, nil
 }
 
-// orphans returns a Txn that adds an attempt to lost changes whose subject can't be
-// deployed again: what is gone, such as a deleted API, and custom domain names. They would
-// stay PENDING for ever, keep the names, and hold up every barrier.
+// orphans returns a Txn that adds an attempt to each lost change that no deployment can resubmit. Such
+// changes belong to a deleted resource or to a custom domain name. Without a retry they would stay PENDING
+// forever, keep old names alive, and block every barrier.
 func orphans(v *state.View, wall time.Time) *statev1.Txn {
 	now := propagation.ClockOf(v.Settings().GetDnsClock()).Now(wall).UnixNano()
 	txn := &statev1.Txn{}
@@ -101,8 +102,7 @@ type forgotten struct {
 	delete bool
 }
 
-// forgettable returns what there is to forget, oldest first (see
-// propagation.Spent).
+// forgettable returns the changes to mark as spent or to delete, oldest first (see propagation.Spent).
 func forgettable(v *state.View, now time.Time) []forgotten {
 	var live []propagation.Committed
 	var spent []*statev1.Record
@@ -115,7 +115,7 @@ func forgettable(v *state.View, now time.Time) []forgotten {
 			records[c.GetId()] = r
 		}
 	}
-	// By this clock, a machine whose clock is late sees the DNS time that is certain.
+	// certain is the DNS time that even a machine with a slow clock has reached.
 	certain := propagation.ClockOf(v.Settings().GetDnsClock()).Now(now.Add(-skew))
 	for _, c := range propagation.Spent(live, certain) {
 		spent = append(spent, records[c.Change.GetId()])
@@ -147,8 +147,8 @@ func fitting(plan []forgotten) int {
 	return len(plan)
 }
 
-// forgetting returns the Txn that forgets some changes. It does nothing if one of
-// them, or the history, was written in the meantime.
+// forgetting returns the Txn that forgets the given changes. Its guards fail if one of the changes or the
+// DNS history was written in the meantime.
 func forgetting(v *state.View, part []forgotten) *statev1.Txn {
 	txn := &statev1.Txn{}
 	serials := uint64(0)

@@ -18,12 +18,14 @@ import (
 type Ledger struct {
 	cfg service.Config
 
-	mu      sync.Mutex
-	index   uint64 // of the View that the cache reflects; 0 if none
+	mu sync.Mutex
+	// index is the index of the View that the cache reflects, or 0 if the cache is empty.
+	index   uint64
 	latest  int64
 	pending map[string]*statev1.DnsChange
-	tidyAt  int // length of pending above which tidy runs
-	// of has the pending changes again, by the APIs whose names they concern.
+	// tidyAt is the length of pending above which tidy runs.
+	tidyAt int
+	// of indexes the pending changes by the APIs whose names they affect.
 	of map[subject]map[string]*statev1.DnsChange
 }
 

@@ -85,7 +85,8 @@ func EndpointLives(e *statev1.VpcEndpoint) bool {
 	return e != nil && e.GetDeletedAt() == 0
 }
 
-// ServesAPIs reports whether an endpoint lives and is one for APIs. Others have no names.
+// ServesAPIs reports whether an endpoint is live and belongs to the execute-api service. Other endpoints
+// have no DNS names.
 func ServesAPIs(e *statev1.VpcEndpoint) bool {
 	return EndpointLives(e) && strings.HasSuffix(e.GetEndpoint().GetServiceName(), ".execute-api")
 }

@@ -45,10 +45,11 @@ func (s *server) AllocateAddress(ctx context.Context, req *ec2v1.AllocateAddress
 	})
 }
 
-const publicAddresses = 1 << 17 // in 198.18.0.0/15
+// publicAddresses is the number of addresses in 198.18.0.0/15.
+const publicAddresses = 1 << 17
 
-// publicAddress returns a free address of 198.18.0.0/15, if there is one. This range is
-// reserved for tests (RFC 2544), so the address is nobody's.
+// publicAddress returns a free address in 198.18.0.0/15, if there is one. The range is reserved for tests
+// (RFC 2544), so the address belongs to no real host.
 func publicAddress(v *state.View, id string) (free netip.Addr, ok bool) {
 	used := map[string]bool{}
 	for r := range v.All(statev1.Type_TYPE_ADDRESS) {
@@ -67,7 +68,7 @@ func publicAddress(v *state.View, id string) (free netip.Addr, ok bool) {
 	return a, true
 }
 
-// findAddress returns an address by its allocation, its association or itself.
+// findAddress looks up an elastic IP address by allocation ID, association ID or public IP.
 func findAddress(v *state.View, c service.Caller, allocation, association, ip string) (*statev1.Record, error) {
 	if allocation+association+ip == "" {
 		return nil, missingParameter("allocationId")
@@ -116,7 +117,7 @@ func unmap(a *ec2v1.Address) {
 	a.AssociationId, a.NetworkInterfaceId, a.NetworkInterfaceOwnerId, a.PrivateIpAddress = nil, nil, nil, nil
 }
 
-// notYours is the answer to a change of what another resource manages.
+// notYours returns the error for an attempt to change a resource that another resource manages.
 func notYours() error {
 	return apierr.New(apierr.KindAccessDenied, "AuthFailure", "You do not have permission to access the specified resource.")
 }
@@ -190,7 +191,7 @@ func (s *server) DescribeAddresses(ctx context.Context, req *ec2v1.DescribeAddre
 	return &ec2v1.DescribeAddressesResponse{Addresses: found}, err
 }
 
-// DescribeAddressesAttribute has nothing to tell: no address has a domain name.
+// DescribeAddressesAttribute reports no domain names, because addresses in Postern have none.
 func (s *server) DescribeAddressesAttribute(ctx context.Context, req *ec2v1.DescribeAddressesAttributeRequest) (*ec2v1.DescribeAddressesAttributeResponse, error) {
 	_, next, err := describe(ctx, s, addressListing, req, req.GetAllocationIds())
 	return &ec2v1.DescribeAddressesAttributeResponse{NextToken: next}, err

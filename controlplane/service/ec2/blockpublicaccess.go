@@ -14,7 +14,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Block public access is stored and shown only: Postern's VPCs have no internet to be kept from.
+// The settings for blocking public access are stored and returned but have no effect, because Postern's
+// VPCs have no internet access to block.
 
 func blockOptionsKey(c service.Caller) state.Key {
 	return c.Key(statev1.Type_TYPE_VPC_BLOCK_PUBLIC_ACCESS_OPTIONS, "options")

@@ -16,7 +16,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Quotas of AWS on the ranges of a VPC.
+// These are AWS's quotas on the CIDR blocks of a VPC.
 const (
 	maxIPv4Ranges = 5
 	maxIPv6Ranges = 5
@@ -35,8 +35,8 @@ var (
 
 func associated() *ec2v1.CidrBlockState { return &ec2v1.CidrBlockState{State: new("associated")} }
 
-// amazonRange returns a new IPv6 range for a VPC, which no other VPC has. It is part of
-// 2001:db8::/32, which is reserved for documentation, so nothing real has its addresses.
+// amazonRange returns a new IPv6 range that no other VPC uses. The range lies in 2001:db8::/32, which is
+// reserved for documentation, so it contains no real hosts.
 func amazonRange(cfg service.Config, v *state.View, region string) *ec2v1.Ipv6CidrBlockAssociation {
 	taken := map[string]bool{}
 	for r := range v.All(statev1.Type_TYPE_VPC) {
@@ -57,7 +57,7 @@ func amazonRange(cfg service.Config, v *state.View, region string) *ec2v1.Ipv6Ci
 	}
 }
 
-// AssociateVpcCidrBlock adds an IPv4 range, or an IPv6 range of Amazon's, to a VPC.
+// AssociateVpcCidrBlock adds an IPv4 range or an Amazon-provided IPv6 range to a VPC.
 func (s *server) AssociateVpcCidrBlock(ctx context.Context, req *ec2v1.AssociateVpcCidrBlockRequest) (*ec2v1.AssociateVpcCidrBlockResponse, error) {
 	return create(ctx, s, req, nil, func(v *state.View, c service.Caller, _ []*ec2v1.Tag) (*service.Decision[*ec2v1.AssociateVpcCidrBlockResponse], error) {
 		var cidr netip.Prefix
@@ -117,7 +117,7 @@ func rangeLimit(vpc string, most int) error {
 	return apierr.New(apierr.KindLimit, "CidrLimitExceeded", "The VPC '%s' has %d ranges of this kind, the maximum.", vpc, most)
 }
 
-// peerIn returns a VPC that is peered with this one and has addresses in a range, or "".
+// peerIn returns the ID of a peered VPC whose addresses overlap cidr, or "" if there is none.
 func (w *vpcWrite) peerIn(cidr netip.Prefix) string {
 	for r := range w.view.List(statev1.Type_TYPE_VPC_PEERING_CONNECTION, w.key.Account, w.key.Region, "") {
 		p := r.GetVpcPeeringConnection()
@@ -184,7 +184,7 @@ func (s *server) DisassociateVpcCidrBlock(ctx context.Context, req *ec2v1.Disass
 	})
 }
 
-// subnetIn returns a subnet of the VPC with addresses in a range, or "".
+// subnetIn returns the ID of a subnet of the VPC whose addresses overlap cidr, or "" if there is none.
 func (w *vpcWrite) subnetIn(cidr netip.Prefix) string {
 	for r := range w.view.List(statev1.Type_TYPE_SUBNET, w.key.Account, w.key.Region, w.id()+"/") {
 		s := r.GetSubnet()

@@ -78,7 +78,7 @@ func (s *server) CreateDefaultVpc(ctx context.Context, req *ec2v1.CreateDefaultV
 		if defaultVPC(v, c) != nil {
 			return nil, apierr.New(apierr.KindConflict, "DefaultVpcAlreadyExists", "A Default VPC already exists for this account in this region.")
 		}
-		// The marker's guard lets only one of two such requests create a VPC.
+		// Guard the marker, so that only one of two concurrent requests creates a default VPC.
 		marker := v.Get(defaultsMarker(c))
 		txn := &statev1.Txn{Guards: []*statev1.Guard{service.Guard(marker)}, Puts: []*statev1.Record{proto.CloneOf(marker)}}
 		vpc, err := newDefaultVPC(s.cfg, v, c, txn)
@@ -142,7 +142,8 @@ var accountAttributes = []accountAttribute{
 	{"vpc-max-security-groups-per-interface", "5"},
 	{"max-instances", "20"},
 	{"supported-platforms", "VPC"},
-	{"default-vpc", ""}, // depends on the account
+	// The value depends on the account and is filled in for each request.
+	{"default-vpc", ""},
 	{"max-elastic-ips", "5"},
 	{"vpc-max-elastic-ips", "5"},
 }

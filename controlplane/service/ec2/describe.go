@@ -13,21 +13,21 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// listing describes one kind of resource to describe, the function behind the
-// Describe actions.
+// listing configures the function describe for one kind of resource.
 type listing[T proto.Message] struct {
-	kind         ec2kind.ID
-	idsParameter string // names the parameter with the ids in errors
+	kind ec2kind.ID
+	// idsParameter is the name of the request parameter that holds the IDs, for use in error messages.
+	idsParameter string
 	id           func(T) string
 	filters      filters[T]
-	// named returns the id of the resource with a name. Only kinds that requests may name have it.
+	// named resolves a resource's name to its ID. It is nil for kinds that requests cannot select by name.
 	named func(v *state.View, c service.Caller, name string) (string, error)
-	// all returns everything that the caller may see, in any order, in a new
-	// slice. The items may be part of the View, so nothing modifies them.
+	// all returns a new, unordered slice of the resources that the caller may see. The items may belong to
+	// the View and must not be modified.
 	all func(s *server, v *state.View, c service.Caller) []T
 }
 
-// query has the parameters that the Describe actions share.
+// query holds the parameters that all Describe actions share.
 type query struct {
 	dryRun     *bool
 	maxResults *int32
@@ -52,8 +52,8 @@ func queryOf(req proto.Message) (q query) {
 	return q
 }
 
-// describe returns one page of what a request asks for, sorted by id, and the
-// token of the next page. ids and names are of what the request names.
+// describe returns one page of the requested resources, sorted by ID, and the token for the next page. ids
+// and names are the resources that the request selects explicitly.
 func describe[T proto.Message](ctx context.Context, s *server, l listing[T], req proto.Message, ids []string, names ...string) ([]T, *string, error) {
 	q := queryOf(req)
 	v, c, err := s.read(ctx, q.dryRun)
@@ -84,8 +84,8 @@ func describe[T proto.Message](ctx context.Context, s *server, l listing[T], req
 	return things, next, nil
 }
 
-// stored returns the function all of a listing whose items are records of one
-// type, or are made from them. The prefix is that of the records' ids.
+// stored returns a function for listing.all that converts each record of type t with show. It includes only
+// records whose ID starts with prefix.
 func stored[T any](t statev1.Type, prefix string, show func(*statev1.Record) T) func(*server, *state.View, service.Caller) []T {
 	return func(_ *server, v *state.View, c service.Caller) []T {
 		var all []T

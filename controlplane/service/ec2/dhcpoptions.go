@@ -15,8 +15,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Each region has a default set of options, which new VPCs use. It has a record only
-// once it was tagged.
+// Each region has a default DHCP option set, which new VPCs use. The default set is not stored until it is
+// tagged.
 
 const (
 	// noDHCPOptions is how a request and a VPC name the region's default set.
@@ -43,7 +43,7 @@ func defaultDHCPOptions(c service.Caller) *ec2v1.DhcpOptions {
 	}
 }
 
-// dhcpOptions returns all sets of the caller.
+// dhcpOptions returns all of the caller's DHCP option sets.
 func dhcpOptions(v *state.View, c service.Caller) []*ec2v1.DhcpOptions {
 	var all []*ec2v1.DhcpOptions
 	if v.Get(c.Key(statev1.Type_TYPE_DHCP_OPTIONS, defaultDHCPOptionsID(c))) == nil {
@@ -55,7 +55,7 @@ func dhcpOptions(v *state.View, c service.Caller) []*ec2v1.DhcpOptions {
 	return all
 }
 
-// newDHCPConfigurations checks the options of a new set.
+// newDHCPConfigurations validates and converts the options of a new DHCP option set.
 func newDHCPConfigurations(given []*ec2v1.NewDhcpConfiguration) ([]*ec2v1.DhcpConfiguration, error) {
 	var all []*ec2v1.DhcpConfiguration
 	for _, g := range given {
@@ -117,7 +117,8 @@ func (s *server) AssociateDhcpOptions(ctx context.Context, req *ec2v1.AssociateD
 			if _, err := pick(ec2kind.DHCPOptions.ID, dhcpOptions(v, c), []string{id}, (*ec2v1.DhcpOptions).GetDhcpOptionsId); err != nil {
 				return nil, err
 			}
-			// Write the set again, so that its deletion and a new use of it conflict.
+			// Rewrite the option set's record, so that this write conflicts with a concurrent deletion of
+			// the set.
 			if key := w.sibling(statev1.Type_TYPE_DHCP_OPTIONS, id); v.Get(key) != nil {
 				w.txn.Guards = append(w.txn.Guards, service.Guard(w.open(key)))
 			}
@@ -161,8 +162,8 @@ func (s *server) DescribeDhcpOptions(ctx context.Context, req *ec2v1.DescribeDhc
 	return &ec2v1.DescribeDhcpOptionsResponse{DhcpOptions: found, NextToken: next}, err
 }
 
-// storedDHCPOptions returns a copy of a set's record for a change, and its guard. The
-// default set may have none yet.
+// storedDHCPOptions returns a modifiable copy of an option set's record, and a guard for the record. The
+// default set may not be stored yet.
 func storedDHCPOptions(v *state.View, c service.Caller, key state.Key) (*statev1.Record, *statev1.Guard) {
 	if r := v.Get(key); r != nil {
 		return proto.CloneOf(r), service.Guard(r)

@@ -55,7 +55,7 @@ func (s *server) read(ctx context.Context, dryRun *bool) (*state.View, service.C
 	return v, c, nil
 }
 
-// write answers a request that changes the state. DryRun stops it before the commit, so it
+// write handles a request that changes the state. With DryRun it stops just before the commit, so a dry run
 // reports every error that the real request would.
 func write[A proto.Message](ctx context.Context, s *server, req proto.Message, decide service.Decide[A]) (A, error) {
 	if err := s.ensureDefaults(ctx, service.CallerOf(ctx)); err != nil {
@@ -71,8 +71,8 @@ func write[A proto.Message](ctx context.Context, s *server, req proto.Message, d
 	})
 }
 
-// create is write for a request that creates something, which may have a client token and tags for
-// the new resource of a kind.
+// create is like write, for requests that create a resource. It also handles the request's client token and
+// passes the new resource's tags to decide.
 func create[A proto.Message](ctx context.Context, s *server, req proto.Message, kind *ec2kind.Kind, decide func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[A], error)) (A, error) {
 	if n := len(service.ClientToken(service.CallerOf(ctx), req)); n > service.MaxClientToken {
 		var none A
@@ -97,7 +97,8 @@ func create[A proto.Message](ctx context.Context, s *server, req proto.Message, 
 type vpcWrite struct {
 	cfg  service.Config
 	view *state.View
-	key  state.Key // of the VPC
+	// key is the key of the VPC's record.
+	key state.Key
 	// vpc is a copy of the root record's value, which the action may modify.
 	vpc *statev1.Vpc
 	txn *statev1.Txn
@@ -121,7 +122,7 @@ func openVPC(cfg service.Config, v *state.View, c service.Caller, id string) (*v
 	return w, nil
 }
 
-// openChild finds a part of a VPC, and starts a write in that.
+// openChild finds a resource that belongs to a VPC and starts a write in that VPC.
 func openChild(cfg service.Config, v *state.View, c service.Caller, k *ec2kind.Kind, id string) (*vpcWrite, *statev1.Record, error) {
 	r, err := findChild(v, c, k, id)
 	if err != nil {
@@ -134,7 +135,7 @@ func openChild(cfg service.Config, v *state.View, c service.Caller, k *ec2kind.K
 // id is the VPC's id.
 func (w *vpcWrite) id() string { return w.key.ID }
 
-// sibling returns the key of a record of the VPC's account and region.
+// sibling returns the key of a record in the same account and region as the VPC.
 func (w *vpcWrite) sibling(t statev1.Type, id string) state.Key {
 	return state.Key{Type: t, Account: w.key.Account, Region: w.key.Region, ID: id}
 }
@@ -144,7 +145,7 @@ func (w *vpcWrite) child(t statev1.Type, id string) state.Key {
 	return w.sibling(t, w.id()+"/"+id)
 }
 
-// put adds a record with one of the messages that EC2 stores.
+// put adds a record to the transaction. value must be one of the message types that EC2 stores.
 func (w *vpcWrite) put(key state.Key, value proto.Message) {
 	w.txn.Puts = append(w.txn.Puts, state.NewRecord(key, value))
 }
@@ -162,7 +163,8 @@ func (w *vpcWrite) open(key state.Key) *statev1.Record {
 	return r
 }
 
-// guarded is open for a record that the VPC's own record does not guard.
+// guarded is like open, but also guards the record. Use it for records that the VPC's root record does not
+// protect.
 func (w *vpcWrite) guarded(r *statev1.Record) *statev1.Record {
 	w.txn.Guards = append(w.txn.Guards, service.Guard(r))
 	return w.open(state.KeyOf(r.GetKey()))
@@ -188,13 +190,14 @@ func (w *vpcWrite) done() *statev1.Txn {
 	return w.txn
 }
 
-// The operations on endpoints have their own wording, as users report it.
+// The endpoint operations word their errors differently from the rest of EC2, according to reports by AWS
+// users.
 var (
 	idEndpointVPC    = ec2kind.ID{Prefix: "vpc-", Malformed: "InvalidVpcId.Malformed", MalformedText: `Invalid Id: '%s' (expecting 'vpc-...` + ec2kind.EndpointText}
 	idEndpointSubnet = ec2kind.ID{Prefix: "subnet-", Malformed: "InvalidSubnetId.Malformed", MalformedText: `Invalid Subnet Id: '%s' (expecting 'subnet-...` + ec2kind.EndpointText}
 )
 
-// unsuccessful is the entry for a resource in an answer that lists what could not be done.
+// unsuccessful returns the entry for a failed resource in the response to a batch action.
 func unsuccessful(id string, err error) *ec2v1.UnsuccessfulItem {
 	item := &ec2v1.UnsuccessfulItem{ResourceId: &id, Error: &ec2v1.UnsuccessfulItemError{Message: new(err.Error())}}
 	if e, ok := errors.AsType[*apierr.Error](err); ok {
@@ -203,8 +206,8 @@ func unsuccessful(id string, err error) *ec2v1.UnsuccessfulItem {
 	return item
 }
 
-// missingParameter is the error for a parameter that a request needs because of others. Package
-// constraint checks those that an operation always needs.
+// missingParameter returns the error for a missing parameter that other parameters make necessary. Package
+// constraint checks the parameters that are always required.
 func missingParameter(name string) error {
 	return apierr.New(apierr.KindInvalid, "MissingParameter", "The request must contain the parameter %s", name)
 }

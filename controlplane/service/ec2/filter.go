@@ -20,7 +20,7 @@ import (
 // and a request if all its filters match.
 type filters[T proto.Message] map[string]func(T) []string
 
-// Limits of one request.
+// These limits apply to a single request.
 const (
 	maxFilterValues = 200
 	minPage         = 5
@@ -66,8 +66,8 @@ func (f filters[T]) compile(given []*ec2v1.Filter) (match func(T) bool, err erro
 	}, nil
 }
 
-// members returns filters by members of T: "vpc-id" by vpc_id, and "cidr=cidr_block" by a
-// member with another name.
+// members returns filters that match fields of T. The name "vpc-id" matches the field vpc_id, and
+// "cidr=cidr_block" defines a filter whose name differs from its field's.
 func members[T proto.Message](names ...string) filters[T] {
 	f := filters[T]{}
 	for _, name := range names {
@@ -100,9 +100,9 @@ func (f filters[T]) withTags() filters[T] {
 	return f
 }
 
-// member returns the values of a member of T, which is named by its path in the .proto
-// file, such as "routes.nat_gateway_id". A list on the way has the values of all its
-// entries, and may be named in singular, as filters do.
+// member returns a function that extracts the values of a field of T. path uses the names in the .proto
+// file, such as "routes.nat_gateway_id". A repeated field in the path contributes the values of all its
+// elements, and may be written in the singular, as filter names are.
 func member[T proto.Message](path string) func(T) []string {
 	var zero T
 	desc := zero.ProtoReflect().Descriptor()
@@ -142,7 +142,7 @@ func valuesAt(m protoreflect.Message, way []protoreflect.FieldDescriptor) (all [
 	return all
 }
 
-// nothing is for a filter on what no resource here can have.
+// nothing implements a filter on an attribute that no resource in Postern has.
 func nothing[T any](T) []string { return []string{} }
 
 func tagged(pairs []string, key string) []string {
@@ -190,7 +190,8 @@ func wildcard(pattern, text string) bool {
 // page is the part of a list that a request asks for.
 type page struct {
 	after string
-	size  int // 0: all
+	// size is the maximum number of items, or 0 for no limit.
+	size int
 }
 
 // pageOf checks a request's MaxResults and NextToken. MaxResults can't be
@@ -205,7 +206,8 @@ func pageOf(maxResults *int32, nextToken *string, idsParameter string, ids []str
 		case n < minPage:
 			return p, invalidValue("Value ( %d ) for parameter maxResults is invalid. Expecting a value greater than or equal to %d.", n, minPage)
 		default:
-			p.size = min(int(n), maxPage) // more is no error
+			// A larger value is capped rather than rejected.
+			p.size = min(int(n), maxPage)
 		}
 	}
 	if token := deref(nextToken); token != "" {
@@ -221,9 +223,8 @@ func pageOf(maxResults *int32, nextToken *string, idsParameter string, ids []str
 
 const pageTokenPrefix = "after:"
 
-// cut returns the page of things, by id, and the token of the next one.
-// The token holds the last id returned, so concurrent changes do not make later
-// pages repeat or skip other items.
+// cut returns the requested page of things, ordered by ID, and the token for the next page. The token holds
+// the last ID returned, so concurrent changes do not make later pages repeat or skip other items.
 func cut[T any](p page, things []T, id func(T) string) ([]T, *string) {
 	size := p.size
 	if size == 0 {

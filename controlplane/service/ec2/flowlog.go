@@ -18,12 +18,12 @@ import (
 
 const defaultLogFormat = "${version} ${account-id} ${interface-id} ${srcaddr} ${dstaddr} ${srcport} ${dstport} ${protocol} ${packets} ${bytes} ${start} ${end} ${action} ${log-status}"
 
-// logged has the resources that flow logs can be about, by resourceType.
+// logged maps each resourceType that supports flow logs to its kind.
 var logged = map[string]*ec2kind.Kind{
 	"VPC": ec2kind.VPC, "Subnet": ec2kind.Subnet, "NetworkInterface": ec2kind.NetworkInterface,
 }
 
-// newFlowLog returns the flow log that a request describes, without a resource.
+// newFlowLog returns the flow log that a request describes, with the resource ID left unset.
 func newFlowLog(cfg service.Config, req *ec2v1.CreateFlowLogsRequest) (*ec2v1.FlowLog, error) {
 	to := cmp.Or(req.GetLogDestinationType(), "cloud-watch-logs")
 	interval := cmp.Or(req.GetMaxAggregationInterval(), 600)
@@ -61,8 +61,8 @@ func newFlowLog(cfg service.Config, req *ec2v1.CreateFlowLogsRequest) (*ec2v1.Fl
 	return log, nil
 }
 
-// CreateFlowLogs makes a flow log for each resource. Nothing is ever logged. As on AWS, a
-// resource that can't have one is no error of the request: the answer lists it.
+// CreateFlowLogs creates a flow log for each resource, but no traffic is ever logged. As on AWS, a failure
+// for one resource does not fail the request and is listed in the response.
 func (s *server) CreateFlowLogs(ctx context.Context, req *ec2v1.CreateFlowLogsRequest) (*ec2v1.CreateFlowLogsResponse, error) {
 	return create(ctx, s, req, ec2kind.FlowLog, func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateFlowLogsResponse], error) {
 		log, err := newFlowLog(s.cfg, req)
@@ -90,7 +90,7 @@ func (s *server) CreateFlowLogs(ctx context.Context, req *ec2v1.CreateFlowLogsRe
 	})
 }
 
-// logs returns an error if a resource does not exist or has the same flow log already.
+// logs returns an error if the resource does not exist or already has an identical flow log.
 func logs(v *state.View, c service.Caller, kind *ec2kind.Kind, id string, log *ec2v1.FlowLog) error {
 	var err error
 	if kind == ec2kind.VPC {

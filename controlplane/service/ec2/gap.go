@@ -11,8 +11,8 @@ import (
 
 const egressGap = "egress rules are stored but not enforced: the ingress rules of an endpoint and network ACLs decide who reaches it"
 
-// gaps lists what a VPC may contain and Postern does not do. What needs IPAM or
-// other kinds of endpoints is refused instead.
+// gaps lists the EC2 settings that Postern stores but does not implement. Requests that need IPAM or
+// unsupported endpoint types are rejected instead.
 var gaps = service.NewGaps(service.GapRows{
 	"postern.ec2.v1.Vpc.instance_tenancy": service.GapIf(func(v *ec2v1.Vpc) bool { return v.GetInstanceTenancy() != "default" },
 		"instanceTenancy: there are no instances"),

@@ -16,8 +16,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Users' own network interfaces. There are no instances, so nothing is ever behind them:
-// they have addresses and security groups, and routes may lead to them.
+// This file implements the network interfaces that users create. Postern has no instances, so these
+// interfaces are never attached. They have addresses and security groups, and can be the target of a route.
 
 func (s *server) CreateNetworkInterface(ctx context.Context, req *ec2v1.CreateNetworkInterfaceRequest) (*ec2v1.CreateNetworkInterfaceResponse, error) {
 	return create(ctx, s, req, ec2kind.NetworkInterface, func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateNetworkInterfaceResponse], error) {
@@ -60,8 +60,8 @@ func (s *server) CreateNetworkInterface(ctx context.Context, req *ec2v1.CreateNe
 	})
 }
 
-// wantedAddresses returns the IPv4 addresses that a request asks for, the primary one first.
-// The zero Addr stands for any free one.
+// wantedAddresses returns the IPv4 addresses that a request asks for, starting with the primary address.
+// The zero Addr means any free address.
 func wantedAddresses(req *ec2v1.CreateNetworkInterfaceRequest) ([]netip.Addr, error) {
 	var primary netip.Addr
 	var others []netip.Addr
@@ -93,7 +93,7 @@ func parseIPv4(text string) (netip.Addr, error) {
 	return a, nil
 }
 
-// addIPv4 gives an interface further addresses of its subnet.
+// addIPv4 assigns additional IPv4 addresses from the subnet to an interface.
 func (w *vpcWrite) addIPv4(eni *ec2v1.NetworkInterface, subnet *ec2v1.Subnet, wanted []netip.Addr) error {
 	taken := map[netip.Addr]bool{}
 	for _, a := range eni.GetPrivateIpAddresses() {
@@ -114,8 +114,8 @@ func (w *vpcWrite) addIPv4(eni *ec2v1.NetworkInterface, subnet *ec2v1.Subnet, wa
 	return nil
 }
 
-// addIPv6 gives an interface the wanted addresses of its subnet and a number of free ones,
-// and returns them.
+// addIPv6 assigns the wanted addresses and count free addresses from the subnet to an interface. It returns
+// the assigned addresses.
 func (w *vpcWrite) addIPv6(eni *ec2v1.NetworkInterface, subnet *ec2v1.Subnet, wanted []string, count int) (added []string, err error) {
 	if len(wanted) == 0 && count <= 0 {
 		return nil, nil
@@ -158,8 +158,8 @@ func (w *vpcWrite) addIPv6(eni *ec2v1.NetworkInterface, subnet *ec2v1.Subnet, wa
 	return added, nil
 }
 
-// editInterface answers a request that changes one of the user's own interfaces. Those of
-// endpoints, NAT gateways and programs belong to what made them.
+// editInterface handles a request that changes an interface created by the user. The interfaces of
+// endpoints, NAT gateways and local programs are managed by their owners and cannot be changed this way.
 func editInterface[Q, A proto.Message](ctx context.Context, s *server, req Q, id string, edit func(w *vpcWrite, eni *ec2v1.NetworkInterface) (A, error)) (A, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[A], error) {
 		w, r, err := openChild(s.cfg, v, c, ec2kind.NetworkInterface, id)
@@ -228,8 +228,7 @@ func noAttachment(id string) error {
 	return apierr.New(apierr.KindNotFound, "InvalidAttachmentID.NotFound", "The attachment '%s' does not exist. Postern has no instances, so no network interface is attached to one.", id)
 }
 
-// AttachNetworkInterface answers as EC2 does for an instance that does not exist: there
-// are none.
+// AttachNetworkInterface returns EC2's error for an unknown instance, because Postern has no instances.
 func (s *server) AttachNetworkInterface(ctx context.Context, req *ec2v1.AttachNetworkInterfaceRequest) (*ec2v1.AttachNetworkInterfaceResponse, error) {
 	return editInterface(ctx, s, req, req.GetNetworkInterfaceId(), func(*vpcWrite, *ec2v1.NetworkInterface) (*ec2v1.AttachNetworkInterfaceResponse, error) {
 		return nil, apierr.New(apierr.KindNotFound, "InvalidInstanceID.NotFound", "The instance ID '%s' does not exist. Postern has no instances: `postern vpc exec` runs programs in a VPC.", req.GetInstanceId())

@@ -15,8 +15,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Internet gateways and egress-only ones are the same record; the id tells them apart.
-// Nothing passes through them: they are what routes refer to.
+// Internet gateways and egress-only internet gateways share a record type and differ in their ID prefix.
+// They carry no traffic and exist only as targets for routes.
 
 // attachedTo returns the id of the VPC that a gateway is attached to, or "".
 func attachedTo(g *ec2v1.InternetGateway) string {
@@ -48,7 +48,7 @@ func (s *server) CreateInternetGateway(ctx context.Context, req *ec2v1.CreateInt
 	})
 }
 
-// openGateway starts a write in the VPC that a gateway is attached to, or detached from.
+// openGateway starts a write in the VPC that a gateway is being attached to or detached from.
 func openGateway(cfg service.Config, v *state.View, c service.Caller, k *ec2kind.Kind, id, vpc string) (*vpcWrite, *statev1.Record, error) {
 	r, err := find(v, c, k, id)
 	if err != nil {
@@ -163,8 +163,8 @@ func (s *server) DescribeEgressOnlyInternetGateways(ctx context.Context, req *ec
 	return &ec2v1.DescribeEgressOnlyInternetGatewaysResponse{EgressOnlyInternetGateways: found, NextToken: next}, err
 }
 
-// dropGateways removes what goes with a VPC: its egress-only gateways, its main route table
-// and NAT gateways that have failed.
+// dropGateways removes the resources that are deleted along with a VPC: its egress-only gateways, its main
+// route table and its failed NAT gateways.
 func (w *vpcWrite) dropGateways() {
 	for r := range w.view.List(statev1.Type_TYPE_INTERNET_GATEWAY, w.key.Account, w.key.Region, ec2kind.EgressOnlyInternetGateway.Prefix) {
 		if attachedTo(r.GetInternetGateway()) == w.id() {
@@ -178,7 +178,8 @@ func (w *vpcWrite) dropGateways() {
 	}
 }
 
-// routed reports whether a VPC has an internet or VPN gateway, or a route table beside the main one.
+// routed reports whether a VPC has an internet gateway, a VPN gateway, or a route table other than the main
+// table.
 func routed(v *state.View, vpc *statev1.Record) bool {
 	k := state.KeyOf(vpc.GetKey())
 	for r := range v.List(statev1.Type_TYPE_ROUTE_TABLE, k.Account, k.Region, k.ID+"/") {

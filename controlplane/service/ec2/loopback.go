@@ -12,10 +12,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// On a single host, the addresses of each VPC, in any account and region, are
-// bound inside a separate 127.x.0.0/16. A record claims the octet x. It is put
-// together with the VPC's and guarded by its absence, because VPCs of different
-// accounts have no common root record.
+// On a single host, each VPC of any account and region binds its addresses inside its own 127.x.0.0/16. A
+// claim record reserves the octet x. The claim is written together with the VPC and guarded by its own
+// absence, because VPCs of different accounts share no root record.
 
 // loopbackClaim is the key of the claim on an octet.
 func loopbackClaim(octet uint32) state.Key {
@@ -50,8 +49,9 @@ func claimLoopback(v *state.View, txn *statev1.Txn, cidr netip.Prefix) (uint32, 
 	return octet, nil
 }
 
-// bound returns an error if the addresses of a subnet can't be bound on this host. 127.x.0.0/16
-// keeps the last 16 bits of an address, so only those of the VPC's first range are distinct.
+// bound returns an error if the addresses of a subnet cannot be bound on this host. The mapping to
+// 127.x.0.0/16 keeps only the last 16 bits of an address, so only addresses in the VPC's first CIDR block
+// are sure to be distinct.
 func (w *vpcWrite) bound(subnet *ec2v1.Subnet) error {
 	first, err := netip.ParsePrefix(w.vpc.GetVpc().GetCidrBlock())
 	cidr, wrong := netip.ParsePrefix(subnet.GetCidrBlock())
@@ -69,9 +69,9 @@ func releaseLoopback(txn *statev1.Txn, octet uint32) {
 	}
 }
 
-// With --addresses=as-is, the interfaces of endpoints have addresses of a real network,
-// and an edge knows the endpoint by the address alone. So no other VPC, of any account,
-// may use it, too. A record claims it.
+// With --addresses=as-is, endpoint interfaces have addresses on a real network, and an edge identifies the
+// endpoint by the address alone. No other VPC in any account may therefore use the same address, and a
+// claim record reserves it.
 
 func addressClaim(address netip.Addr) state.Key {
 	return state.Key{Type: statev1.Type_TYPE_TOKEN, ID: "address/" + address.String()}

@@ -15,8 +15,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// CreateNatGateway creates a NAT gateway with its interface. Its first state, pending, is
-// over with the answer. As on AWS, a public one in a VPC without internet gateway fails.
+// CreateNatGateway creates a NAT gateway and its interface. Only the response shows the state "pending". As
+// on AWS, a public NAT gateway enters the state "failed" if its VPC has no internet gateway.
 func (s *server) CreateNatGateway(ctx context.Context, req *ec2v1.CreateNatGatewayRequest) (*ec2v1.CreateNatGatewayResponse, error) {
 	return create(ctx, s, req, ec2kind.NATGateway, func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateNatGatewayResponse], error) {
 		var address netip.Addr
@@ -64,7 +64,7 @@ func (s *server) CreateNatGateway(ctx context.Context, req *ec2v1.CreateNatGatew
 	})
 }
 
-// connect gives a NAT gateway its interface and addresses, or makes it a failed one.
+// connect gives a NAT gateway its interface and addresses, or marks the gateway as failed.
 func (w *vpcWrite) connect(nat *ec2v1.NatGateway, subnet *ec2v1.Subnet, private netip.Addr, c service.Caller, allocation string) error {
 	var elastic *ec2v1.Address
 	if allocation != "" {
@@ -100,8 +100,8 @@ func (w *vpcWrite) connect(nat *ec2v1.NatGateway, subnet *ec2v1.Subnet, private 
 	return nil
 }
 
-// DeleteNatGateway deletes a NAT gateway at once. On AWS, it stays visible for an hour with
-// the state deleted; clients that wait for this state take its absence for it.
+// DeleteNatGateway deletes a NAT gateway immediately. AWS keeps showing the gateway for an hour in the
+// state "deleted", but clients that wait for that state also accept a missing gateway.
 func (s *server) DeleteNatGateway(ctx context.Context, req *ec2v1.DeleteNatGatewayRequest) (*ec2v1.DeleteNatGatewayResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.DeleteNatGatewayResponse], error) {
 		w, r, err := openChild(s.cfg, v, c, ec2kind.NATGateway, req.GetNatGatewayId())

@@ -12,7 +12,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// findACL returns the VPC of the first of the caller's ACLs that is wanted.
+// findACL returns the caller's first network ACL for which wanted returns true, and the ID of its VPC.
 func findACL(v *state.View, c service.Caller, wanted func(*ec2v1.NetworkAcl) bool) (vpc string, acl *ec2v1.NetworkAcl) {
 	for r := range v.List(statev1.Type_TYPE_VPC, c.Account, c.Region, "") {
 		for _, acl := range reach.NetworkACLs(v, r) {
@@ -41,8 +41,8 @@ func openACL(cfg service.Config, v *state.View, c service.Caller, id string) (*v
 	return w, w.networkACL(id), nil
 }
 
-// networkACL returns a copy of one of the VPC's ACLs that the action may modify. It has
-// only the associations that are stored.
+// networkACL returns a modifiable copy of one of the VPC's ACLs. The copy contains only the explicitly
+// stored associations.
 func (w *vpcWrite) networkACL(id string) *ec2v1.NetworkAcl {
 	key := w.child(statev1.Type_TYPE_NETWORK_ACL, id)
 	put := slices.ContainsFunc(w.txn.Puts, func(r *statev1.Record) bool { return state.KeyOf(r.GetKey()) == key })
@@ -120,7 +120,7 @@ func (s *server) ReplaceNetworkAclAssociation(ctx context.Context, req *ec2v1.Re
 
 var idACLAssociation = ec2kind.ID{Prefix: "aclassoc-", NotFound: "InvalidAssociationID.NotFound", Noun: "association ID"}
 
-// leaveACL removes a subnet from the record that names it, if any does.
+// leaveACL removes a subnet's stored association with a network ACL, if there is one.
 func (w *vpcWrite) leaveACL(subnet string) {
 	is := func(a *ec2v1.NetworkAclAssociation) bool { return a.GetSubnetId() == subnet }
 	for r := range w.view.List(statev1.Type_TYPE_NETWORK_ACL, w.key.Account, w.key.Region, w.id()+"/") {

@@ -17,7 +17,8 @@ import (
 func sortEntries(acl *ec2v1.NetworkAcl) {
 	order := func(e *ec2v1.NetworkAclEntry) int32 {
 		if e.GetEgress() {
-			return e.GetRuleNumber() - reach.LastEntry - 1 // before all others
+			// Egress entries sort before all ingress entries.
+			return e.GetRuleNumber() - reach.LastEntry - 1
 		}
 		return e.GetRuleNumber()
 	}
@@ -30,7 +31,7 @@ func entryIndex(acl *ec2v1.NetworkAcl, egress bool, number int32) int {
 	})
 }
 
-// entryRequest has the same parameters for a new entry and for one that is replaced.
+// entryRequest holds the parameters that CreateNetworkAclEntry and ReplaceNetworkAclEntry share.
 type entryRequest interface {
 	GetNetworkAclId() string
 	GetRuleNumber() int32
@@ -82,7 +83,8 @@ func checkEntryNumber(n int32) error {
 	return nil
 }
 
-// setEntryProtocol sets the protocol as a number, and the ports or ICMP types that it has.
+// setEntryProtocol sets the entry's protocol number and, depending on the protocol, its ports or its ICMP
+// type and code.
 func setEntryProtocol(e *ec2v1.NetworkAclEntry, req entryRequest) error {
 	number := req.GetProtocol()
 	for n, name := range protocolNames {
@@ -97,7 +99,8 @@ func setEntryProtocol(e *ec2v1.NetworkAclEntry, req entryRequest) error {
 	if err != nil || n < -1 || n > 255 {
 		return invalidValue("Invalid value '%s' for IP protocol. Unknown protocol.", req.GetProtocol())
 	}
-	number = strconv.Itoa(n) // without zeros in front
+	// Strip leading zeros.
+	number = strconv.Itoa(n)
 	e.Protocol = new(number)
 	switch number {
 	case "6", "17":
@@ -119,8 +122,8 @@ func setEntryProtocol(e *ec2v1.NetworkAclEntry, req entryRequest) error {
 	return nil
 }
 
-// editEntries answers a request that changes the entries of an ACL. edit gets the index of the
-// entry with this number, or -1.
+// editEntries handles a request that changes the entries of an ACL. edit receives the index of the entry
+// with the given rule number, or -1 if there is none.
 func editEntries[Q, A proto.Message](ctx context.Context, s *server, req Q, id string, egress bool, number int32, edit func(acl *ec2v1.NetworkAcl, i int) (A, error)) (A, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[A], error) {
 		w, acl, err := openACL(s.cfg, v, c, id)

@@ -23,16 +23,16 @@ func isClient(eni *ec2v1.NetworkInterface) bool {
 	return slices.ContainsFunc(eni.GetTags(), func(t *ec2v1.Tag) bool { return t.GetKey() == tagClient })
 }
 
-// inVPC reports whether an interface belongs to a VPC. Those of on-premises
-// clients do not, and EC2 does not show them.
+// inVPC reports whether an interface belongs to a VPC. The interfaces of on-premises clients do not, and
+// EC2 does not list them.
 func inVPC(eni *statev1.Record) bool { return strings.HasPrefix(eni.GetKey().GetId(), "vpc-") }
 
 func memberOf(eni *ec2v1.NetworkInterface, group string) bool {
 	return slices.ContainsFunc(eni.GetGroups(), func(g *ec2v1.GroupIdentifier) bool { return g.GetGroupId() == group })
 }
 
-// freeAddress returns the given address of a subnet if it is valid and free, else the
-// lowest free one. Addresses are in use if the View or taken has them.
+// freeAddress checks that address is a free address of the subnet and returns it. For the zero Addr it
+// returns the lowest free address. An address is in use if it appears in the View or in taken.
 func (w *vpcWrite) freeAddress(subnet *ec2v1.Subnet, address netip.Addr, taken map[netip.Addr]bool) (netip.Addr, error) {
 	if subnet.GetIpv6Native() {
 		return address, apierr.Unsupported("Network interfaces have an IPv4 address, and the subnet %s is IPv6-only. Choose another subnet.", subnet.GetSubnetId())
@@ -74,7 +74,7 @@ func (w *vpcWrite) freeAddress(subnet *ec2v1.Subnet, address netip.Addr, taken m
 	return address, nil
 }
 
-// privateName is the name that a private address has in a region.
+// privateName returns the DNS name of a private address in a region.
 func privateName(region string, address netip.Addr) string {
 	name := "ip-" + strings.ReplaceAll(address.String(), ".", "-")
 	if region == "us-east-1" {
@@ -83,7 +83,7 @@ func privateName(region string, address netip.Addr) string {
 	return name + "." + region + ".compute.internal"
 }
 
-// newInterface returns a new interface in the subnet, with an address of freeAddress.
+// newInterface returns a new interface in the subnet. freeAddress chooses its address.
 func (w *vpcWrite) newInterface(subnet *ec2v1.Subnet, address netip.Addr, groups []*ec2v1.GroupIdentifier, taken map[netip.Addr]bool) (*ec2v1.NetworkInterface, error) {
 	address, err := w.freeAddress(subnet, address, taken)
 	if err != nil {
@@ -144,9 +144,9 @@ func (w *vpcWrite) groupsNamed(given []string) ([]*ec2v1.GroupIdentifier, error)
 	return groups, nil
 }
 
-// ClientInterface returns the interface of a local client in a subnet with
-// exactly these groups, and the Txn that creates it, which is nil if it exists.
-// The default subnet is the VPC's first by address, the default group the VPC's default one.
+// ClientInterface returns the interface that local clients use in a subnet with exactly the given security
+// groups. It also returns the Txn that creates the interface, or nil if the interface exists. The subnet
+// defaults to the VPC's subnet with the lowest address, and the groups default to the VPC's default group.
 func ClientInterface(cfg service.Config, v *state.View, c service.Caller, vpc, subnet string, groups []string) (*ec2v1.NetworkInterface, *statev1.Txn, error) {
 	w, err := openVPC(cfg, v, c, vpc)
 	if err != nil {
@@ -231,7 +231,8 @@ var interfaceFilters = members[*ec2v1.NetworkInterface](
 	"operator.principal": nothing[*ec2v1.NetworkInterface],
 	"availability-zone-id": func(e *ec2v1.NetworkInterface) []string {
 		name := e.GetAvailabilityZone()
-		z, _ := zoneNamed(name[:max(0, len(name)-1)], name) // a region and a letter
+		// A zone name is the region's name followed by one letter.
+		z, _ := zoneNamed(name[:max(0, len(name)-1)], name)
 		return []string{z.id}
 	},
 }).withTags()

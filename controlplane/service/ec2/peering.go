@@ -49,8 +49,8 @@ func peeringSide(k state.Key, vpc *ec2v1.Vpc) *ec2v1.VpcPeeringConnectionVpcInfo
 	return side
 }
 
-// CreateVpcPeeringConnection asks for a connection to another VPC. As on AWS, a wrong VPC
-// is no error: the connection fails.
+// CreateVpcPeeringConnection requests a connection to another VPC. As on AWS, an invalid peer VPC does not
+// fail the request; the connection enters the state "failed" instead.
 func (s *server) CreateVpcPeeringConnection(ctx context.Context, req *ec2v1.CreateVpcPeeringConnectionRequest) (*ec2v1.CreateVpcPeeringConnectionResponse, error) {
 	return create(ctx, s, req, ec2kind.VPCPeeringConnection, func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateVpcPeeringConnectionResponse], error) {
 		if err := ec2kind.VPC.Check(req.GetPeerVpcId()); err != nil {
@@ -89,7 +89,9 @@ func (s *server) CreateVpcPeeringConnection(ctx context.Context, req *ec2v1.Crea
 			p.Status = peeringStatus(peeringFailed, "Failed due to incorrect VPC-ID, Account ID, or overlapping CIDR range")
 		default:
 			p.AccepterVpcInfo = peeringSide(far, there.GetVpc().GetVpc())
-			w.guarded(there) // and put again, so that a deletion of that VPC conflicts
+			// Guard and rewrite the peer VPC's record, so that a concurrent deletion of that VPC conflicts
+			// with this write.
+			w.guarded(there)
 			far.Type, far.ID = statev1.Type_TYPE_VPC_PEERING_CONNECTION, p.GetVpcPeeringConnectionId()
 			if far.Account != c.Account || far.Region != c.Region {
 				w.put(far, proto.CloneOf(p))
@@ -108,7 +110,7 @@ func connects(p *ec2v1.VpcPeeringConnection, a, b string) bool {
 	return from == a && to == b || from == b && to == a
 }
 
-// current returns the connection as it is at this time: a request expires by itself.
+// current returns the connection's state at the present time. A pending request expires without any write.
 func (s *server) current(p *ec2v1.VpcPeeringConnection) *ec2v1.VpcPeeringConnection {
 	if expired(s.cfg, p) {
 		p = proto.CloneOf(p)
@@ -121,13 +123,13 @@ func expired(cfg service.Config, p *ec2v1.VpcPeeringConnection) bool {
 	return p.GetStatus().GetCode() == peeringPending && p.GetExpirationTime() < service.Timestamp(cfg.Now())
 }
 
-// owns reports whether the caller has this side of a connection.
+// owns reports whether the caller owns the given side of a connection.
 func owns(c service.Caller, side *ec2v1.VpcPeeringConnectionVpcInfo) bool {
 	return side.GetOwnerId() == c.Account && side.GetRegion() == c.Region
 }
 
-// editPeering returns the Txn that changes a connection in the records of both sides, and the
-// caller's connection. A change that returns nil deletes them.
+// editPeering returns the Txn that applies edit to the records of both sides of a connection, and the
+// connection as the caller sees it. If edit returns nil, both records are deleted.
 func (s *server) editPeering(v *state.View, c service.Caller, id string, edit func(p *ec2v1.VpcPeeringConnection) (*ec2v1.VpcPeeringConnection, error)) (txn *statev1.Txn, own *ec2v1.VpcPeeringConnection, err error) {
 	if err := ec2kind.VPCPeeringConnection.Check(id); err != nil {
 		return nil, nil, err
@@ -158,7 +160,7 @@ func notPermitted(format string, args ...any) error {
 	return apierr.New(apierr.KindInvalid, "OperationNotPermitted", format, args...)
 }
 
-// respond is what the accepter does with a request.
+// respond accepts or rejects a pending peering request on behalf of the accepter.
 func (s *server) respond(v *state.View, c service.Caller, id, code, message string) (*statev1.Txn, *ec2v1.VpcPeeringConnection, error) {
 	return s.editPeering(v, c, id, func(p *ec2v1.VpcPeeringConnection) (*ec2v1.VpcPeeringConnection, error) {
 		accepter := p.GetAccepterVpcInfo()
@@ -190,8 +192,8 @@ func (s *server) RejectVpcPeeringConnection(ctx context.Context, req *ec2v1.Reje
 	})
 }
 
-// DeleteVpcPeeringConnection removes a connection at once, from both sides. Unlike on AWS,
-// where they go by themselves after a time, that holds for failed and rejected ones too.
+// DeleteVpcPeeringConnection immediately removes a connection from both sides. It also deletes failed and
+// rejected connections, which AWS removes automatically after a while.
 func (s *server) DeleteVpcPeeringConnection(ctx context.Context, req *ec2v1.DeleteVpcPeeringConnectionRequest) (*ec2v1.DeleteVpcPeeringConnectionResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.DeleteVpcPeeringConnectionResponse], error) {
 		txn, _, err := s.editPeering(v, c, req.GetVpcPeeringConnectionId(), func(p *ec2v1.VpcPeeringConnection) (*ec2v1.VpcPeeringConnection, error) {

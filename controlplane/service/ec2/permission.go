@@ -55,7 +55,7 @@ func (r ruleRequest) permissions() ([]*ec2v1.IpPermission, error) {
 // specs converts permissions to one spec per source.
 func specs(v *state.View, c service.Caller, vpc string, perms []*ec2v1.IpPermission) ([]ruleSpec, error) {
 	var out []ruleSpec
-	// add gets the result of reading a source.
+	// add takes the result of parsing one source and appends its spec.
 	add := func(spec ruleSpec, err error, description *string) error {
 		if err == nil {
 			spec.description, err = ruleDescription(description)
@@ -152,7 +152,7 @@ func protocolAndPorts(p *ec2v1.IpPermission) (ruleSpec, error) {
 
 func ruleCIDR(text string, v6 bool) (string, error) {
 	if !strings.Contains(text, "/") {
-		// A plain address is a range of one.
+		// A plain address is treated as a range that contains only that address.
 		if a, err := netip.ParseAddr(text); err == nil {
 			text = netip.PrefixFrom(a, a.BitLen()).String()
 		}
@@ -174,8 +174,8 @@ func ruleDescription(text *string) (string, error) {
 	return deref(text), nil
 }
 
-// fromPair returns the spec with the group that a permission refers to. It must be in the same
-// VPC, or in one with an active peering connection in the same region.
+// fromPair returns the spec with its source set to the security group that pair refers to. The group must
+// be in the same VPC, or in a VPC of the same region with an active peering connection.
 func (r ruleSpec) fromPair(v *state.View, c service.Caller, vpc string, pair *ec2v1.UserIdGroupPair) (ruleSpec, error) {
 	id, name := pair.GetGroupId(), pair.GetGroupName()
 	if id == "" && name == "" {

@@ -17,15 +17,15 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// AWS's limits of a prefix list, and of one request.
+// These are AWS's limits for a prefix list and for a single request.
 const (
 	maxPrefixListEntries = 1000
 	maxEntryChanges      = 100
 )
 
-// servicePrefixLists returns the lists that AWS manages: those of the services with
-// gateway endpoints, and that of CloudFront. Their ranges are addresses for
-// documentation (RFC 5737), since nothing of these services is behind them here.
+// servicePrefixLists returns the AWS-managed prefix lists: one for each service with gateway endpoints, and
+// one for CloudFront. They contain documentation addresses (RFC 5737), because Postern does not route
+// traffic to these services.
 func servicePrefixLists(region string) []*statev1.PrefixList {
 	global := strings.TrimSuffix(partition.EndpointService(region, ""), region+".") + "global."
 	lists := []struct{ name, cidr string }{
@@ -57,7 +57,7 @@ func servicePrefixList(region, name string) string { return service.DerivedID("p
 // gatewayService returns the name of a service with gateway endpoints.
 func gatewayService(region, name string) string { return partition.EndpointService(region, name) }
 
-// prefixLists returns the lists of AWS and those of the caller.
+// prefixLists returns the AWS-managed prefix lists and the caller's own lists.
 func prefixLists(v *state.View, c service.Caller) []*statev1.PrefixList {
 	all := servicePrefixLists(c.Region)
 	for r := range v.List(statev1.Type_TYPE_PREFIX_LIST, c.Account, c.Region, "") {
@@ -128,8 +128,8 @@ func checkPrefixListName(name string) error {
 	return nil
 }
 
-// changeEntries removes and adds entries of a list. Adding a range that the list has
-// replaces its description.
+// changeEntries removes and adds entries of a list. Adding a range that is already in the list replaces its
+// description.
 func changeEntries(l *statev1.PrefixList, add []*ec2v1.AddPrefixListEntry, remove []*ec2v1.RemovePrefixListEntry) error {
 	if len(add) > maxEntryChanges || len(remove) > maxEntryChanges {
 		return invalidValue("A request can add and remove up to %d entries.", maxEntryChanges)
@@ -254,8 +254,8 @@ func (s *server) DeleteManagedPrefixList(ctx context.Context, req *ec2v1.DeleteM
 	})
 }
 
-// usePrefixLists writes the records of the lists in rules again, so that the deletion
-// of a list and a new use of it conflict.
+// usePrefixLists rewrites the records of the prefix lists that the rules refer to, so that this write
+// conflicts with a concurrent deletion of a list.
 func (w *vpcWrite) usePrefixLists(rules []*ec2v1.SecurityGroupRule) {
 	for _, rule := range rules {
 		key := w.sibling(statev1.Type_TYPE_PREFIX_LIST, rule.GetPrefixListId())
@@ -286,8 +286,7 @@ func (s *server) DescribeManagedPrefixLists(ctx context.Context, req *ec2v1.Desc
 	return &ec2v1.DescribeManagedPrefixListsResponse{PrefixLists: found, NextToken: next}, err
 }
 
-// GetManagedPrefixListEntries returns the entries of the latest version, the only one
-// that is kept.
+// GetManagedPrefixListEntries returns the entries of the latest version. Earlier versions are not stored.
 func (s *server) GetManagedPrefixListEntries(ctx context.Context, req *ec2v1.GetManagedPrefixListEntriesRequest) (*ec2v1.GetManagedPrefixListEntriesResponse, error) {
 	v, c, err := s.read(ctx, req.DryRun)
 	if err != nil {

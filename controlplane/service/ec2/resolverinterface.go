@@ -11,9 +11,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// ResolverInterfaces makes interfaces of a Resolver endpoint in subnets of a VPC, each with
-// the address that is given or a free one, and removes others by their ids. It returns the
-// new ones and the Txn that does it.
+// ResolverInterfaces creates interfaces for a Resolver endpoint in subnets of a VPC, and deletes the
+// interfaces whose IDs are in removed. Each new interface gets the requested address or a free address. It
+// returns the new interfaces and the Txn that applies the changes.
 func ResolverInterfaces(cfg service.Config, v *state.View, c service.Caller, vpc string, in []service.SubnetAddress, removed, groups []string, endpoint string) ([]*ec2v1.NetworkInterface, *statev1.Txn, error) {
 	w, err := openVPC(cfg, v, c, vpc)
 	if err != nil {

@@ -11,8 +11,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// find returns the record of one of the caller's resources that are in no VPC, such as the VPCs
-// themselves.
+// find returns the record of a caller's resource that is not stored inside a VPC, such as a VPC itself.
 func find(v *state.View, c service.Caller, k *ec2kind.Kind, id string) (*statev1.Record, error) {
 	if err := k.Check(id); err != nil {
 		return nil, err
@@ -36,7 +35,7 @@ func findChild(v *state.View, c service.Caller, k *ec2kind.Kind, id string) (*st
 	return nil, k.Missing(id)
 }
 
-// added returns the Txn of a new resource that is in no VPC.
+// added returns the Txn that creates a resource which is not stored inside a VPC.
 func added(c service.Caller, k *ec2kind.Kind, id string, value proto.Message) *statev1.Txn {
 	return service.Added(c.Key(k.Record, id), value)
 }

@@ -19,11 +19,13 @@ import (
 
 // destination is where a route leads: an IPv4 range, an IPv6 range or a prefix list.
 type destination struct {
-	member string // the parameter, as errors name it
+	// member is the name of the request parameter, as it appears in error messages.
+	member string
 	value  string
 }
 
-// reservedDestinations can't be in routes: AWS's own services are there.
+// reservedDestinations lists the ranges that routes must not use, because AWS reserves them for its own
+// services.
 var reservedDestinations = []netip.Prefix{
 	netip.MustParsePrefix("169.254.168.0/22"), netip.MustParsePrefix("fd00:ec2::/32"),
 }
@@ -69,7 +71,7 @@ func destinationOf(req destinationRequest) (destination, error) {
 	return d, nil
 }
 
-// lowerCamel returns the parameter's name, such as destinationCidrBlock.
+// lowerCamel converts a hyphenated parameter name to lower camel case, such as destinationCidrBlock.
 func lowerCamel(hyphened string) string {
 	words := strings.Split(hyphened, "-")
 	for i, w := range words[1:] {
@@ -102,7 +104,7 @@ func (d destination) route() *ec2v1.Route {
 	return r
 }
 
-// within reports whether the destination is a range of the VPC or a part of one.
+// within reports whether the destination lies inside one of the VPC's ranges.
 func (d destination) within(t *ec2v1.RouteTable) bool {
 	p, err := netip.ParsePrefix(d.value)
 	return err == nil && slices.ContainsFunc(t.GetRoutes(), func(r *ec2v1.Route) bool {
@@ -111,7 +113,7 @@ func (d destination) within(t *ec2v1.RouteTable) bool {
 	})
 }
 
-// targetRequest has the parameters that CreateRoute and ReplaceRoute share.
+// targetRequest holds the parameters that CreateRoute and ReplaceRoute share.
 type targetRequest interface {
 	GetGatewayId() string
 	GetEgressOnlyInternetGatewayId() string
@@ -127,7 +129,7 @@ type targetRequest interface {
 	GetOdbNetworkArn() string
 }
 
-// aim sets the target of a route. It must exist and belong to the table's VPC.
+// aim sets the target of a route. The target must exist and belong to the table's VPC.
 func (w *vpcWrite) aim(r *ec2v1.Route, table string, req targetRequest) error {
 	for _, other := range []string{
 		req.GetInstanceId(), req.GetTransitGatewayId(), req.GetLocalGatewayId(), req.GetCarrierGatewayId(),
@@ -139,7 +141,8 @@ func (w *vpcWrite) aim(r *ec2v1.Route, table string, req targetRequest) error {
 	}
 	gateway, nat := req.GetGatewayId(), req.GetNatGatewayId()
 	if nat == "" && strings.HasPrefix(gateway, ec2kind.NATGateway.Prefix) {
-		gateway, nat = "", gateway // EC2 forgives this
+		// EC2 accepts a NAT gateway's ID in the GatewayId parameter.
+		gateway, nat = "", gateway
 	}
 	given := slices.DeleteFunc([]string{gateway, nat, req.GetEgressOnlyInternetGatewayId(), req.GetNetworkInterfaceId(), req.GetVpcPeeringConnectionId()},
 		func(id string) bool { return id == "" })
@@ -193,8 +196,8 @@ func (w *vpcWrite) attached(table, gateway string) error {
 	return nil
 }
 
-// editRoutes answers a request that changes the routes of a table. shown is the table as EC2
-// shows it, with the routes that are not stored.
+// editRoutes handles a request that changes the routes of a table. edit receives the stored table t and the
+// table as EC2 shows it, which includes implicit routes.
 func editRoutes[Q interface {
 	proto.Message
 	destinationRequest
@@ -241,7 +244,8 @@ func (s *server) CreateRoute(ctx context.Context, req *ec2v1.CreateRouteRequest)
 	})
 }
 
-// targetInside returns an error if a route for a part of the VPC would lead out of it.
+// targetInside returns an error if a route's destination is inside the VPC but its target leads out of the
+// VPC.
 func targetInside(r *ec2v1.Route, shown *ec2v1.RouteTable, d destination) error {
 	if r.GetNetworkInterfaceId() == "" && r.GetNatGatewayId() == "" && d.within(shown) {
 		return invalidValue("The destination CIDR block %s is equal to or more specific than one of this VPC's CIDR blocks. This route can target only an interface or an instance.", d.value)
@@ -263,7 +267,8 @@ func (s *server) ReplaceRoute(ctx context.Context, req *ec2v1.ReplaceRouteReques
 			t.Routes = slices.DeleteFunc(t.Routes, func(r *ec2v1.Route) bool { return r == stored })
 			return &ec2v1.ReplaceRouteResponse{Return: new(true)}, nil
 		}
-		if stored == nil { // the local route, which is stored only with another target
+		// This is the local route, which is stored only after its target has been replaced.
+		if stored == nil {
 			stored = d.route()
 			stored.Origin = known.Origin
 			t.Routes = append(t.Routes, stored)

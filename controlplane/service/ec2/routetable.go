@@ -16,8 +16,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// This file has the route tables themselves. What they contain beside the stored routes
-// is added by package reach.
+// This file implements route tables. Package reach adds the implicit content that is not stored with a
+// table.
 
 func (s *server) CreateRouteTable(ctx context.Context, req *ec2v1.CreateRouteTableRequest) (*ec2v1.CreateRouteTableResponse, error) {
 	return create(ctx, s, req, ec2kind.RouteTable, func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateRouteTableResponse], error) {
@@ -58,8 +58,8 @@ func openTable(cfg service.Config, v *state.View, c service.Caller, id string) (
 	return w, w.routeTable(id), nil
 }
 
-// routeTable returns a copy of one of the VPC's tables that the action may modify. A main
-// table gets its record with the first write.
+// routeTable returns a modifiable copy of one of the VPC's route tables. The main table is not stored until
+// its first write.
 func (w *vpcWrite) routeTable(id string) *ec2v1.RouteTable {
 	key := w.child(statev1.Type_TYPE_ROUTE_TABLE, id)
 	if r := w.open(key); r != nil {
@@ -115,8 +115,8 @@ var routeTableListing = listing[*ec2v1.RouteTable]{
 	},
 }
 
-// addEndpointRoutes adds the routes to the gateway endpoints that use a table. They lead to
-// the addresses of an AWS service, which no client of a private API calls through them.
+// addEndpointRoutes adds a route for each gateway endpoint that uses the table. These routes lead to AWS
+// services and never carry calls to a private API.
 func addEndpointRoutes(v *state.View, c service.Caller, t *ec2v1.RouteTable) {
 	for r := range v.List(statev1.Type_TYPE_VPC_ENDPOINT, c.Account, c.Region, "") {
 		e := r.GetVpcEndpoint().GetEndpoint()
@@ -134,8 +134,7 @@ func (s *server) DescribeRouteTables(ctx context.Context, req *ec2v1.DescribeRou
 	return &ec2v1.DescribeRouteTablesResponse{RouteTables: found, NextToken: next}, err
 }
 
-// findAssociation returns an association of a route table with a subnet, a gateway, or as
-// the main one.
+// findAssociation looks up a route table association by ID. It finds subnet, gateway and main associations.
 func findAssociation(v *state.View, c service.Caller, id string) (*ec2v1.RouteTableAssociation, error) {
 	if err := idTableAssociation.Check(id); err != nil {
 		return nil, err
@@ -216,8 +215,8 @@ func dropAssociation(t *ec2v1.RouteTable, id string) {
 	})
 }
 
-// ReplaceRouteTableAssociation gives a subnet another table. On the main association, it
-// makes another table the VPC's main one.
+// ReplaceRouteTableAssociation associates a subnet with another table. Replacing the main association makes
+// that table the VPC's main table.
 func (s *server) ReplaceRouteTableAssociation(ctx context.Context, req *ec2v1.ReplaceRouteTableAssociationRequest) (*ec2v1.ReplaceRouteTableAssociationResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.ReplaceRouteTableAssociationResponse], error) {
 		a, err := findAssociation(v, c, req.GetAssociationId())
@@ -247,7 +246,7 @@ func (s *server) ReplaceRouteTableAssociation(ctx context.Context, req *ec2v1.Re
 	})
 }
 
-// forgetSubnet ends the association of a deleted subnet with its route table.
+// forgetSubnet removes the association between a deleted subnet and its route table.
 func (w *vpcWrite) forgetSubnet(subnet string) {
 	for r := range w.view.List(statev1.Type_TYPE_ROUTE_TABLE, w.key.Account, w.key.Region, w.id()+"/") {
 		for _, a := range r.GetRouteTable().GetAssociations() {
@@ -258,7 +257,7 @@ func (w *vpcWrite) forgetSubnet(subnet string) {
 	}
 }
 
-// gatewayKind returns the kind of the id of a gateway, for its errors.
+// gatewayKind returns the kind of gateway that an ID refers to, which determines the error codes.
 func gatewayKind(id string) ec2kind.ID {
 	if strings.HasPrefix(id, ec2kind.EgressOnlyInternetGateway.Prefix) {
 		return ec2kind.EgressOnlyInternetGateway.ID

@@ -5,7 +5,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/ec2kind"
 )
 
-// The ids of what routes traffic.
+// These are the ID formats and error codes of routing resources.
 var (
 	idTableAssociation = ec2kind.ID{
 		Prefix: "rtbassoc-", NotFound: "InvalidAssociationID.NotFound", Malformed: "InvalidAssociationID.Malformed",

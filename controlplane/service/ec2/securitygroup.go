@@ -142,7 +142,8 @@ func (s *server) DeleteSecurityGroup(ctx context.Context, req *ec2v1.DeleteSecur
 		}
 		for eni := range v.List(statev1.Type_TYPE_NETWORK_INTERFACE, c.Account, c.Region, w.id()+"/") {
 			if memberOf(eni.GetNetworkInterface(), id) {
-				w.drop(eni.GetKey()) // of a local client; see DeleteSubnet
+				// The interface belongs to a local client. See DeleteSubnet.
+				w.drop(eni.GetKey())
 			}
 		}
 		return service.Decided(w.done(), &ec2v1.DeleteSecurityGroupResponse{Return: new(true)}), nil
@@ -215,7 +216,8 @@ func (s *server) DescribeSecurityGroups(ctx context.Context, req *ec2v1.Describe
 	return &ec2v1.DescribeSecurityGroupsResponse{SecurityGroups: found, NextToken: next}, err
 }
 
-// byGroupID replaces filters for the names of groups in rules: a rule has the group's id.
+// byGroupID translates filters on the group names in rules into filters on group IDs, because rules store
+// only the ID.
 func (s *server) byGroupID(ctx context.Context, given []*ec2v1.Filter) ([]*ec2v1.Filter, error) {
 	given = slices.Clone(given)
 	for i, f := range given {
@@ -227,7 +229,8 @@ func (s *server) byGroupID(ctx context.Context, given []*ec2v1.Filter) ([]*ec2v1
 		if err != nil {
 			return nil, err
 		}
-		ids := []string{"-"} // no group has this id
+		// No group has the ID "-", so unknown names match nothing.
+		ids := []string{"-"}
 		for r := range v.List(statev1.Type_TYPE_SECURITY_GROUP, c.Account, c.Region, "") {
 			g := r.GetSecurityGroup().GetGroup()
 			if slices.ContainsFunc(f.GetValues(), func(p string) bool { return wildcard(p, g.GetGroupName()) }) {

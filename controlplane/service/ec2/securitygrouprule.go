@@ -72,7 +72,7 @@ func ruleWith(id string, group *statev1.SecurityGroup, egress bool, spec ruleSpe
 	return rule
 }
 
-// specOf is the reverse of ruleWith.
+// specOf is the inverse of ruleWith.
 func specOf(rule *ec2v1.SecurityGroupRule) ruleSpec {
 	spec := ruleSpec{
 		protocol: rule.GetIpProtocol(), from: rule.GetFromPort(), to: rule.GetToPort(),
@@ -122,7 +122,8 @@ type ruleRequest struct {
 	tags                     []*ec2v1.TagSpecification
 }
 
-// openGroup opens the group of a request for changes, and returns the rules that it means.
+// openGroup opens the request's security group for modification and returns the rules that the request
+// specifies.
 func (s *server) openGroup(
 	v *state.View, c service.Caller, req ruleRequest, perms []*ec2v1.IpPermission,
 ) (w *vpcWrite, group *statev1.SecurityGroup, wanted []ruleSpec, err error) {
@@ -176,8 +177,8 @@ func duplicateRule(spec ruleSpec) error {
 	return apierr.New(apierr.KindConflict, "InvalidPermission.Duplicate", "the specified rule \"%s\" already exists", spec)
 }
 
-// checkRuleCount returns an error if a group has too many rules in one direction.
-// A rule with a prefix list counts as often as the list may have entries.
+// checkRuleCount returns an error if a group has too many rules in one direction. A rule that refers to a
+// prefix list counts as the list's maximum number of entries.
 func checkRuleCount(v *state.View, c service.Caller, group *statev1.SecurityGroup, egress bool) error {
 	count := int32(0)
 	for _, rule := range group.GetRules() {
@@ -195,7 +196,7 @@ func checkRuleCount(v *state.View, c service.Caller, group *statev1.SecurityGrou
 	return nil
 }
 
-// ruleGaps returns warnings about what Postern does not enforce of new or changed rules.
+// ruleGaps returns warnings about the parts of new or changed rules that Postern does not enforce.
 func ruleGaps(rules []*ec2v1.SecurityGroupRule) []string {
 	found := gaps.Find()
 	for _, rule := range rules {
@@ -222,8 +223,8 @@ func ruleIndex(group *statev1.SecurityGroup, egress bool, spec ruleSpec) int {
 	})
 }
 
-// revoke removes rules from a group. In a group of the default VPC a permission
-// that no rule grants is reported back; anywhere else it is an error.
+// revoke removes rules from a group. A permission that matches no rule is returned in unknown if the group
+// is in the default VPC, and is an error otherwise.
 func (s *server) revoke(v *state.View, c service.Caller, req ruleRequest) (txn *statev1.Txn, unknown []*ec2v1.IpPermission, err error) {
 	perms, err := req.permissions()
 	if err != nil {
@@ -319,7 +320,7 @@ func (s *server) RevokeSecurityGroupEgress(ctx context.Context, req *ec2v1.Revok
 		if err != nil {
 			return nil, err
 		}
-		// Fewer rules restrict more on AWS.
+		// Warn here too, because removing an egress rule blocks traffic on AWS but not in Postern.
 		return service.Decided(txn, &ec2v1.RevokeSecurityGroupEgressResponse{Return: new(true), UnknownIpPermissions: unknown}, egressGap), nil
 	})
 }

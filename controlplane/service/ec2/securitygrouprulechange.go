@@ -11,8 +11,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// editRules returns the Txn that changes rules of a group in place, and warnings about what is not
-// enforced of those that edit returns.
+// editRules returns the Txn that changes rules of a group in place. edit returns the changed rules, and the
+// warnings describe the parts of those rules that Postern does not enforce.
 func (s *server) editRules(v *state.View, c service.Caller, id, name string, edit func(*statev1.SecurityGroup) ([]*ec2v1.SecurityGroupRule, error)) (txn *statev1.Txn, warnings []string, err error) {
 	r, err := findGroup(v, c, id, name)
 	if err != nil {
@@ -30,8 +30,8 @@ func (s *server) editRules(v *state.View, c service.Caller, id, name string, edi
 	return w.done(), ruleGaps(changed), nil
 }
 
-// ModifySecurityGroupRules gives rules a new content. They keep their ids, tags and
-// direction. What a request leaves out is gone, such as the description.
+// ModifySecurityGroupRules replaces the content of rules and keeps their IDs, tags and direction. Fields
+// that the request omits, such as the description, are cleared.
 func (s *server) ModifySecurityGroupRules(ctx context.Context, req *ec2v1.ModifySecurityGroupRulesRequest) (*ec2v1.ModifySecurityGroupRulesResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.ModifySecurityGroupRulesResponse], error) {
 		txn, warnings, err := s.editRules(v, c, req.GetGroupId(), "", func(group *statev1.SecurityGroup) ([]*ec2v1.SecurityGroupRule, error) {
@@ -55,7 +55,7 @@ func (s *server) ModifySecurityGroupRules(ctx context.Context, req *ec2v1.Modify
 				group.Rules[i] = rule
 				changed = append(changed, rule)
 			}
-			// Only the result counts, so that two rules can exchange their contents.
+			// Check for duplicates only after all changes, so that two rules can swap their contents.
 			for _, rule := range changed {
 				for _, other := range group.GetRules() {
 					if other != rule && other.GetIsEgress() == rule.GetIsEgress() && specOf(other).same(specOf(rule)) {
@@ -101,8 +101,8 @@ func permissionOf(r *ec2v1.SecurityGroupRuleRequest) (*ec2v1.IpPermission, error
 	return p, nil
 }
 
-// describeRules changes the descriptions of rules, which a request names by their
-// content or by their ids. A missing description removes the present one.
+// describeRules changes the descriptions of rules, which a request selects by content or by ID. Omitting a
+// description removes the existing description.
 func (s *server) describeRules(v *state.View, c service.Caller, req ruleRequest, byID []*ec2v1.SecurityGroupRuleDescription) (*statev1.Txn, error) {
 	switch {
 	case len(req.perms) == 0 && len(byID) == 0:

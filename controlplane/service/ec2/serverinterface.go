@@ -10,10 +10,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// ServerInterface returns a new interface for a server on this host (`postern vpc exec
-// --name`), and the Txn that creates it. Subnet and groups have the same defaults as
-// those of a client. Unlike the interface of a client, it belongs to one program, so it
-// prevents the deletion of its subnet and groups, as that of an instance does.
+// ServerInterface returns a new interface for a server on this host (`postern vpc exec --name`), and the
+// Txn that creates it. The subnet and groups have the same defaults as in ClientInterface. Unlike a
+// client's interface, a server's interface belongs to one program, so it blocks the deletion of its subnet
+// and groups as an instance's interface does.
 func ServerInterface(cfg service.Config, v *state.View, c service.Caller, vpc, subnet string, groups []string, name string) (*ec2v1.NetworkInterface, *statev1.Txn, error) {
 	w, err := openVPC(cfg, v, c, vpc)
 	if err != nil {

@@ -60,7 +60,7 @@ func (s *server) CreateSubnet(ctx context.Context, req *ec2v1.CreateSubnetReques
 	})
 }
 
-// subnetRange returns the IPv4 range of a new subnet: none if it is IPv6-only.
+// subnetRange returns the IPv4 range of a new subnet, or the zero Prefix for an IPv6-only subnet.
 func subnetRange(req *ec2v1.CreateSubnetRequest) (netip.Prefix, error) {
 	switch {
 	case req.Ipv4NetmaskLength != nil:
@@ -196,8 +196,8 @@ func (s *server) DescribeSubnets(ctx context.Context, req *ec2v1.DescribeSubnets
 	return &ec2v1.DescribeSubnetsResponse{Subnets: found, NextToken: next}, err
 }
 
-// ModifySubnetAttribute changes one attribute. All of them are about instances that
-// start in the subnet, so they are stored and shown only.
+// ModifySubnetAttribute changes one attribute. The attributes only affect instances launched in the subnet,
+// so Postern stores and returns them without effect.
 func (s *server) ModifySubnetAttribute(ctx context.Context, req *ec2v1.ModifySubnetAttributeRequest) (*ec2v1.ModifySubnetAttributeResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.ModifySubnetAttributeResponse], error) {
 		edit, err := subnetEdit(req)

@@ -72,8 +72,8 @@ func setTags(tags, more []*ec2v1.Tag) ([]*ec2v1.Tag, error) {
 	return out, nil
 }
 
-// unsetTags returns tags without those that match an entry of less by key and,
-// if the entry has one, by value. If less is empty, it removes all tags.
+// unsetTags returns tags without the tags that match an entry in less. An entry matches by key, and also by
+// value if it has a value. If less is empty, all tags are removed.
 func unsetTags(tags, less []*ec2v1.Tag) []*ec2v1.Tag {
 	if len(less) == 0 {
 		return nil
@@ -158,7 +158,8 @@ func (s *server) retag(v *state.View, c service.Caller, ids []string, edit func(
 	return txn, nil
 }
 
-// storedOutside returns a copy of a record that no VPC's record guards, and its guard.
+// storedOutside returns a modifiable copy of a record that no VPC's root record protects, and a guard for
+// the record.
 func storedOutside(v *state.View, c service.Caller, key state.Key) (*statev1.Record, *statev1.Guard) {
 	if key.Type == statev1.Type_TYPE_DHCP_OPTIONS {
 		return storedDHCPOptions(v, c, key)
@@ -192,7 +193,7 @@ func findTagged(cfg service.Config, v *state.View, c service.Caller, id string) 
 	return taggedThing{}, kind.Missing(id)
 }
 
-// taggedThings returns the resources of some kinds of an account in a region.
+// taggedThings iterates over the caller's resources of the given kinds in the caller's region.
 func taggedThings(cfg service.Config, v *state.View, c service.Caller, kinds ...*ec2kind.Kind) iter.Seq[taggedThing] {
 	return func(yield func(taggedThing) bool) {
 		for _, k := range kinds {
@@ -208,7 +209,7 @@ func taggedThings(cfg service.Config, v *state.View, c service.Caller, kinds ...
 	}
 }
 
-// vpcOf returns the id of the VPC whose record guards another one, "" if there is none.
+// vpcOf returns the ID of the VPC whose root record protects r, or "" if there is none.
 func vpcOf(r *statev1.Record) string {
 	if e := r.GetVpcEndpoint(); e != nil {
 		return e.GetEndpoint().GetVpcId()
@@ -220,8 +221,8 @@ func vpcOf(r *statev1.Record) string {
 	return ""
 }
 
-// recordsOf returns the records with the resources of a kind. Those of a VPC's default ACL and its
-// main route table, and of the region's default DHCP options, may not be stored yet.
+// recordsOf returns the records of all resources of a kind. The result includes records that may not be
+// stored yet: a VPC's default ACL and main route table, and the region's default DHCP options.
 func recordsOf(cfg service.Config, v *state.View, c service.Caller, k *ec2kind.Kind) (all []*statev1.Record) {
 	add := func(id string, value proto.Message) { all = append(all, state.NewRecord(c.Key(k.Record, id), value)) }
 	switch k {

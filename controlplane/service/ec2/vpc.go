@@ -162,8 +162,8 @@ func (s *server) DeleteVpc(ctx context.Context, req *ec2v1.DeleteVpcRequest) (*e
 	})
 }
 
-// vpcInUse reports whether anything that was created in the VPC prevents its
-// deletion. An endpoint does until its state "deleting" is over.
+// vpcInUse reports whether any resource in the VPC prevents its deletion. A deleted endpoint still does so
+// while it is in the state "deleting".
 func vpcInUse(cfg service.Config, v *state.View, c service.Caller, vpc *statev1.Vpc) bool {
 	id := vpc.GetVpc().GetVpcId()
 	for range v.List(statev1.Type_TYPE_SUBNET, c.Account, c.Region, id+"/") {

@@ -37,8 +37,8 @@ const fullAccess = `{
   ]
 }`
 
-// endpointGone reports whether an endpoint's state "deleting" is over. Such an
-// endpoint is no longer visible, and the next write in its VPC removes the record.
+// endpointGone reports whether an endpoint has left the state "deleting". Such an endpoint is no longer
+// visible, and the next write in its VPC removes the record.
 func endpointGone(cfg service.Config, v *state.View, e *statev1.VpcEndpoint) bool {
 	return e.GetDeletedAt() != 0 && !dnschange.Now(cfg, v).Before(time.Unix(0, e.GetDeletedAt()))
 }
@@ -166,9 +166,9 @@ func (w *vpcWrite) endpoints() []*statev1.VpcEndpoint {
 	return all
 }
 
-// enablePrivateDNS enables private DNS for the endpoint. Only one endpoint of a
-// VPC can have it for the same service. The id of the private zone belongs to the VPC: it is created
-// with the first such endpoint and reused for later ones.
+// enablePrivateDNS enables private DNS for the endpoint. A VPC can have only one endpoint with private DNS
+// per service. The ID of the private zone belongs to the VPC: it is generated for the first such endpoint
+// and reused for later endpoints.
 func (w *vpcWrite) enablePrivateDNS(e *statev1.VpcEndpoint) error {
 	if !w.vpc.GetEnableDnsSupport() || !w.vpc.GetEnableDnsHostnames() {
 		return invalidParameter("Enabling private DNS requires both enableDnsSupport and enableDnsHostnames VPC attributes set to true for %s", w.id())
@@ -211,8 +211,8 @@ func checkAddressing(ipAddressType string, options *ec2v1.DnsOptions) error {
 	return nil
 }
 
-// checkEndpointPolicy returns an error for a document that can't be evaluated,
-// and otherwise warnings about its unusual parts. Those are about calls of APIs: an endpoint of another service gets none.
+// checkEndpointPolicy returns an error if the policy cannot be evaluated, and otherwise warnings about its
+// unusual parts. The warnings concern API calls, so they are returned only if forAPIs is set.
 func checkEndpointPolicy(text string, forAPIs bool) (warnings []string, err error) {
 	if text == "" {
 		return nil, nil
@@ -242,8 +242,9 @@ type endpointEdit struct {
 	w *vpcWrite
 	e *statev1.VpcEndpoint
 
-	added   []*ec2v1.NetworkInterface
-	removed []string // interface ids
+	added []*ec2v1.NetworkInterface
+	// removed holds the IDs of the removed interfaces.
+	removed []string
 }
 
 // addSubnets adds an interface in each subnet. An endpoint has at most one subnet per zone.
@@ -370,15 +371,16 @@ func (d *endpointEdit) drop(eniID string) {
 
 // addresses returns the addresses of the endpoint after the edit.
 func (d *endpointEdit) addresses() []dnschange.ZonalAddress {
-	out := dnschange.AddressesOf(d.w.view, d.w.key, d.e) // without the added ones, which are not in the View yet
+	// The result lacks the added interfaces, which are not in the View yet.
+	out := dnschange.AddressesOf(d.w.view, d.w.key, d.e)
 	for _, eni := range d.added {
 		out = append(out, dnschange.ZonalAddress{Zone: eni.GetAvailabilityZone(), Address: eni.GetPrivateIpAddress()})
 	}
 	return out
 }
 
-// late records which of the new interfaces accept connections late because of a
-// fault. there is the instant at which the interfaces exist.
+// late records which of the new interfaces start to accept connections late because of an injected fault.
+// there is the time at which the interfaces come into existence.
 func (d *endpointEdit) late(there time.Time) {
 	now := dnschange.Now(d.w.cfg, d.w.view).UnixNano()
 	for _, eni := range d.added {
@@ -423,7 +425,8 @@ func describeEndpoint(cfg service.Config, v *state.View, key state.Key, vpc *sta
 		shown.DnsEntrys = append(shown.DnsEntrys, &ec2v1.DnsEntry{DnsName: new(name), HostedZoneId: new(zone)})
 	}
 	public := dnschange.EndpointZone(key.Region)
-	offered, _ := serviceNamed(key.Region, shown.GetServiceName()) // it was checked at creation
+	// The service name was validated when the endpoint was created.
+	offered, _ := serviceNamed(key.Region, shown.GetServiceName())
 	host := func(zone string) string {
 		own := strings.TrimSuffix(dnschange.EndpointHost(e, zone, key.Region), partition.EndpointDomain(key.Region))
 		return own + offered.endpointDomain(key.Region)

@@ -55,7 +55,9 @@ func (s *server) ModifyVpcEndpoint(ctx context.Context, req *ec2v1.ModifyVpcEndp
 
 func (s *server) modifyEndpoint(w *vpcWrite, key state.Key, before *statev1.VpcEndpoint, req *ec2v1.ModifyVpcEndpointRequest) error {
 	opened := w.open(key)
-	w.txn.Guards = append(w.txn.Guards, service.Guard(opened)) // an association touches it: see dnschange.TouchEndpoints
+	// Guard the endpoint itself, because associating an API rewrites its record. See
+	// dnschange.TouchEndpoints.
+	w.txn.Guards = append(w.txn.Guards, service.Guard(opened))
 	e := opened.GetVpcEndpoint()
 	edit := endpointEdit{w: w, e: e}
 	switch {
@@ -182,7 +184,8 @@ func (s *server) DeleteVpcEndpoints(ctx context.Context, req *ec2v1.DeleteVpcEnd
 		service.SetVersion(ctx, last)
 		return answer, nil
 	}
-	_, err := service.View(ctx, s.cfg) // nothing was deleted: the answer has the version of a read
+	// Nothing was deleted, so the response reports the version of a read.
+	_, err := service.View(ctx, s.cfg)
 	return answer, err
 }
 
@@ -206,7 +209,9 @@ func (s *server) deleteEndpoint(v *state.View, c service.Caller, id string) (*st
 	if err != nil {
 		return nil, err
 	}
-	w.txn.Guards = append(w.txn.Guards, service.Guard(r)) // an association touches it: see dnschange.TouchEndpoints
+	// Guard the endpoint itself, because associating an API rewrites its record. See
+	// dnschange.TouchEndpoints.
+	w.txn.Guards = append(w.txn.Guards, service.Guard(r))
 	key := state.KeyOf(r.GetKey())
 	enis := dnschange.EndpointAddresses{Before: dnschange.AddressesOf(v, key, before)}
 	after := proto.CloneOf(before)

@@ -47,7 +47,8 @@ func gatewayOnly(what string) error {
 	return invalidParameter("%s cannot be specified for an endpoint of type Gateway.", what)
 }
 
-// addTables adds route tables of the VPC. A table has one gateway endpoint for a service.
+// addTables adds the endpoint to route tables of the VPC. A table can have only one gateway endpoint per
+// service.
 func (d *endpointEdit) addTables(s *server, ids []string) error {
 	if len(ids) == 0 {
 		return nil

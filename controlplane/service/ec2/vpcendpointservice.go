@@ -20,20 +20,21 @@ const (
 	typeGateway   = "Gateway"
 )
 
-// endpointService is a service behind VPC endpoints. Postern serves execute-api alone.
-// Endpoints of the others exist, so that configurations which need them apply, but
-// nothing answers there and their names do not resolve.
+// endpointService is a service that can be reached through VPC endpoints. Postern serves only execute-api.
+// Endpoints for other services can be created, so that configurations which need them can be applied, but
+// they accept no connections and their names do not resolve.
 type endpointService struct {
-	name string // such as com.amazonaws.us-west-2.ecr.api
-	// label begins the service's host names: api.ecr. It is empty for services of
-	// other accounts, which have no private name.
+	// name is the full service name, such as com.amazonaws.us-west-2.ecr.api.
+	name string
+	// label is the start of the service's host names, such as "api.ecr". It is empty for services of other
+	// accounts, which have no private DNS name.
 	label string
 }
 
-// apiService is the part of a service's name that its region does not change.
+// apiService is the region-independent part of API Gateway's endpoint service name.
 const apiService = "execute-api"
 
-// gatewayServices have endpoints of both types.
+// gatewayServices lists the services that offer both gateway and interface endpoints.
 var gatewayServices = []string{"dynamodb", "s3"}
 
 // listedServices are the services that DescribeVpcEndpointServices shows. Requests can
@@ -52,13 +53,13 @@ func serviceName(region string) string { return partition.EndpointService(region
 
 var foreignService = pattern.Lazy(`^vpce-svc-[0-9a-f]{8,17}$`)
 
-// serviceNamed returns the service with a name. Any name is accepted that AWS may have,
-// in the region of the request.
+// serviceNamed returns the service with the given name. It accepts any name that could be valid on AWS in
+// the region.
 func serviceNamed(region, name string) (endpointService, error) {
 	if name == serviceName(region) {
 		return endpointService{name, apiService}, nil
 	}
-	// Some services have names of the partition "aws" everywhere.
+	// Some services use the name of the "aws" partition in every partition.
 	for _, prefix := range []string{partition.EndpointService(region, ""), "com.amazonaws." + region + ".", "aws.sagemaker." + region + "."} {
 		short, ok := strings.CutPrefix(name, prefix)
 		if !ok || short == "" || short == apiService {
@@ -95,7 +96,7 @@ func (e endpointService) zones(region string) []string {
 	return names
 }
 
-// domain returns the service's name that private DNS answers, or "" if it has none.
+// domain returns the service's private DNS name, or "" if it has none.
 func (e endpointService) domain(region string) string {
 	if e.label == "" {
 		return ""
@@ -103,7 +104,7 @@ func (e endpointService) domain(region string) string {
 	return e.label + strings.TrimPrefix(partition.APIDomain(region), apiService)
 }
 
-// endpointDomain returns the domain of the names of the service's endpoints.
+// endpointDomain returns the domain under which the service's endpoints get their DNS names.
 func (e endpointService) endpointDomain(region string) string {
 	label := e.label
 	if label == "" {
@@ -112,7 +113,7 @@ func (e endpointService) endpointDomain(region string) string {
 	return label + strings.TrimPrefix(partition.EndpointDomain(region), apiService)
 }
 
-// describe returns the service as it offers one type of endpoints.
+// describe returns the description of the service for one endpoint type.
 func (e endpointService) describe(region, kind string) *ec2v1.ServiceDetail {
 	d := &ec2v1.ServiceDetail{
 		ServiceName:                new(e.name),
@@ -148,8 +149,8 @@ var serviceFilters = members[*ec2v1.ServiceDetail](
 	},
 }).withTags()
 
-// DescribeVpcEndpointServices lists the services that AWS has in most regions, once for
-// each type of endpoints.
+// DescribeVpcEndpointServices lists the services that AWS offers in most regions, with one entry per
+// endpoint type.
 func (s *server) DescribeVpcEndpointServices(ctx context.Context, req *ec2v1.DescribeVpcEndpointServicesRequest) (*ec2v1.DescribeVpcEndpointServicesResponse, error) {
 	region := service.CallerOf(ctx).Region
 	var services []endpointService
@@ -167,7 +168,9 @@ func (s *server) DescribeVpcEndpointServices(ctx context.Context, req *ec2v1.Des
 		id: func(d *ec2v1.ServiceDetail) string {
 			id := d.GetServiceName() + " " + d.GetServiceTypes()[0].GetServiceType()
 			if strings.HasSuffix(d.GetServiceName(), "."+apiService) {
-				id = " " + id // first: the only one whose endpoints serve, and once the only one
+				// Sort execute-api first. It is the only service whose endpoints work, and it used to be
+				// the only entry.
+				id = " " + id
 			}
 			return id
 		},
@@ -194,7 +197,7 @@ func (s *server) DescribeVpcEndpointServices(ctx context.Context, req *ec2v1.Des
 	return answer, nil
 }
 
-// offeredServices returns the listed services, and those that a filter names.
+// offeredServices returns listedServices and any other services that a filter names.
 func offeredServices(region string, filters []*ec2v1.Filter) []endpointService {
 	var names []string
 	for _, short := range listedServices {

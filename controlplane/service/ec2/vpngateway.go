@@ -18,8 +18,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Virtual private gateways and customer gateways are the ends of VPN connections, of which
-// there are none: routes may lead to a gateway, and no route is ever propagated.
+// Virtual private gateways and customer gateways are the two ends of a VPN connection. Postern has no VPN
+// connections, so a gateway can be the target of a route but never propagates routes.
 
 const vpnType = "ipsec.1"
 
@@ -53,7 +53,8 @@ func (s *server) AttachVpnGateway(ctx context.Context, req *ec2v1.AttachVpnGatew
 		answer := &ec2v1.AttachVpnGatewayResponse{Attachment: &ec2v1.VpcAttachment{VpcId: req.VpcId, State: new("attaching")}}
 		switch other := reach.VPNGateway(v, w.key); {
 		case other == req.GetVpnGatewayId():
-			return service.Decided(w.txn, answer), nil // attached already
+			// The gateway is already attached.
+			return service.Decided(w.txn, answer), nil
 		case other != "":
 			return nil, apierr.New(apierr.KindLimit, "VpnGatewayAttachmentLimitExceeded", "The network %s has the VPN gateway %s attached already.", w.id(), other)
 		case len(r.GetVpnGateway().GetVpcAttachments()) > 0:
@@ -119,7 +120,8 @@ func stopPropagation(t *ec2v1.RouteTable, gateway string) {
 	t.PropagatingVgws = slices.DeleteFunc(t.PropagatingVgws, func(p *ec2v1.PropagatingVgw) bool { return p.GetGatewayId() == gateway })
 }
 
-// EnableVgwRoutePropagation notes that a table would get the routes of a gateway.
+// EnableVgwRoutePropagation records that a table accepts routes from a gateway. No routes are actually
+// propagated.
 func (s *server) EnableVgwRoutePropagation(ctx context.Context, req *ec2v1.EnableVgwRoutePropagationRequest) (*ec2v1.EnableVgwRoutePropagationResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.EnableVgwRoutePropagationResponse], error) {
 		gateway := req.GetGatewayId()

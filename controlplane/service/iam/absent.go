@@ -6,9 +6,8 @@ import (
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 )
 
-// These operations are about things that users and roles can have on AWS, but never
-// have here. Terraform calls each of them before it deletes a user or role, and
-// gives up if one fails.
+// These operations list things that users and roles can have on AWS but never have in Postern. Terraform
+// calls each of them before it deletes a user or role, and gives up if one fails.
 
 // existing returns the user that a request is about, as named does. The user must
 // exist, unless it is the root user.

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	maxAccessKeys  = 2 // of a user, and of the root user
+	// maxAccessKeys is the limit per user. It also applies to the root user.
+	maxAccessKeys  = 2
 	secretLength   = 40
 	secretAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 )
@@ -44,9 +45,11 @@ func newSecret(cfg service.Config, v *state.View, account, id string) (string, *
 // keyOwner is an owner of access keys: a user, or the root user of an account.
 type keyOwner struct {
 	account string
-	user    *entity             // nil for the root user
-	root    *statev1.IamAccount // set for the root user
-	guard   *statev1.Guard
+	// user is nil for the root user.
+	user *entity
+	// root is set only for the root user.
+	root  *statev1.IamAccount
+	guard *statev1.Guard
 }
 
 // keyOwner returns the owner that a request names, or the caller if it names none.
@@ -85,8 +88,7 @@ func (o *keyOwner) name() string {
 	return ""
 }
 
-// shownName returns the owner's name as answers show it: nil for the root user, who
-// has no name.
+// shownName returns the owner's name for responses, or nil for the root user, who has no name.
 func (o *keyOwner) shownName() *string {
 	if o.user != nil {
 		return new(o.user.name())

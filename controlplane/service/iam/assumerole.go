@@ -18,9 +18,10 @@ import (
 
 // assumption is a request to assume a role.
 type assumption struct {
-	req     *stsv1.AssumeRoleRequest
-	caller  *identity.Holder
-	account string // of the role
+	req    *stsv1.AssumeRoleRequest
+	caller *identity.Holder
+	// account is the account that owns the role.
+	account string
 	role    *statev1.Role
 	session *statev1.Session
 	// mfa is set if the request contains a valid MFA code. As on AWS, the code
@@ -35,7 +36,8 @@ type assumption struct {
 // too.
 func (s *sts) AssumeRole(ctx context.Context, req *stsv1.AssumeRoleRequest) (*stsv1.AssumeRoleResponse, error) {
 	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*stsv1.AssumeRoleResponse], error) {
-		return s.assumeRole(ctx, v, c, req) // policies may ask how the call arrived
+		// Pass ctx on, because policy conditions can refer to how the request arrived.
+		return s.assumeRole(ctx, v, c, req)
 	})
 }
 
@@ -110,7 +112,7 @@ func (a *assumption) seconds() (int32, error) {
 	return seconds, nil
 }
 
-// describe creates the session and fills in what the request says about it.
+// describe creates the session and fills it in from the request.
 func (a *assumption) describe(v *state.View) error {
 	a.session = &statev1.Session{
 		Account: a.account, Role: a.role.GetName(), PrincipalId: a.role.GetId(), Name: a.req.GetRoleSessionName(),
@@ -145,8 +147,8 @@ func invalidParameter(format string, args ...any) error {
 	return apierr.New(apierr.KindInvalid, "InvalidParameterValue", format, args...)
 }
 
-// tag adds the session's tags: the transitive tags of the caller's session, and the
-// tags of the request, which can't override these.
+// tag sets the session's tags, which are the transitive tags of the caller's session plus the tags in the
+// request. The request cannot override a transitive tag.
 func (a *assumption) tag() error {
 	from := a.caller.Session
 	for _, t := range from.GetTags() {
@@ -195,11 +197,13 @@ func (s *sts) authorize(ctx context.Context, a *assumption, v *state.View) error
 		actions = append(actions, "sts:SetSourceIdentity")
 	}
 	if from := a.caller.Session.GetSourceIdentity(); from != "" && from != a.session.GetSourceIdentity() {
-		return a.denied("sts:SetSourceIdentity", "") // once set it stays
+		// A source identity cannot be changed once it is set.
+		return a.denied("sts:SetSourceIdentity", "")
 	}
 	doc, err := policy.ParseTrust([]byte(a.role.GetTrustPolicy()))
 	if err != nil {
-		return a.denied(actions[0], "") // can't happen: it was parsed before it was stored
+		// This cannot happen, because the policy was parsed before it was stored.
+		return a.denied(actions[0], "")
 	}
 	trust, err := policy.Compile(doc)
 	if err != nil {
@@ -231,7 +235,7 @@ func (s *sts) authorize(ctx context.Context, a *assumption, v *state.View) error
 	return nil
 }
 
-// request is the call as policies see it.
+// request returns the policy request that represents this call.
 func (a *assumption) request(ctx context.Context, cfg service.Config, action string) *policy.Request {
 	r := &policy.Request{Action: action, Resource: []byte(a.caller.Partition.Local(a.req.GetRoleArn())), Time: cfg.Now()}
 	envelope.Describe(ctx, r)

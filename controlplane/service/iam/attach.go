@@ -15,7 +15,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-const maxAttached = 10 // managed policies of a user, role or group
+// maxAttached is the maximum number of managed policies attached to a user, role or group.
+const maxAttached = 10
 
 // uses reports whether a policy is attached to a user, role or group, and whether
 // it is the permissions boundary.

@@ -9,11 +9,12 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// Quotas of AWS on the size of policies, in characters without white space.
+// These are AWS's quotas on the size of policies, in characters excluding white space.
 const (
-	maxUserInline  = 2048  // all inline policies of a user
-	maxRoleInline  = 10240 // all of a role
-	maxGroupInline = 5120  // all of a group
+	// The inline limits apply to the total size of all inline policies of a user, role or group.
+	maxUserInline  = 2048
+	maxRoleInline  = 10240
+	maxGroupInline = 5120
 	maxTrustPolicy = 2048
 )
 
@@ -32,7 +33,9 @@ func checkDocument(document string) (size int, warnings []string, err error) {
 	}
 	problems, unusual := doc.Validate(policy.IdentityPolicy)
 	for _, p := range problems {
-		if p.Path != "" { // a problem without a path is the size of a managed policy
+		// A problem without a path is the size limit for managed policies. The caller checks the size
+		// instead.
+		if p.Path != "" {
 			return 0, nil, malformedDocument(p.String())
 		}
 	}
@@ -52,8 +55,7 @@ func checkTrust(document string) error {
 	return nil
 }
 
-// checkTrusted refuses a trust policy that names a user or role that its account does
-// not have.
+// checkTrusted rejects a trust policy that names a user or role that does not exist in its account.
 func checkTrusted(cfg service.Config, v *state.View, account, document string) error {
 	if unknown := service.Unnameable(cfg, v, account, document); len(unknown) > 0 {
 		arn, _, _ := strings.Cut(unknown[0], ": ")

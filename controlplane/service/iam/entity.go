@@ -18,10 +18,14 @@ import (
 type entityKind struct {
 	word, title string
 	table       statev1.Type
-	most        int    // in an account
-	mostQuota   string // the quota's name
-	inline      int    // characters of all inline policies
-	attached    string // name of the quota on attached policies
+	// most is the maximum number of entities per account.
+	most int
+	// mostQuota is the name of the quota for most.
+	mostQuota string
+	// inline is the maximum total size of the inline policies, in characters.
+	inline int
+	// attached is the name of the quota on attached policies.
+	attached string
 }
 
 var (
@@ -37,7 +41,8 @@ var (
 type entity struct {
 	kind    *entityKind
 	account string
-	record  *statev1.Record // as it was found; nil for a new one
+	// record is the record as it was read, or nil for a new entity.
+	record *statev1.Record
 	// Exactly one of these is set.
 	user  *statev1.User
 	role  *statev1.Role
@@ -117,8 +122,8 @@ func (k *entityKind) add(v *state.View, txn *statev1.Txn, e *entity) error {
 	return err
 }
 
-// addition returns the Txn of a new record. It returns exists if there is one already, and another
-// error if the account has as many as it may.
+// addition returns the Txn that adds the record r. It returns the error exists if the record already
+// exists, and a quota error if the account already has most records of that type.
 func addition(v *state.View, r *statev1.Record, exists error, most int, quota string) (*statev1.Txn, error) {
 	key := state.KeyOf(r.GetKey())
 	switch {
@@ -158,7 +163,7 @@ func (e *entity) permissions() *statev1.Permissions {
 	return *p
 }
 
-// boundary is the permissions boundary as answers show it.
+// boundary returns the permissions boundary in the form used in responses.
 func (e *entity) boundary() *iamv1.AttachedPermissionsBoundary {
 	arn := e.permissions().GetBoundary()
 	if arn == "" {
@@ -250,7 +255,7 @@ func (s *server) remove(ctx context.Context, req proto.Message, k *entityKind, n
 	})
 }
 
-// inProfile reports whether an instance profile has the role.
+// inProfile reports whether the role belongs to an instance profile.
 func inProfile(v *state.View, account, role string) bool {
 	for r := range v.List(statev1.Type_TYPE_INSTANCE_PROFILE, account, "", "") {
 		if r.GetInstanceProfile().GetRole() == role {

@@ -20,11 +20,11 @@ const (
 	functionSessionRenewal = time.Hour
 )
 
-// EnsureFunctionSession begins a session of a function's execution role, unless the session with the
-// access key held still serves that purpose. The Txn is nil if no session begins.
+// EnsureFunctionSession starts a session for a function's execution role, unless the caller's current
+// session, identified by the access key held, is still usable. The Txn is nil if no session starts.
 //
-// If Lambda could not assume the role, the response says why. Without authentication, functions often
-// name a role that nobody has created, so they then get a session of the account's default user.
+// If Lambda could not assume the role, the response explains why. Without authentication, functions often
+// name a role that was never created, and then get a session of the account's default user.
 func EnsureFunctionSession(
 	cfg service.Config, v *state.View, c service.Caller, function *lambdav1.FunctionConfiguration, held string,
 ) (*adminv1.EnsureFunctionSessionResponse, *statev1.Txn, error) {

@@ -12,7 +12,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-const maxGroups = 10 // of a user
+// maxGroups is the maximum number of groups per user.
+const maxGroups = 10
 
 func (s *server) CreateGroup(ctx context.Context, req *iamv1.CreateGroupRequest) (*iamv1.CreateGroupResponse, error) {
 	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*iamv1.CreateGroupResponse], error) {
@@ -34,7 +35,7 @@ func shownGroup(e *entity) *iamv1.Group {
 	}
 }
 
-// members are the users of a group.
+// members returns the users in a group.
 func members(v *state.View, account, group string) (all []*entity) {
 	for r := range v.List(statev1.Type_TYPE_USER, account, "", "") {
 		if slices.Contains(r.GetUser().GetGroups(), group) {
@@ -112,7 +113,8 @@ func (s *server) AddUserToGroup(ctx context.Context, req *iamv1.AddUserToGroupRe
 		case err != nil:
 			return err
 		case slices.Contains(u.user.GetGroups(), e.name()):
-			return nil // already a member
+			// The user is already a member.
+			return nil
 		case len(u.user.GetGroups()) >= maxGroups:
 			return limitExceeded("Cannot exceed quota for GroupsPerUser: %d", maxGroups)
 		}

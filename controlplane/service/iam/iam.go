@@ -30,8 +30,8 @@ type server struct {
 // New returns the IAM service. Access keys need Config.Keyring.
 func New(cfg service.Config) iamv1.IAMServer { return &server{cfg: cfg.WithDefaults()} }
 
-// holder returns the caller: the owner of the access key, or else the account's
-// root user. Unless callers are authenticated, it is identity.Anyone instead.
+// holder returns the owner of the caller's access key. If the key has no owner in the account, it returns
+// the account's root user when authentication is on, and identity.Anyone when it is off.
 func holder(cfg service.Config, v *state.View, c service.Caller) *identity.Holder {
 	if h, _ := identity.Find(v, c.AccessKeyID, cfg.Now()); h != nil && h.Account == c.Account {
 		return h.In(c.Region)
@@ -48,8 +48,7 @@ const idAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
 // uniqueID returns an id such as AIDAJQABLZS4A3QDU576Q.
 func uniqueID(cfg service.Config, prefix string) string { return prefix + cfg.Pick(idAlphabet, 17) }
 
-// encoded returns a policy document in percent-encoding (RFC 3986), as IAM answers
-// it.
+// encoded returns a policy document in percent-encoding (RFC 3986), as IAM's responses contain it.
 func encoded(document string) *string {
 	return new(strings.ReplaceAll(url.QueryEscape(document), "+", "%20"))
 }
@@ -80,7 +79,7 @@ func invalidInput(format string, args ...any) error {
 
 const defaultPage = 100
 
-// pageAfter returns the page of entries, by key, that follows a marker, which is the key of the
+// pageAfter returns the page of entries, sorted by key, that follows marker. The marker is the key of the
 // last entry on the previous page.
 func pageAfter[T any](all []T, key func(T) string, marker *string, maxItems *int32) (part []T, truncated *bool, next *string) {
 	n, after := defaultPage, ""

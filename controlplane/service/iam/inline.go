@@ -36,7 +36,8 @@ func (s *server) putInline(ctx context.Context, req proto.Message, k *entityKind
 			}
 			n, _, err := checkDocument(other.GetDocument())
 			if err != nil {
-				n = len(other.GetDocument()) // can't happen: it was checked before it was stored
+				// This cannot happen, because the document was validated before it was stored.
+				n = len(other.GetDocument())
 			}
 			total += n
 		}

@@ -14,7 +14,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-const maxInstanceProfiles = 1000 // of an account
+// maxInstanceProfiles is the limit per account.
+const maxInstanceProfiles = 1000
 
 func findProfile(v *state.View, c service.Caller, name string) (*statev1.Record, error) {
 	r := v.Get(identity.NamedKey(statev1.Type_TYPE_INSTANCE_PROFILE, c.Account, name))
@@ -72,7 +73,8 @@ func (s *server) profiles(ctx context.Context, want func(*statev1.InstanceProfil
 	for r := range v.List(statev1.Type_TYPE_INSTANCE_PROFILE, account, "", "") {
 		if want(r.GetInstanceProfile()) {
 			shown := shownProfile(v, account, r.GetInstanceProfile())
-			shown.Tags = nil // as AWS: GetInstanceProfile has them
+			// As on AWS, only GetInstanceProfile returns the tags.
+			shown.Tags = nil
 			all = append(all, shown)
 		}
 	}
@@ -112,7 +114,8 @@ func (s *server) AddRoleToInstanceProfile(ctx context.Context, req *iamv1.AddRol
 		}
 		p.Role = req.GetRoleName()
 		txn := service.Replaced(r, p)
-		txn.Guards = append(txn.Guards, service.Guard(e.record)) // the role can't be deleted meanwhile
+		// Guard the role, so that it cannot be deleted concurrently.
+		txn.Guards = append(txn.Guards, service.Guard(e.record))
 		return service.Decided(txn, &iamv1.EmptyResponse{}), nil
 	}))
 }

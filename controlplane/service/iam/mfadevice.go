@@ -18,8 +18,10 @@ import (
 )
 
 const (
-	maxDevices = 8  // of a user; an account may have as many devices as users
-	seedLength = 64 // characters of base 32
+	// maxDevices is the limit per user. An account may have as many devices as it may have users.
+	maxDevices = 8
+	// seedLength is the length of a seed in base32 characters.
+	seedLength = 64
 	// maxDrift is how far a device's clock may be off when two codes synchronize
 	// it, in time steps: ten minutes.
 	maxDrift = 20
@@ -30,7 +32,8 @@ const (
 type device struct {
 	*statev1.MfaDevice
 	account string
-	record  *statev1.Record // as it was found; nil for a new one
+	// record is the record as it was read, or nil for a new device.
+	record *statev1.Record
 }
 
 func deviceOf(r *statev1.Record) *device {
@@ -225,7 +228,8 @@ func (s *server) DeactivateMFADevice(ctx context.Context, req *iamv1.DeactivateM
 	switch {
 	case err != nil:
 		return nil, err
-	case name == "": // the root user can't have any
+	case name == "":
+		// The root user cannot have MFA devices.
 		return nil, noDevice(req.GetSerialNumber())
 	}
 	return s.changeDevice(ctx, req, name, req.GetSerialNumber(), func(_ *state.View, u *entity, d *device) error {
@@ -240,7 +244,8 @@ func (s *server) ListMFADevices(ctx context.Context, req *iamv1.ListMFADevicesRe
 	switch {
 	case err != nil:
 		return nil, err
-	case name == "": // the root user can't have any
+	case name == "":
+		// The root user cannot have MFA devices.
 		return &iamv1.ListMFADevicesResponse{IsTruncated: new(false)}, nil
 	}
 	v, u, err := s.read(ctx, users, name)

@@ -19,9 +19,10 @@ import (
 // Identity providers can be named in trust policies, but nobody can sign in with their
 // tokens: STS has no AssumeRoleWithWebIdentity.
 
-// Quotas of AWS on identity providers.
+// These are AWS's quotas on identity providers.
 const (
-	maxProviders   = 100 // of an account
+	// maxProviders is the limit per account.
+	maxProviders   = 100
 	maxClientIDs   = 100
 	maxThumbprints = 5
 )
@@ -53,8 +54,8 @@ func checkThumbprints(list []string) error {
 	return nil
 }
 
-// CreateOpenIDConnectProvider stores a provider. The issuer is never called, so without
-// thumbprints there are none, where AWS takes that of the issuer's certificate.
+// CreateOpenIDConnectProvider stores a provider. If the request has no thumbprints, AWS fetches one from
+// the issuer's certificate. Postern never contacts the issuer and leaves the list empty.
 func (s *server) CreateOpenIDConnectProvider(ctx context.Context, req *iamv1.CreateOpenIDConnectProviderRequest) (*iamv1.CreateOpenIDConnectProviderResponse, error) {
 	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*iamv1.CreateOpenIDConnectProviderResponse], error) {
 		u, err := url.Parse(req.GetUrl())
@@ -128,7 +129,8 @@ func (s *server) UpdateOpenIDConnectProviderThumbprint(ctx context.Context, req 
 func (s *server) AddClientIDToOpenIDConnectProvider(ctx context.Context, req *iamv1.AddClientIDToOpenIDConnectProviderRequest) (*iamv1.EmptyResponse, error) {
 	return s.changeProvider(ctx, req, req.GetOpenIdConnectProviderArn(), func(p *statev1.OidcProvider) error {
 		if slices.Contains(p.ClientIds, req.GetClientId()) {
-			return nil // as on AWS
+			// As on AWS, adding an existing client ID succeeds.
+			return nil
 		}
 		if len(p.ClientIds) >= maxClientIDs {
 			return limitExceeded("Cannot exceed quota for ClientIdsPerOpenIdConnectProvider: %d", maxClientIDs)
@@ -145,7 +147,7 @@ func (s *server) RemoveClientIDFromOpenIDConnectProvider(ctx context.Context, re
 	})
 }
 
-// DeleteOpenIDConnectProvider is no error if the provider is gone already, as on AWS.
+// DeleteOpenIDConnectProvider deletes a provider. As on AWS, it succeeds if the provider does not exist.
 func (s *server) DeleteOpenIDConnectProvider(ctx context.Context, req *iamv1.DeleteOpenIDConnectProviderRequest) (*iamv1.EmptyResponse, error) {
 	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*iamv1.EmptyResponse], error) {
 		r, err := findProvider(v, c, req.GetOpenIdConnectProviderArn())

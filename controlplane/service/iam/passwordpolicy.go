@@ -12,8 +12,8 @@ import (
 
 const minPasswordLength = 6
 
-// UpdateAccountPasswordPolicy replaces the whole policy: what the request leaves out gets
-// its default.
+// UpdateAccountPasswordPolicy replaces the whole policy. Fields that the request omits are reset to their
+// defaults.
 func (s *server) UpdateAccountPasswordPolicy(ctx context.Context, req *iamv1.UpdateAccountPasswordPolicyRequest) (*iamv1.EmptyResponse, error) {
 	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*iamv1.EmptyResponse], error) {
 		a, unchanged := openAccount(s.cfg, v, c.Account)

@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	maxPolicies       = 1500 // of an account
+	// maxPolicies is the limit per account.
+	maxPolicies       = 1500
 	maxPolicyVersions = 5
 )
 
@@ -117,11 +118,12 @@ func (s *server) GetPolicy(ctx context.Context, req *iamv1.GetPolicyRequest) (*i
 	return &iamv1.GetPolicyResponse{Policy: counted(usesIn(v, service.CallerOf(ctx).Account), req.GetPolicyArn(), m)}, nil
 }
 
-// uses counts how many users, roles and groups a policy is attached to, and limits.
+// uses counts the entities that a policy is attached to, and the entities that use it as their permissions
+// boundary.
 type uses struct{ attached, limits int32 }
 
-// usesIn returns how often an account uses each AWS managed policy. The account's own
-// policies count for themselves, in their records.
+// usesIn counts an account's uses of each AWS managed policy. The account's own policies store their counts
+// in their records.
 func usesIn(v *state.View, account string) map[string]uses {
 	all := map[string]uses{}
 	add := func(arn string, attached, limits int32) {
@@ -171,7 +173,8 @@ func (s *server) ListPolicies(ctx context.Context, req *iamv1.ListPoliciesReques
 		if !strings.HasPrefix(m.GetPath(), req.GetPathPrefix()) || usage == 0 && (req.GetOnlyAttached() || req.PolicyUsageFilter != nil) {
 			return
 		}
-		p.Tags, p.Description = nil, nil // as AWS: GetPolicy has them
+		// As on AWS, only GetPolicy returns the tags and the description.
+		p.Tags, p.Description = nil, nil
 		all = append(all, p)
 	}
 	if req.GetScope() != "AWS" {

@@ -71,7 +71,7 @@ func (s *server) GetPolicyVersion(ctx context.Context, req *iamv1.GetPolicyVersi
 	return &iamv1.GetPolicyVersionResponse{PolicyVersion: shown}, nil
 }
 
-// ListPolicyVersions lists the newest first.
+// ListPolicyVersions lists the versions of a policy, newest first.
 func (s *server) ListPolicyVersions(ctx context.Context, req *iamv1.ListPolicyVersionsRequest) (*iamv1.ListPolicyVersionsResponse, error) {
 	_, m, err := s.readPolicy(ctx, req.GetPolicyArn())
 	if err != nil {

@@ -76,7 +76,8 @@ func (s *server) ListRoles(ctx context.Context, req *iamv1.ListRolesRequest) (*i
 	answer := &iamv1.ListRolesResponse{IsTruncated: truncated, Marker: next}
 	for _, e := range part {
 		r := shownRole(e)
-		r.Tags, r.PermissionsBoundary = nil, nil // as AWS: GetRole has them
+		// As on AWS, only GetRole returns the tags and the permissions boundary.
+		r.Tags, r.PermissionsBoundary = nil, nil
 		answer.Roles = append(answer.Roles, r)
 	}
 	return answer, nil

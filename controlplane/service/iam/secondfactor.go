@@ -45,7 +45,8 @@ func (s *sts) secondFactor(v *state.View, txn *statev1.Txn, h *identity.Holder, 
 	case !good:
 		return false, noSecondFactor(" with invalid MFA one time pass code. ")
 	}
-	guess.CancelAt(now) // a valid code is no guess
+	// Return the reservation, because a valid code does not count as a guess.
+	guess.CancelAt(now)
 	txn.Guards = append(txn.Guards, service.Guard(r))
 	txn.Puts = append(txn.Puts, d.put())
 	return true, nil
@@ -55,18 +56,19 @@ func (s *sts) secondFactor(v *state.View, txn *statev1.Txn, h *identity.Holder, 
 // codes, three are valid at any time. Only the leader counts, and a new leader
 // starts from zero. The zero value is ready to use.
 type guesses struct {
-	mu    sync.Mutex
-	rates map[string]*rate.Limiter // by serial number
+	mu sync.Mutex
+	// rates holds a limiter for each device, keyed by serial number.
+	rates map[string]*rate.Limiter
 }
 
 const (
 	guessesAtOnce = 10
-	guessAgain    = 5 * time.Minute // until one more is allowed
+	// guessAgain is the time after which one more guess is allowed.
+	guessAgain = 5 * time.Minute
 )
 
-// one takes one of the guesses that a device has left, or returns nil if there is
-// none. Take it before checking the code: otherwise, concurrent requests could
-// exceed the limit.
+// one reserves one of a device's remaining guesses, or returns nil if none remains. Call it before checking
+// the code, because concurrent requests could otherwise exceed the limit.
 func (g *guesses) one(serial string, now time.Time) *rate.Reservation {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -12,14 +12,12 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// maxLive limits the unexpired sessions that one principal has begun. Beginning one
-// needs no permission, and each is a record on every node and a new version for
-// every edge.
+// maxLive limits the number of unexpired sessions that one principal has started. Starting a session needs
+// no permission, yet each session adds a record on every node and a new version for every edge.
 const maxLive = 1000
 
-// countSession adds a session to those that the principal has begun. Its guard
-// comes first, so that the principal's requests queue instead of colliding (see
-// service.Change).
+// countSession adds a session to the principal's count of sessions. It puts the count's guard first, so
+// that the principal's requests queue instead of conflicting (see service.Change).
 func countSession(v *state.View, txn *statev1.Txn, by *identity.Holder, s *statev1.Session) error {
 	s.BegunBy = by.ID()
 	key := identity.SessionCountKey(s.GetBegunBy()).Proto()
@@ -39,16 +37,16 @@ func countSession(v *state.View, txn *statev1.Txn, by *identity.Holder, s *state
 }
 
 const (
-	// sessionKept is how long a session is kept after it has expired, so that its
-	// holder is told that it has expired, and not that it is unknown.
+	// sessionKept is how long an expired session is retained, so that its holder gets an "expired" error
+	// rather than an "unknown" error.
 	sessionKept = time.Hour
 	// maxCleared limits the sessions that one write deletes.
 	maxCleared = 512
 )
 
-// ClearSessions deletes sessions that expired long ago, and the counts of
-// principals that have no others. Only the leader calls it, by itself: several
-// nodes that clear at once would collide.
+// ClearSessions deletes sessions that expired more than sessionKept ago, and the session counts of
+// principals that have no sessions left. Only the leader calls it, as a background task, because several
+// nodes clearing at once would conflict.
 func ClearSessions(ctx context.Context, cfg service.Config) error {
 	cfg = cfg.WithDefaults()
 	for {
@@ -69,7 +67,8 @@ func ClearSessions(ctx context.Context, cfg service.Config) error {
 func oldSessions(v *state.View, now time.Time) *statev1.Txn {
 	txn := &statev1.Txn{}
 	owners := map[string]bool{}
-	for r := range v.All(statev1.Type_TYPE_SESSION) { // in the order in which they end
+	// Session IDs start with the expiry time, so the sessions are sorted by expiry.
+	for r := range v.All(statev1.Type_TYPE_SESSION) {
 		if len(txn.Deletes) == maxCleared || r.GetSession().GetExpiresAt() > now.Add(-sessionKept).Unix() {
 			break
 		}

@@ -21,8 +21,8 @@ type sts struct {
 	guesses  guesses
 }
 
-// NewSTS returns the STS service, which identifies callers and issues temporary
-// credentials. The latter need Config.Keyring.
+// NewSTS returns the STS service, which identifies callers and issues temporary credentials. Issuing
+// credentials requires Config.Keyring.
 func NewSTS(cfg service.Config) stsv1.STSServer { return &sts{cfg: cfg.WithDefaults()} }
 
 // GetCallerIdentity returns the owner of the access key that the request was made
@@ -36,7 +36,7 @@ func (s *sts) GetCallerIdentity(ctx context.Context, _ *stsv1.GetCallerIdentityR
 	return &stsv1.GetCallerIdentityResponse{Account: new(h.Account), Arn: new(h.ARN()), UserId: new(h.UserID())}, nil
 }
 
-// AWS's limits on sessions, in seconds.
+// These are AWS's limits on the duration of sessions, in seconds.
 const (
 	defaultUserSession = 12 * 3600
 	maxRootSession     = 3600
@@ -53,7 +53,8 @@ func (s *sts) GetSessionToken(ctx context.Context, req *stsv1.GetSessionTokenReq
 		seconds := cmp.Or(req.GetDurationSeconds(), defaultUserSession)
 		session := &statev1.Session{Account: h.Account}
 		if h.User == nil {
-			seconds = min(seconds, maxRootSession) // silently, as on AWS
+			// As on AWS, a longer duration is capped without an error.
+			seconds = min(seconds, maxRootSession)
 		} else {
 			session.User, session.PrincipalId = h.User.GetName(), h.User.GetId()
 		}
@@ -103,8 +104,8 @@ func begin(cfg service.Config, v *state.View, txn *statev1.Txn, by *identity.Hol
 	}, nil
 }
 
-// timeText encodes a time in seven characters that sort in the order of time, for
-// another thousand years.
+// timeText encodes a time in seven characters that sort chronologically. The encoding lasts for another
+// thousand years.
 func timeText(seconds int64) string {
 	var b [7]byte
 	for i := len(b) - 1; i >= 0; i-- {

@@ -15,7 +15,7 @@ import (
 
 const maxTags = 50
 
-// tagsOf returns where a record has its tags.
+// tagsOf returns a pointer to the field that holds a record's tags.
 func tagsOf(r *statev1.Record) *[]*statev1.IamTag {
 	switch value := r.GetValue().(type) {
 	case *statev1.Record_User:

@@ -115,7 +115,8 @@ func (s *server) ListUsers(ctx context.Context, req *iamv1.ListUsersRequest) (*i
 func listedUsers(part []*entity) (shown []*iamv1.User) {
 	for _, e := range part {
 		u := shownUser(e)
-		u.Tags, u.PermissionsBoundary = nil, nil // as AWS: GetUser has them
+		// As on AWS, only GetUser returns the tags and the permissions boundary.
+		u.Tags, u.PermissionsBoundary = nil, nil
 		shown = append(shown, u)
 	}
 	return shown

@@ -18,7 +18,7 @@ func associations(v *state.View, c service.Caller) iter.Seq[*statev1.Record] {
 	return v.List(statev1.Type_TYPE_RESOLVER_RULE_ASSOCIATION, c.Account, c.Region, "")
 }
 
-// shownAssociation returns an association as it is now.
+// shownAssociation returns an association with its current status.
 func (s *server) shownAssociation(v *state.View, a *statev1.ResolverRuleAssociation) *resolverv1.ResolverRuleAssociation {
 	if s.isReady(v, a.GetReadyAt()) {
 		return a.GetAssociation()
@@ -51,7 +51,8 @@ func (s *server) AssociateResolverRule(ctx context.Context, req *resolverv1.Asso
 		a := &statev1.ResolverRuleAssociation{ReadyAt: ready, Association: &resolverv1.ResolverRuleAssociation{
 			Id: new(id), ResolverRuleId: req.ResolverRuleId, Name: req.Name, VpcId: req.VpcId, Status: new("COMPLETE"), StatusMessage: new(""),
 		}}
-		// The VPC and the rule are put again, so that other associations and deletions conflict.
+		// Rewrite the records of the VPC and the rule, so that concurrent associations and deletions
+		// conflict with this write.
 		txn := &statev1.Txn{
 			Guards: []*statev1.Guard{service.Guard(vpc), service.Guard(rule)},
 			Puts: []*statev1.Record{

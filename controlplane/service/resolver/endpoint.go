@@ -31,7 +31,7 @@ func findEndpoint(v *state.View, c service.Caller, id string) (*statev1.Record, 
 	return nil, notFound("Resolver endpoint", id)
 }
 
-// shown returns an endpoint as it is now.
+// shown returns an endpoint with its current status.
 func (s *server) shown(v *state.View, e *statev1.ResolverEndpoint) *resolverv1.ResolverEndpoint {
 	if s.isReady(v, e.GetReadyAt()) {
 		return e.GetEndpoint()
@@ -150,7 +150,7 @@ func (s *server) address(eni *ec2v1.NetworkInterface) *resolverv1.IpAddressRespo
 	}
 }
 
-// interfaceOf returns the id of the interface that has an address.
+// interfaceOf returns the ID of the network interface behind one of an endpoint's IP address IDs.
 func interfaceOf(ipID string) string { return "eni-" + strings.TrimPrefix(ipID, "rni-") }
 
 func (s *server) GetResolverEndpoint(ctx context.Context, req *resolverv1.GetResolverEndpointRequest) (*resolverv1.GetResolverEndpointResponse, error) {
@@ -195,8 +195,8 @@ func (s *server) ListResolverEndpointIpAddresses(ctx context.Context, req *resol
 	return &resolverv1.ListResolverEndpointIpAddressesResponse{IpAddresses: some, NextToken: next, MaxResults: req.MaxResults}, err
 }
 
-// change returns the Txn that changes an endpoint, and the endpoint as answers show it. edit
-// returns the Txn to which the endpoint is added; nil: an empty one.
+// change returns the Txn that applies edit to an endpoint, and the endpoint in the form used in responses.
+// edit may return a Txn with other changes, or nil, and change adds the endpoint's record to it.
 func (s *server) change(v *state.View, c service.Caller, id string, edit func(*statev1.ResolverEndpoint) (*statev1.Txn, error)) (*statev1.Txn, *resolverv1.ResolverEndpoint, error) {
 	r, err := findEndpoint(v, c, id)
 	if err != nil {

@@ -29,7 +29,7 @@ import (
 // Config configures the service.
 type Config struct {
 	service.Config
-	// Interfaces makes and removes the network interfaces of an endpoint, in one VPC.
+	// Interfaces creates and deletes the network interfaces of an endpoint in one VPC.
 	Interfaces func(cfg service.Config, v *state.View, c service.Caller, vpc string, in []service.SubnetAddress, removed, groups []string, endpoint string) ([]*ec2v1.NetworkInterface, *statev1.Txn, error)
 }
 
@@ -44,7 +44,7 @@ func New(cfg Config) resolverv1.Route53ResolverServer {
 	return &server{cfg: cfg}
 }
 
-// The kinds of resources, as ARNs have them.
+// These are the resource types as they appear in ARNs.
 const (
 	kindEndpoint = "resolver-endpoint"
 	kindRule     = "resolver-rule"
@@ -82,7 +82,7 @@ func notFound(noun, id string) *apierr.Error {
 	return apierr.New(apierr.KindNotFound, "ResourceNotFoundException", "%s with ID '%s' does not exist", noun, id)
 }
 
-// ofEC2 translates an error about subnets, groups and addresses.
+// ofEC2 converts an EC2 error about subnets, security groups or addresses to a Resolver error.
 func ofEC2(err error) error {
 	if e := apierr.FromGRPC(err); e.Kind == apierr.KindInvalid || e.Kind == apierr.KindNotFound || e.Kind == apierr.KindConflict {
 		return invalidParameter("%s", e.Message)
@@ -107,8 +107,8 @@ func deref(n *int32) int32 {
 	return *n
 }
 
-// filtered returns the entries that match all filters. Their names are those of the members,
-// also in capitals with underscores. member returns a member's value.
+// filtered returns the entries that match all filters. A filter is named after a field, ignoring case and
+// underscores. names maps each lower-case field name to a function that returns the field's value.
 func filtered[T proto.Message](all []T, filters []*resolverv1.Filter, names map[string]func(T) string) ([]T, error) {
 	for _, f := range filters {
 		member := names[strings.ToLower(strings.ReplaceAll(f.GetName(), "_", ""))]

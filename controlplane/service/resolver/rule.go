@@ -63,7 +63,7 @@ func (s *server) CreateResolverRule(ctx context.Context, req *resolverv1.CreateR
 	})
 }
 
-// aim sets the targets and the endpoint of a rule. Its Txn conflicts with a deletion of the
+// aim sets the targets and the endpoint of a rule. It makes txn conflict with a concurrent deletion of the
 // endpoint.
 func (s *server) aim(v *state.View, c service.Caller, txn *statev1.Txn, rule *resolverv1.ResolverRule, targets []*resolverv1.TargetAddress, endpoint *string) error {
 	if rule.GetRuleType() == "SYSTEM" {

@@ -44,7 +44,7 @@ func (s *server) UntagResource(ctx context.Context, req *resolverv1.UntagResourc
 	})
 }
 
-// ListTagsForResource returns all tags of a resource at once: there are few.
+// ListTagsForResource returns all tags of a resource in one page, because there are only a few.
 func (s *server) ListTagsForResource(ctx context.Context, req *resolverv1.ListTagsForResourceRequest) (*resolverv1.ListTagsForResourceResponse, error) {
 	_, _, r, err := service.Read(ctx, s.cfg.Config, findTagged, req.GetResourceArn())
 	if err != nil {

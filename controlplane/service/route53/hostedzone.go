@@ -17,19 +17,20 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// AWS's quotas and maximum lengths.
+// These are AWS's quotas and maximum lengths.
 const (
-	maxZones           = 500 // per account
+	// maxZones is the limit per account.
+	maxZones           = 500
 	maxCallerReference = 128
 	maxZoneComment     = 256
 	maxZoneName        = 1024
 )
 
-// Contents of a new zone.
+// These constants describe the initial contents of a zone.
 const (
 	soaTTL = 900
 	nsTTL  = 172800
-	// openingCount counts the NS and the SOA set.
+	// openingCount is the number of record sets in a new zone, which has an NS set and an SOA set.
 	openingCount = 2
 	soaTemplate  = " " + rdata.Hostmaster + " 1 7200 900 1209600 86400"
 )
@@ -145,8 +146,8 @@ func newZoneName(req *route53v1.CreateHostedZoneRequest) (string, error) {
 	if err != nil {
 		return "", apierr.New(apierr.KindInvalid, "InvalidDomainName", "%s is not a valid domain name: %v", req.GetName(), err)
 	}
-	// Postern serves public names there itself, so no user's zone may be at, above
-	// or below amazonaws.com, or what other partitions have instead.
+	// Postern itself serves the names under amazonaws.com and the equivalent domains of other partitions,
+	// so a user's zone must not be at, above or below those domains.
 	for _, suffix := range partition.Suffixes() {
 		if req.Vpc == nil && (rdata.Within(name, suffix+".") || rdata.Within(suffix+".", name)) {
 			return "", apierr.New(apierr.KindInvalid, "InvalidDomainName", "%s is reserved by AWS!", strings.TrimSuffix(name, "."))
@@ -209,7 +210,7 @@ func (s *server) GetHostedZone(ctx context.Context, req *route53v1.GetHostedZone
 	return answer, nil
 }
 
-// GetDNSSEC returns that a zone is not signed. It fails for a private zone, as on AWS.
+// GetDNSSEC reports that a zone is not signed. It fails for a private zone, as on AWS.
 func (s *server) GetDNSSEC(ctx context.Context, req *route53v1.GetDNSSECRequest) (*route53v1.GetDNSSECResponse, error) {
 	_, _, r, err := service.Read(ctx, s.cfg, findZone, req.GetId())
 	if err != nil {

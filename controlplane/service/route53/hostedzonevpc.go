@@ -17,9 +17,9 @@ import (
 // maxZoneVPCs is AWS's quota on the VPCs of a private zone.
 const maxZoneVPCs = 300
 
-// associate associates a VPC with a private zone, effective when the change is.
-// It puts the VPC's record again, so that it conflicts with other writes to the
-// VPC's private names, including those of endpoints.
+// associate associates a VPC with a private zone. The association takes effect together with the DNS
+// change. It rewrites the VPC's record, so that it conflicts with other writes to the VPC's private names,
+// including the names of endpoints.
 func associate(v *state.View, c service.Caller, txn *statev1.Txn, z *statev1.HostedZone, vpc *route53v1.VPC, change *statev1.DnsChange) error {
 	key := state.Key{Type: statev1.Type_TYPE_VPC, Account: c.Account, Region: vpc.GetVpcRegion(), ID: vpc.GetVpcId()}
 	r := v.Get(key)
@@ -27,7 +27,8 @@ func associate(v *state.View, c service.Caller, txn *statev1.Txn, z *statev1.Hos
 		return apierr.New(apierr.KindInvalid, "InvalidVPCId", "The VPC: %s in the region %s that you provided is not authorized to make the association.", vpc.GetVpcId(), vpc.GetVpcRegion())
 	}
 	if i := vpcOfZone(z, vpc.GetVpcId()); i >= 0 && z.GetVpcs()[i].GetFrom() == never {
-		z.Vpcs[i].From = associationStart(change) // the change that associated it was lost
+		// The change that first associated the VPC was lost, so use the new change.
+		z.Vpcs[i].From = associationStart(change)
 		return nil
 	}
 	if dnschange.PrivateZone(v, c.Account, z.GetName(), vpc.GetVpcId()) != "" {

@@ -42,8 +42,8 @@ func global(c service.Caller, t statev1.Type, id string) state.Key {
 	return state.Key{Type: t, Account: c.Account, ID: id}
 }
 
-// GetChange returns whether all name servers show a change. Any region can be
-// used, but only the account that owns the change.
+// GetChange reports whether all name servers serve a change. It can be called in any region, but only by
+// the account that owns the change.
 func (s *server) GetChange(ctx context.Context, req *route53v1.GetChangeRequest) (*route53v1.GetChangeResponse, error) {
 	v, err := service.View(ctx, s.cfg)
 	if err != nil {
@@ -89,8 +89,8 @@ func (s *server) zoneChange(v *state.View, c service.Caller, z *statev1.HostedZo
 	return change
 }
 
-// usable checks a change by the code with which the DNS servers read it. One that
-// they reject would take the rest of its batch with it, and still become INSYNC.
+// usable validates a change with the same code that the DNS servers use to read it. If they rejected the
+// change, they would drop its whole batch, yet its status would still become INSYNC.
 func usable(change *statev1.DnsChange) error {
 	if _, err := zone.NewChange(&dnsv1.Change{Change: change, Index: 1}); err != nil {
 		return invalidBatch([]string{"Invalid Resource Record: " + err.Error()})

@@ -19,7 +19,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// AWS's quotas on a batch and on a zone. An UPSERT counts twice.
+// These are AWS's quotas on a batch and on a zone. An UPSERT counts twice.
 const (
 	maxBatchRecords    = 1000
 	maxBatchCharacters = 32_000
@@ -195,7 +195,8 @@ func readChange(in *route53v1.Change) (setChange, error) {
 		c.set.Values = append(c.set.Values, r.GetValue())
 	}
 	if c.action == "DELETE" {
-		return c, nil // it must equal the stored set, valid or not
+		// A deletion only has to equal the stored set, whether or not that set is valid.
+		return c, nil
 	}
 	if _, err := rdata.ParseSet(c.set.GetType(), c.set.GetValues()); err != nil {
 		return c, invalidBatch([]string{fmt.Sprintf("Invalid Resource Record: 'FATAL problem: %v' in the set of %s %s", err, name, c.set.GetType())})

@@ -46,8 +46,8 @@ func (b *batch) checkAlias(set *statev1.ResourceRecordSet) {
 	}
 }
 
-// aliasZone returns the apex of the zone that an alias refers to: its own zone,
-// the zone of a region's endpoint or API names, or that of distributions.
+// aliasZone returns the apex of the zone that an alias refers to. That is the alias's own zone, the zone of
+// a region's endpoint names or API names, or the zone of CloudFront distributions.
 func (b *batch) aliasZone(target *statev1.ZoneAlias) (apex string, ok bool) {
 	if target.GetHostedZoneId() == b.zone.GetId() {
 		return b.zone.GetName(), true

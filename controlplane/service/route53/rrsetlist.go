@@ -16,7 +16,7 @@ const (
 	maxListedZones = 100
 )
 
-// maxItems parses the requested page size and caps it at most.
+// maxItems parses the requested page size and limits it to the value of most.
 func maxItems(text *string, most int) (int, error) {
 	if text == nil {
 		return most, nil

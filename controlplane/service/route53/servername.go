@@ -22,14 +22,14 @@ const (
 	PlainDomain = "internal."
 	// serverTTL is short, since programs on a developer's machine come and go.
 	serverTTL = 10
-	// zoneOfServers is the comment of zones that Names creates, and deletes: one for a name
-	// alone with its last server, PlainDomain after its VPC.
+	// zoneOfServers is the comment that marks the zones created by Names. Names deletes a zone for a single
+	// name together with its last server, and deletes a PlainDomain zone after its VPC.
 	zoneOfServers = "names of servers in the VPC (postern vpc exec --name)"
 )
 
-// Names writes the names of servers on this host into private hosted zones, where
-// clients of Route 53 see them as records like any other. It adds to the Txn of the
-// caller, so that a server and its name appear together.
+// Names writes the DNS names of servers on this host into private hosted zones, where Route 53 clients see
+// them as ordinary records. Its methods add to the caller's Txn, so that a server and its name appear
+// together.
 type Names struct{ server *server }
 
 // NewNames returns a Names.
@@ -38,10 +38,10 @@ func NewNames(cfg service.Config) *Names {
 	return &Names{&server{cfg: cfg, changes: dnschange.NewLedger(cfg)}}
 }
 
-// Add adds an address to the A record of a name, in the zone of the VPC that fits it
-// best. If there is none, Add creates one: PlainDomain for the names in it, else one for
-// the name alone, which hides no other name from the VPC. ours reports whether an
-// address belongs to a server: the record of anything else must not be changed.
+// Add adds an address to a name's A record in the VPC's most specific zone for that name. If there is no
+// such zone, Add creates PlainDomain for a name inside that domain, and otherwise a zone for the single
+// name, which hides no other name from the VPC. ours reports whether an address belongs to a server. Add
+// never changes a record with other addresses.
 func (n *Names) Add(v *state.View, c service.Caller, txn *statev1.Txn, vpc, name, address string, ours func(string) bool) error {
 	r := zoneOfName(v, c, vpc, name)
 	if r == nil {
@@ -63,8 +63,8 @@ func (n *Names) Add(v *state.View, c service.Caller, txn *statev1.Txn, vpc, name
 	return n.write(v, c, txn, r, z, before, after)
 }
 
-// Remove removes an address from the records of a name. A zone that Add has created for
-// the name alone goes with it: else the VPC could resolve the name nowhere else again.
+// Remove removes an address from the records of a name. It also deletes a zone that Add created for that
+// name alone, because the empty zone would keep the VPC from resolving the name elsewhere.
 func (n *Names) Remove(v *state.View, c service.Caller, txn *statev1.Txn, vpc, name, address string) error {
 	for r := range v.List(statev1.Type_TYPE_HOSTED_ZONE, c.Account, "", "") {
 		z := r.GetHostedZone()
@@ -89,8 +89,8 @@ func (n *Names) Remove(v *state.View, c service.Caller, txn *statev1.Txn, vpc, n
 	return nil
 }
 
-// unused reports whether a zone that Names has created has no records besides those of
-// servers. One that has another comment now, or a second VPC, is the user's.
+// unused reports whether a zone created by Names contains only the records of servers. A zone whose comment
+// has changed or that has a second VPC now belongs to the user.
 func unused(z *statev1.HostedZone, servers uint32) bool {
 	return z.GetComment() == zoneOfServers && len(z.GetVpcs()) == 1 && z.GetRrsets() == openingCount+servers
 }
@@ -147,8 +147,8 @@ func (n *Names) addWithZone(v *state.View, c service.Caller, txn *statev1.Txn, v
 	return nil
 }
 
-// zoneOfName returns the record of the zone from which the resolvers of a VPC answer a
-// name: the associated one with the longest name that contains it.
+// zoneOfName returns the record of the zone from which a VPC's resolvers answer queries for a name. That is
+// the most specific associated zone that contains the name.
 func zoneOfName(v *state.View, c service.Caller, vpc, name string) *statev1.Record {
 	var best *statev1.Record
 	for r := range v.List(statev1.Type_TYPE_HOSTED_ZONE, c.Account, "", "") {

@@ -13,13 +13,15 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// AWS's limits on tags and on the requests for them.
+// These are AWS's limits on tags and tag requests.
 const (
-	maxTags            = 50 // per zone
-	maxTagKey          = 128
-	maxTagValue        = 256
-	maxTaggedID        = 32
-	maxTaggedResources = 10 // per request
+	// maxTags is the limit per zone.
+	maxTags     = 50
+	maxTagKey   = 128
+	maxTagValue = 256
+	maxTaggedID = 32
+	// maxTaggedResources is the limit per request.
+	maxTaggedResources = 10
 )
 
 // tagged finds the zones that tag operations name. Unlike other operations, those

@@ -87,7 +87,8 @@ func firstAuthority(req *route53v1.TestDNSAnswerRequest) (int, error) {
 		return 0, nil
 	}
 	h := fnv.New32a()
-	_, _ = h.Write([]byte(req.GetResolverip())) // never fails
+	// Writing to a hash cannot fail.
+	_, _ = h.Write([]byte(req.GetResolverip()))
 	return int(h.Sum32() % propagation.Authorities), nil
 }
 
@@ -145,7 +146,8 @@ func answerOf(set *dnszone.Set, name string, rtype uint16, authority int, at int
 	case !answer.Exists:
 		return "NXDOMAIN", nil
 	case answer.Cut != "":
-		return "NOERROR", nil // a referral
+		// The answer is a referral.
+		return "NOERROR", nil
 	}
 	for _, a := range answer.RRset.Addresses {
 		data = append(data, a.String())

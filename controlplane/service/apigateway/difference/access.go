@@ -14,13 +14,13 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Effect is what happens to someone's access.
+// Effect describes how a caller's access changes.
 type Effect string
 
 const (
 	Gain Effect = "gain"
 	Lose Effect = "lose"
-	// Unclear: only the function of an authorizer knows.
+	// Unclear means that the outcome depends on an authorizer's function.
 	Unclear Effect = "unclear"
 )
 
@@ -31,7 +31,7 @@ type Access struct {
 	Methods []string `json:"methods"`
 }
 
-// String returns the words without the methods.
+// String describes the change and who is affected, without listing the methods.
 func (a Access) String() string {
 	switch a.Effect {
 	case Gain:
@@ -61,7 +61,7 @@ func callers(m *apigatewayv1.Method) string {
 	return anyone
 }
 
-// collector joins the methods of the same callers.
+// collector groups the methods whose access changes in the same way for the same callers.
 type collector map[[2]string][]string
 
 func (c collector) add(effect Effect, who, method string) {
@@ -120,7 +120,7 @@ func withKey(m *apigatewayv1.Method) string {
 	return who + ", with an API key"
 }
 
-// authorization compares what two forms of a method ask of a caller.
+// authorization compares the authorization requirements of two versions of a method.
 func (c collector) authorization(name string, a, b *apigatewayv1.Method) {
 	before, after := callers(a), callers(b)
 	switch {
@@ -135,7 +135,7 @@ func (c collector) authorization(name string, a, b *apigatewayv1.Method) {
 	}
 }
 
-// authorizer compares two forms of a method's authorizer.
+// authorizer compares two versions of a method's authorizer.
 func (c collector) authorizer(name string, a, b *apigatewayv1.Authorizer) {
 	if a == nil || b == nil {
 		return

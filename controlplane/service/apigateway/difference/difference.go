@@ -1,9 +1,9 @@
-// Package difference says in words what differs between two contents of an API, and who gains
-// and who loses access by it.
+// Package difference describes the differences between two versions of an API's content, including which
+// callers gain or lose access.
 //
-// It compares contents as definitions have them (package openapi): the id of a resource is its
-// path, that of an authorizer or a request validator its name. Both need the defaults that the
-// service adds. The package is pure.
+// It expects content in the form that package openapi reads: the ID of a resource is its path, and the ID
+// of an authorizer or a request validator is its name. Both versions must already contain the defaults that
+// the service adds. The package is pure.
 package difference
 
 import (
@@ -19,13 +19,13 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Difference is what differs between two contents.
+// Difference is the result of comparing two versions of an API's content.
 type Difference struct {
 	// Changes has a line for each method, model or setting that differs.
 	Changes []string `json:"changes"`
 	// Access says who gains and who loses access, apart from the resource policy.
 	Access []Access `json:"access"`
-	// Policy compares the resource policies; nil: their texts are equal.
+	// Policy is the comparison of the resource policies, or nil if their texts are equal.
 	Policy *diff.Result `json:"policy,omitempty"`
 }
 
@@ -34,15 +34,15 @@ func (d *Difference) None() bool {
 	return len(d.Changes) == 0 && len(d.Access) == 0
 }
 
-// Stage is where contents are served.
+// Stage describes the stage that serves the compared content.
 type Stage struct {
-	// Private means that a content without a resource policy allows nothing.
+	// Private is true for a private API, which denies all calls if it has no resource policy.
 	Private bool
-	// ARN begins the ARN of each method: arn:aws:execute-api:REGION:ACCOUNT:API/STAGE/.
+	// ARN is the prefix of each method's ARN: arn:aws:execute-api:REGION:ACCOUNT:API/STAGE/.
 	ARN string
 }
 
-// Of compares what a stage serves with what it would serve.
+// Of compares the content that a stage serves now with the content that it would serve after a deployment.
 func Of(before, after *statev1.Deployment, at Stage) (*Difference, error) {
 	d := &Difference{Changes: []string{}, Access: []Access{}}
 	after = withOldNames(before, after)
@@ -66,7 +66,7 @@ func Of(before, after *statev1.Deployment, at Stage) (*Difference, error) {
 	return d, nil
 }
 
-// methodsOf returns the methods of a content by "GET /path".
+// methodsOf returns the methods in c, keyed by strings such as "GET /path".
 func methodsOf(c *statev1.Deployment) map[string]*apigatewayv1.Method {
 	all := map[string]*apigatewayv1.Method{}
 	for _, r := range c.GetResources() {
@@ -112,7 +112,8 @@ func changedParts(a, b *apigatewayv1.Method) []string {
 		{"integration", func(m *apigatewayv1.Method) proto.Message {
 			in := proto.CloneOf(m.GetMethodIntegration())
 			if in != nil {
-				in.IntegrationResponses, in.CacheNamespace = nil, nil // the namespace is an id, which changes with each import
+				// Ignore the cache namespace, because it is an ID that changes with each import.
+				in.IntegrationResponses, in.CacheNamespace = nil, nil
 			}
 			return in
 		}},
@@ -150,8 +151,7 @@ func changedParts(a, b *apigatewayv1.Method) []string {
 
 func same[M any](m M) M { return m }
 
-// plainAuthorizer returns an authorizer with the time for which it keeps answers, also if that is
-// the default.
+// plainAuthorizer returns a normalized authorizer whose result TTL is set even if it is the default.
 func plainAuthorizer(m *apigatewayv1.Authorizer) *apigatewayv1.Authorizer {
 	if m.AuthorizerResultTtlInSeconds != nil || m.GetType() == "COGNITO_USER_POOLS" {
 		return m
@@ -161,7 +161,7 @@ func plainAuthorizer(m *apigatewayv1.Authorizer) *apigatewayv1.Authorizer {
 	return m
 }
 
-// named compares objects that have names, in the form that plain gives them.
+// named compares two lists of objects, matching them by name and normalizing each with plain.
 func named[M proto.Message](noun string, before, after []M, name func(M) string, plain func(M) M) (out []string) {
 	old, changed := byName(before, name), byName(after, name)
 	for _, n := range slices.Sorted(maps.Keys(union(old, changed))) {
@@ -187,11 +187,12 @@ func byName[M any](list []M, name func(M) string) map[string]M {
 	return all
 }
 
-// settings compares what belongs to the API itself. An import keeps the name if the definition has
-// none, and an export has a version even if nobody gave the API one.
+// settings compares the fields of the API itself. It ignores a name or version that after omits: an import
+// keeps the name in that case, and an export contains a version even if the API has none.
 func settings(before, after *apigatewayv1.RestApi) (out []string) {
 	if before == nil {
-		return nil // everything is new
+		// The API is new, so there are no settings to compare.
+		return nil
 	}
 	for _, s := range []struct {
 		name string
@@ -215,7 +216,7 @@ func settings(before, after *apigatewayv1.RestApi) (out []string) {
 	return out
 }
 
-// compression tells no minimum from one of 0.
+// compression returns the minimum compression size in a form that distinguishes an unset value from 0.
 func compression(a *apigatewayv1.RestApi) proto.Message {
 	if a == nil {
 		return &apigatewayv1.RestApi{}

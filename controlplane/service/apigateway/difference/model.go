@@ -9,12 +9,12 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// derived matches the names of models that definitions have in place, without a name. It comes from
-// their text, and so changes with the order of their keys.
+// derived matches the names generated for inline schemas, which have no name in the definition. A generated
+// name is a hash of the schema's text, so it changes when the keys are reordered.
 var derived = pattern.Lazy(`^MODEL[0-9a-f]{6,}$`)
 
-// withOldNames returns a content in which models with derived names have those of before, if they are
-// the same.
+// withOldNames returns after with each generated model name replaced by the name of the equivalent model in
+// before, if there is one.
 func withOldNames(before, after *statev1.Deployment) *statev1.Deployment {
 	old := map[string]string{}
 	for _, m := range before.GetModels() {

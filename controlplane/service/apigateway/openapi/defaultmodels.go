@@ -6,7 +6,7 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// DefaultModels returns those of a new API, without ids.
+// DefaultModels returns the models that a new API starts with, without IDs.
 func DefaultModels() []*apigatewayv1.Model {
 	schema := func(name, more string) string {
 		return fmt.Sprintf("{\n  \"$schema\" : \"http://json-schema.org/draft-04/schema#\",\n  \"title\" : \"%s Schema\",\n  \"type\" : \"object\"%s\n}", name, more)

@@ -13,20 +13,21 @@ import (
 // MaxBytes is the largest definition, as on AWS (API Gateway Developer Guide, "Important notes").
 const MaxBytes = 6 << 20
 
-// ErrNoDefinition says that a text is no OpenAPI definition at all, so that there is no mistake
-// in it to point at.
+// ErrNoDefinition is returned for input that is not an OpenAPI definition at all, so that no error position
+// can be given.
 var ErrNoDefinition = errors.New("this is no OpenAPI definition, which begins with openapi: 3.0.1 or swagger: \"2.0\"")
 
 // Definition is an OpenAPI document.
 type Definition struct {
 	root *document.Value
-	old  bool // Swagger 2.0
-	// fields finds the keys of large maps, which references name often.
+	// old is true for Swagger 2.0 and false for OpenAPI 3.0.
+	old bool
+	// fields indexes the keys of large maps, which references look up often.
 	fields map[*document.Value]map[string]*document.Value
 }
 
-// Parse reads a definition. Variables such as ${AWS::Region} stand for the caller's account and
-// region. The error is ErrNoDefinition, or a *document.Error that names the place of the mistake.
+// Parse parses a definition. It replaces variables such as ${AWS::Region} with the given account and
+// region. The error is ErrNoDefinition, or a *document.Error with the position of the problem.
 func Parse(text []byte, account, region string) (*Definition, error) {
 	if len(text) > MaxBytes {
 		return nil, (*document.Value)(nil).Errorf("the definition has %d bytes, more than %d", len(text), MaxBytes)
@@ -40,7 +41,8 @@ func Parse(text []byte, account, region string) (*Definition, error) {
 			"${AWS::AccountId}", account, "${AWS::Region}", region, "${AWS::Partition}", partition.Of(region).ID,
 		).Replace(string(text)))
 	}
-	// Variables and other encodings may have made it longer.
+	// Allow more than MaxBytes, because substituting variables and converting the encoding can lengthen the
+	// text.
 	root, err := document.Parse(text, 2*MaxBytes)
 	if err != nil {
 		return nil, err
@@ -80,10 +82,10 @@ func (d *Definition) get(v *document.Value, key string) *document.Value {
 	return known[key]
 }
 
-// maxHops is how many references may lead to each other.
+// maxHops is the maximum length of a chain of references.
 const maxHops = 32
 
-// resolve follows a reference to another part of the document. It returns nil if it leads nowhere.
+// resolve follows a reference to another part of the document. It returns nil if the target does not exist.
 func (d *Definition) resolve(v *document.Value) *document.Value {
 	for range maxHops {
 		ref := d.get(v, "$ref")

@@ -9,15 +9,16 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// A definition has documentation in two forms: where it belongs, as far as OpenAPI has a member for
-// it, and as documentation parts in an extension.
+// A definition holds documentation in two forms: inline, where OpenAPI has a field for it, and as a list of
+// documentation parts in an extension.
 
 const extDocumentation = ext + "documentation"
 
 // MaxDocumentation is how many documentation parts an API can have, as on AWS.
 const MaxDocumentation = 2000
 
-// Documentation returns an API that has only what the extension for documentation parts says.
+// Documentation returns an API that contains only the documentation parts listed in the definition's
+// extension.
 func (d *Definition) Documentation() *API {
 	r := newReader(d, Options{})
 	r.readDocumentation()
@@ -32,7 +33,7 @@ var locationMembers = table[*location]{
 	textRow("name", func(l *location) **string { return &l.Name }),
 }
 
-// readDocumentation reads the extension.
+// readDocumentation reads the extension that lists documentation parts.
 func (r *reader) readDocumentation() {
 	for item := range r.items(r.d.root.Get(extDocumentation).Get("documentationParts")) {
 		given := &location{}
@@ -64,8 +65,8 @@ func (r *reader) document(l *location, properties *document.Value) {
 	m.Properties = new(string(JSON(r.literal(properties, 0), "")))
 }
 
-// noticed makes a documentation part of what an object of the current method says about itself. A
-// definition with documentation parts has them all there.
+// noticed creates a documentation part from the inline documentation of an object in the current method. It
+// does nothing if the definition has the documentation extension, which then lists all parts.
 func (r *reader) noticed(v *document.Value, kind, status, name string, members ...string) {
 	if r.options.NoDocumentation || v == nil || r.d.get(r.d.root, extDocumentation) != nil {
 		return
@@ -87,8 +88,8 @@ func (r *reader) noticed(v *document.Value, kind, status, name string, members .
 	}
 }
 
-// describe adds to an object what the documentation says about it: members that OpenAPI has there,
-// and extensions.
+// describe adds the documentation for location l to the object v. It copies the properties that are listed
+// in members, and extension properties.
 func (w *writer) describe(v *document.Value, l *location, members ...string) {
 	m := w.documentation.about(l)
 	if w.described += len(m.GetProperties()); m != nil && w.described <= maxDescribed {
@@ -98,7 +99,8 @@ func (w *writer) describe(v *document.Value, l *location, members ...string) {
 	}
 }
 
-// maxDescribed bounds the documentation in a definition, in bytes: one part can be about all methods.
+// maxDescribed limits the documentation written into a definition, in bytes. A single part can apply to all
+// methods and is then repeated in each.
 const maxDescribed = 2 * MaxBytes
 
 func describe(v, properties *document.Value, members ...string) {
@@ -125,7 +127,7 @@ func (w *writer) inMethod(kind, status, name string) *location {
 	return &location{Type: &kind, Path: w.resource.Path, Method: &w.verb, StatusCode: &status, Name: &name}
 }
 
-// describeAPI adds what the documentation says about the API as a whole.
+// describeAPI adds the documentation of the API as a whole.
 func (w *writer) describeAPI(root, info *document.Value) {
 	about := &location{Type: new("API")}
 	w.describe(root, about, "tags", "externalDocs")
@@ -136,7 +138,8 @@ func (w *writer) describeAPI(root, info *document.Value) {
 	}
 }
 
-// documentationParts returns the extension, nil if it was not asked for.
+// documentationParts returns the extension that lists documentation parts, or nil if the export does not
+// request it.
 func (w *writer) documentationParts() *document.Value {
 	if !w.ListDocumentation || w.Documentation == nil {
 		return nil

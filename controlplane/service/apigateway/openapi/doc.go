@@ -1,11 +1,11 @@
-// Package openapi translates between OpenAPI definitions (2.0 and 3.0, JSON and YAML) and the
-// content of an API, in both directions. Tables say which member of a definition is which
-// field, and are read both ways.
+// Package openapi translates in both directions between OpenAPI definitions (2.0 and 3.0, JSON and YAML)
+// and the content of an API. The same tables map definition fields to message fields for reading and for
+// writing.
 //
-// It knows what a definition says, not whether API Gateway allows it: the service checks the
-// content as it checks single calls. It neither loads what a definition refers to nor stores
-// anything. In a content that was read, the id of a resource is its path, and that of an
-// authorizer or a request validator its name.
+// The package does not check whether API Gateway allows the content: the service validates it by the rules
+// of the individual operations. The package loads no external references and stores nothing. In content
+// that it has read, the ID of a resource is its path, and the ID of an authorizer or a request validator is
+// its name.
 //
-// The work on a definition is bounded, however often its aliases and references repeat a part.
+// The work spent on a definition is bounded, however often its aliases and references repeat a part.
 package openapi

@@ -10,17 +10,19 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// everything stands for all verbs, or all status codes.
+// everything is the wildcard for all HTTP methods or all status codes.
 const everything = "*"
 
 // location names what a documentation part is about.
 type location = apigatewayv1.DocumentationPartLocation
 
-// place says which fields a location of one type has.
+// place describes which fields apply to a documentation location of one type.
 type place struct {
 	path, method, status, name bool
-	nameless                   bool // the name may be missing
-	// inherited: the documentation also holds for what is below the path, until that has its own.
+	// nameless is true if the name is optional.
+	nameless bool
+	// inherited is true if the documentation also applies to paths below the location's path, unless they
+	// have their own.
 	inherited bool
 }
 
@@ -39,10 +41,11 @@ var places = map[string]place{
 	"RESPONSE_BODY":   {path: true, method: true, status: true, inherited: true},
 }
 
-// parameterPlaces are the types of parameters by their places in a method request.
+// parameterPlaces maps the locations of method request parameters to documentation location types.
 var parameterPlaces = map[string]string{"path": "PATH_PARAMETER", "querystring": "QUERY_PARAMETER", "header": "REQUEST_HEADER"}
 
-// Located returns a location with the defaults of its type, or says what is wrong with it.
+// Located returns the location with the defaults for its type filled in, or an error if the location is
+// invalid.
 func Located(given *location) (*location, error) {
 	p, ok := places[given.GetType()]
 	if !ok {
@@ -95,8 +98,8 @@ func Place(l *location) string {
 	return text
 }
 
-// documentation finds the part that is about something.
-type documentation map[string][]*apigatewayv1.DocumentationPart // by type and name
+// documentation indexes documentation parts by location type and name.
+type documentation map[string][]*apigatewayv1.DocumentationPart
 
 func newDocumentation(parts []*apigatewayv1.DocumentationPart) documentation {
 	d := make(documentation)
@@ -107,8 +110,8 @@ func newDocumentation(parts []*apigatewayv1.DocumentationPart) documentation {
 	return d
 }
 
-// about returns the most specific part for a location, nil if there is none. The path counts
-// more than the status code, and that more than the verb.
+// about returns the most specific part for a location, or nil if there is none. The path takes precedence
+// over the status code, and the status code over the HTTP method.
 func (d documentation) about(l *location) *apigatewayv1.DocumentationPart {
 	covers := func(general, special string) bool { return general == special || general == everything }
 	specific := func(l *location) []int {
@@ -133,7 +136,7 @@ func (d documentation) about(l *location) *apigatewayv1.DocumentationPart {
 	return best
 }
 
-// Undocumented returns a part without content for everything in an API that no part is about.
+// Undocumented returns an empty part for each element of the API that no documentation part covers.
 func Undocumented(c *content, parts []*apigatewayv1.DocumentationPart) []*apigatewayv1.DocumentationPart {
 	d := newDocumentation(parts)
 	var out []*apigatewayv1.DocumentationPart
@@ -145,7 +148,7 @@ func Undocumented(c *content, parts []*apigatewayv1.DocumentationPart) []*apigat
 	return out
 }
 
-// entities returns the locations of everything that documentation can be about.
+// entities returns the locations of all elements of the API that can be documented.
 func entities(c *content) []*location {
 	out := []*location{{Type: new("API")}}
 	for _, m := range c.GetAuthorizers() {

@@ -6,7 +6,7 @@ import (
 	"github.com/posternhq/postern/internal/file/document"
 )
 
-// expected are the members of an object of OpenAPI, in Swagger 2.0 and in OpenAPI 3.0.
+// expected lists the valid fields of an OpenAPI object, for Swagger 2.0 (old) and OpenAPI 3.0 (new).
 type expected struct{ old, new map[string]bool }
 
 func members(both, old, new string) expected {
@@ -37,7 +37,7 @@ var (
 	expectedScheme   = members("$ref type description name in", "flow authorizationUrl tokenUrl scopes", "scheme bearerFormat flows openIdConnectUrl")
 )
 
-// extensions are those of API Gateway, also for APIs of its second version.
+// extensions is the set of API Gateway's OpenAPI extensions, including the extensions for API Gateway V2.
 var extensions = func() map[string]bool {
 	all := make(map[string]bool)
 	for _, name := range strings.Fields(`any-method auth authorizer authtype endpoint-configuration integration integrations policy request-validator
@@ -48,8 +48,8 @@ var extensions = func() map[string]bool {
 	return all
 }()
 
-// expect warns of members that an object can't have: most are misspelt. It does so in the words of
-// the parser that AWS uses, which names the object by its place.
+// expect warns about unknown fields in an object, which are usually misspellings. The warnings use the
+// wording of AWS's parser, which identifies the object by its place in the definition.
 func (r *reader) expect(v *document.Value, what expected, place string) {
 	if v == nil || !r.step(len(v.Fields)) {
 		return
@@ -76,11 +76,11 @@ func (r *reader) unexpected(place, key string) {
 	r.warn("Parse issue: attribute %s is unexpected", key)
 }
 
-// ofVersion2 are members of extensions that have a meaning to APIs of the second version.
+// ofVersion2 is the set of extension fields that apply only to API Gateway V2.
 var ofVersion2 = map[string]bool{"payloadFormatVersion": true, "integrationSubtype": true, "ipAddressType": true, "identitySource": true, "jwtConfiguration": true,
 	"authorizerPayloadFormatVersion": true, "enableSimpleResponses": true}
 
-// own notes the members of an extension that it doesn't have. AWS ignores them without a word.
+// own adds a note for each unknown field in an extension. AWS ignores such fields silently.
 func (t table[M]) own(r *reader, v *document.Value, what string) {
 	if v == nil || !r.step(len(v.Fields)) {
 		return

@@ -11,7 +11,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Extensions of API Gateway.
+// These are the names of API Gateway's OpenAPI extensions.
 const (
 	ext            = "x-amazon-apigateway-"
 	extAnyMethod   = ext + "any-method"
@@ -24,8 +24,8 @@ const (
 	extValidator   = ext + "request-validator"
 )
 
-// A Swagger 2.0 operation has one model for all its content types. Where an API has others, these
-// say so. AWS ignores them.
+// A Swagger 2.0 operation has one model for all of its content types. These extensions record the models of
+// a method that does not fit that rule. AWS ignores them.
 const (
 	extRequestModels  = "x-postern-request-models"
 	extResponseModels = "x-postern-response-models"
@@ -86,7 +86,7 @@ func contentHandling[M any](of func(M) **string) row[M] {
 	return wordRow("contentHandling", of, false, "", "CONVERT_TO_TEXT", "CONVERT_TO_BINARY")
 }
 
-// cacheNamespace is by default the id of the resource.
+// cacheNamespace is the row for an integration's cache namespace, which defaults to the ID of the resource.
 var cacheNamespace = func() row[*apigatewayv1.Integration] {
 	row := textRow("cacheNamespace", func(in *apigatewayv1.Integration) **string { return &in.CacheNamespace })
 	write := row.write
@@ -109,8 +109,8 @@ var responseMembers = table[*apigatewayv1.IntegrationResponse]{
 // anyResponse is the pattern of the response that is given if no other pattern matches.
 const anyResponse = "default"
 
-// readResponses reads integration responses, which a definition has by their patterns, and the
-// API by their status codes.
+// readResponses reads integration responses. A definition keys them by selection pattern, whereas the API
+// keys them by status code.
 func readResponses(r *reader, v *document.Value, in *apigatewayv1.Integration) {
 	for f := range r.fields(v) {
 		m := &apigatewayv1.IntegrationResponse{}
@@ -138,7 +138,8 @@ func writeResponses(w *writer, in *apigatewayv1.Integration) *document.Value {
 	v := object()
 	for _, m := range sorted(in.GetIntegrationResponses()) {
 		pattern := *or(m.SelectionPattern, anyResponse)
-		if v.Get(pattern) == nil { // another one with the same pattern is never given
+		// Skip a later response with the same pattern, because it would never be selected.
+		if v.Get(pattern) == nil {
 			add(v, field(pattern, responseMembers.write(w, m)))
 		}
 	}
@@ -177,8 +178,8 @@ var authorizerMembers = table[*apigatewayv1.Authorizer]{
 
 const cognito = "COGNITO_USER_POOLS"
 
-// identitySource is a member for request authorizers only. Others take the header that the
-// security scheme names.
+// identitySource is the row for a field that only request authorizers have. Other authorizers use the
+// header that the security scheme names.
 var identitySource = func() row[*apigatewayv1.Authorizer] {
 	row := textRow("identitySource", func(m *apigatewayv1.Authorizer) **string { return &m.IdentitySource })
 	write := row.write
@@ -191,7 +192,7 @@ var identitySource = func() row[*apigatewayv1.Authorizer] {
 	return row
 }()
 
-// content is what the members at the top of a definition describe.
+// content is the message that the top-level fields of a definition map to.
 type content = statev1.Deployment
 
 var rootMembers = table[*content]{
@@ -265,7 +266,8 @@ var rootMembers = table[*content]{
 		read: readEndpoint,
 		write: func(w *writer, c *content) *document.Value {
 			if !w.old {
-				return nil // it is in servers
+				// OpenAPI 3.0 puts the endpoint configuration under "servers".
+				return nil
 			}
 			return writeEndpoint(w, c)
 		},

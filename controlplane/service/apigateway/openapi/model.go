@@ -11,7 +11,7 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// modelURL begins the URLs by which models refer to each other; the API's id follows.
+// modelURL is the prefix of the URLs by which models refer to each other. The API's ID follows it.
 const modelURL = "https://apigateway.amazonaws.com/restapis/"
 
 const (
@@ -48,14 +48,14 @@ func (r *reader) addModel(name string, schema, v, at *document.Value) {
 	r.out.Content.Models = append(r.out.Content.Models, m)
 }
 
-// unsupported are keywords of OpenAPI that JSON schema lacks, and that don't change which bodies
-// are valid, or do so in a way that draft 4 can't express.
+// unsupported is the set of OpenAPI keywords that JSON Schema lacks. They either do not affect which bodies
+// are valid, or do so in a way that draft 4 cannot express.
 var unsupported = map[string]bool{
 	"example": true, "examples": true, "discriminator": true, "readOnly": true, "writeOnly": true, "nullable": true,
 	"xml": true, "externalDocs": true, "deprecated": true,
 }
 
-// schema returns a schema as models have it.
+// schema converts an OpenAPI schema to the JSON Schema of a model.
 func (r *reader) schema(v *document.Value, depth int) *document.Value {
 	if v.Kind != document.Map {
 		return r.literal(v, depth)
@@ -78,7 +78,8 @@ func (r *reader) schema(v *document.Value, depth int) *document.Value {
 				value = text(r.canonical(value.Text))
 			}
 		case "$schema":
-			continue // it is always draft 4
+			// Models always use JSON Schema draft 4.
+			continue
 		case "properties", "patternProperties", "definitions", "dependencies":
 			if value.Kind == document.Map {
 				named := object()
@@ -117,7 +118,7 @@ func (r *reader) schema(v *document.Value, depth int) *document.Value {
 	return out
 }
 
-// localModel returns the name of the schema to which a reference leads, and what follows it.
+// localModel splits a reference into the name of the schema that it points to and the rest of the pointer.
 func localModel(ref string) (name, rest string, ok bool) {
 	name, ok = strings.CutPrefix(ref, components)
 	if !ok {
@@ -127,7 +128,7 @@ func localModel(ref string) (name, rest string, ok bool) {
 	return unescape(name), rest, ok
 }
 
-// canonical returns a reference to a schema as a reference to a model.
+// canonical converts a reference to a schema into a reference to the corresponding model.
 func (r *reader) canonical(ref string) string {
 	name, rest, ok := localModel(ref)
 	if !ok {
@@ -139,9 +140,8 @@ func (r *reader) canonical(ref string) string {
 	return modelURL + r.options.APIID + "/models/" + name + rest
 }
 
-// model returns the name of the model for the schema of a body, "" if it has none. A schema that
-// is written in place becomes a model of its own. where begins to tell, in warnings, which body of
-// the current method it is.
+// model returns the name of the model for a body's schema, or "" if there is none. An inline schema becomes
+// a model of its own. where identifies the body within the current method, for use in warnings.
 func (r *reader) model(v *document.Value, where string) string {
 	if v.IsNull() || v.Kind != document.Map {
 		return ""
@@ -191,7 +191,7 @@ func (r *reader) model(v *document.Value, where string) string {
 	return name
 }
 
-// writeSchema returns the schema of a model as a definition has it.
+// writeSchema converts the schema of a model to an OpenAPI schema.
 func (w *writer) writeSchema(schema string) *document.Value {
 	v, err := document.Parse([]byte(schema), 2*MaxBytes)
 	if err != nil {
@@ -200,7 +200,7 @@ func (w *writer) writeSchema(schema string) *document.Value {
 	return w.localize(v, true)
 }
 
-// localize returns a schema in which references to models lead to the definition's own.
+// localize rewrites the model references in a schema to point to the definition's own schemas.
 func (w *writer) localize(v *document.Value, top bool) *document.Value {
 	out := *v
 	out.Items, out.Fields = nil, nil

@@ -10,11 +10,11 @@ import (
 	"github.com/posternhq/postern/internal/file/document"
 )
 
-// AWS writes the models of a definition anew: their keywords in a fixed order, on several lines.
-// Terraform and checks for drift compare the text.
+// AWS reformats the models of an imported definition, with the keywords in a fixed order and on several
+// lines. Postern does the same, because Terraform and drift checks compare the text.
 
-// PlainSchema returns the schema of a model without what doesn't matter in its text: blanks, and the
-// order of keys and of required properties.
+// PlainSchema returns a normalized form of a model's schema, which ignores white space and the order of
+// keys and of required properties.
 func PlainSchema(schema string) string {
 	d := json.NewDecoder(strings.NewReader(schema))
 	d.UseNumber()
@@ -49,12 +49,12 @@ func sortSets(v any) {
 	}
 }
 
-// order has the keywords of schemas as AWS writes them.
+// order lists schema keywords in the order in which AWS writes them.
 var order = strings.Fields(`default title multipleOf maximum exclusiveMaximum minimum exclusiveMinimum maxLength minLength pattern
 	maxItems minItems uniqueItems maxProperties minProperties required type not properties additionalProperties description format $ref
 	enum items allOf anyOf oneOf id definitions patternProperties dependencies additionalItems`)
 
-// keywords are the same as a set.
+// keywords is the set of the keywords in order.
 var keywords = func() map[string]bool {
 	all := make(map[string]bool, len(order))
 	for _, name := range order {
@@ -68,7 +68,8 @@ var switches = map[string]bool{
 	"uniqueItems": true, "exclusiveMaximum": true, "exclusiveMinimum": true, "additionalProperties": true, "additionalItems": true,
 }
 
-// arranged returns a schema with its keywords in AWS's order. What isn't a schema stays.
+// arranged returns a schema with its keywords in AWS's order. A value that is not a schema is returned
+// unchanged.
 func arranged(schema *document.Value) *document.Value {
 	if schema.Kind != document.Map {
 		return schema
@@ -100,11 +101,11 @@ func arranged(schema *document.Value) *document.Value {
 	return &out
 }
 
-// maxIndented is how many bytes models can have together before they are kept on one line: many
-// levels would multiply the size of a large definition.
+// maxIndented is the total size of models, in bytes, above which they are stored without indentation.
+// Indenting deeply nested models would multiply the size of a large definition.
 const maxIndented = 2 << 20
 
-// indented returns a value as JSON on several lines, like Jackson, Java's usual library.
+// indented returns a value as multi-line JSON in the style of the Java library Jackson.
 func indented(v *document.Value) string {
 	var b strings.Builder
 	indent(&b, v, "\n")
@@ -114,7 +115,8 @@ func indented(v *document.Value) string {
 // indent writes a value. line is a line break with the current indentation.
 func indent(b *strings.Builder, v *document.Value, line string) {
 	if b.Len() > maxIndented {
-		return // it won't be used
+		// The output is over the limit and will be discarded.
+		return
 	}
 	switch {
 	case v.Kind == document.List && len(v.Items) > 0:

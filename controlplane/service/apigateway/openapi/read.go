@@ -14,13 +14,14 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// Options are what a definition does not say about its API.
+// Options holds the import settings that do not come from the definition.
 type Options struct {
 	// APIID is the id of the API, to which the models refer.
 	APIID string
-	// BasePath is ignore, prepend or split; "" is ignore.
+	// BasePath is "ignore", "prepend" or "split". The empty string means "ignore".
 	BasePath string
-	// Models are the names of models that the API keeps, though the definition may lack them.
+	// Models is the set of names of existing models that the API keeps. The definition may refer to them
+	// without defining them.
 	Models map[string]bool
 	// NoDocumentation leaves out the documentation.
 	NoDocumentation bool
@@ -28,22 +29,23 @@ type Options struct {
 
 // API is the content of an API that a definition describes.
 type API struct {
-	// Content has what the definition says, without defaults for the API itself.
+	// Content holds the objects in the definition. The API's own fields have no defaults applied.
 	Content *content
 	// Documentation has the documentation parts, without ids.
 	Documentation []*apigatewayv1.DocumentationPart
-	// Warnings are those of AWS, in its words.
+	// Warnings holds the warnings that AWS would report, in AWS's wording.
 	Warnings []string
-	// Notes are about what was left out without a warning of AWS.
+	// Notes describes the parts that were ignored without a warning from AWS.
 	Notes []string
-	// Errors are mistakes in the definition, in its order.
+	// Errors holds the errors in the definition, in document order.
 	Errors []*document.Error
 
-	at           map[proto.Message]*document.Value
-	undocumented bool // there is more documentation than an API can have
+	at map[proto.Message]*document.Value
+	// undocumented is true if the definition has more documentation parts than an API may have.
+	undocumented bool
 }
 
-// At returns the place of an object of the content in the definition, nil if it has none.
+// At returns the value in the definition from which m was read, or nil if there is none.
 func (a *API) At(m proto.Message) *document.Value { return a.at[m] }
 
 // maxSteps bounds the work on a definition. Without it, aliases and references could make a few
@@ -59,17 +61,26 @@ type reader struct {
 
 	resources map[string]*apigatewayv1.Resource
 	schemes   map[string]*scheme
-	security  *document.Value            // of methods that have none
-	validator string                     // likewise
-	models    map[string]string          // schemas by name
-	inline    map[*document.Value]string // names of the models that were made for schemas
-	left      map[string]bool            // keywords that were left out of schemas
+	// security is the default for methods that declare no security.
+	security *document.Value
+	// validator is the default for methods that name no request validator.
+	validator string
+	// models maps model names to schemas.
+	models map[string]string
+	// inline maps inline schemas to the names of the models created for them.
+	inline map[*document.Value]string
+	// left is the set of keywords that were dropped from schemas.
+	left map[string]bool
 
-	documented map[string]*apigatewayv1.DocumentationPart // by location
+	// documented holds the documentation parts, keyed by location.
+	documented map[string]*apigatewayv1.DocumentationPart
 
-	path, verb string // of the method that is read
-	place      string // of what is read, in warnings about members that it can't have
-	indented   int    // bytes of models
+	// path and verb identify the method that is being read.
+	path, verb string
+	// place identifies the object that is being read, for warnings about unknown fields.
+	place string
+	// indented is the total size of the indented models so far, in bytes.
+	indented int
 }
 
 func newReader(d *Definition, options Options) *reader {
@@ -110,13 +121,13 @@ func (d *Definition) API(options Options) *API {
 	return r.done()
 }
 
-// done returns what was read, with its mistakes in their order.
+// done returns the result, with its errors sorted in document order.
 func (r *reader) done() *API {
 	r.out.Content.Resources = sorted(r.resources)
 	slices.SortStableFunc(r.out.Errors, func(a, b *document.Error) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))
 	})
-	// An alias or a reference repeats a mistake.
+	// Remove duplicates, because an alias or a reference reports the same error again.
 	r.out.Errors = slices.CompactFunc(r.out.Errors, func(a, b *document.Error) bool { return *a == *b })
 	if r.steps > maxSteps {
 		r.out.Errors = []*document.Error{r.d.root.Errorf("the definition stands for more than %d values after its aliases and references are replaced", maxSteps)}
@@ -153,14 +164,14 @@ func (r *reader) readServers() {
 	}
 }
 
-// wrong records a mistake.
+// wrong records an error at v.
 func (r *reader) wrong(v *document.Value, format string, args ...any) {
 	if len(r.out.Errors) < maxProblems {
 		r.out.Errors = append(r.out.Errors, v.Errorf(format, args...))
 	}
 }
 
-// maxProblems is how many mistakes, and how many warnings, are recorded.
+// maxProblems is the maximum number of errors, and separately of warnings, that are recorded.
 const maxProblems = 100
 
 func (r *reader) warn(format string, args ...any) {
@@ -169,20 +180,20 @@ func (r *reader) warn(format string, args ...any) {
 	}
 }
 
-// note records what AWS says nothing about.
+// note records a problem that AWS does not report.
 func (r *reader) note(format string, args ...any) {
 	if note := fmt.Sprintf(format, args...); len(r.out.Notes) < maxProblems && !slices.Contains(r.out.Notes, note) {
 		r.out.Notes = append(r.out.Notes, note)
 	}
 }
 
-// step counts work, and reports whether more may be done.
+// step charges n units of work and reports whether the total is still within maxSteps.
 func (r *reader) step(n int) bool {
 	r.steps += n
 	return r.steps <= maxSteps
 }
 
-// fields goes through the fields of a map.
+// fields iterates over the fields of a map.
 func (r *reader) fields(v *document.Value) iter.Seq[document.Field] {
 	return func(yield func(document.Field) bool) {
 		if v.IsNull() {
@@ -200,7 +211,7 @@ func (r *reader) fields(v *document.Value) iter.Seq[document.Field] {
 	}
 }
 
-// items goes through a list, and follows references. A single value counts as a list of it.
+// items iterates over a list and follows references. A single value is treated as a list with one item.
 func (r *reader) items(v *document.Value) iter.Seq[*document.Value] {
 	return func(yield func(*document.Value) bool) {
 		if v.IsNull() {
@@ -219,7 +230,7 @@ func (r *reader) items(v *document.Value) iter.Seq[*document.Value] {
 	}
 }
 
-// part follows the reference of a value, if it is one.
+// part returns the target of v if v is a reference, and otherwise v.
 func (r *reader) part(v *document.Value) *document.Value {
 	if v.IsNull() || !r.step(1) {
 		return nil
@@ -233,8 +244,8 @@ func (r *reader) part(v *document.Value) *document.Value {
 	return value
 }
 
-// search counts the work to look for members of a value, which passes all its fields. Any number
-// of references may lead to the same large one.
+// search charges the work of looking up fields in v, which takes a linear scan. Any number of references
+// can point to the same large value.
 func (r *reader) search(v *document.Value) { r.step(len(v.Fields) / 16) }
 
 // text returns a scalar as it is written.
@@ -253,8 +264,7 @@ func (r *reader) text(v *document.Value) string {
 	return ""
 }
 
-// boolean returns true or false, also if it is written as a text, or in a word of YAML 1.1, which
-// AWS reads.
+// boolean parses a boolean. Like AWS, it also accepts quoted booleans and the boolean words of YAML 1.1.
 func (r *reader) boolean(v *document.Value) (value, ok bool) {
 	if b, ok := v.Bool(); ok {
 		return b, true
@@ -268,7 +278,7 @@ func (r *reader) boolean(v *document.Value) (value, ok bool) {
 	return false, false
 }
 
-// entries returns the texts of a map. Others are left out with a warning, as on AWS.
+// entries returns the string values of a map. As on AWS, other values are skipped with a warning.
 func (r *reader) entries(member string, v *document.Value) map[string]string {
 	out := make(map[string]string)
 	for f := range r.fields(v) {
@@ -277,7 +287,8 @@ func (r *reader) entries(member string, v *document.Value) map[string]string {
 			out[f.Key] = f.Value.Text
 		case f.Value.Kind == document.Null:
 			out[f.Key] = ""
-		case r.path == "": // not of a method
+		case r.path == "":
+			// The map does not belong to a method.
 			out[f.Key] = r.text(f.Value)
 		default:
 			r.warn("Invalid format for '%s'. Expected type string for property '%s' of resource '%s' and method '%s' but got '%s'",
@@ -294,7 +305,8 @@ func shortened(v *document.Value) string {
 	return v.Text
 }
 
-// literal checks that a value which is kept as it is does not stand for too much.
+// literal charges the expanded size of a value that is copied verbatim, so that aliases cannot make the
+// value arbitrarily large or deep.
 func (r *reader) literal(v *document.Value, depth int) *document.Value {
 	if !r.step(1+len(v.Text)/16) || depth > maxDepth {
 		r.steps = maxSteps + 1
@@ -315,7 +327,7 @@ func (r *reader) literal(v *document.Value, depth int) *document.Value {
 // maxDepth is how deep policies and models may be nested.
 const maxDepth = 200
 
-// resource returns the resource with a path, which is made with its parents.
+// resource returns the resource with the given path, creating the resource and its parents if necessary.
 func (r *reader) resource(path string) *apigatewayv1.Resource {
 	if known := r.resources[path]; known != nil {
 		return known
@@ -352,14 +364,15 @@ func (r *reader) readPaths() {
 	}
 }
 
-// basePath returns the path in front of all others, "" if there is none.
+// basePath returns the prefix for all resource paths, or "" if there is none.
 func (r *reader) basePath() string {
 	base := r.text(r.d.root.Get("basePath"))
 	if !r.d.old {
 		base = r.serverPath()
 	}
 	base = strings.Trim(base, "/")
-	if r.options.BasePath == "split" { // the first part is thought to be the stage
+	// In split mode, the first path segment is taken to be the stage.
+	if r.options.BasePath == "split" {
 		_, base, _ = strings.Cut(base, "/")
 	}
 	if base == "" || r.options.BasePath != "split" && r.options.BasePath != "prepend" {
@@ -368,8 +381,8 @@ func (r *reader) basePath() string {
 	return "/" + base
 }
 
-// serverPath returns the base path of OpenAPI 3: the first variable with the name basePath, even
-// if no URL has it, else the path of the first server.
+// serverPath returns the base path of an OpenAPI 3 definition. That is the first server variable named
+// basePath, even if no URL uses it, or else the path of the first server.
 func (r *reader) serverPath() string {
 	first := ""
 	for server := range r.items(r.d.root.Get("servers")) {
@@ -386,7 +399,7 @@ func (r *reader) serverPath() string {
 	return first
 }
 
-// verbs are the methods of API Gateway by their keys.
+// verbs maps the operation keys of a path item to API Gateway's HTTP methods.
 var verbs = map[string]string{
 	"get": "GET", "put": "PUT", "post": "POST", "delete": "DELETE", "patch": "PATCH", "options": "OPTIONS", "head": "HEAD", extAnyMethod: "ANY",
 }

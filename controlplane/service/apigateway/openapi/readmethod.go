@@ -38,10 +38,11 @@ func (r *reader) method(resource *apigatewayv1.Resource, common, op *document.Va
 	return m
 }
 
-// requestPlaces are the places of parameters in a method request by their names in OpenAPI.
+// requestPlaces maps OpenAPI's parameter locations to the locations in a method request.
 var requestPlaces = map[string]string{"query": "querystring", "header": "header", "path": "path"}
 
-// readParameters reads the parameters of a method. Its own ones replace those of its path.
+// readParameters reads the parameters of a method. The operation's parameters override the parameters of
+// its path.
 func (r *reader) readParameters(m *apigatewayv1.Method, common, op *document.Value) {
 	parameters := make(map[string]bool)
 	var body *document.Value
@@ -85,7 +86,7 @@ func (r *reader) readParameters(m *apigatewayv1.Method, common, op *document.Val
 	}
 }
 
-// variables returns the names of a path's variables, without a greedy one.
+// variables returns the names of a path's variables, excluding a greedy variable.
 func variables(path string) []string {
 	var names []string
 	for part := range strings.SplitSeq(path, "/") {

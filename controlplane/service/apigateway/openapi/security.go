@@ -63,7 +63,7 @@ func (r *reader) authorizer(f document.Field, v *document.Value, header, authTyp
 	return m
 }
 
-// authorize sets who may call a method.
+// authorize sets a method's authorization from the operation's security requirements.
 func (r *reader) authorize(m *apigatewayv1.Method, op *document.Value) {
 	security := r.security
 	if own := op.Get("security"); own != nil {

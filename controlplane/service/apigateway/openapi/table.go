@@ -11,8 +11,8 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// table says which member of an object in a definition is which field of a message M, in the
-// order in which members are written.
+// table maps the fields of an object in a definition to the fields of a message M. Fields are written in
+// the order of the rows.
 type table[M any] []row[M]
 
 type row[M any] struct {
@@ -22,7 +22,8 @@ type row[M any] struct {
 	write func(w *writer, m M) *document.Value
 }
 
-// read takes the members that are there. Others have a meaning to other tools.
+// read copies the fields of v that the table knows into m. It ignores other fields, which may be meant for
+// other tools.
 func (t table[M]) read(r *reader, v *document.Value, m M) {
 	for f := range r.fields(v) {
 		for i := range t {
@@ -42,7 +43,7 @@ func (t table[M]) write(w *writer, m M) *document.Value {
 	return v
 }
 
-// textRow is a row for a text.
+// textRow returns a row for a string.
 func textRow[M any](name string, of func(M) **string) row[M] {
 	return row[M]{
 		name: name,
@@ -60,8 +61,8 @@ func textRow[M any](name string, of func(M) **string) row[M] {
 	}
 }
 
-// wordRow is a row for one of several words, which the API has in capitals. The first one is the
-// default and not written, unless it is "".
+// wordRow returns a row for an enumerated value, which the API stores in upper case. The first word is the
+// default and is omitted from exports, unless that word is "".
 func wordRow[M any](name string, of func(M) **string, lower bool, words ...string) row[M] {
 	allowed := strings.Join(slices.DeleteFunc(slices.Clone(words), func(s string) bool { return s == "" }), ", ")
 	if lower {
@@ -132,7 +133,7 @@ func boolRow[M any](name string, of func(M) **bool, sparse bool) row[M] {
 	}
 }
 
-// listRow is a row for a list of texts. An empty one is not written.
+// listRow returns a row for a list of strings. An empty list is not written.
 func listRow[M any](name string, of func(M) []string, set func(M, []string)) row[M] {
 	return row[M]{
 		name: name,
@@ -152,7 +153,7 @@ func listRow[M any](name string, of func(M) []string, set func(M, []string)) row
 	}
 }
 
-// mapRow is a row for texts by name. An empty one is not written.
+// mapRow returns a row for a map of strings. An empty map is not written.
 func mapRow[M any](name string, of func(M) **awsv1.StringMap) row[M] {
 	return row[M]{
 		name: name,
@@ -202,7 +203,7 @@ func templateRow[M any](name string, of func(M) **awsv1.NullableStringMap) row[M
 	}
 }
 
-// or returns the text that a pointer leads to, or another one.
+// or returns s, or a pointer to otherwise if s has no value.
 func or(s *string, otherwise string) *string {
 	if s == nil {
 		return &otherwise

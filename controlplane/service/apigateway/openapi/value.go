@@ -12,7 +12,7 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// A definition that is written consists of the same values as one that was read.
+// Writing a definition builds the same document values that parsing produces.
 
 func text(s string) *document.Value { return &document.Value{Kind: document.Text, Text: s} }
 
@@ -32,7 +32,7 @@ func texts(list []string) *document.Value {
 	return v
 }
 
-// field returns a field, of which object leaves out those without a value.
+// field returns a map field. The function object omits fields whose value is nil.
 func field(key string, v *document.Value) document.Field {
 	return document.Field{Key: key, Value: v}
 }
@@ -51,7 +51,7 @@ func add(v *document.Value, fields ...document.Field) {
 	}
 }
 
-// JSON returns a value as JSON with an indentation, or on one line if that is empty.
+// JSON encodes a value as JSON with the given indentation, or on one line if indent is empty.
 func JSON(v *document.Value, indent string) []byte {
 	var b bytes.Buffer
 	writeJSON(&b, v)
@@ -97,11 +97,12 @@ func writeJSON(b *bytes.Buffer, v *document.Value) {
 func writeText(b *bytes.Buffer, s string) {
 	enc := json.NewEncoder(b)
 	enc.SetEscapeHTML(false)
-	_ = enc.Encode(s) // a string can always be encoded
+	// Encoding a string cannot fail.
+	_ = enc.Encode(s)
 	b.Truncate(b.Len() - 1)
 }
 
-// scalar returns a number, a boolean or null as JSON has it. YAML has more forms.
+// scalar returns a number, a boolean or null in JSON syntax. YAML allows more spellings than JSON does.
 func scalar(v *document.Value) string {
 	if v.Kind == document.Null {
 		return "null"
@@ -115,7 +116,8 @@ func scalar(v *document.Value) string {
 	if n, ok := v.Any().(json.Number); ok {
 		return n.String()
 	}
-	return strconv.Quote(v.Text) // infinity
+	// JSON cannot represent infinity, so write it as a string.
+	return strconv.Quote(v.Text)
 }
 
 // YAML returns a value as YAML.
@@ -130,7 +132,8 @@ func YAML(v *document.Value) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// older matches what YAML 1.1 reads as a boolean, which the library does not quote in a node.
+// older matches the strings that YAML 1.1 reads as booleans. The YAML library does not quote them when it
+// encodes a node.
 var older = pattern.Lazy(`^(?i:y|n|yes|no|on|off)$`)
 
 func node(v *document.Value) *yaml.Node {

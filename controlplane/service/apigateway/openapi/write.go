@@ -15,17 +15,17 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Export is what a definition says besides the content of its API.
+// Export holds the options of an export and the information that it needs besides the API's content.
 type Export struct {
 	// Swagger writes Swagger 2.0 in place of OpenAPI 3.0.
 	Swagger bool
 	Account string
 	Region  string
 	Stage   string
-	// Integrations adds all extensions but those of authorizers.
+	// Integrations adds all API Gateway extensions except the extensions for authorizers.
 	Integrations bool
 	Authorizers  bool
-	// Documentation is what the definition says about its API, nil if nothing.
+	// Documentation is the documentation to include, or nil.
 	Documentation *statev1.DocumentationVersion
 	// ListDocumentation adds the documentation parts as an extension.
 	ListDocumentation bool
@@ -34,21 +34,28 @@ type Export struct {
 // writer turns the content of an API into a definition.
 type writer struct {
 	Export
-	old      bool
-	c        *content
-	schemas  string            // begins references to models
-	names    map[string]string // of authorizers and request validators, by id
-	apiKey   string            // name of the security scheme for API keys
-	iam      string            // the same for signatures
-	used     map[string]bool   // security schemes
+	old bool
+	c   *content
+	// schemas is the prefix of references to models.
+	schemas string
+	// names maps the IDs of authorizers and request validators to their names in the definition.
+	names map[string]string
+	// apiKey is the name of the security scheme for API keys.
+	apiKey string
+	// iam is the name of the security scheme for IAM signatures.
+	iam string
+	// used is the set of security schemes that methods refer to.
+	used     map[string]bool
 	resource *apigatewayv1.Resource
 	verb     string
 
 	documentation documentation
-	described     int // bytes of documentation
+	// described is the number of bytes of documentation written so far.
+	described int
 }
 
-// ErrLongDocumentation says that documentation about many methods would repeat too much text.
+// ErrLongDocumentation is returned if repeating shared documentation in each method would make the
+// definition too large.
 var ErrLongDocumentation = fmt.Errorf("the documentation would take more than %d bytes, because parts about many methods are repeated at each", maxDescribed)
 
 // Write returns the definition of an API. Its only error is ErrLongDocumentation.
@@ -99,7 +106,7 @@ func Write(c *content, e Export) (*document.Value, error) {
 	return root, nil
 }
 
-// Version returns the version of an API, or without one the time of its creation, as AWS does.
+// Version returns the version of an API. Like AWS, it uses the creation time if the API has no version.
 func Version(a *apigatewayv1.RestApi) string {
 	if a.GetVersion() != "" {
 		return a.GetVersion()
@@ -114,8 +121,8 @@ func optional(s string) *document.Value {
 	return text(s)
 }
 
-// nameAll finds names for what a definition refers to by name. Two request validators may have the
-// same one.
+// nameAll assigns unique names to the objects that a definition refers to by name. The API itself allows
+// two request validators to share a name.
 func (w *writer) nameAll() {
 	taken := map[string]bool{}
 	for _, m := range w.c.GetRequestValidators() {
@@ -224,8 +231,8 @@ func (w *writer) parameters(m *apigatewayv1.Method) *document.Value {
 	return list
 }
 
-// hashed returns the keys of a map in the order of Java's HashMap. That is how API Gateway lists
-// parameters, and lists are compared in their order.
+// hashed returns the keys of a map in the iteration order of Java's HashMap. API Gateway exports parameters
+// in that order, and the order matters when exports are compared.
 func hashed(m map[string]bool) []string {
 	buckets := 16
 	for len(m)*4 > buckets*3 {
@@ -243,7 +250,7 @@ func hashed(m map[string]bool) []string {
 	return keys
 }
 
-// contentTypes returns those that a method reads and writes, in Swagger 2.0.
+// contentTypes returns the Swagger 2.0 "consumes" and "produces" lists of a method.
 func contentTypes(m *apigatewayv1.Method) (consumes, produces *document.Value) {
 	read, written := map[string]bool{}, map[string]bool{}
 	for t := range m.GetRequestModels().GetEntries() {
@@ -279,7 +286,8 @@ func commonModel(models map[string]string) string {
 	return sorted(models)[0]
 }
 
-// expressible reports whether a Swagger 2.0 definition says exactly these models: one for all types.
+// expressible reports whether Swagger 2.0 can express the models exactly, which requires one model for all
+// content types.
 func expressible(models map[string]string, types *document.Value) bool {
 	if len(models) == 0 {
 		return true
@@ -340,7 +348,7 @@ func (w *writer) responses(m *apigatewayv1.Method, produces *document.Value) *do
 	return v
 }
 
-// security returns the schemes of a method, each of which is needed.
+// security returns the security schemes of a method. A caller must satisfy all of them.
 func (w *writer) security(m *apigatewayv1.Method) *document.Value {
 	list := &document.Value{Kind: document.List}
 	use := func(name string, scopes []string) {
@@ -407,8 +415,8 @@ func (w *writer) models() *document.Value {
 	return v
 }
 
-// policy returns the resource policy. It names the API's own methods without the API, so that
-// the definition also fits another one.
+// policy returns the resource policy for export. ARNs of the API's own methods are abbreviated to omit the
+// API, so that the definition can be imported into another API.
 func (w *writer) policy(policy string) *document.Value {
 	if policy == "" {
 		return nil

@@ -1,5 +1,5 @@
-// Package sdk writes client libraries for deployed APIs. It is pure: what a library is for comes
-// in, and its files come out.
+// Package sdk generates client libraries for deployed APIs. It is pure: it takes the description of an API
+// and returns the library's files.
 package sdk
 
 import (
@@ -22,7 +22,7 @@ type API struct {
 	Name   string
 	URL    string
 	Region string
-	// Resources are those of the deployment.
+	// Resources holds the resources of the stage's deployment.
 	Resources []*apigatewayv1.Resource
 }
 
@@ -30,8 +30,8 @@ type API struct {
 type Method struct {
 	Verb string `json:"verb"`
 	Path string `json:"path"`
-	// Headers are the parameters that are sent as headers. Those that the path lacks, too, are
-	// sent in the query.
+	// Headers lists the parameters that are sent as headers. Parameters that are neither headers nor path
+	// variables are sent in the query string.
 	Headers []string `json:"headers,omitempty"`
 }
 
@@ -41,7 +41,7 @@ var client string
 //go:embed readme.md
 var readme string
 
-// folder is that of the library in the archive.
+// folder is the library's directory in the archive.
 const folder = "apiGateway-js-sdk/"
 
 // JavaScript returns a library for browsers and Node.js, as a ZIP archive.
@@ -65,7 +65,8 @@ func JavaScript(a API) ([]byte, error) {
 		{"apigClient.js", strings.Replace(client, "/* API */ {}", string(described), 1)},
 		{"README.md", text.String()},
 	} {
-		// The first date of the format: without one, some programs reject the file.
+		// Use the earliest date that the ZIP format allows, because some programs reject a file without a
+		// date.
 		w, err := archive.CreateHeader(&zip.FileHeader{
 			Name:     folder + file.name,
 			Method:   zip.Deflate,
@@ -82,8 +83,8 @@ func JavaScript(a API) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// Methods returns the functions for all methods by their names: GET /pets/{petId} is petsPetIdGet,
-// GET / is rootGet.
+// Methods returns the library's functions, keyed by name. For example, GET /pets/{petId} becomes
+// petsPetIdGet and GET / becomes rootGet.
 func Methods(resources []*apigatewayv1.Resource) map[string]Method {
 	out := make(map[string]Method)
 	for _, r := range resources {
@@ -110,7 +111,8 @@ func Methods(resources []*apigatewayv1.Resource) map[string]Method {
 			}
 			slices.Sort(m.Headers)
 			name := function(r.GetPath(), verb)
-			for n := 2; out[name].Verb != ""; n++ { // as for /a-b and /a/b
+			// Different paths such as /a-b and /a/b can produce the same name, so add a number.
+			for n := 2; out[name].Verb != ""; n++ {
 				name = fmt.Sprintf("%s%d", function(r.GetPath(), verb), n)
 			}
 			out[name] = m

@@ -22,8 +22,10 @@ func Step(t time.Time) int64 { return t.Unix() / period }
 // Code returns the code of a time step.
 func Code(seed []byte, step int64) string {
 	mac := hmac.New(sha1.New, seed)
-	_ = binary.Write(mac, binary.BigEndian, step) // a hash takes anything
+	// Writing to a hash cannot fail.
+	_ = binary.Write(mac, binary.BigEndian, step)
 	sum := mac.Sum(nil)
-	at := sum[len(sum)-1] & 0xf // RFC 4226 §5.3
+	// This is the dynamic truncation of RFC 4226 §5.3.
+	at := sum[len(sum)-1] & 0xf
 	return fmt.Sprintf("%06d", binary.BigEndian.Uint32(sum[at:])&0x7fffffff%digits)
 }
