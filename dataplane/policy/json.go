@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/posternhq/postern/dataplane/policy/lookalike"
 )
 
 // Policies have their own JSON parser because encoding/json does not provide
@@ -67,7 +69,7 @@ func readJSON(src *source) (node, *Error) {
 	r := jsonReader{src: src, names: make(map[string]string)}
 	switch {
 	case bytes.HasPrefix(src.text, []byte("\ufeff")):
-		return node{}, r.fail("not JSON: the text begins with a byte-order mark; save it as UTF-8 without one")
+		return node{}, src.errorf("", 0, "not JSON: the text begins with a byte-order mark; save it as UTF-8 without one")
 	case bytes.HasPrefix(src.text, []byte("\xff\xfe")), bytes.HasPrefix(src.text, []byte("\xfe\xff")):
 		return node{}, r.fail("not JSON: the text is UTF-16; save it as UTF-8")
 	}
@@ -83,7 +85,11 @@ func readJSON(src *source) (node, *Error) {
 }
 
 func (r *jsonReader) fail(format string, args ...any) *Error {
-	return r.src.errorf("", r.pos, format, args...)
+	err := r.src.errorf("", r.pos, format, args...)
+	if c, found := lookalike.InJSON(r.src.text, r.pos); found {
+		err.Message += c.Note(string(r.src.text))
+	}
+	return err
 }
 
 func (r *jsonReader) space() {

@@ -1,11 +1,14 @@
 package policy
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strconv"
 	"sync"
 	"unicode/utf8"
+
+	"github.com/posternhq/postern/dataplane/policy/lookalike"
 )
 
 // Problem is an error or warning about a document, with its position.
@@ -110,7 +113,22 @@ func (s *source) position(offset int) (line, column int) {
 
 func (s *source) problem(path string, offset int, format string, args ...any) Problem {
 	line, column := s.position(offset)
-	return Problem{Path: path, Line: line, Column: column, Message: fmt.Sprintf(format, args...)}
+	message := fmt.Sprintf(format, args...)
+	if c, found := lookalike.Find(s.stringAt(offset)); found {
+		message += "; the string contains " + c.String()
+	}
+	return Problem{Path: path, Line: line, Column: column, Message: message}
+}
+
+// stringAt returns the raw text of the JSON string that begins at an offset, up to the first quote
+// or markEvery bytes. It returns an empty string if no string begins there.
+func (s *source) stringAt(offset int) string {
+	rest, ok := bytes.CutPrefix(s.text[min(offset, len(s.text)):], []byte{'"'})
+	if !ok {
+		return ""
+	}
+	content, _, _ := bytes.Cut(rest[:min(len(rest), markEvery)], []byte{'"'})
+	return string(content)
 }
 
 func (s *source) errorf(path string, offset int, format string, args ...any) *Error {

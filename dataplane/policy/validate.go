@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/posternhq/postern/dataplane/policy/lookalike"
 )
 
 // Kind is the kind of resource that a policy is attached to. It determines the
@@ -451,6 +453,8 @@ func (v *validator) margins(path string, b *block, kv *keyValues, e entry) {
 	case familyString, familyStringFold, familyStringLike, familyARN:
 		if ref := refKey(kv.name); ref.key < numKeys && strings.TrimSpace(e.text) != e.text {
 			v.warn(path, e.offset, "%q begins or ends with white space, which no value of %s does", e.text, kv.name)
+		} else if _, pasted := lookalike.Misplaced(e.text); pasted {
+			v.warn(path, e.offset, "%q is unlikely to be a value of %s", e.text, kv.name)
 		}
 	}
 }

@@ -138,7 +138,8 @@ var bans = []ban{
 	{in: "dnsprop", banned: []string{"controlplane", "dataplane"},
 		reason: "the DNS simulator is usable by itself"},
 	{in: "internal", banned: []string{"controlplane", "dataplane", "deploy", "dnsprop", "cmd", "test"},
-		reason: "internal packages are below the planes"},
+		allowed: []string{"dataplane/policy/lookalike"}, // It imports only the standard library.
+		reason:  "internal packages are below the planes"},
 	{in: "deploy/processes", banned: []string{"controlplane", "dataplane", "dnsprop", "cmd", "test"},
 		reason: "it starts the binary as any user would, whatever is in it"},
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/dataplane/policy/lookalike"
 )
 
 // question is a line of Run's input, answer one of its output.
@@ -88,7 +89,7 @@ func (p *policies) answer(line []byte) []byte {
 	case line[0] != '{':
 		err = errors.New("a line must be a JSON object with id, policy and request")
 	case err != nil:
-		err = fmt.Errorf("not JSON: %w", err)
+		err = fmt.Errorf("not JSON: %w", lookalike.ExplainJSON(err, line))
 	default:
 		err = p.decide(&q, &a)
 	}

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/posternhq/postern/dataplane/policy/lookalike"
 	"github.com/posternhq/postern/internal/file/textfile"
 )
 
@@ -87,11 +88,15 @@ func (e *Error) Error() string { return fmt.Sprintf("%d:%d: %s", e.Line, e.Colum
 // ErrEmpty is returned for a text without any value, such as one of comments alone.
 var ErrEmpty error = &Error{Line: 1, Column: 1, Message: "the document is empty"}
 
-// Errorf returns an Error at the place of a value.
+// Errorf returns an Error at the position of a value. If the value contains a character that only
+// looks like ASCII, the message names the character.
 func (v *Value) Errorf(format string, args ...any) *Error {
 	e := &Error{Line: 1, Column: 1, Message: fmt.Sprintf(format, args...)}
 	if v != nil {
 		e.Line, e.Column = v.Line, v.Column
+		if c, found := lookalike.Find(v.Text); found {
+			e.Message += "; the text contains " + c.String()
+		}
 	}
 	return e
 }

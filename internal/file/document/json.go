@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/posternhq/postern/dataplane/policy/lookalike"
 )
 
 // jsonReader reads JSON token by token. encoding/json checks the syntax, and tells how
@@ -32,9 +34,22 @@ func parseJSON(text []byte, lax bool) (*Value, error) {
 		}
 	}
 	if err != nil {
-		return nil, err
+		return nil, explainJSON(err, text)
 	}
 	return v, nil
+}
+
+// explainJSON names the lookalike character that caused a syntax error, if there is one. It scans the
+// text again, because the offsets in the errors of json.Decoder.Token are not those of the text.
+func explainJSON(err error, text []byte) error {
+	e, ok := errors.AsType[*Error](err)
+	syntax, isSyntax := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage)))
+	if ok && isSyntax {
+		if c, found := lookalike.InJSON(text, int(syntax.Offset)-1); found {
+			e.Message += c.Note(string(text))
+		}
+	}
+	return err
 }
 
 func next(text []byte) string {

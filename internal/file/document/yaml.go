@@ -85,8 +85,10 @@ func syntaxError(text []byte, err error) error {
 		line := lines[at.Line-1]
 		if indent := line[:len(line)-len(strings.TrimLeft(line, " \t"))]; strings.Contains(indent, "\t") {
 			at.Column, at.Message = strings.Index(indent, "\t")+1, "a tab: YAML is indented by spaces"
+			return at
 		}
 	}
+	at.Message += pastedNote(string(text))
 	return at
 }
 
@@ -117,6 +119,9 @@ func (r *yamlReader) value(n *yaml.Node, depth int) (*Value, error) {
 	case yaml.SequenceNode:
 		v.Kind = List
 		for _, item := range n.Content {
+			if err := checkPasted(item); err != nil {
+				return nil, err
+			}
 			value, err := r.value(item, depth+1)
 			if err != nil {
 				return nil, err
@@ -177,6 +182,9 @@ func (r *yamlReader) fields(v *Value, content []*yaml.Node, depth int) error {
 	seen := make(map[string]bool, len(content)/2)
 	var merged []*Value
 	for i := 0; i+1 < len(content); i += 2 {
+		if err := checkPastedField(content[i], content[i+1]); err != nil {
+			return err
+		}
 		key, err := r.value(content[i], depth+1)
 		if err != nil {
 			return err

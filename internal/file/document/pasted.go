@@ -1,0 +1,75 @@
+package document
+
+import (
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/posternhq/postern/dataplane/policy/lookalike"
+)
+
+// YAML accepts typographic quotes, dashes and no-break spaces as part of an unquoted scalar, so a
+// pasted document often parses with the wrong meaning. This file rejects such scalars. Quoted and
+// block scalars may contain any character.
+
+// proseKeys are the keys, in lower case, whose values are written for people and are never checked.
+var proseKeys = []string{"description", "constraintdescription", "summary", "title", "comment", "example"}
+
+// checkPasted returns an error if a node is an unquoted scalar with a misplaced lookalike.
+func checkPasted(n *yaml.Node) error {
+	if n.Kind != yaml.ScalarNode || n.Style&^yaml.TaggedStyle != 0 {
+		return nil
+	}
+	c, found := lookalike.Misplaced(n.Value)
+	if !found {
+		// A dash in place of the hyphen of a list item makes the item part of a scalar.
+		firstWord, _, _ := strings.Cut(n.Value, " ")
+		c, found = lookalike.Find(firstWord)
+		found = found && firstWord == string(c.Rune) && n.Value != firstWord
+	}
+	if !found {
+		return nil
+	}
+	at := place(n)
+	if n.Style == 0 && n.Anchor == "" {
+		_, column := c.Position(n.Value)
+		at.Column += column - 1
+	}
+	return &Error{
+		Line:    at.Line,
+		Column:  at.Column,
+		Message: "found " + c.String() + ", or put the text in plain quotes if the character is intended",
+	}
+}
+
+// checkPastedField calls checkPasted for a key and, unless it is prose, for the key's value.
+func checkPastedField(key, value *yaml.Node) error {
+	if err := checkPasted(key); err != nil {
+		return err
+	}
+	if slices.Contains(proseKeys, strings.ToLower(key.Value)) {
+		return nil
+	}
+	return checkPasted(value)
+}
+
+// pastedNote returns a note about the lookalike that may have caused a YAML syntax error, or an
+// empty string. The parser reports the line where it gave up or where the enclosing block began, so
+// the cause can be on any line.
+func pastedNote(text string) string {
+	offset := 0
+	for line := range strings.Lines(text) {
+		content, _, _ := strings.Cut(strings.TrimRight(line, "\r\n"), "#")
+		wordOffset := offset
+		for word := range strings.SplitSeq(content, " ") {
+			if c, found := lookalike.Misplaced(word); found {
+				c.Offset += wordOffset
+				return c.Note(text)
+			}
+			wordOffset += len(word) + 1
+		}
+		offset += len(line)
+	}
+	return ""
+}
