@@ -28,11 +28,22 @@ func (a *server) ExplainConnection(ctx context.Context, req *adminv1.ExplainConn
 		return nil, err
 	}
 	port := int32(cmp.Or(req.GetPort(), 443))
-	if api, host := a.apiNamed(v, c, req.GetTarget()); api != nil {
+	api, host := a.apiNamed(v, c, req.GetTarget())
+	targets, err := a.targetEnds(v, c, from, req.GetTarget())
+	if api == nil && err != nil {
+		// Ids and addresses take precedence over the name of an API.
+		named, findErr := a.findAPI(v, c, req.GetTarget())
+		if findErr != nil && !isNotFound(findErr) {
+			return nil, findErr
+		}
+		if named != nil {
+			api, host = a.apiNamed(v, c, named.GetKey().GetId())
+		}
+	}
+	if api != nil {
 		paths, err := a.pathsToAPI(ctx, v, from, api, host, port)
 		return &adminv1.ExplainConnectionResponse{Paths: paths}, err
 	}
-	targets, err := a.targetEnds(v, c, from, req.GetTarget())
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +95,7 @@ func (a *server) clientEnd(v *state.View, c service.Caller, req *adminv1.Explain
 
 func noInterface(name string) error {
 	return apierr.New(apierr.KindNotFound, "InvalidNetworkInterfaceID.NotFound",
-		"There is no API and no network interface in a VPC '%s': give the ID of a VPC endpoint or of a network interface, the private IP address of one, or the ID or URL of an API", name)
+		"There is no API and no network interface in a VPC '%s': give the ID of a VPC endpoint or of a network interface, the private IP address of one, or the ID, name or URL of an API", name)
 }
 
 // interfaceEnd looks up an interface by ID or private address. Several VPCs can use the same address, in

@@ -45,6 +45,10 @@ func (a *server) listChanges(ctx context.Context, req *adminv1.ListDnsChangesReq
 	if err != nil {
 		return nil, nil, err
 	}
+	subject, err := a.resolveSubject(v, service.CallerOf(ctx), req.GetSubject())
+	if err != nil {
+		return nil, nil, err
+	}
 	clock := propagation.ClockOf(v.Settings().GetDnsClock())
 	now := clock.Now(a.cfg.Now())
 	type placed struct {
@@ -55,7 +59,7 @@ func (a *server) listChanges(ctx context.Context, req *adminv1.ListDnsChangesReq
 	for r := range v.All(statev1.Type_TYPE_DNS_CHANGE) {
 		at := fmt.Sprintf("%020d.%s", r.GetCreateIndex(), r.GetKey().GetId())
 		ofIndex := req.GetIndex() == 0 || req.GetIndex() == r.GetCreateIndex()
-		if ofIndex && concerns(r.GetDnsChange(), req.GetSubject()) && (req.GetBefore() == "" || at < req.GetBefore()) {
+		if ofIndex && concerns(r.GetDnsChange(), subject) && (req.GetBefore() == "" || at < req.GetBefore()) {
 			found = append(found, placed{at, r})
 		}
 	}

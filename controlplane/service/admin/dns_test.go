@@ -133,7 +133,7 @@ func TestFollowDnsChanges(t *testing.T) {
 	if len(answer.GetChanges()) != many || len(answer.GetServers()) != 1 || answer.GetServers()[0].GetProgress().GetNow() != 7 || answer.GetUnreached()["dns2"] != "no" {
 		t.Errorf("%d changes, %v, %v", len(answer.GetChanges()), answer.GetServers(), answer.GetUnreached())
 	}
-	if answer := ok(admin.FollowDnsChanges(l.Ctx(), &adminv1.FollowDnsChangesRequest{Subject: "none"})); len(answer.GetChanges())+len(answer.GetServers()) != 0 {
+	if answer := ok(admin.FollowDnsChanges(l.Ctx(), &adminv1.FollowDnsChangesRequest{Subject: "none.example"})); len(answer.GetChanges())+len(answer.GetServers()) != 0 {
 		t.Errorf("%v", answer)
 	}
 }
