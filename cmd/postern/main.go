@@ -7,6 +7,8 @@
 // results. They contain no other logic.
 package main
 
+//go:generate go test -run TestCommandReference -rewrite
+
 import (
 	"context"
 	"io"
@@ -37,32 +39,36 @@ import (
 
 // commands are in the order of the help.
 type commands struct {
-	Dev      role.Dev          `longrunning:"" help:"Run a whole cluster on loopback, in one process."`
-	Demo     demo.Command      `longrunning:"" help:"Show the life of a private API, step by step, on a temporary cluster."`
-	Server   role.Server       `longrunning:"" help:"Run a control-plane node."`
-	Edge     role.Edge         `longrunning:"" help:"Run an edge, which serves API calls."`
-	DNS      dnsCommands       `name:"dns" help:"Run, inspect and control the DNS server."`
-	Console  admin.Console     `help:"Print a link to the cluster's web pages, which signs you in."`
-	Status   admin.Status      `help:"Show the version of every node and place, and its lag."`
-	Top      admin.Top         `help:"Show the cluster, renewed each second."`
-	Logs     admin.Logs        `help:"Show what a stage has logged about its requests."`
-	Doctor   doctor.Command    `help:"Find the usual troubles of this machine and of a cluster, and say how to solve each."`
-	Wait     admin.Wait        `help:"Wait until every edge and resolver shows a version."`
-	API      api.Commands      `name:"api" help:"Make APIs from OpenAPI files."`
-	Policy   policy.Commands   `help:"Check, evaluate and compare policies. No cluster is needed."`
-	Template template.Commands `help:"Try mapping templates. No cluster is needed."`
-	Stack    stack.Commands    `help:"Compare CloudFormation templates with what is deployed."`
-	Cluster  cluster.Commands  `help:"Run a cluster of real processes on this machine, and break it."`
-	Fault    fault.Commands    `help:"Break name servers of any cluster, and links, disks and more of one of real processes."`
-	Chaos    chaos.Commands    `help:"Run experiments, and judge the cluster by its guarantees."`
-	Function function.Commands `help:"Run Lambda functions for your APIs, or say where they run."`
-	Issuer   issuer.Commands   `help:"Say whose tokens the authorizers of your APIs accept."`
-	VPC      vpc.Commands      `name:"vpc" help:"Run programs as clients inside a VPC."`
-	Admin    admin.Commands    `help:"Manage nodes, places and accounts, and read the audit log."`
+	Demo   demo.Command   `group:"start" longrunning:"" help:"Walk through the life of a private API on a temporary cluster."`
+	Dev    role.Dev       `group:"start" longrunning:"" help:"Run a whole cluster on loopback, in one process."`
+	Doctor doctor.Command `group:"start" help:"Check this machine and a cluster for common problems."`
 
-	Version    versionCmd    `help:"Print the version."`
-	Explain    helpCmd       `name:"help" help:"Show the help of a command."`
-	Completion completionCmd `help:"Print a script that completes commands in a shell."`
+	API      api.Commands      `group:"build" name:"api" help:"Import, compare and list APIs."`
+	Stack    stack.Commands    `group:"build" help:"List CloudFormation stacks, and compare them with templates."`
+	Function function.Commands `group:"build" help:"Run Lambda functions, or register where they run."`
+	Issuer   issuer.Commands   `group:"build" help:"Register the token issuers that authorizers trust."`
+	Policy   policy.Commands   `group:"build" help:"Check, evaluate and compare policies. No cluster is needed."`
+	Template template.Commands `group:"build" help:"Test mapping templates. No cluster is needed."`
+	VPC      vpc.Commands      `group:"build" name:"vpc" help:"Run programs inside a VPC, and explain failed connections."`
+
+	Status  admin.Status  `group:"inspect" help:"Show the version and lag of every node, edge and DNS server."`
+	Top     admin.Top     `group:"inspect" help:"Show a live view of the cluster."`
+	Logs    admin.Logs    `group:"inspect" help:"Show the access and execution logs of a stage."`
+	Wait    admin.Wait    `group:"inspect" help:"Wait until a change has reached every edge and resolver."`
+	DNS     dnsCommands   `group:"inspect" name:"dns" help:"Trace, explain and simulate DNS changes, or run the DNS server."`
+	Console admin.Console `group:"inspect" help:"Print a sign-in link to the cluster's web console."`
+
+	Cluster cluster.Commands `group:"break" help:"Run a cluster of real processes on this machine, and break it."`
+	Fault   fault.Commands   `group:"break" help:"Inject faults into name servers, network links, disks and processes."`
+	Chaos   chaos.Commands   `group:"break" help:"Run chaos experiments, and check the cluster's guarantees."`
+
+	Server role.Server    `group:"operate" longrunning:"" help:"Run a control-plane node."`
+	Edge   role.Edge      `group:"operate" longrunning:"" help:"Run an edge, which serves API requests."`
+	Admin  admin.Commands `group:"operate" help:"Manage nodes, accounts, certificates and backups, and read the audit log."`
+
+	Version    versionCmd    `group:"other" help:"Print the version."`
+	Explain    helpCmd       `group:"other" name:"help" help:"Show the help of a command."`
+	Completion completionCmd `group:"other" help:"Print a shell completion script."`
 }
 
 // dnsCommands are a role and its tools.

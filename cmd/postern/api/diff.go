@@ -16,9 +16,10 @@ import (
 
 type diffCmd struct {
 	cli.Client
+	cli.Regional
 	File  string `arg:"" help:"OpenAPI 3.0 or Swagger 2.0, in YAML or JSON."`
 	Stage string `arg:"" help:"The stage to compare it with."`
-	ID    string `name:"id" help:"The API. By default it is the one with the file's title." placeholder:"ID"`
+	ID    string `name:"id" help:"Id or name of the API. By default the file's title selects the API." placeholder:"API"`
 }
 
 // Help is shown by `postern api diff --help`.
@@ -67,7 +68,7 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 }
 
 func (c *diffCmd) compare(ctx context.Context) (*target, error) {
-	config, err := c.AWS(ctx)
+	config, err := c.AWSIn(ctx, c.Region)
 	if err != nil {
 		return nil, err
 	}

@@ -24,9 +24,10 @@ import (
 
 type importCmd struct {
 	cli.Client
+	cli.Regional
 	File    string `arg:"" help:"OpenAPI 3.0 or Swagger 2.0, in YAML or JSON."`
 	Stage   string `default:"dev" help:"The stage to deploy to. It is made if it does not exist."`
-	ID      string `name:"id" help:"The API to change. By default it is the one with the file's title, and a new one if there is none." placeholder:"ID"`
+	ID      string `name:"id" help:"Id or name of the API to update. By default the file's title selects the API, which is created if it does not exist." placeholder:"API"`
 	Private bool   `help:"Make a new API private. The file then needs x-amazon-apigateway-policy. An API that exists keeps its type."`
 	Watch   bool   `help:"Import and deploy the file again whenever it is saved, until Ctrl-C."`
 
@@ -52,7 +53,7 @@ Examples:
 const lookEvery = 200 * time.Millisecond
 
 func (c *importCmd) Run(ctx context.Context, g *cli.Globals) error {
-	config, err := c.AWS(ctx)
+	config, err := c.AWSIn(ctx, c.Region)
 	if err != nil {
 		return err
 	}

@@ -10,51 +10,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/apigateway/types"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
-	"github.com/posternhq/postern/cmd/postern/cli"
 	service "github.com/posternhq/postern/controlplane/service/apigateway"
 	"github.com/posternhq/postern/controlplane/service/apigateway/difference"
 	"github.com/posternhq/postern/controlplane/service/apigateway/openapi"
 	"github.com/posternhq/postern/internal/aws/partition"
-	"github.com/posternhq/postern/internal/file/document"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
-
-// find returns the id of the API that a definition is about, "" if there is none: the given one,
-// or the one with the title.
-func find(ctx context.Context, client *apigateway.Client, id, file string, text []byte) (string, error) {
-	if id != "" {
-		return id, nil
-	}
-	root, err := document.Parse(text, 1<<30)
-	if err != nil {
-		return "", fmt.Errorf("%s:%w", file, err)
-	}
-	title := root.Get("info").Get("title")
-	if title.IsNull() || title.Text == "" {
-		return "", fmt.Errorf("%s:1:1: info.title is missing: it names the API", file)
-	}
-	found := ""
-	// The SDK's paginator takes an interface, for which all operations of the client would be linked: 5 MB.
-	for next := (&apigateway.GetRestApisInput{}); next != nil; {
-		page, err := client.GetRestApis(ctx, next)
-		if err != nil {
-			return "", explained(err)
-		}
-		for _, a := range page.Items {
-			if aws.ToString(a.Name) != title.Text {
-				continue
-			}
-			if found != "" {
-				return "", fmt.Errorf("there are several APIs with the name %s: choose one with --id, such as %s or %s", cli.Word(title.Text), found, *a.Id)
-			}
-			found = *a.Id
-		}
-		if next.Position = page.Position; next.Position == nil {
-			next = nil
-		}
-	}
-	return found, nil
-}
 
 // target is a stage to which a definition may be deployed.
 type target struct {
@@ -85,7 +46,7 @@ func targetOf(ctx context.Context, config aws.Config, id, stage string) (*target
 	export, err := t.client.GetExport(ctx, &apigateway.GetExportInput{
 		RestApiId: &id, StageName: &stage, ExportType: aws.String("oas30"), Accepts: aws.String("application/json"), Parameters: map[string]string{"extensions": "apigateway"},
 	})
-	if _, none := errors.AsType[*types.NotFoundException](err); none {
+	if isNotFound(err) {
 		return t, nil
 	}
 	if err != nil {

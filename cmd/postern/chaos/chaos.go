@@ -70,6 +70,9 @@ func (r reading) read(file string, variables map[string]any) (e *experiment.Expe
 	if text, err = load(file); err != nil {
 		return nil, nil, nil, nil, err
 	}
+	if err := cli.ExperimentFile.Check(file, text); err != nil {
+		return nil, nil, nil, nil, cli.Usagef("%w", err)
+	}
 	if decoded, err := textfile.Decode(text); err == nil {
 		text = decoded
 	}

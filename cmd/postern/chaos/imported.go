@@ -25,6 +25,9 @@ func (c *importCmd) Run(g *cli.Globals) error {
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}
+	if err := cli.FISFile.Check(c.File, text); err != nil {
+		return cli.Usagef("%w", err)
+	}
 	experiment, left, err := fis.Import(text, c.Targets)
 	if err != nil {
 		return cli.Usagef("%s:%w", c.File, err)

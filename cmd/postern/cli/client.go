@@ -209,11 +209,15 @@ func (f *Client) Connect(ctx context.Context) (net.Conn, error) {
 
 // AWS returns the configuration of AWS clients for the cluster. They call the first URL, with the
 // access key and in the region of the AWS CLI, or without these as postern dev suggests.
-func (f *Client) AWS(ctx context.Context) (aws.Config, error) {
+func (f *Client) AWS(ctx context.Context) (aws.Config, error) { return f.AWSIn(ctx, "") }
+
+// AWSIn is like AWS, but uses the given region unless it is empty.
+func (f *Client) AWSIn(ctx context.Context, given Region) (aws.Config, error) {
 	region, keys, err := f.callerConfig(ctx)
 	if err != nil {
 		return aws.Config{}, err
 	}
+	region = cmp.Or(string(given), region)
 	if region == "" {
 		if err := refuseChosen("region", "AWS_DEFAULT_REGION", "AWS_PROFILE", "AWS_DEFAULT_PROFILE", "AWS_CONFIG_FILE"); err != nil {
 			return aws.Config{}, err

@@ -114,6 +114,7 @@ func (s *settingsFile) Validate(app *kong.Application) error {
 	visit = func(n *kong.Node) {
 		for _, f := range n.Flags {
 			known = append(known, f.Name)
+			known = append(known, f.Aliases...)
 		}
 		for _, c := range n.Children {
 			visit(c)
@@ -142,6 +143,11 @@ func (s *settingsFile) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (
 		}
 	}
 	v, ok := s.values[flag.Name]
+	for _, alias := range flag.Aliases {
+		if !ok {
+			v, ok = s.values[alias]
+		}
+	}
 	if !ok {
 		return nil, nil
 	}

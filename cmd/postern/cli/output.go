@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/aws/smithy-go"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -32,6 +34,14 @@ func plain(err error) string {
 		GRPCStatus() *status.Status
 	}
 	if !errors.As(err, &call) {
+		if send, ok := errors.AsType[*smithyhttp.RequestSendError](err); ok {
+			// Omit the AWS SDK's account of its attempts.
+			text := err.Error()
+			if operation, ok := errors.AsType[*smithy.OperationError](err); ok {
+				text = strings.Replace(text, operation.Error(), send.Err.Error(), 1)
+			}
+			return text + "\n(" + whereToLook(text) + ")"
+		}
 		if file := new(fs.PathError); errors.As(err, &file) && errors.Is(file, fs.ErrPermission) {
 			if os.Getuid() < 0 { // Windows
 				return fmt.Sprintf("%v (%s must be accessible to the user that runs postern)", err, file.Path)

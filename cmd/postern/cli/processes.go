@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/posternhq/postern/deploy/processes"
@@ -17,9 +18,19 @@ type Processes struct {
 func (p *Processes) Call(ctx context.Context, method, path string, in, out any) error {
 	client, err := processes.Find(p.Dir)
 	if err != nil {
-		return err
+		return p.NotFound(err)
 	}
 	return Misused(client.Call(ctx, method, path, in, out))
+}
+
+// NotFound adds a hint to the error that no cluster of processes was found, because the user may
+// have meant a cluster that was started in another way.
+func (p *Processes) NotFound(err error) error {
+	if p.Dir != "" {
+		return err
+	}
+	return fmt.Errorf("%w\nthis command works only on a cluster from `postern cluster up`; "+
+		"for `postern dev` or `postern server`, use `postern status`", err)
 }
 
 // Misused turns a refusal that is the caller's fault into a usage error.

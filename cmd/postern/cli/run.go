@@ -70,6 +70,11 @@ func Run(ctx context.Context, commands any, args []string, stdout, stderr io.Wri
 		a.command = parsed.Selected().FullPath()
 	}
 	if err != nil {
+		err = explainPasted(err, args)
+	} else {
+		err = checkPasted(args, parsed.Selected())
+	}
+	if err != nil {
 		if parsed != nil && parsed.Selected() != nil {
 			if c, ok := parsed.Selected().Target.Addr().Interface().(refusable); ok {
 				err = errors.Join(err, c.Refused())
@@ -87,9 +92,9 @@ func Run(ctx context.Context, commands any, args []string, stdout, stderr io.Wri
 	case errors.As(err, &code):
 		return code
 	case errors.As(err, &usage):
-		return a.fail(err, ExitUsage)
+		return a.fail(explainPasted(err, args), ExitUsage)
 	default:
-		return a.fail(err, ExitCouldNot)
+		return a.fail(explainPasted(err, args), ExitCouldNot)
 	}
 }
 
@@ -125,7 +130,14 @@ func newParser(ctx context.Context, a *application, only string, stdout, stderr 
 		kong.KindMapper(reflect.Bool, switchValue{}),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(durationValue)),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: 100}),
+		kong.Help(printHelp),
 		kong.ExplicitGroups([]kong.Group{
+			{Key: "start", Title: "Get started:"},
+			{Key: "build", Title: "Build and call APIs:"},
+			{Key: "inspect", Title: "Inspect a cluster:"},
+			{Key: "break", Title: "Test failures:"},
+			{Key: "operate", Title: "Run in production:"},
+			{Key: "other", Title: "Other commands:"},
 			{Key: "global", Title: "Global flags:"},
 			{Key: "settings", Title: "Cluster settings:", Description: "They apply to the whole cluster, which records them. Without a flag, the recorded value stays."},
 		}),
@@ -135,13 +147,28 @@ func newParser(ctx context.Context, a *application, only string, stdout, stderr 
 	var all []kong.Option
 	for field, value := range reflect.ValueOf(a.commands).Elem().Fields() {
 		name := commandName(field)
-		command := kong.DynamicCommand(name, field.Tag.Get("help"), "", value.Addr().Interface(), string(field.Tag))
+		command := kong.DynamicCommand(name, field.Tag.Get("help"), field.Tag.Get("group"), value.Addr().Interface(), string(field.Tag))
 		if name == only {
 			return kong.New(a, append(options, command)...)
 		}
 		all = append(all, command)
 	}
 	return kong.New(a, append(options, all...)...)
+}
+
+// printHelp prints the help of the selected command. The top-level help lists only the top-level
+// commands, by group, and ends with the global flags.
+func printHelp(options kong.HelpOptions, ctx *kong.Context) error {
+	if ctx.Selected() == nil {
+		options.NoExpandSubcommands = true
+		options.FlagsLast = true
+		return kong.DefaultHelpPrinter(options, ctx)
+	}
+	// Subcommands would inherit the heading of their top-level command.
+	for _, command := range ctx.Model.Children {
+		command.Group = nil
+	}
+	return kong.DefaultHelpPrinter(options, ctx)
 }
 
 // commandName returns the name of the command that a field of the commands is.

@@ -25,7 +25,7 @@ func (logsCmd) Help() string {
 func (c *logsCmd) Run(ctx context.Context, g *cli.Globals) error {
 	dir, state, err := processes.Load(c.Dir)
 	if err != nil {
-		return err
+		return c.NotFound(err)
 	}
 	names, err := c.names(ctx, state)
 	if err != nil {

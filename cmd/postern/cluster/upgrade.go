@@ -27,7 +27,7 @@ Example:
 func (c *upgradeCmd) Run(ctx context.Context, g *cli.Globals) error {
 	client, err := processes.Find(c.Dir)
 	if err != nil {
-		return err
+		return c.NotFound(err)
 	}
 	return cli.Misused(client.Follow(ctx, "POST", "/upgrade", processes.Upgrade{Binary: c.Binary}, func(d *json.Decoder) error {
 		for {

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/alecthomas/kong"
+
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dnsprop/profilefile"
 	"github.com/posternhq/postern/dnsprop/resolver"
@@ -22,9 +24,9 @@ import (
 )
 
 type simulateCmd struct {
-	Profile     string `default:"aws" help:"DNS profile, which sets delays and TTLs: instant, fast, aws or hostile."`
-	ProfileFile string `name:"profile-file" help:"YAML file with a custom profile, instead of --profile." placeholder:"FILE"`
-	Seed        uint64 `default:"1" help:"Seed of all random values. The same seed gives the same output."`
+	Profile     string `aliases:"dns-profile" default:"aws" help:"DNS profile, which sets delays and TTLs: instant, fast, aws or hostile. Also spelled --dns-profile."`
+	ProfileFile string `name:"profile-file" aliases:"dns-profile-file" help:"YAML file with a custom profile, instead of --profile. Also spelled --dns-profile-file." placeholder:"FILE"`
+	Seed        uint64 `aliases:"dns-seed" default:"1" help:"Seed of all random values. The same seed gives the same output. Also spelled --dns-seed."`
 
 	Changes   int             `default:"1" help:"Number of changes. Each has its own name, and all clients query all names."`
 	Operation string          `enum:"associate,disassociate,reassociate" default:"associate" help:"Effect of a change: associate adds a name, disassociate removes it, reassociate removes it and adds it again after --gap."`
@@ -66,6 +68,21 @@ Examples:
   postern dns simulate --before 1m --sweep negative-ttl=5,60,900 --svg sweep.svg --csv sweep.csv
   postern dns simulate --fault 'dns all lost' --deploy 10m
   postern dns simulate --operation disassociate --before 5m --fault 'dns ns3 lag 5m' -o json`
+}
+
+// AfterApply is called by kong. It lets a profile that is chosen on the command line override a
+// profile file from --config.
+func (c *simulateCmd) AfterApply(parsed *kong.Context) error {
+	onCommandLine := func(name string) bool {
+		return slices.ContainsFunc(parsed.Path, func(p *kong.Path) bool {
+			return p.Flag != nil && p.Flag.Name == name && !p.Resolved
+		})
+	}
+	chosen := onCommandLine("profile") || strings.HasPrefix(c.Sweep, "profile=")
+	if chosen && !onCommandLine("profile-file") {
+		c.ProfileFile = ""
+	}
+	return nil
 }
 
 // setting is one of the settings to compare, or the only one.

@@ -15,7 +15,7 @@ import (
 
 type traceCmd struct {
 	cli.Client
-	Subject string        `arg:"" optional:"" help:"Show only changes for this API id, endpoint id, change id or DNS name; all changes by default."`
+	Subject string        `arg:"" optional:"" help:"Show only the changes for this API (id or name), endpoint id, change id or DNS name. By default all changes are shown."`
 	Watch   bool          `help:"Follow the changes until no place, caches included, gives older answers."`
 	Every   time.Duration `default:"500ms" help:"Polling interval of --watch."`
 }

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -95,6 +96,7 @@ func (c *checkCmd) check(name string, text []byte) checkJSON {
 	kind := kinds[answer.Kind]
 	answer.Limit = kind.MaxSize()
 	if err != nil {
+		err = cmp.Or(cli.PolicyFile.Check(name, text), err)
 		var e *policy.Error
 		if !errors.As(err, &e) {
 			e = &policy.Error{Problem: policy.Problem{Message: err.Error()}}

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -107,7 +108,7 @@ func loadDocument(g *cli.Globals, name string) (*policy.Document, error) {
 	}
 	doc, err := parsePolicy(text, policy.ParseGeneral)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+		return nil, cmp.Or(cli.PolicyFile.Check(name, text), fmt.Errorf("%s: %w", name, err))
 	}
 	return doc, nil
 }

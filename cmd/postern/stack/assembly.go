@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/internal/file/textfile"
 	"github.com/posternhq/postern/internal/pattern"
 )
@@ -55,7 +56,7 @@ func readTemplate(path string) (string, error) {
 	if err := textfile.Check(text); err != nil {
 		return "", fmt.Errorf("%s:%w", path, err)
 	}
-	return string(text), nil
+	return string(text), cli.TemplateFile.Check(path, text)
 }
 
 // assembly reads a folder of the CDK, with those of its stages.

@@ -18,6 +18,7 @@ import (
 
 type diffCmd struct {
 	cli.Client
+	cli.Regional
 	Path      string            `arg:"" help:"A template, or the folder that cdk synth writes."`
 	Stack     string            `help:"The stack to compare it with. By default it has the name of the file; a folder names its stacks." placeholder:"NAME"`
 	Parameter map[string]string `help:"Value of a parameter, repeatable. By default the stack keeps its values." placeholder:"NAME=VALUE"`
@@ -63,7 +64,7 @@ type property struct {
 }
 
 func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
-	all, err := c.compare(ctx)
+	all, err := c.compare(c.InRegion(ctx))
 	if g.Output == "json" && all != nil {
 		cli.JSON(g.Stdout, all)
 	}

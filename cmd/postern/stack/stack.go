@@ -3,6 +3,7 @@ package stack
 
 // Commands are the commands `postern stack …`.
 type Commands struct {
+	List listCmd `cmd:"" help:"List the stacks and their statuses."`
 	Diff diffCmd `cmd:"" help:"Say what a template or the output of cdk synth would change, and who would gain or lose access."`
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dataplane/mapping/template"
+	"github.com/posternhq/postern/dataplane/policy/lookalike"
 )
 
 // request is the file of --request.
@@ -52,7 +53,8 @@ func loadRequest(g *cli.Globals, name string) (*template.Input, error) {
 	in.UseNumber()
 	r := &request{values: make(map[string]string)}
 	if err := in.Decode(r); err != nil {
-		return nil, fmt.Errorf("%s: %w (a request is an object with the members body, path, query, headers, context and stageVariables)", name, err)
+		return nil, fmt.Errorf("%s: %w (a request is an object with the members body, path, query, headers, context and stageVariables)",
+			name, lookalike.ExplainJSON(err, data))
 	}
 	if _, err := in.Token(); !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%s: more than one request", name)

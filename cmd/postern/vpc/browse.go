@@ -52,6 +52,9 @@ func (c *browseCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if strings.HasPrefix(c.URL, "-") {
 		c.URL, c.Options = "", append([]string{c.URL}, c.Options...) // options without a URL
 	}
+	if strings.Contains(c.VPC, "://") {
+		return cli.Usagef("%s is a URL, but the first argument must be a VPC: postern vpc browse VPC URL", c.VPC)
+	}
 	file, err := c.find()
 	if err != nil {
 		return err

@@ -89,6 +89,10 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return cli.Usagef("vpc exec: a program must be given after --")
 	}
 	if _, err := exec.LookPath(command[0]); err != nil { // before the VPC gets a client
+		if c.lacksVPC() {
+			return cli.Usagef("%s is a program, but the first argument must be a VPC: postern vpc exec VPC -- %s ...\n"+
+				"VPC is an id, the value of a Name tag, onprem or internet; `aws ec2 describe-vpcs` lists the VPCs", c.VPC, c.VPC)
+		}
 		g.Complain(fmt.Errorf("run %s: %w", command[0], err))
 		return startFailure(err)
 	}
@@ -180,6 +184,13 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 		}
 	}
 	return err
+}
+
+// lacksVPC reports whether the user left out the VPC, as in `postern vpc exec curl URL`, so that the
+// program's name was taken for the VPC.
+func (c *execCmd) lacksVPC() bool {
+	_, err := exec.LookPath(c.VPC)
+	return err == nil && c.Command[0] != "--"
 }
 
 // start starts the program. Its connections are intercepted if the kernel allows it;

@@ -12,7 +12,7 @@ import (
 type whyCmd struct {
 	cli.Client
 	From          string   `arg:"" name:"client" help:"Id or tag Name of the client's VPC, or the id of a network interface."`
-	Target        string   `arg:"" help:"Id of a VPC endpoint, network interface or API, the URL of an API, or a private IP address."`
+	Target        string   `arg:"" help:"Id, name or URL of an API, id of a VPC endpoint or network interface, or a private IP address."`
 	Subnet        string   `help:"Subnet of the client; the VPC's first by default." placeholder:"ID"`
 	SecurityGroup []string `help:"Security groups of the client, by id or name; the VPC's default group by default." placeholder:"GROUP"`
 	Port          uint16   `default:"443" help:"TCP port, 443 by default." placeholder:"PORT"`
