@@ -17,6 +17,7 @@ package awshttp
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,7 +56,7 @@ const (
 	// maxBodies limits the total size of bodies whose signatures are not verified
 	// yet.
 	maxBodies = 256 << 20
-	// maxRest is how long the rest of a body may take that nobody needs.
+	// maxRest limits the time spent on discarding the unread part of a body.
 	maxRest = 30 * time.Second
 )
 
@@ -92,7 +93,7 @@ type Config struct {
 	// Connect serves CONNECT requests, which ask for a proxy. If it is nil, they are
 	// refused like any unknown operation.
 	Connect http.Handler
-	// Forward passes requests for services that Postern does not serve on; nil: nothing does.
+	// Forward forwards requests for services that Postern does not serve. It may be nil.
 	Forward *forward.Forwarder
 	// S3 serves the requests of Amazon S3. If it returns an error, it has written nothing. The
 	// context is that of a call of the services. Nil: they are refused like those of other services.
@@ -107,23 +108,23 @@ type Config struct {
 	Console http.Handler
 }
 
-// Gateway is the HTTP handler of the control plane.
+// Gateway is the HTTP handler of the control plane. Config describes its optional handlers.
 type Gateway struct {
 	auth    Authenticator
 	conn    grpc.ClientConnInterface
 	logger  *slog.Logger
 	grpc    http.Handler
 	ca      func() []byte
-	tunnel  http.Handler // nil: none
+	tunnel  http.Handler
 	extra   []extra
-	console http.Handler // nil: none
+	console http.Handler
 	s3      func(http.ResponseWriter, *http.Request) *apierr.Error
-	urls    http.Handler       // of functions; nil: none
-	forward *forward.Forwarder // nil: there are none
-	bodies  bodies.Memory      // of bodies whose signatures are not verified yet
+	urls    http.Handler // urls serves the URLs of functions.
+	forward *forward.Forwarder
+	bodies  bodies.Memory // bodies limits the memory for bodies whose signatures are not verified yet.
 
-	services map[string][]service // by signing name
-	order    []service            // the same, as rows has them
+	services map[string][]service // The key is the signing name.
+	order    []service            // order contains the same services in the order of rows.
 	// siblings are the services of AWS that share a signing name with one of these, and that
 	// Postern lacks.
 	siblings map[string][]*awsmodel.Service
@@ -139,8 +140,20 @@ func New(cfg Config) (*Gateway, error) {
 	if cfg.Conn == nil {
 		return nil, errors.New("gateway: no connection to the services")
 	}
-	g := &Gateway{conn: cfg.Conn, auth: cfg.Auth, logger: cfg.Logger, grpc: cfg.GRPC, ca: cfg.CA, tunnel: cfg.Connect, console: cfg.Console, s3: cfg.S3, urls: cfg.Functions, forward: cfg.Forward}
-	g.bodies.Limit, g.bodies.Largest = maxBodies, maxCode
+	g := &Gateway{
+		conn:    cfg.Conn,
+		auth:    cfg.Auth,
+		logger:  cfg.Logger,
+		grpc:    cfg.GRPC,
+		ca:      cfg.CA,
+		tunnel:  cfg.Connect,
+		console: cfg.Console,
+		s3:      cfg.S3,
+		urls:    cfg.Functions,
+		forward: cfg.Forward,
+	}
+	g.bodies.Limit = maxBodies
+	g.bodies.Largest = maxCode
 	if g.logger == nil {
 		g.logger = slog.New(slog.DiscardHandler)
 	}
@@ -171,7 +184,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if r.Method == http.MethodConnect && g.tunnel != nil {
-		// A web page can't make its browser send this.
+		// No browser check is needed, because a web page cannot send CONNECT.
 		g.tunnel.ServeHTTP(w, r)
 		return
 	}
@@ -211,16 +224,16 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.serveAWS(w, r)
 }
 
-// receiveRest waits for what a handler has left of a body: clients of HTTP/2 take an answer that ends
-// before their request does for a broken stream.
+// receiveRest discards the part of a body that the handler did not read. HTTP/2 clients treat a
+// response that ends before their request as a broken stream.
 func receiveRest(w http.ResponseWriter, body io.Reader) {
 	if http.NewResponseController(w).SetReadDeadline(time.Now().Add(maxRest)) == nil {
 		_, _ = io.Copy(io.Discard, body) // after an error, the server ends the stream
 	}
 }
 
-// serveFunction serves a request to the URL of a function, which anybody may send. A signature tells
-// who did.
+// serveFunction serves a request to a function's URL. The request may be anonymous, but a signature
+// is verified if there is one.
 func (g *Gateway) serveFunction(w http.ResponseWriter, r *http.Request) {
 	protocol := &awsv1.Protocol{Kind: awsv1.Protocol_KIND_REST_JSON, SigningName: "lambda"}
 	c, bad := newCall(r, r.URL.Query())
@@ -240,8 +253,8 @@ func (g *Gateway) serveFunction(w http.ResponseWriter, r *http.Request) {
 // consolePath begins the paths of the web pages.
 const consolePath = "/console/"
 
-// ofClient reports whether a request with the path of a page is from an AWS client nevertheless,
-// such as one for a bucket named console on another server.
+// ofClient reports whether a request comes from an AWS client although its path is that of a console
+// page. An example is a request for a bucket named "console".
 func (g *Gateway) ofClient(r *http.Request) bool {
 	if r.Header.Get("Authorization") == "" && r.URL.RawQuery == "" && !strings.Contains(r.Host, "s3") {
 		return false
@@ -268,40 +281,59 @@ func (g *Gateway) serveCA(w http.ResponseWriter, r *http.Request) {
 	write(w, http.StatusOK, "application/x-pem-file", pem)
 }
 
-// serveAWS reads a request of an AWS client and hands it to its service.
+// serveAWS routes a request from an AWS client to its destination.
 func (g *Gateway) serveAWS(w http.ResponseWriter, r *http.Request) {
 	query, badQuery := url.ParseQuery(r.URL.RawQuery)
-	c, bad := newCall(r, query)
+	c, badScope := newCall(r, query)
 	setExact(w.Header(), "x-amzn-RequestId", c.requestID)
-
-	if g.console != nil && asksForPage(r) && c.service == "" && g.foreign(r, c) == "" {
+	to := g.destinationOf(r, c, query)
+	if g.console != nil && asksForPage(r) && c.service == "" && to.service == "" {
 		http.Redirect(w, r, consolePath, http.StatusSeeOther)
 		return
 	}
+
+	// A bad scope wins over other refusals. On its own, it does not stop a request for another
+	// server, which may accept regions that Postern does not know.
+	refusal := g.refuse(r, badQuery)
+	if refusal != nil || to.kind != toOtherServer {
+		refusal = cmp.Or(badScope, refusal)
+	}
+	if refusal != nil {
+		g.failAt(w, r, c, query, to, refusal)
+		return
+	}
+
+	switch to.kind {
+	case toOwnService:
+		g.serveOwn(w, r, c, query)
+	case toS3:
+		g.serveS3(w, r, c)
+	case toOtherServer:
+		g.passOn(w, r, c, query, to.service)
+	case toMissingService:
+		// The signature is not verified: services differ in how they sign, and the error reveals nothing.
+		g.failForeign(w, r, c, to.missing, apierr.Unsupported("Postern does not implement %s: it does not serve %s%s",
+			cmp.Or(to.missing.operation, "this operation"), to.missing.service.Name, forwardHint))
+	}
+}
+
+// failAt responds with an error in the format that the clients of a destination expect.
+func (g *Gateway) failAt(w http.ResponseWriter, r *http.Request, c *call, query url.Values, to destination, e *apierr.Error) {
+	if g.s3 != nil && to.service == "s3" {
+		g.failS3(w, r, c, e)
+		return
+	}
+	g.fail(w, r, c, g.protocol(c, r, query), e)
+}
+
+// serveOwn authenticates a request, reads its body, and calls one of Postern's services.
+func (g *Gateway) serveOwn(w http.ResponseWriter, r *http.Request, c *call, query url.Values) {
 	protocol := g.protocol(c, r, query)
-	refused := g.refuse(r, badQuery)
-	if refused == nil && g.passOn(w, r, c, query) {
-		return
-	}
-	if bad == nil {
-		bad = refused
-	}
-	if g.s3 != nil && g.foreign(r, c) == "s3" {
-		g.serveS3(w, r, c, query, bad)
-		return
-	}
-	if bad == nil && g.refuseForeign(w, r, c, query) {
-		return
-	}
-	var data []byte
-	if bad == nil {
-		r, data, bad = g.receive(w, r, c, protocol, true)
-	}
+	r, data, bad := g.receive(w, r, c, protocol, true)
 	if bad != nil {
 		g.fail(w, r, c, protocol, bad)
 		return
 	}
-
 	if r.URL.Path == "/_postern/reset" && r.Method == http.MethodPost {
 		g.reset(w, r, c)
 		return
@@ -331,7 +363,8 @@ func (g *Gateway) receive(w http.ResponseWriter, r *http.Request, c *call, proto
 }
 
 // authenticate verifies the signature of a request and sets the account of its
-// call. Without a body, it is one of Amazon S3. The credential that newCall has read must be the one that was signed with.
+// call. The body function is nil for S3, whose handler verifies the body itself. The credential that
+// newCall parsed must be the one that signed the request.
 func (g *Gateway) authenticate(r *http.Request, c *call, body func() ([]byte, *apierr.Error), protocol *awsv1.Protocol) (*http.Request, *apierr.Error) {
 	kind := protocol.GetKind()
 	if kind == awsv1.Protocol_KIND_UNSPECIFIED {
@@ -391,61 +424,6 @@ func headerSize(r *http.Request) int {
 func validQuery(raw string) bool {
 	text, err := url.QueryUnescape(raw)
 	return err == nil && utf8.ValidString(text)
-}
-
-func readBody(w http.ResponseWriter, r *http.Request, protocol *awsv1.Protocol) ([]byte, *apierr.Error) {
-	limit := int64(maxBody)
-	if isQuery(protocol) {
-		limit = maxForm
-	} else if protocol.GetSigningName() == "lambda" {
-		limit = maxCode
-	}
-	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
-	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		hint := ""
-		switch protocol.GetSigningName() { // nothing else is as large
-		case "apigateway":
-			hint = "; an OpenAPI definition can have 6 MB"
-		case "lambda":
-			hint = "; upload larger code to S3, and name its S3Bucket and S3Key"
-		case "cloudformation":
-			return nil, apierr.New(apierr.KindInvalid, "ValidationError",
-				"1 validation error detected: Value at 'templateBody' failed to satisfy constraint: Member must have length less than or equal to 51200")
-		}
-		return nil, apierr.New(apierr.KindTooLarge, "", "Request size exceeded %d bytes%s", limit, hint)
-	}
-	if errors.Is(err, bodies.ErrLimit) {
-		return nil, apierr.New(apierr.KindUnavailable, "", "The request body could not be read: %v", err)
-	}
-	if err != nil {
-		return nil, apierr.New(apierr.KindSerialization, "", "The request body could not be read: %v", err)
-	}
-	return data, nil
-}
-
-// isQuery reports whether a protocol has its parameters in a form.
-func isQuery(protocol *awsv1.Protocol) bool {
-	return protocol.GetKind() == awsv1.Protocol_KIND_EC2_QUERY || protocol.GetKind() == awsv1.Protocol_KIND_QUERY
-}
-
-func isForm(r *http.Request) bool {
-	return r.Method == http.MethodPost && strings.HasPrefix(r.Header.Get("Content-Type"), "application/x-www-form-urlencoded")
-}
-
-// addForm adds the parameters in the body of a query request to those in its URL. A
-// parameter that is in both has two values, which the codec refuses.
-func addForm(query url.Values, r *http.Request, data []byte) (url.Values, *apierr.Error) {
-	if r.Method != http.MethodPost || len(data) == 0 {
-		return query, nil
-	}
-	form, err := url.ParseQuery(string(data))
-	if err != nil {
-		return nil, apierr.New(apierr.KindInvalid, "MalformedQueryString", "The parameters of the request are malformed: %v", err)
-	}
-	for name, values := range query {
-		form[name] = append(form[name], values...)
-	}
-	return form, nil
 }
 
 // reset wipes all state. The service refuses it if callers are authenticated.

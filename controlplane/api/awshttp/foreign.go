@@ -2,10 +2,8 @@ package awshttp
 
 import (
 	"bytes"
-	"cmp"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -18,37 +16,11 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// forwardHint says how to have a service behind the same address.
+// forwardHint tells users how to make a missing service available at Postern's address.
 const forwardHint = "; with --other-services=URL, Postern passes such requests on to a server that does"
 
-// foreign returns the signing name of the service that a request is for, or "" if that is one
-// of Postern's or can't be told.
-func (g *Gateway) foreign(r *http.Request, c *call) string {
-	if c.service != "" {
-		if other, _ := g.sibling(r, c.service); other == nil && len(g.services[c.service]) > 0 {
-			return ""
-		}
-		return c.service
-	}
-	if target := r.Header.Get("X-Amz-Target"); target != "" {
-		if known := awsmodel.Targeted(target); len(known) > 0 && len(g.services[known[0].SigningName]) == 0 {
-			return known[0].SigningName
-		}
-		return ""
-	}
-	// Public objects are read without a signature.
-	host, _, err := net.SplitHostPort(r.Host)
-	if err != nil {
-		host = r.Host
-	}
-	if slices.Contains(strings.Split(strings.ToLower(host), "."), "s3") {
-		return "s3"
-	}
-	return ""
-}
-
-// warnUnused logs the services of --other-services to whose servers nothing is passed on,
-// because Postern serves them.
+// warnUnused logs a warning for each service in --other-services that Postern serves itself and
+// therefore never forwards.
 func (g *Gateway) warnUnused() {
 	for _, name := range slices.Sorted(maps.Keys(g.services)) {
 		if len(g.siblings[name]) == 0 && g.forward.Named(name) {
@@ -57,55 +29,36 @@ func (g *Gateway) warnUnused() {
 	}
 }
 
-// passOn passes a request for a service that Postern does not serve on to the server that
-// does, and reports whether there is one. The signature is not verified: the target does
-// that, and may know other access keys.
-func (g *Gateway) passOn(w http.ResponseWriter, r *http.Request, c *call, query url.Values) bool {
-	if g.forward == nil {
-		return false
-	}
-	service := g.foreign(r, c)
-	if service == "" || !g.forward.Has(service) {
-		return false
-	}
+// passOn forwards a request to the server for its service. That server verifies the signature, and
+// may know other access keys than Postern.
+func (g *Gateway) passOn(w http.ResponseWriter, r *http.Request, c *call, query url.Values, service string) {
+	// The other server sends its own request ID.
 	w.Header().Del("x-amzn-RequestId")
-	delete(w.Header(), "x-amzn-RequestId") // the target sends its own
+	delete(w.Header(), "x-amzn-RequestId")
 	if err := g.forward.Serve(w, r, service); err != nil && r.Context().Err() == nil {
 		setExact(w.Header(), "x-amzn-RequestId", c.requestID)
 		g.failForeign(w, r, c, identify(r, c, query), apierr.New(apierr.KindUnavailable, "", "%v", err))
 	}
-	return true
 }
 
-// serveS3 serves a request of Amazon S3, unless it is bad already. Bodies are not read here.
-func (g *Gateway) serveS3(w http.ResponseWriter, r *http.Request, c *call, query url.Values, bad *apierr.Error) {
-	protocol := &awsv1.Protocol{Kind: awsv1.Protocol_KIND_REST_XML}
-	if bad == nil && g.auth != nil {
-		r, bad = g.authenticate(r, c, nil, protocol)
+// serveS3 authenticates a request and passes it to the S3 handler, which reads the body.
+func (g *Gateway) serveS3(w http.ResponseWriter, r *http.Request, c *call) {
+	if g.auth != nil {
+		var refusal *apierr.Error
+		r, refusal = g.authenticate(r, c, nil, &awsv1.Protocol{Kind: awsv1.Protocol_KIND_REST_XML})
+		if refusal != nil {
+			g.failS3(w, r, c, refusal)
+			return
+		}
 	}
 	setExact(w.Header(), "x-amz-request-id", c.requestID)
-	if bad == nil {
-		bad = g.s3(w, r.WithContext(metadata.NewOutgoingContext(r.Context(), c.metadata())))
-	}
-	if bad != nil {
-		g.failForeign(w, r, c, &foreignCall{service: awsmodel.ByID("s3"), protocol: "rest-xml"}, bad)
+	if e := g.s3(w, r.WithContext(metadata.NewOutgoingContext(r.Context(), c.metadata()))); e != nil {
+		g.failS3(w, r, c, e)
 	}
 }
 
-// refuseForeign answers a request to a service of AWS that Postern does not serve, in
-// the service's own protocol, and reports whether it did. The signature does not
-// matter: services differ in how they sign, and the answer tells nothing.
-func (g *Gateway) refuseForeign(w http.ResponseWriter, r *http.Request, c *call, query url.Values) bool {
-	if len(g.services[c.service]) > 0 {
-		return false
-	}
-	f := identify(r, c, query)
-	if f == nil || len(g.services[f.service.SigningName]) > 0 {
-		return false
-	}
-	g.failForeign(w, r, c, f, apierr.Unsupported("Postern does not implement %s: it does not serve %s%s",
-		cmp.Or(f.operation, "this operation"), f.service.Name, forwardHint))
-	return true
+func (g *Gateway) failS3(w http.ResponseWriter, r *http.Request, c *call, e *apierr.Error) {
+	g.failForeign(w, r, c, &foreignCall{service: awsmodel.ByID("s3"), protocol: "rest-xml"}, e)
 }
 
 // foreignCall is a request to a service that Postern does not serve.

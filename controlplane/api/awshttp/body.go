@@ -1,0 +1,70 @@
+package awshttp
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/internal/bodies"
+	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
+)
+
+// readBody reads the body of a request, up to the limit of its protocol.
+func readBody(w http.ResponseWriter, r *http.Request, protocol *awsv1.Protocol) ([]byte, *apierr.Error) {
+	limit := int64(maxBody)
+	if isQuery(protocol) {
+		limit = maxForm
+	} else if protocol.GetSigningName() == "lambda" {
+		limit = maxCode
+	}
+	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		hint := ""
+		// Only these services have legitimate requests of this size.
+		switch protocol.GetSigningName() {
+		case "apigateway":
+			hint = "; an OpenAPI definition can have 6 MB"
+		case "lambda":
+			hint = "; upload larger code to S3, and name its S3Bucket and S3Key"
+		case "cloudformation":
+			return nil, apierr.New(apierr.KindInvalid, "ValidationError",
+				"1 validation error detected: Value at 'templateBody' failed to satisfy constraint: Member must have length less than or equal to 51200")
+		}
+		return nil, apierr.New(apierr.KindTooLarge, "", "Request size exceeded %d bytes%s", limit, hint)
+	}
+	if errors.Is(err, bodies.ErrLimit) {
+		return nil, apierr.New(apierr.KindUnavailable, "", "The request body could not be read: %v", err)
+	}
+	if err != nil {
+		return nil, apierr.New(apierr.KindSerialization, "", "The request body could not be read: %v", err)
+	}
+	return data, nil
+}
+
+// isQuery reports whether a protocol has its parameters in a form.
+func isQuery(protocol *awsv1.Protocol) bool {
+	return protocol.GetKind() == awsv1.Protocol_KIND_EC2_QUERY || protocol.GetKind() == awsv1.Protocol_KIND_QUERY
+}
+
+func isForm(r *http.Request) bool {
+	return r.Method == http.MethodPost && strings.HasPrefix(r.Header.Get("Content-Type"), "application/x-www-form-urlencoded")
+}
+
+// addForm adds the parameters in the body of a query request to those in its URL. A
+// parameter that is in both has two values, which the codec refuses.
+func addForm(query url.Values, r *http.Request, data []byte) (url.Values, *apierr.Error) {
+	if r.Method != http.MethodPost || len(data) == 0 {
+		return query, nil
+	}
+	form, err := url.ParseQuery(string(data))
+	if err != nil {
+		return nil, apierr.New(apierr.KindInvalid, "MalformedQueryString", "The parameters of the request are malformed: %v", err)
+	}
+	for name, values := range query {
+		form[name] = append(form[name], values...)
+	}
+	return form, nil
+}

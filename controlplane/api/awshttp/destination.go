@@ -1,0 +1,77 @@
+package awshttp
+
+import (
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/internal/aws/awsmodel"
+)
+
+// destinationKind says who handles a request.
+type destinationKind uint8
+
+const (
+	// toOwnService is one of Postern's gRPC services. They also refuse requests that name no service of AWS.
+	toOwnService destinationKind = iota
+	// toS3 is Postern's S3, which has an HTTP handler of its own.
+	toS3
+	// toOtherServer is a server that --other-services names.
+	toOtherServer
+	// toMissingService is a service of AWS that neither Postern nor another server provides.
+	toMissingService
+)
+
+// destination is where a request goes.
+type destination struct {
+	kind destinationKind
+	// service is the signing name of the request's service, unless that is one of Postern's gRPC services.
+	service string
+	// missing identifies the operation if kind is toMissingService.
+	missing *foreignCall
+}
+
+// destinationOf classifies a request. Another server takes precedence over Postern's own S3.
+func (g *Gateway) destinationOf(r *http.Request, c *call, query url.Values) destination {
+	to := destination{service: g.foreign(r, c)}
+	switch {
+	case to.service != "" && g.forward != nil && g.forward.Has(to.service):
+		to.kind = toOtherServer
+	case to.service == "s3" && g.s3 != nil:
+		to.kind = toS3
+	case len(g.services[c.service]) == 0:
+		if f := identify(r, c, query); f != nil && len(g.services[f.service.SigningName]) == 0 {
+			to.kind = toMissingService
+			to.missing = f
+		}
+	}
+	return to
+}
+
+// foreign returns the signing name of a request's service. It returns "" if the service is unknown
+// or is one of Postern's gRPC services.
+func (g *Gateway) foreign(r *http.Request, c *call) string {
+	if c.service != "" {
+		if other, _ := g.sibling(r, c.service); other == nil && len(g.services[c.service]) > 0 {
+			return ""
+		}
+		return c.service
+	}
+	if target := r.Header.Get("X-Amz-Target"); target != "" {
+		if known := awsmodel.Targeted(target); len(known) > 0 && len(g.services[known[0].SigningName]) == 0 {
+			return known[0].SigningName
+		}
+		return ""
+	}
+	// Public objects are read without a signature.
+	host, _, err := net.SplitHostPort(r.Host)
+	if err != nil {
+		host = r.Host
+	}
+	if slices.Contains(strings.Split(strings.ToLower(host), "."), "s3") {
+		return "s3"
+	}
+	return ""
+}
