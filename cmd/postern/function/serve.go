@@ -2,6 +2,7 @@ package function
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -135,7 +136,14 @@ func (c *serveCmd) deployed(ctx context.Context, g *cli.Globals) error {
 		return fmt.Errorf("--listen: %w", err)
 	}
 	defer l.Close()
-	runner := deployed.New(deployed.Config{Conn: conn, Endpoint: c.API[0], Connect: c.Connect, Listener: l, Logger: g.Logger(slog.LevelInfo)})
+	runner := deployed.New(deployed.Config{
+		Conn:     conn,
+		Endpoint: c.API[0],
+		Connect:  c.Connect,
+		Listener: l,
+		Token:    rand.Text(),
+		Logger:   g.Logger(slog.LevelInfo),
+	})
 	tell := func(ctx context.Context, url string) error {
 		_, err := adminv1.NewAdminClient(conn).UpdateSettings(ctx, &adminv1.UpdateSettingsRequest{Settings: &adminv1.Settings{DeployedFunctions: &url}})
 		return err

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"math"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -116,11 +117,11 @@ func (a *server) UpdateSettings(ctx context.Context, req *adminv1.UpdateSettings
 			}
 			after.ResourcesPerApi = *n
 		}
-		if url := given.DeployedFunctions; url != nil {
-			if _, err := lambda.ParseEndpoint("*", *url); *url != "" && err != nil {
+		if runner := given.DeployedFunctions; runner != nil {
+			if _, err := lambda.ParseEndpoint("*", *runner); *runner != "" && err != nil {
 				return nil, apierr.BadRequest("Invalid deployed-functions: %v", err)
 			}
-			after.DeployedFunctions = *url
+			after.DeployedFunctions = *runner
 		}
 		if given.SkipUnknown != nil {
 			after.SkipUnknown = given.GetSkipUnknown()
@@ -244,7 +245,17 @@ func settingsAnswer(s *statev1.Settings) *adminv1.Settings {
 
 		PrivateDomainNames: &s.PrivateDomainNames,
 		ResourcesPerApi:    &s.ResourcesPerApi,
-		DeployedFunctions:  &s.DeployedFunctions,
+		DeployedFunctions:  new(withoutPath(s.GetDeployedFunctions())),
 		SkipUnknown:        &s.SkipUnknown,
 	}
+}
+
+// withoutPath returns the scheme and host of a URL. The path in the URL of the function runner is a
+// secret, and every account may read the settings.
+func withoutPath(address string) string {
+	u, err := url.Parse(address)
+	if err != nil || u.Host == "" {
+		return ""
+	}
+	return u.Scheme + "://" + u.Host
 }

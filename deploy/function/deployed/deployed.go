@@ -48,9 +48,13 @@ type Config struct {
 	// Connect opens a connection to the cluster's API, including TLS if the API has it. If it is nil,
 	// Endpoint must be an http URL with a port, which is dialled.
 	Connect func(context.Context) (net.Conn, error)
-	// Listener accepts calls of the Invoke API, from anyone.
+	// Listener accepts calls of the Invoke API.
 	Listener net.Listener
-	Logger   *slog.Logger
+	// Token, if not empty, is a secret that must be the first segment of each call's path. Nodes and
+	// edges check permissions before they invoke a function, and the token keeps other callers from
+	// going around them. Clusters without authentication need none.
+	Token  string
+	Logger *slog.Logger
 }
 
 // Runner runs functions.
@@ -98,8 +102,10 @@ func New(cfg Config) *Runner {
 	}
 }
 
-// URL is where functions are invoked.
-func (r *Runner) URL() string { return "http://" + r.cfg.Listener.Addr().String() }
+// URL returns the base URL of the Invoke API, including the token.
+func (r *Runner) URL() string {
+	return strings.TrimSuffix("http://"+r.cfg.Listener.Addr().String()+"/"+r.cfg.Token, "/")
+}
 
 // Run serves until ctx ends. Then it ends all functions.
 func (r *Runner) Run(ctx context.Context) (err error) {
@@ -107,7 +113,7 @@ func (r *Runner) Run(ctx context.Context) (err error) {
 		return fmt.Errorf("serve the host names of AWS for functions: %w", err)
 	}
 	defer r.services.close()
-	server := httpguard.NewServer(r)
+	server := httpguard.NewServer(requireToken(r.cfg.Token, r))
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
 	err = server.Serve(r.cfg.Listener)
 	r.end()

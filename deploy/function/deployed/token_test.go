@@ -1,0 +1,25 @@
+package deployed
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/posternhq/postern/deploy/function"
+)
+
+func TestRequireToken(t *testing.T) {
+	const invoke = "/2015-03-31/functions/f/invocations"
+	handler := requireToken("SECRET", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		name, _ := function.Called(r)
+		_, _ = io.WriteString(w, name)
+	}))
+	for path, allowed := range map[string]bool{"/SECRET" + invoke: true, invoke: false, "/SECRETS" + invoke: false, "/" + invoke: false} {
+		w := httptest.NewRecorder()
+		handler.ServeHTTP(w, httptest.NewRequest(http.MethodPost, path, nil))
+		if ran := w.Body.String() == "f"; ran != allowed || !allowed && w.Code != http.StatusForbidden {
+			t.Errorf("%s: %d %s", path, w.Code, w.Body)
+		}
+	}
+}
