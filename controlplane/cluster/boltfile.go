@@ -8,6 +8,7 @@ import (
 	"hash/fnv"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -41,10 +42,17 @@ func openBolt(path string, disk *fault.Set) (LogStore, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
-	if disk != nil {
-		return faultyLog{sealedValues{store}, disk}, nil
+	var log LogStore = sealedValues{store}
+	// A copy that is being converted has another name, and gets its mark once it is the node's log.
+	if filepath.Base(path) == logName {
+		if log, err = markEnd(log, path+endSuffix); err != nil {
+			return nil, errors.Join(fmt.Errorf("open %s: %w", path, err), store.Close())
+		}
 	}
-	return sealedValues{store}, nil
+	if disk != nil {
+		return faultyLog{log, disk}, nil
+	}
+	return log, nil
 }
 
 // checkBolt finds damage that would crash the process or silently hide data. bbolt maps the file

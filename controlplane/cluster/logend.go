@@ -1,0 +1,134 @@
+package cluster
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
+
+// endSuffix ends the name of the file that records the last index of a log.
+const endSuffix = ".end"
+
+// markedLog records the log's last index in a second file, to detect the loss of the newest entries.
+//
+// bbolt does not checksum its page references, and its free pages contain earlier versions of the
+// tree. One flipped bit can therefore turn the log into an older, perfectly valid log, which no
+// checksum of an entry reveals.
+//
+// The mark never exceeds the last index on disk: it is raised after an append, and lowered before a
+// truncation. Raising it needs no fsync, because a mark that a power failure leaves behind only
+// makes the check weaker.
+type markedLog struct {
+	LogStore
+
+	mu   sync.Mutex // mu orders appends and truncations with their marks.
+	file *os.File
+}
+
+// markEnd returns the log with its mark in the file at path. It returns ErrDamaged if the log ends
+// before the mark.
+func markEnd(log LogStore, path string) (LogStore, error) {
+	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	l := &markedLog{LogStore: log, file: file}
+	if err := l.check(); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return l, nil
+}
+
+func (l *markedLog) check() error {
+	last, err := l.LastIndex()
+	if err != nil {
+		return err
+	}
+	marked, err := l.read()
+	if err != nil {
+		return err
+	}
+	switch {
+	case last >= marked:
+		return nil
+	case last == 0:
+		// Older versions of Postern do not update the mark when they empty the log for a snapshot.
+		return l.lower(0)
+	}
+	return fmt.Errorf("%w: the log ends at index %d, but had entries up to index %d", ErrDamaged, last, marked)
+}
+
+// The file contains the index and a CRC-32 of the index.
+const (
+	markIndexSize = 8
+	markSize      = markIndexSize + crc32.Size
+)
+
+// read returns the mark. A missing or corrupt mark is 0, which every log satisfies.
+func (l *markedLog) read() (uint64, error) {
+	var mark [markSize]byte
+	_, err := l.file.ReadAt(mark[:], 0)
+	if errors.Is(err, io.EOF) {
+		return 0, nil
+	}
+	if err != nil || binary.BigEndian.Uint32(mark[markIndexSize:]) != crc32.ChecksumIEEE(mark[:markIndexSize]) {
+		return 0, err
+	}
+	return binary.BigEndian.Uint64(mark[:]), nil
+}
+
+func (l *markedLog) write(index uint64) error {
+	mark := binary.BigEndian.AppendUint64(make([]byte, 0, markSize), index)
+	mark = binary.BigEndian.AppendUint32(mark, crc32.ChecksumIEEE(mark))
+	_, err := l.file.WriteAt(mark, 0)
+	return err
+}
+
+// lower sets the mark and waits until it is on disk.
+func (l *markedLog) lower(index uint64) error {
+	if err := l.write(index); err != nil {
+		return err
+	}
+	return l.file.Sync()
+}
+
+// StoreLog implements raft.LogStore.
+func (l *markedLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
+
+// StoreLogs implements raft.LogStore.
+func (l *markedLog) StoreLogs(logs []*raft.Log) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.LogStore.StoreLogs(logs); err != nil || len(logs) == 0 {
+		return err
+	}
+	// The entries are durable, so the append has succeeded. If this write fails, the old mark is still valid.
+	_ = l.write(logs[len(logs)-1].Index)
+	return nil
+}
+
+// DeleteRange implements raft.LogStore.
+func (l *markedLog) DeleteRange(from, to uint64) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	last, err := l.LastIndex()
+	if err != nil {
+		return err
+	}
+	if to >= last {
+		// The log may have gaps, so its new last index is not known yet. The next append raises the mark again.
+		if err := l.lower(0); err != nil {
+			return err
+		}
+	}
+	return l.LogStore.DeleteRange(from, to)
+}
+
+// Close implements io.Closer.
+func (l *markedLog) Close() error { return errors.Join(l.LogStore.Close(), l.file.Close()) }
