@@ -137,6 +137,8 @@ func TestActions(t *testing.T) {
 		{&ssmv1.DescribeParametersRequest{}, "ssm:DescribeParameters *"},
 		{&s3v1.ListBucketsRequest{}, "s3:ListAllMyBuckets *"},
 		{&s3v1.UploadPartRequest{Bucket: "b", Key: "k/l"}, "s3:PutObject arn:aws:s3:::b/k/l"},
+		{&s3v1.CreateMultipartUploadRequest{Bucket: "b", Key: "k", Headers: map[string]string{"X-Amz-Tagging": "a=b"}},
+			"s3:PutObject arn:aws:s3:::b/k; s3:PutObjectTagging arn:aws:s3:::b/k"},
 		{&s3v1.DeleteObjectsRequest{Bucket: "b", Keys: []string{"k", "l"}}, "s3:DeleteObject arn:aws:s3:::b/k arn:aws:s3:::b/l"},
 		{&s3v1.PutBucketSettingRequest{Bucket: "b", Setting: "BucketPolicy"}, "s3:DeleteBucketPolicy arn:aws:s3:::b"},
 		{&logsv1.PutLogEventsRequest{LogGroupName: new("/aws/lambda/f"), LogStreamName: new("s")},

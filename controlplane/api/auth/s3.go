@@ -61,7 +61,23 @@ func s3Actions(_ lookup, name string, method protoreflect.MethodDescriptor, req 
 	if key := text(m, "key"); key != "" {
 		bucket += "/" + key
 	}
-	return []action{{name, []string{bucket}}}
+	actions := []action{{name, []string{bucket}}}
+	if setsTags(req) {
+		actions = append(actions, action{"s3:PutObjectTagging", []string{bucket}})
+	}
+	return actions
+}
+
+// setsTags reports whether a request uploads an object with tags.
+func setsTags(req proto.Message) bool {
+	const header = "X-Amz-Tagging"
+	switch r := req.(type) {
+	case *s3v1.PutObjectRequest:
+		return r.GetObject().GetHeaders()[header] != ""
+	case *s3v1.CreateMultipartUploadRequest:
+		return r.GetHeaders()[header] != ""
+	}
+	return false
 }
 
 // refuseContent refuses a client's gRPC call that names stored content by its hash. Only a node that has received the
