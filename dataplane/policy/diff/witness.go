@@ -60,6 +60,7 @@ func (c *comparison) witness(p *problem, m mode, values []*value, d *direction) 
 		return ok
 	}}
 	s.caller(q)
+	s.partition(q)
 	if m == loose && c.given.scope != apiCalls {
 		s.otherService(q, examplesOf(c.new, c.old))
 	}
@@ -138,6 +139,19 @@ func (s *shortening) caller(q *policy.Query) {
 	}
 	other := *q
 	other.Principal = ""
+	if s.shows(&other) {
+		*q = other
+	}
+}
+
+// partition moves the caller to the usual partition if possible.
+func (s *shortening) partition(q *policy.Query) {
+	parts := strings.SplitN(q.Principal, ":", 3)
+	if len(parts) < 3 || parts[0] != "arn" || s.given.query.Principal != "" {
+		return
+	}
+	other := *q
+	other.Principal = "arn:aws:" + parts[2]
 	if s.shows(&other) {
 		*q = other
 	}
