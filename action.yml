@@ -5,8 +5,8 @@ inputs:
     description: Flags of `postern dev`, such as --dns-profile instant
     default: ""
   releases:
-    description: URL of the folder with the releases, such as that of a mirror
-    default: https://github.com/posternhq/postern/releases/download
+    description: Base URL of release archives to download. By default, the action builds Postern from its own checkout, which needs Go.
+    default: ""
 runs:
   using: composite
   steps:
@@ -15,17 +15,22 @@ runs:
         FLAGS: ${{ inputs.flags }}
         RELEASES: ${{ inputs.releases }}
       run: |
-        version=$(sed -n 's/^const Version = "\(.*\)"$/\1/p' "$GITHUB_ACTION_PATH/internal/buildinfo/buildinfo.go")
-        case "$RUNNER_OS-$RUNNER_ARCH" in
-          Linux-X64) platform=linux-amd64 ;;
-          Linux-ARM64) platform=linux-arm64 ;;
-          macOS-X64) platform=darwin-amd64 ;;
-          macOS-ARM64) platform=darwin-arm64 ;;
-          *) echo "The action runs on Linux and macOS, not on $RUNNER_OS $RUNNER_ARCH"; exit 1 ;;
-        esac
         folder=$RUNNER_TEMP/postern
         mkdir "$folder"
-        curl -fsSL "$RELEASES/v$version/postern-$version-$platform.tar.gz" | tar -xz -C "$folder" --strip-components=1
+        if [ -z "$RELEASES" ]; then
+          command -v go >/dev/null || { echo "Building Postern needs Go: add actions/setup-go, or set the input releases"; exit 1; }
+          CGO_ENABLED=0 go -C "$GITHUB_ACTION_PATH" build -o "$folder/postern" ./cmd/postern
+        else
+          version=$(sed -n 's/^const Version = "\(.*\)"$/\1/p' "$GITHUB_ACTION_PATH/internal/buildinfo/buildinfo.go")
+          case "$RUNNER_OS-$RUNNER_ARCH" in
+            Linux-X64) platform=linux-amd64 ;;
+            Linux-ARM64) platform=linux-arm64 ;;
+            macOS-X64) platform=darwin-amd64 ;;
+            macOS-ARM64) platform=darwin-arm64 ;;
+            *) echo "The action runs on Linux and macOS, not on $RUNNER_OS $RUNNER_ARCH"; exit 1 ;;
+          esac
+          curl -fsSL "$RELEASES/v$version/postern-$version-$platform.tar.gz" | tar -xz -C "$folder" --strip-components=1
+        fi
         # shellcheck disable=SC2086 # these are several words
         nohup "$folder/postern" dev --ready-file "$folder/ready.json" $FLAGS >"$folder/log" 2>&1 &
         until [ -e "$folder/ready.json" ]; do

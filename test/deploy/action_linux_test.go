@@ -52,33 +52,40 @@ func TestAction(t *testing.T) {
 	dir := t.TempDir()
 	release := filepath.Join(dir, "releases", "v"+buildinfo.Version)
 	archive := filepath.Join(release, "postern-"+buildinfo.Version+"-linux-amd64.tar.gz")
-	run(t, []string{"PATH=" + os.Getenv("PATH")}, "sh", "-ec", "mkdir -p "+release+" "+dir+"/temp; tar -czf "+archive+" -C "+filepath.Dir(n.image.root)+" "+filepath.Base(n.image.root)+"/postern")
+	run(t, []string{"PATH=" + os.Getenv("PATH")}, "sh", "-ec", "mkdir -p "+release+"; tar -czf "+archive+" -C "+filepath.Dir(n.image.root)+" "+filepath.Base(n.image.root)+"/postern")
 	repository, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
 	checkout(t, dir, page)
 
-	// All steps run in one shell, so that the cluster can be stopped at the end.
-	script := "cd " + dir + "\ntrap 'kill $!; wait' EXIT\n"
-	for _, s := range workflow.Jobs["test"].Steps {
-		if s.Uses != "posternhq/postern@v"+buildinfo.Version {
-			script += s.Run + "\n"
-			continue
-		}
-		for name := range s.With {
-			if _, known := action.Inputs[name]; !known {
-				t.Errorf("the action has no input %s", name)
+	for source, releases := range map[string]string{"checkout": "", "archive": "file://" + dir + "/releases"} {
+		// All steps run in one shell, so that the cluster can be stopped at the end.
+		script := "cd " + dir + "\ntrap 'kill $!; wait' EXIT\n"
+		for _, s := range workflow.Jobs["test"].Steps {
+			if s.Uses != "./.postern" {
+				script += s.Run + "\n"
+				continue
 			}
+			for name := range s.With {
+				if _, known := action.Inputs[name]; !known {
+					t.Errorf("the action has no input %s", name)
+				}
+			}
+			script += "FLAGS='" + s.With["flags"] + "' RELEASES=" + releases + "\n" + action.Runs.Steps[0].Run
+			script += "set -a; . $GITHUB_ENV; PATH=$(cat $GITHUB_PATH):$PATH\n"
 		}
-		script += "FLAGS='" + s.With["flags"] + "' RELEASES=file://" + dir + "/releases\n" + action.Runs.Steps[0].Run
-		script += "set -a; . $GITHUB_ENV; PATH=$(cat $GITHUB_PATH):$PATH\n"
-	}
-	out := run(t, []string{
-		"PATH=" + os.Getenv("PATH"), "RUNNER_OS=Linux", "RUNNER_ARCH=X64", "RUNNER_TEMP=" + dir + "/temp",
-		"GITHUB_ACTION_PATH=" + repository, "GITHUB_ENV=" + dir + "/env", "GITHUB_PATH=" + dir + "/path",
-	}, "bash", "-e", "-c", script)
-	if !strings.HasSuffix(out, pets) {
-		t.Errorf("the job of GitHub Actions printed %q", out)
+		temp := t.TempDir()
+		env := []string{
+			"RUNNER_OS=Linux", "RUNNER_ARCH=X64", "RUNNER_TEMP=" + temp,
+			"GITHUB_ACTION_PATH=" + repository, "GITHUB_ENV=" + temp + "/env", "GITHUB_PATH=" + temp + "/path",
+		}
+		// The build needs Go's caches, because the test has no network.
+		for _, name := range []string{"PATH", "HOME", "GOCACHE", "GOFLAGS", "GOMODCACHE", "GOPATH"} {
+			env = append(env, name+"="+os.Getenv(name))
+		}
+		if out := run(t, env, "bash", "-e", "-c", script); !strings.HasSuffix(out, pets) {
+			t.Errorf("with Postern from the %s, the job printed %q", source, out)
+		}
 	}
 }
