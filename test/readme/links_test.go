@@ -18,7 +18,7 @@ var (
 // TestLinks checks that the files and headings exist to which the documents link.
 func TestLinks(t *testing.T) {
 	const root = "../.."
-	pages := []string{root + "/README.md", root + "/deploy/README.md", root + "/test/seed/README.md", root + "/dnsprop/dnstest/testdata/README.md"}
+	pages := []string{root + "/README.md", root + "/CONTRIBUTING.md", root + "/SECURITY.md", root + "/deploy/README.md", root + "/test/seed/README.md", root + "/dnsprop/dnstest/testdata/README.md"}
 	docs, err := filepath.Glob(root + "/docs/*.md")
 	if err != nil {
 		t.Fatal(err)

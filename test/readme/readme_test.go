@@ -61,7 +61,6 @@ func script(t *testing.T, dir, text string) string {
 	if _, err := os.Stat(binary); err != nil {
 		install(t, binary)
 	}
-	example(t, filepath.Join(dir, "docs", "petstore.yaml"))
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	// Releases before 1.29 and 2.13 do not read AWS_ENDPOINT_URL, so "aws" is a

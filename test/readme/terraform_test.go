@@ -31,6 +31,8 @@ func TestTerraform(t *testing.T) {
 		cmd.Dir = dir
 		cmd.Env = append(os.Environ(), "CHECKPOINT_DISABLE=1", "AWS_EC2_METADATA_DISABLED=true", "NO_PROXY=127.0.0.1",
 			"GOGC=400") // a fifth of the time of a command is the collection of the schema's garbage
+		// These are the variables that the README's tour exports.
+		cmd.Env = append(cmd.Env, "AWS_ENDPOINT_URL=http://127.0.0.1:4780", "AWS_DEFAULT_REGION=us-west-2", "AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test")
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("terraform %s: %v\n%s", strings.Join(args, " "), err, out)
