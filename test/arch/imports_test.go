@@ -94,6 +94,8 @@ var bans = []ban{
 		reason: "semantics are ordinary code on a View; the cluster is reached through the interface that service declares"},
 	{in: "controlplane/service", banned: []string{"dataplane", "dnsprop"}, allowed: []string{"dataplane/mapping", "dataplane/policy", "dataplane/route", "dataplane/schema", "dnsprop/propagation", "dnsprop/rdata", "dnsprop/resolver", "dnsprop/zone"},
 		reason: "service validates policies, models, records and resolver options, tries methods, and knows when a change is visible, by packages without I/O, and nothing else of the planes"},
+	{in: "controlplane/emulator", banned: []string{"controlplane/cluster", "controlplane/publish", "controlplane/snapshot", "github.com/hashicorp/raft"},
+		reason: "emulated services reach the cluster as the core services do, through package service"},
 	{in: "controlplane/service/apigateway/openapi", banned: []string{"controlplane", "dataplane", "net", "net/http", "os", "google.golang.org/grpc"},
 		reason: "a definition and the content of an API are values: nothing is loaded, stored or asked"},
 	{in: "controlplane/service/apigateway/sdk", banned: []string{"controlplane", "dataplane", "net", "net/http", "os", "google.golang.org/grpc"},
@@ -137,9 +139,10 @@ var bans = []ban{
 		reason: "constraints are what the .proto files say, whatever the service"},
 	{in: "dnsprop", banned: []string{"controlplane", "dataplane"},
 		reason: "the DNS simulator is usable by itself"},
-	{in: "internal", banned: []string{"controlplane", "dataplane", "deploy", "dnsprop", "cmd", "test"},
+	{in: "internal", banned: []string{"chaos", "controlplane", "dataplane", "deploy", "dnsprop", "cmd", "test"},
 		allowed: []string{"dataplane/policy/lookalike"}, // It imports only the standard library.
 		reason:  "internal packages are below the planes"},
+	{in: "deploy", banned: []string{"chaos"}, reason: "the chaos lab runs clusters, and clusters do not know the lab"},
 	{in: "deploy/processes", banned: []string{"controlplane", "dataplane", "dnsprop", "cmd", "test"},
 		reason: "it starts the binary as any user would, whatever is in it"},
 }
@@ -176,6 +179,34 @@ func TestImports(t *testing.T) {
 				if b.violated(path, imported) {
 					t.Errorf("%s imports %s: %s", path, imported, b.reason)
 				}
+			}
+		}
+	}
+}
+
+// TestBinaryImportsNoTestCode checks that nothing under test/ is compiled into the binary.
+func TestBinaryImportsNoTestCode(t *testing.T) {
+	out, err := exec.Command("go", "list", "-deps", module+"/cmd/postern").Output()
+	if err != nil {
+		t.Fatalf("go list: %v", err)
+	}
+	for _, path := range strings.Fields(string(out)) {
+		if within(path, module+"/test") {
+			t.Errorf("the binary imports %s", path)
+		}
+	}
+}
+
+// TestBansNamePackages checks that each path in a ban exists. Otherwise, moving a package would
+// silently disable its bans.
+func TestBansNamePackages(t *testing.T) {
+	all := packages(t)
+	for _, b := range bans {
+		for _, path := range slices.Concat([]string{b.in, b.except}, b.banned, b.allowed) {
+			top, _, _ := strings.Cut(path, "/")
+			isInside := func(p pkg) bool { return within(p.ImportPath, module+"/"+path) }
+			if slices.Contains(ours, top) && !slices.ContainsFunc(all, isInside) {
+				t.Errorf("a ban for %s names %s, which contains no package", b.in, path)
 			}
 		}
 	}
