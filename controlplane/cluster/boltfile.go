@@ -145,7 +145,9 @@ func (b *boltFile) readMeta() error {
 		}
 		if txn := native.Uint64(m[48:]); !found || txn > newest {
 			newest, found = txn, true
-			b.pageSize, b.root, b.pages = size, native.Uint64(m[16:]), native.Uint64(m[40:])
+			b.pageSize = size
+			b.root = native.Uint64(m[16:])
+			b.pages = native.Uint64(m[40:])
 		}
 	}
 	if !found {

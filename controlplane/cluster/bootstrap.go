@@ -54,7 +54,9 @@ func (n *Node) bootstrap(ctx context.Context, log LogStore, snapshots raft.Snaps
 		return err
 	}
 	// Every initial voter writes the same first entry, so it does not matter who wins.
-	err = raft.BootstrapCluster(n.cfg.raft(newRaftLogger(n.cfg.Logger, func() bool { return ctx.Err() != nil })), log, log, snapshots, nil, votersOf(n.cfg.Bootstrap))
+	err = raft.BootstrapCluster(n.cfg.raft(newRaftLogger(n.cfg.Logger, func() bool {
+		return ctx.Err() != nil
+	})), log, log, snapshots, nil, votersOf(n.cfg.Bootstrap))
 	if err != nil {
 		return fmt.Errorf("write the first entry: %w", err)
 	}

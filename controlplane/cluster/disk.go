@@ -311,7 +311,8 @@ func (n *Node) watchDisk(ctx context.Context, r *raft.Raft, log *watchedLog) {
 			cut = true
 			n.gate.close()
 			n.metrics.stalls.Inc()
-			n.cfg.Logger.Warn("disk is not responding; giving up the leadership", "stalled_ms", stalled.Milliseconds(), "error", n.disk.err())
+			n.cfg.Logger.Warn("disk is not responding; giving up the leadership",
+				"stalled_ms", stalled.Milliseconds(), "error", n.disk.err())
 		case cut && stalled == 0:
 			cut = false
 			n.gate.open()

@@ -68,7 +68,8 @@ func (n *Node) compareStates(ctx context.Context) {
 		}
 		text := fmt.Sprintf("its state has diverged from that of the leader %s: the hashes differ at version %d", leader, own.Index())
 		if n.divergence.Swap(&text) == nil {
-			n.cfg.Logger.Error("this node's state has diverged from the leader's; run postern doctor", "leader", leader, "index", own.Index())
+			n.cfg.Logger.Error("this node's state has diverged from the leader's; run postern doctor",
+				"leader", leader, "index", own.Index())
 		}
 	}
 }

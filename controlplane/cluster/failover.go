@@ -126,7 +126,11 @@ func (n *Node) shouldCampaign(ctx context.Context, r *raft.Raft, leader string, 
 	own, term := n.candidate(r), r.CurrentTerm()
 	var mu sync.Mutex
 	var group sync.WaitGroup
-	voters, others, agree, first, voter := 0, 0, 1, true, false
+	voters := 0
+	others := 0
+	agree := 1
+	first := true
+	voter := false
 	for _, s := range r.GetConfiguration().Configuration().Servers {
 		if s.Suffrage != raft.Voter {
 			continue
@@ -195,5 +199,10 @@ func (s *PeerServer) Witness(ctx context.Context, req *clusterv1.WitnessRequest)
 		return nil, notLeaderStatus()
 	}
 	c := s.node.candidate(r)
-	return &clusterv1.WitnessResponse{Gone: s.node.leaderDown(ctx, req.GetLeader()), LastTerm: c.term, LastIndex: c.index, Term: r.CurrentTerm()}, nil
+	return &clusterv1.WitnessResponse{
+		Gone:      s.node.leaderDown(ctx, req.GetLeader()),
+		LastTerm:  c.term,
+		LastIndex: c.index,
+		Term:      r.CurrentTerm(),
+	}, nil
 }

@@ -40,7 +40,13 @@ type gate struct {
 }
 
 func newGate(inner raft.StreamLayer, self, advertised string) *gate {
-	return &gate{inner: inner, self: self, address: address(advertised), ended: make(chan struct{}, 1), conns: make(map[*gatedConn]struct{})}
+	return &gate{
+		inner:   inner,
+		self:    self,
+		address: address(advertised),
+		ended:   make(chan struct{}, 1),
+		conns:   make(map[*gatedConn]struct{}),
+	}
 }
 
 // address is the advertised address, which may differ from the listener's.
@@ -162,7 +168,9 @@ const (
 // SetDeadline is called by raft at the start of an exchange. Raft's deadline for log entries does not
 // depend on their size, so gatedConn extends the deadline as long as the transfer makes progress.
 func (c *gatedConn) SetDeadline(t time.Time) error {
-	c.until, c.patience, c.sent = t, min(time.Until(t), mostPatience), 0
+	c.until = t
+	c.patience = min(time.Until(t), mostPatience)
+	c.sent = 0
 	return c.Conn.SetDeadline(t)
 }
 

@@ -96,7 +96,9 @@ func exists(path string) bool {
 // therefore finds a complete log.
 func convertEarlier(dir string, disk *fault.Set) error {
 	converting, converted := filepath.Join(dir, convertingName), filepath.Join(dir, convertedName)
-	if err := errors.Join(os.RemoveAll(converting), os.RemoveAll(converted), os.RemoveAll(filepath.Join(dir, "log.converting"))); err != nil {
+	if err := errors.Join(
+		os.RemoveAll(converting), os.RemoveAll(converted), os.RemoveAll(filepath.Join(dir, "log.converting")),
+	); err != nil {
 		return fmt.Errorf("remove what a conversion has left: %w", err)
 	}
 	earlier := filepath.Join(dir, earlierName)
@@ -163,7 +165,9 @@ func hasLog(dir string) (bool, error) {
 	}
 	if n := len(earlier.Entries); n > 0 && earlier.Entries[n-1].Index != last || n == 0 && last != 0 ||
 		string(earlier.Values[currentTerm]) != string(term) {
-		return false, fmt.Errorf("folder %s has two raft logs, %s and %s of an earlier version: move away the one that is not in use", dir, logName, earlierName)
+		return false, fmt.Errorf(
+			"folder %s has two raft logs, %s and %s of an earlier version: move away the one that is not in use",
+			dir, logName, earlierName)
 	}
 	return true, nil
 }

@@ -46,7 +46,9 @@ func (n *Node) Peers(context.Context) ([]Peer, error) {
 		var heard time.Time
 		switch {
 		case p.ID == n.cfg.ID:
-			p.Known, p.Applied, heard = true, n.store.View().Index(), now
+			p.Known = true
+			p.Applied = n.store.View().Index()
+			heard = now
 		case leading:
 			p.Known, heard = true, t.contact(s.ID).answered
 		case p.Leader:
@@ -84,7 +86,9 @@ func (n *Node) AddPeer(ctx context.Context, id, address string, nonvoter bool) e
 func (n *Node) inspect(ctx context.Context, id, address string) error {
 	host, _, err := net.SplitHostPort(address)
 	if ip := net.ParseIP(host); err != nil || host == "" || ip != nil && ip.IsUnspecified() {
-		return fmt.Errorf("%w: other nodes can't reach %s at address %q: it must be HOST:PORT, which the node sets with --advertise", ErrRefused, id, address)
+		return fmt.Errorf(
+			"%w: other nodes can't reach %s at address %q: it must be HOST:PORT, which the node sets with --advertise",
+			ErrRefused, id, address)
 	}
 	c, err := n.gate.Dial(raft.ServerAddress(address), time.Second)
 	if err != nil {
@@ -104,7 +108,8 @@ func (n *Node) inspect(ctx context.Context, id, address string) error {
 	case found.GetId() != id:
 		return fmt.Errorf("%w: the node at %s is %s, not %s", ErrRefused, address, found.GetId(), id)
 	case !n.related(found):
-		return fmt.Errorf("%w: node %s has the data of another cluster, with %s. Stop it, delete its folder (nodes/%s in its --data), and start it with --join",
+		return fmt.Errorf(
+			"%w: node %s has the data of another cluster, with %s. Stop it, delete its folder (nodes/%s in its --data), and start it with --join",
 			ErrRefused, id, strings.Join(found.GetMembers(), ", "), id)
 	}
 	known, err := n.meet(id, found.GetInstance())
@@ -118,7 +123,10 @@ func (n *Node) inspect(ctx context.Context, id, address string) error {
 // if either node has no data yet or knows the other.
 func (n *Node) related(found *clusterv1.IntroduceResponse) bool {
 	own := n.members()
-	return len(own) == 0 || len(found.GetMembers()) == 0 || slices.Contains(own, found.GetId()) || slices.Contains(found.GetMembers(), n.cfg.ID)
+	return len(own) == 0 ||
+		len(found.GetMembers()) == 0 ||
+		slices.Contains(own, found.GetId()) ||
+		slices.Contains(found.GetMembers(), n.cfg.ID)
 }
 
 // members returns the ids in the newest membership that this node knows.

@@ -55,12 +55,14 @@ func newMetrics(reg prometheus.Registerer, n *Node) (*metrics, error) {
 	}
 	collectors := []prometheus.Collector{
 		m.commit, m.syncs, m.txns, m.entries, m.stalls, n.disk.errors,
-		gauge("postern_cluster_disk_full_state", "1 while this node accepts no writes because its disk doesn't, otherwise 0.", func() float64 {
-			if n.disk.err() != nil {
-				return 1
-			}
-			return 0
-		}),
+		gauge("postern_cluster_disk_full_state",
+			"1 while this node accepts no writes because its disk doesn't, otherwise 0.",
+			func() float64 {
+				if n.disk.err() != nil {
+					return 1
+				}
+				return 0
+			}),
 		gauge("postern_cluster_disk_free_bytes", "Room left for this node's folder, 0 if the system can't tell.", n.disk.freeBytes),
 		gauge("postern_cluster_leader_state", "1 while this node is the leader, otherwise 0.", func() float64 {
 			if n.IsLeader() {
@@ -68,27 +70,37 @@ func newMetrics(reg prometheus.Registerer, n *Node) (*metrics, error) {
 			}
 			return 0
 		}),
-		gauge("postern_cluster_diverged_state", "1 while this node's state differs from the leader's at the same index, otherwise 0.", func() float64 {
-			if n.Divergence() != "" {
-				return 1
-			}
-			return 0
-		}),
+		gauge("postern_cluster_diverged_state",
+			"1 while this node's state differs from the leader's at the same index, otherwise 0.",
+			func() float64 {
+				if n.Divergence() != "" {
+					return 1
+				}
+				return 0
+			}),
 		gauge("postern_cluster_leader_known", "1 while this node knows a leader, otherwise 0.", func() float64 {
 			if id, _ := n.Leader(); id != "" {
 				return 1
 			}
 			return 0
 		}),
-		gauge("postern_cluster_log_write_seconds", "For how much longer than its size explains the write to this node's raft log that is in flight has taken, 0 if there is none.", func() float64 {
-			if log := n.writing.Load(); log != nil {
-				return log.stalled().Seconds()
-			}
-			return 0
+		gauge("postern_cluster_log_write_seconds",
+			"For how much longer than its size explains the write to this node's raft log that is in flight has taken, 0 if there is none.",
+			func() float64 {
+				if log := n.writing.Load(); log != nil {
+					return log.stalled().Seconds()
+				}
+				return 0
+			}),
+		gauge("postern_cluster_applied_index", "Index of the last applied log entry.", func() float64 {
+			return float64(n.store.View().Index())
 		}),
-		gauge("postern_cluster_applied_index", "Index of the last applied log entry.", func() float64 { return float64(n.store.View().Index()) }),
-		gauge("postern_cluster_commit_index", "Raft's commit index, as known to this node.", ofRaft(func(r *raft.Raft) float64 { return float64(r.CommitIndex()) })),
-		gauge("postern_cluster_term_number", "Raft's current term.", ofRaft(func(r *raft.Raft) float64 { return float64(r.CurrentTerm()) })),
+		gauge("postern_cluster_commit_index",
+			"Raft's commit index, as known to this node.",
+			ofRaft(func(r *raft.Raft) float64 { return float64(r.CommitIndex()) })),
+		gauge("postern_cluster_term_number", "Raft's current term.", ofRaft(func(r *raft.Raft) float64 {
+			return float64(r.CurrentTerm())
+		})),
 	}
 	if reg == nil {
 		return m, nil

@@ -202,7 +202,15 @@ func (n *Node) Run(ctx context.Context) (err error) {
 
 // serve runs the node's goroutines and stops them in order of dependency: first
 // those that call raft, then raft, then the others.
-func (n *Node) serve(ctx context.Context, r *raft.Raft, t *transport, log *watchedLog, changes <-chan bool, atEnd func(), more []func(context.Context)) error {
+func (n *Node) serve(
+	ctx context.Context,
+	r *raft.Raft,
+	t *transport,
+	log *watchedLog,
+	changes <-chan bool,
+	atEnd func(),
+	more []func(context.Context),
+) error {
 	asking, stopAsking := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopAsking()
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))

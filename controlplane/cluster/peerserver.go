@@ -86,7 +86,12 @@ func (s *PeerServer) Introduce(_ context.Context, req *clusterv1.IntroduceReques
 	if req.GetAddress() != "" {
 		s.node.addresses.set(req.GetId(), req.GetAddress())
 	}
-	return &clusterv1.IntroduceResponse{Id: s.node.cfg.ID, Instance: s.node.identity.instance(), Address: s.node.cfg.Address, Members: s.node.members()}, nil
+	return &clusterv1.IntroduceResponse{
+		Id:       s.node.cfg.ID,
+		Instance: s.node.identity.instance(),
+		Address:  s.node.cfg.Address,
+		Members:  s.node.members(),
+	}, nil
 }
 
 func (s *PeerServer) meet(id, instance string) error {
@@ -102,7 +107,9 @@ func (s *PeerServer) meet(id, instance string) error {
 	case err != nil:
 		return status.Error(codes.Internal, err.Error())
 	case known != instance:
-		return status.Errorf(codes.FailedPrecondition, "node %s is a member with another data folder (instance %s): remove it from the cluster first", id, known)
+		return status.Errorf(codes.FailedPrecondition,
+			"node %s is a member with another data folder (instance %s): remove it from the cluster first",
+			id, known)
 	}
 	return nil
 }

@@ -19,7 +19,9 @@ import (
 // restore starts raft from the contents of the node's directory. If the newest raft snapshot is damaged,
 // raft uses the older snapshot, provided that the log has all entries since then. Otherwise, the error
 // names the damaged files.
-func (n *Node) restore(rc *raft.Config, log *boundedLog, stable raft.StableStore, kept *snapshots, t raft.Transport) (r *raft.Raft, err error) {
+func (n *Node) restore(
+	rc *raft.Config, log *boundedLog, stable raft.StableStore, kept *snapshots, t raft.Transport,
+) (r *raft.Raft, err error) {
 	from := &fallback{snapshots: kept, dir: filepath.Join(n.cfg.Dir, "snapshots")}
 	if err := from.findUnlisted(); err != nil {
 		return nil, n.damaged(err)
@@ -83,7 +85,8 @@ func (n *Node) advice() string {
 	if n.cfg.Disk != nil {
 		return fmt.Sprintf("Replace it by `postern cluster remove %s` and `postern cluster add node`", n.cfg.ID)
 	}
-	return fmt.Sprintf("If the cluster has other nodes, run `postern admin peers remove %s` there, delete the folder %s, and start this node with --join; otherwise start a new cluster from a backup, with `postern admin snapshot restore`",
+	return fmt.Sprintf(
+		"If the cluster has other nodes, run `postern admin peers remove %s` there, delete the folder %s, and start this node with --join; otherwise start a new cluster from a backup, with `postern admin snapshot restore`",
 		n.cfg.ID, n.cfg.Dir)
 }
 
@@ -236,7 +239,9 @@ func (f *guardedFSM) Apply(log *raft.Log) (results any) {
 			panic(p)
 		}
 		f.failed, results = true, nil
-		f.fail <- fmt.Errorf("entry %d of the log can't be applied: %v. Either a newer version of postern wrote it, and this node needs that version, too; or %w", log.Index, p, ErrDamaged)
+		f.fail <- fmt.Errorf(
+			"entry %d of the log can't be applied: %v. Either a newer version of postern wrote it, and this node needs that version, too; or %w",
+			log.Index, p, ErrDamaged)
 	}()
 	if !intact(log) {
 		panic("it has changed since it was written")

@@ -47,7 +47,13 @@ func (s *snapshots) older() (uint64, error) {
 }
 
 // Create implements raft.SnapshotStore.
-func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
+func (s *snapshots) Create(
+	version raft.SnapshotVersion,
+	index, term uint64,
+	configuration raft.Configuration,
+	configurationIndex uint64,
+	t raft.Transport,
+) (raft.SnapshotSink, error) {
 	before := s.log.grown.Load()
 	sink, err := s.SnapshotStore.Create(version, index, term, configuration, configurationIndex, t)
 	if err != nil {

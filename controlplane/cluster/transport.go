@@ -42,7 +42,11 @@ func (c contact) after(term uint64, instant time.Time) bool {
 	return c.term == term && c.sent.After(instant)
 }
 
-func newTransport(inner *raft.NetworkTransport, replicating func(uint64, raft.ServerID, raft.ServerAddress) bool, stateAndTerm func() (raft.RaftState, uint64)) *transport {
+func newTransport(
+	inner *raft.NetworkTransport,
+	replicating func(uint64, raft.ServerID, raft.ServerAddress) bool,
+	stateAndTerm func() (raft.RaftState, uint64),
+) *transport {
 	return &transport{
 		NetworkTransport: inner,
 		replicating:      replicating,
@@ -78,7 +82,9 @@ func shorten(req *raft.AppendEntriesRequest) {
 }
 
 // AppendEntries sends heartbeats and entries, perhaps fewer than the request has.
-func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *transport) AppendEntries(
+	id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	heartbeat := req.PrevLogEntry == 0 && req.LeaderCommitIndex == 0 && len(req.Entries) == 0
 	if !heartbeat {
 		if err := t.awaitUp(id, to, req.Term); err != nil {

@@ -114,7 +114,11 @@ func (v *visit) api() error {
 		page.Authorizers = append(page.Authorizers, option{Value: a.GetId(), Label: a.GetName() + " · " + a.GetType()})
 	}
 	page.forms(here, v.function())
-	return v.show("api", frame{Title: cmp.Or(found.GetName(), id), Live: "rest-api resource authorizer model request-validator gateway-response stage deployment vpc-endpoint vpc subnet", Data: page})
+	return v.show("api", frame{
+		Title: cmp.Or(found.GetName(), id),
+		Live:  "rest-api resource authorizer model request-validator gateway-response stage deployment vpc-endpoint vpc subnet",
+		Data:  page,
+	})
 }
 
 func isPrivate(a *apigatewayv1.RestApi) bool {
@@ -124,7 +128,12 @@ func isPrivate(a *apigatewayv1.RestApi) bool {
 // resources returns the resources of an API with their methods, sorted by path.
 func (v *visit) resources(api string) ([]*apigatewayv1.Resource, error) {
 	all, err := pages(func(position *string) ([]*apigatewayv1.Resource, string, error) {
-		answer, err := v.gateway.GetResources(v.ctx, &apigatewayv1.GetResourcesRequest{RestApiId: api, Embed: []string{"methods"}, Limit: mostListed, Position: position})
+		answer, err := v.gateway.GetResources(v.ctx, &apigatewayv1.GetResourcesRequest{
+			RestApiId: api,
+			Embed:     []string{"methods"},
+			Limit:     mostListed,
+			Position:  position,
+		})
 		return answer.GetItem(), answer.GetPosition(), err
 	})
 	if err != nil {
@@ -150,7 +159,9 @@ func (p *apiPage) forms(here, function string) {
 		},
 	}
 	p.CreateMethods = []form{
-		p.createMethod(here, "MOCK", "that answers by itself", hidden("2:request_templates.application/json", `{"statusCode": 200}`), hidden("status_code", "200"),
+		p.createMethod(here, "MOCK", "that answers by itself", hidden(
+			"2:request_templates.application/json", `{"statusCode": 200}`,
+		), hidden("status_code", "200"),
 			field{Name: "4:response_templates.application/json", Label: "Answer", Kind: "area", Value: `{"message": "hello"}`}),
 		p.createMethod(here, "HTTP_PROXY", "that calls an HTTP backend", hidden("2:http_method", "ANY"),
 			field{Name: "uri", Label: "Endpoint URL", Value: "http://127.0.0.1:8080/", Required: true}),
@@ -166,20 +177,46 @@ func (p *apiPage) forms(here, function string) {
 		Operations: []string{"apigateway create-deployment"}, Submit: "Deploy", Next: here + "#stages",
 		Fields: []field{
 			hidden("rest_api_id", id),
-			{Name: "stage_name", Label: "Stage", Hint: "One that exists, or the name of a [New Stage]", Value: cmp.Or(p.Stage, "test"), Options: options(stages...), Required: true},
+			{
+				Name:     "stage_name",
+				Label:    "Stage",
+				Hint:     "One that exists, or the name of a [New Stage]",
+				Value:    cmp.Or(p.Stage, "test"),
+				Options:  options(stages...),
+				Required: true,
+			},
 			{Name: "description", Label: "Deployment description"},
 		},
 	}
-	p.DeleteResource = p.remove("delete-resource", here, field{Name: "resource_id", Label: "Resource, with those below it", Kind: "choice", Options: p.Removable()})
+	p.DeleteResource = p.remove("delete-resource", here, field{
+		Name:    "resource_id",
+		Label:   "Resource, with those below it",
+		Kind:    "choice",
+		Options: p.Removable(),
+	})
 	p.DeleteStage = p.remove("delete-stage", here, field{Name: "stage_name", Label: "Stage", Kind: "choice", Options: options(stages...)})
 	p.Associate = form{
 		As: p.as, Operations: []string{"apigateway update-rest-api"}, Submit: "Associate", Next: here,
 		Fields: []field{
-			hidden("rest_api_id", id), hidden("patch_operations.0.op", "add"), hidden("patch_operations.0.path", "/endpointConfiguration/vpcEndpointIds"),
-			{Name: "patch_operations.0.value", Label: "VPC endpoint", Kind: "choice", Options: p.Policy.Endpoints, Hint: "It gets a name of its own for the API, which works without private DNS"},
+			hidden("rest_api_id", id), hidden("patch_operations.0.op", "add"),
+			hidden("patch_operations.0.path", "/endpointConfiguration/vpcEndpointIds"),
+			{
+				Name:    "patch_operations.0.value",
+				Label:   "VPC endpoint",
+				Kind:    "choice",
+				Options: p.Policy.Endpoints,
+				Hint:    "It gets a name of its own for the API, which works without private DNS",
+			},
 		},
 	}
-	p.Delete = form{As: p.as, Operations: []string{"apigateway delete-rest-api"}, Submit: "Delete API", Next: Prefix, Danger: true, Fields: []field{hidden("rest_api_id", id)}}
+	p.Delete = form{
+		As:         p.as,
+		Operations: []string{"apigateway delete-rest-api"},
+		Submit:     "Delete API",
+		Next:       Prefix,
+		Danger:     true,
+		Fields:     []field{hidden("rest_api_id", id)},
+	}
 }
 
 // remove returns the form that deletes a part of the API.
@@ -222,13 +259,24 @@ func (p *apiPage) createMethod(here, integration, title string, more ...field) f
 		verbs[i].Chosen = verbs[i].Value == usual[integration]
 	}
 	if len(p.Authorizers) > 0 {
-		more = append([]field{{Name: "authorizer_id", Label: "Authorizer", Kind: "choice", Options: append([]option{{Label: "none"}}, p.Authorizers...), Hint: "For the authorizations CUSTOM and COGNITO_USER_POOLS"}}, more...)
+		more = append([]field{{
+			Name:    "authorizer_id",
+			Label:   "Authorizer",
+			Kind:    "choice",
+			Options: append([]option{{Label: "none"}}, p.Authorizers...),
+			Hint:    "For the authorizations CUSTOM and COGNITO_USER_POOLS",
+		}}, more...)
 	}
 	f.Fields = append([]field{
 		hidden("rest_api_id", p.GetId()), hidden("2:type", integration),
 		{Name: "resource_id", Label: "Resource", Kind: "choice", Options: paths},
 		{Name: "1:http_method 2:resource_method 3:http_method 4:http_method", Label: "Method type", Kind: "choice", Options: verbs},
-		{Name: "authorization_type", Label: "Authorization", Kind: "choice", Options: options("NONE", "AWS_IAM", "CUSTOM", "COGNITO_USER_POOLS")},
+		{
+			Name:    "authorization_type",
+			Label:   "Authorization",
+			Kind:    "choice",
+			Options: options("NONE", "AWS_IAM", "CUSTOM", "COGNITO_USER_POOLS"),
+		},
 		{Name: "api_key_required", Label: "API key required", Kind: "check", Value: "false"},
 	}, more...)
 	return f

@@ -40,8 +40,18 @@ func (v *visit) apis() error {
 		Fields: []field{
 			{Name: "name", Label: "API name", Required: true},
 			{Name: "description", Label: "Description"},
-			{Name: "endpoint_configuration.types", Label: "API endpoint type", Kind: "choice", Options: options("PRIVATE", "REGIONAL", "EDGE")},
-			{Name: "endpoint_configuration.vpc_endpoint_ids", Label: "VPC endpoints that get names of their own for the API", Kind: "choices", Options: endpointOptions(endpoints)},
+			{
+				Name:    "endpoint_configuration.types",
+				Label:   "API endpoint type",
+				Kind:    "choice",
+				Options: options("PRIVATE", "REGIONAL", "EDGE"),
+			},
+			{
+				Name:    "endpoint_configuration.vpc_endpoint_ids",
+				Label:   "VPC endpoints that get names of their own for the API",
+				Kind:    "choices",
+				Options: endpointOptions(endpoints),
+			},
 		},
 		Submit: "Create API", Next: Prefix + "apis/{id}",
 	}

@@ -30,9 +30,17 @@ type callPanel struct {
 }
 
 func (v *visit) callOf(page apiPage) callPanel {
-	p := callPanel{Names: page.GetEndpointConfiguration().GetVpcEndpointIds(), Path: "/", Methods: options("GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS")}
+	p := callPanel{
+		Names:   page.GetEndpointConfiguration().GetVpcEndpointIds(),
+		Path:    "/",
+		Methods: options("GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS"),
+	}
 	for _, vpc := range page.VPCs {
-		p.From = append(p.From, option{Value: vpc.GetVpcId(), Label: vpc.Label(), Chosen: len(vpc.Endpoints) > 0 && !slices.ContainsFunc(p.From, func(o option) bool { return o.Chosen })})
+		p.From = append(p.From, option{
+			Value:  vpc.GetVpcId(),
+			Label:  vpc.Label(),
+			Chosen: len(vpc.Endpoints) > 0 && !slices.ContainsFunc(p.From, func(o option) bool { return o.Chosen }),
+		})
 	}
 	p.From = append(p.From, option{Value: "internet", Label: "outside of all VPCs"})
 	for i, m := range page.Methods {
@@ -82,7 +90,9 @@ const (
 
 // try calls an API from a VPC, and shows the answer.
 func (v *visit) try() error {
-	r, api, from := v.r, v.r.PathValue("api"), v.r.PostFormValue("from")
+	r := v.r
+	api := v.r.PathValue("api")
+	from := v.r.PostFormValue("from")
 	if strings.Trim(api, "abcdefghijklmnopqrstuvwxyz0123456789") != "" {
 		return apierr.BadRequest("%.40q is not the ID of an API", api)
 	}
@@ -94,7 +104,9 @@ func (v *visit) try() error {
 		o.Host = api + "-" + endpoint + "." + partition.APIDomain(v.User.Region)
 	}
 	target := "https://" + o.Host + "/" + url.PathEscape(r.PostFormValue("stage")) + "/" + strings.TrimPrefix(r.PostFormValue("path"), "/")
-	request, err := http.NewRequestWithContext(v.ctx, cmp.Or(r.PostFormValue("method"), http.MethodGet), target, strings.NewReader(r.PostFormValue("body")))
+	request, err := http.NewRequestWithContext(
+		v.ctx, cmp.Or(r.PostFormValue("method"), http.MethodGet), target, strings.NewReader(r.PostFormValue("body")),
+	)
 	if err != nil {
 		return apierr.BadRequest("%v", err)
 	}
@@ -208,7 +220,10 @@ func (v *visit) send(o *outcome, request *http.Request) (decision string) {
 	if err != nil {
 		o.Failed = "the answer ended early: " + err.Error()
 	}
-	o.Status, o.OK, o.Broken, o.Body = answer.Status, answer.StatusCode < 400, answer.StatusCode >= 500, strings.ToValidUTF8(string(body), "\uFFFD")
+	o.Status = answer.Status
+	o.OK = answer.StatusCode < 400
+	o.Broken = answer.StatusCode >= 500
+	o.Body = strings.ToValidUTF8(string(body), "\uFFFD")
 	o.Version = answer.Header.Get("x-postern-version")
 	for _, name := range slices.Sorted(maps.Keys(answer.Header)) {
 		for _, value := range answer.Header[name] {

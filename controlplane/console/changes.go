@@ -61,7 +61,9 @@ func (c *Console) follow() (leave func()) {
 	s.readers++
 	if s.readers == 1 {
 		ctx, stop := context.WithCancel(context.WithoutCancel(c.cfg.Done))
-		s.stop, s.last, s.changed = stop, news{Changed: map[string]uint64{}}, make(chan struct{})
+		s.stop = stop
+		s.last = news{Changed: map[string]uint64{}}
+		s.changed = make(chan struct{})
 		go c.read(ctx)
 	}
 	return func() {
@@ -100,7 +102,11 @@ func (c *Console) read(ctx context.Context) {
 		for name, version := range old.Changed {
 			next.Changed[name] = version
 		}
-		page, err := c.audit.ListAuditEvents(ctx, &adminv1.ListAuditEventsRequest{After: after, Newest: after == "", WaitMs: auditWait.Milliseconds()})
+		page, err := c.audit.ListAuditEvents(ctx, &adminv1.ListAuditEventsRequest{
+			After:  after,
+			Newest: after == "",
+			WaitMs: auditWait.Milliseconds(),
+		})
 		if err != nil {
 			next.Problem = apierr.FromGRPC(err).Message
 			if old.Problem != next.Problem {

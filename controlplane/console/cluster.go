@@ -115,7 +115,12 @@ func (v *visit) cluster() error {
 		return err
 	}
 	edges, resolvers := split(status.GetPlaces())
-	page := overview{StatusResponse: status, Edges: lookAt(edges, status.GetIndex()), Resolvers: lookAt(resolvers, status.GetIndex()), Offers: dnsOffers}
+	page := overview{
+		StatusResponse: status,
+		Edges:          lookAt(edges, status.GetIndex()),
+		Resolvers:      lookAt(resolvers, status.GetIndex()),
+		Offers:         dnsOffers,
+	}
 	for _, f := range status.GetDns().GetFaults() {
 		left := "until it is ended"
 		if ends := f.GetEndsAtUnixNano(); ends != 0 {
@@ -136,7 +141,10 @@ func (o *overview) supervise(v *visit) {
 		o.Unsupervised = err.Error()
 		return
 	}
-	o.DirFlag, o.Experiment, o.Processes, o.Offers = v.cfg.Supervisor.DirFlag(), s.Experiment, s.Members, slices.Concat(processOffers, dnsOffers)
+	o.DirFlag = v.cfg.Supervisor.DirFlag()
+	o.Experiment = s.Experiment
+	o.Processes = s.Members
+	o.Offers = slices.Concat(processOffers, dnsOffers)
 	records := o.Faults
 	o.Faults = nil
 	for _, f := range s.Faults {
@@ -192,7 +200,8 @@ func (o overview) Sentence() string {
 				}
 			}
 		}
-		return fmt.Sprintf("No node leads: %d of %d voters can be reached, and an election needs %d. Until then nothing can be changed, and edges answer by what they have.",
+		return fmt.Sprintf(
+			"No node leads: %d of %d voters can be reached, and an election needs %d. Until then nothing can be changed, and edges answer by what they have.",
 			reachable, voters, voters/2+1)
 	}
 	edges, _ := split(o.GetPlaces())
@@ -230,7 +239,12 @@ func (v *visit) logs() error {
 		Processes      []string
 		Levels         []string
 		Lines          []loggedLine
-	}{Process: query.Get("process"), Level: cmp.Or(query.Get("level"), "INFO"), Processes: []string{"supervisor"}, Levels: []string{"INFO", "WARN", "ERROR"}}
+	}{
+		Process:   query.Get("process"),
+		Level:     cmp.Or(query.Get("level"), "INFO"),
+		Processes: []string{"supervisor"},
+		Levels:    []string{"INFO", "WARN", "ERROR"},
+	}
 	var s supervised
 	if err := v.cfg.Supervisor.Call(v.ctx, http.MethodGet, "/status", nil, &s); err != nil {
 		return apierr.New(apierr.KindUnavailable, "", "%v", err)

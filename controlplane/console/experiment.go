@@ -10,7 +10,8 @@ import (
 // experiment shows the report of the cluster's latest experiment, which may still be running.
 func (v *visit) experiment() error {
 	if v.cfg.Supervisor == nil {
-		return apierr.NotFound("There are no experiments here: `postern chaos run` needs a cluster that `postern cluster up` starts, or starts one itself")
+		return apierr.NotFound(
+			"There are no experiments here: `postern chaos run` needs a cluster that `postern cluster up` starts, or starts one itself")
 	}
 	var latest struct {
 		Title         string
@@ -20,11 +21,13 @@ func (v *visit) experiment() error {
 	if err := v.cfg.Supervisor.Call(v.ctx, http.MethodGet, "/experiment", nil, &latest); err != nil {
 		return apierr.New(apierr.KindUnavailable, "", "%v", err)
 	}
+	// Only a user who may inject faults can write the report, and no page runs foreign scripts.
+	report := template.HTML(latest.Page) //nolint:gosec // The report is trusted, as explained above.
 	page := frame{Title: "Experiment", Every: seldom, Data: struct {
 		Running, Died bool
 		DirFlag       string
 		Report        template.HTML
-	}{latest.Running, latest.Died, v.cfg.Supervisor.DirFlag(), template.HTML(latest.Page)}} //nolint:gosec // only who may break the cluster can write it, and no page runs foreign scripts
+	}{latest.Running, latest.Died, v.cfg.Supervisor.DirFlag(), report}}
 	if latest.Title != "" {
 		page.Title = latest.Title
 	}

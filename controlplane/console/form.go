@@ -78,7 +78,8 @@ func (f form) values() url.Values {
 		switch {
 		case field.Kind == "choice" || field.Kind == "choices":
 			for i, o := range field.Options {
-				if o.Chosen || i == 0 && field.Kind == "choice" && !slices.ContainsFunc(field.Options, func(o option) bool { return o.Chosen }) {
+				if o.Chosen ||
+					i == 0 && field.Kind == "choice" && !slices.ContainsFunc(field.Options, func(o option) bool { return o.Chosen }) {
 					values.Add(field.Name, o.Value)
 				}
 			}
@@ -106,7 +107,10 @@ type operation struct {
 // CLI.
 var operations = sync.OnceValue(func() map[string]operation {
 	all := map[string]operation{}
-	for service, file := range map[string]protoreflect.FileDescriptor{"apigateway": apigatewayv1.File_postern_apigateway_v1_apigateway_proto, "ec2": ec2v1.File_postern_ec2_v1_ec2_proto} {
+	for service, file := range map[string]protoreflect.FileDescriptor{
+		"apigateway": apigatewayv1.File_postern_apigateway_v1_apigateway_proto,
+		"ec2":        ec2v1.File_postern_ec2_v1_ec2_proto,
+	} {
 		methods := file.Services().Get(0).Methods()
 		for i := range methods.Len() {
 			m := methods.Get(i)
@@ -144,7 +148,9 @@ func callsOf(values url.Values) ([]call, error) {
 					path = rest
 				}
 				first, _, _ := strings.Cut(path, ".")
-				if strings.HasPrefix(path, "_") || own && number != strconv.Itoa(i+1) || !own && request.Descriptor().Fields().ByName(protoreflect.Name(first)) == nil {
+				if strings.HasPrefix(path, "_") ||
+					own && number != strconv.Itoa(i+1) ||
+					!own && request.Descriptor().Fields().ByName(protoreflect.Name(first)) == nil {
 					continue
 				}
 				if err := set(request, path, values[field]); err != nil {

@@ -39,17 +39,33 @@ var mostListed = new(int32(500))
 
 var kinds = []kind{
 	{
-		Path: "authorizers", Title: "Authorizers", OfAPI: true, Live: "authorizer", Columns: []string{"ID", "Name", "Type", "Source", "Function or user pools"},
+		Path:    "authorizers",
+		Title:   "Authorizers",
+		OfAPI:   true,
+		Live:    "authorizer",
+		Columns: []string{"ID", "Name", "Type", "Source", "Function or user pools"},
 		list: func(v *visit, api string) ([][]string, error) {
 			all, err := pages(func(position *string) ([]*apigatewayv1.Authorizer, string, error) {
-				answer, err := v.gateway.GetAuthorizers(v.ctx, &apigatewayv1.GetAuthorizersRequest{RestApiId: api, Limit: mostListed, Position: position})
+				answer, err := v.gateway.GetAuthorizers(v.ctx, &apigatewayv1.GetAuthorizersRequest{
+					RestApiId: api,
+					Limit:     mostListed,
+					Position:  position,
+				})
 				return answer.GetItem(), answer.GetPosition(), err
 			})
 			return rows(all, func(a *apigatewayv1.Authorizer) []string {
-				return []string{a.GetId(), a.GetName(), a.GetType(), a.GetIdentitySource(), cmp.Or(a.GetAuthorizerUri(), strings.Join(a.GetProviderArns(), ", "))}
+				return []string{
+					a.GetId(),
+					a.GetName(),
+					a.GetType(),
+					a.GetIdentitySource(),
+					cmp.Or(a.GetAuthorizerUri(), strings.Join(a.GetProviderArns(), ", ")),
+				}
 			}), err
 		},
-		operation: "create-authorizer", remove: "delete-authorizer", member: "authorizer_id",
+		operation: "create-authorizer",
+		remove:    "delete-authorizer",
+		member:    "authorizer_id",
 		create: func(v *visit, _ string) []field {
 			return []field{
 				{Name: "name", Label: "Name", Required: true},
@@ -64,7 +80,11 @@ var kinds = []kind{
 		Path: "models", Title: "Models", OfAPI: true, Live: "model", Columns: []string{"Name", "Content type", "Schema"},
 		list: func(v *visit, api string) ([][]string, error) {
 			all, err := pages(func(position *string) ([]*apigatewayv1.Model, string, error) {
-				answer, err := v.gateway.GetModels(v.ctx, &apigatewayv1.GetModelsRequest{RestApiId: api, Limit: mostListed, Position: position})
+				answer, err := v.gateway.GetModels(v.ctx, &apigatewayv1.GetModelsRequest{
+					RestApiId: api,
+					Limit:     mostListed,
+					Position:  position,
+				})
 				return answer.GetItem(), answer.GetPosition(), err
 			})
 			return rows(all, func(m *apigatewayv1.Model) []string {
@@ -81,22 +101,41 @@ var kinds = []kind{
 		},
 	},
 	{
-		Path: "gateway-responses", Title: "Gateway Responses", OfAPI: true, Live: "gateway-response", Columns: []string{"Type", "Status", "Origin"},
+		Path:    "gateway-responses",
+		Title:   "Gateway Responses",
+		OfAPI:   true,
+		Live:    "gateway-response",
+		Columns: []string{"Type", "Status", "Origin"},
 		list: func(v *visit, api string) ([][]string, error) {
 			all, err := pages(func(position *string) ([]*apigatewayv1.GatewayResponse, string, error) {
-				answer, err := v.gateway.GetGatewayResponses(v.ctx, &apigatewayv1.GetGatewayResponsesRequest{RestApiId: api, Limit: mostListed, Position: position})
+				answer, err := v.gateway.GetGatewayResponses(v.ctx, &apigatewayv1.GetGatewayResponsesRequest{
+					RestApiId: api,
+					Limit:     mostListed,
+					Position:  position,
+				})
 				return answer.GetItem(), answer.GetPosition(), err
 			})
 			return rows(all, func(r *apigatewayv1.GatewayResponse) []string {
-				return []string{r.GetResponseType(), r.GetStatusCode(), map[bool]string{true: "default", false: "changed"}[r.GetDefaultResponse()]}
+				return []string{
+					r.GetResponseType(),
+					r.GetStatusCode(),
+					map[bool]string{true: "default", false: "changed"}[r.GetDefaultResponse()],
+				}
 			}), err
 		},
-		operation: "put-gateway-response", remove: "delete-gateway-response", member: "response_type",
+		operation: "put-gateway-response",
+		remove:    "delete-gateway-response",
+		member:    "response_type",
 		create: func(*visit, string) []field {
 			return []field{
 				{Name: "response_type", Label: "Response type", Value: "ACCESS_DENIED", Required: true},
 				{Name: "status_code", Label: "Status code", Value: "403"},
-				{Name: "response_templates.application/json", Label: "Body", Kind: "area", Value: `{"message": $context.error.messageString}`},
+				{
+					Name:  "response_templates.application/json",
+					Label: "Body",
+					Kind:  "area",
+					Value: `{"message": $context.error.messageString}`,
+				},
 			}
 		},
 	},
@@ -114,7 +153,8 @@ var kinds = []kind{
 				}
 				throttle, quota := "none", "none"
 				if t := p.GetThrottle(); t != nil {
-					throttle = strconv.FormatFloat(t.GetRateLimit(), 'f', -1, 64) + " a second, bursts of " + strconv.Itoa(int(t.GetBurstLimit()))
+					throttle = strconv.FormatFloat(t.GetRateLimit(), 'f', -1, 64) + " a second, bursts of " +
+						strconv.Itoa(int(t.GetBurstLimit()))
 				}
 				if q := p.GetQuota(); q != nil {
 					quota = strconv.Itoa(int(q.GetLimit())) + " a " + strings.ToLower(q.GetPeriod())
@@ -127,9 +167,17 @@ var kinds = []kind{
 		create: func(*visit, string) []field {
 			return []field{
 				{Name: "name", Label: "Name", Required: true},
-				{Name: "api_stages.0.api_id", Label: "API ID"}, {Name: "api_stages.0.stage", Label: "Stage"},
-				{Name: "throttle.rate_limit", Label: "Requests a second", Value: "100"}, {Name: "throttle.burst_limit", Label: "Burst", Value: "200"},
-				{Name: "quota.limit", Label: "Quota"}, {Name: "quota.period", Label: "Quota for each", Kind: "choice", Options: append([]option{{Label: "no quota"}}, options("DAY", "WEEK", "MONTH")...)},
+				{Name: "api_stages.0.api_id", Label: "API ID"},
+				{Name: "api_stages.0.stage", Label: "Stage"},
+				{Name: "throttle.rate_limit", Label: "Requests a second", Value: "100"},
+				{Name: "throttle.burst_limit", Label: "Burst", Value: "200"},
+				{Name: "quota.limit", Label: "Quota"},
+				{
+					Name:    "quota.period",
+					Label:   "Quota for each",
+					Kind:    "choice",
+					Options: append([]option{{Label: "no quota"}}, options("DAY", "WEEK", "MONTH")...),
+				},
 			}
 		},
 	},
@@ -147,7 +195,11 @@ var kinds = []kind{
 		},
 		operation: "create-api-key", remove: "delete-api-key", member: "api_key",
 		create: func(*visit, string) []field {
-			return []field{{Name: "name", Label: "Name", Required: true}, {Name: "description", Label: "Description"}, {Name: "enabled", Label: "Enabled", Kind: "check", Value: "true"}}
+			return []field{
+				{Name: "name", Label: "Name", Required: true},
+				{Name: "description", Label: "Description"},
+				{Name: "enabled", Label: "Enabled", Kind: "check", Value: "true"},
+			}
 		},
 	},
 	{
@@ -164,7 +216,10 @@ var kinds = []kind{
 		operation: "create-vpc-link", remove: "delete-vpc-link", member: "vpc_link_id",
 		create: func(v *visit, _ string) []field {
 			balancer := partition.ARN("elasticloadbalancing", v.User.Region, v.User.Account, "loadbalancer/net/NAME/0123456789abcdef")
-			return []field{{Name: "name", Label: "Name", Required: true}, {Name: "target_arns", Label: "Network load balancer", Value: balancer}}
+			return []field{
+				{Name: "name", Label: "Name", Required: true},
+				{Name: "target_arns", Label: "Network load balancer", Value: balancer},
+			}
 		},
 	},
 }
@@ -227,9 +282,24 @@ func (k kind) show(v *visit) error {
 		Join           form
 	}{
 		k, api, list,
-		form{As: v.User, Operations: []string{"apigateway " + k.operation}, Fields: append(slices.Clone(of), k.create(v, api)...), Submit: "Create", Next: here},
-		form{As: v.User, Operations: []string{"apigateway " + k.remove}, Fields: append(slices.Clone(of), field{Name: k.member, Label: k.Title, Kind: "choice", Options: ids}), Submit: "Delete", Next: here, Danger: true},
-		form{As: v.User, Operations: []string{"apigateway " + k.join}, Fields: []field{{Name: k.member, Label: k.Title, Kind: "choice", Options: ids}, k.joined, hidden("key_type", "API_KEY")}, Submit: "Add", Next: here},
+		form{
+			As:         v.User,
+			Operations: []string{"apigateway " + k.operation},
+			Fields:     append(slices.Clone(of), k.create(v, api)...),
+			Submit:     "Create",
+			Next:       here,
+		},
+		form{
+			As:         v.User,
+			Operations: []string{"apigateway " + k.remove},
+			Fields:     append(slices.Clone(of), field{Name: k.member, Label: k.Title, Kind: "choice", Options: ids}),
+			Submit:     "Delete",
+			Next:       here,
+			Danger:     true,
+		},
+		form{As: v.User, Operations: []string{"apigateway " + k.join}, Fields: []field{
+			{Name: k.member, Label: k.Title, Kind: "choice", Options: ids}, k.joined, hidden("key_type", "API_KEY"),
+		}, Submit: "Add", Next: here},
 	}})
 }
 

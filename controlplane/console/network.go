@@ -88,7 +88,10 @@ func (v *visit) network() error {
 			if !e.GetPrivateDnsEnabled() {
 				continue
 			}
-			if answer, err := v.admin.ExplainConnection(v.ctx, &adminv1.ExplainConnectionRequest{Client: e.GetVpcId(), Target: e.GetVpcEndpointId()}); err == nil {
+			if answer, err := v.admin.ExplainConnection(v.ctx, &adminv1.ExplainConnectionRequest{
+				Client: e.GetVpcId(),
+				Target: e.GetVpcEndpointId(),
+			}); err == nil {
 				// A user who may not call ExplainConnection sees the VPCs without this list.
 				all[i].Captured = answer.GetCapturedApis()
 			}
@@ -127,7 +130,10 @@ func (v *visit) vpcs(next string) ([]vpc, error) {
 		one.Create = v.createEndpoint(one, next)
 		one.Subnet = form{
 			As: v.User, Operations: []string{"ec2 create-subnet"}, Submit: "Create subnet", Next: next,
-			Fields: []field{hidden("vpc_id", found.GetVpcId()), {Name: "cidr_block", Label: "IPv4 CIDR", Value: one.free(), Required: true}},
+			Fields: []field{
+				hidden("vpc_id", found.GetVpcId()),
+				{Name: "cidr_block", Label: "IPv4 CIDR", Value: one.free(), Required: true},
+			},
 		}
 		all = append(all, one)
 	}
@@ -167,7 +173,11 @@ func (v *visit) createEndpoint(in vpc, next string) form {
 	zones := map[string]bool{}
 	for _, s := range in.Subnets {
 		zone := s.GetAvailabilityZone()
-		subnets.Options = append(subnets.Options, option{Value: s.GetSubnetId(), Label: s.GetSubnetId() + " · " + zone + " · " + s.GetCidrBlock(), Chosen: !zones[zone]})
+		subnets.Options = append(subnets.Options, option{
+			Value:  s.GetSubnetId(),
+			Label:  s.GetSubnetId() + " · " + zone + " · " + s.GetCidrBlock(),
+			Chosen: !zones[zone],
+		})
 		// An endpoint can have only one interface per zone.
 		zones[zone] = true
 	}

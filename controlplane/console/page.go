@@ -78,7 +78,9 @@ func (v *visit) without(err error) error {
 }
 
 // NewStream implements grpc.ClientConnInterface. Pages have no streams.
-func (v *visit) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (grpc.ClientStream, error) {
+func (v *visit) NewStream(
+	ctx context.Context, desc *grpc.StreamDesc, method string, options ...grpc.CallOption,
+) (grpc.ClientStream, error) {
 	return v.cfg.Conn.NewStream(ctx, desc, method, options...)
 }
 
@@ -86,7 +88,9 @@ func (v *visit) NewStream(ctx context.Context, desc *grpc.StreamDesc, method str
 func (c *Console) page(show func(*visit) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v := &visit{Console: c, w: w, r: r}
-		v.gateway, v.ec2, v.admin = apigatewayv1.NewApiGatewayClient(v), ec2v1.NewEC2Client(v), adminv1.NewAdminClient(v)
+		v.gateway = apigatewayv1.NewApiGatewayClient(v)
+		v.ec2 = ec2v1.NewEC2Client(v)
+		v.admin = adminv1.NewAdminClient(v)
 		if !v.identify() {
 			return
 		}
@@ -121,7 +125,9 @@ func (f frame) Version() string { return strconv.FormatUint(f.version, 10) }
 // In reports whether the page belongs to the section of the console with the given path prefix, for the
 // navigation links.
 func (f frame) In(prefix string) bool {
-	return f.r.URL.Path == prefix || prefix != Prefix && strings.HasPrefix(f.r.URL.Path, prefix) || prefix == Prefix && strings.HasPrefix(f.r.URL.Path, Prefix+"apis/")
+	return f.r.URL.Path == prefix ||
+		prefix != Prefix && strings.HasPrefix(f.r.URL.Path, prefix) ||
+		prefix == Prefix && strings.HasPrefix(f.r.URL.Path, Prefix+"apis/")
 }
 
 // show responds with the template pages/NAME.html, rendered inside the common frame.

@@ -81,7 +81,11 @@ func (v *visit) effectOf() error {
 	e := v.compare(api, stage, live, edited)
 	if stage != "" && len(e.Errors) == 0 {
 		// Replaying recent requests is optional. If it fails, the comparison above is still complete.
-		if answer, err := v.admin.TryPolicy(v.ctx, &adminv1.TryPolicyRequest{Trial: &edgev1.PolicyTrial{ApiId: api.GetId(), Stage: stage, Policy: edited}}); err == nil {
+		if answer, err := v.admin.TryPolicy(v.ctx, &adminv1.TryPolicyRequest{Trial: &edgev1.PolicyTrial{
+			ApiId:  api.GetId(),
+			Stage:  stage,
+			Policy: edited,
+		}}); err == nil {
 			e.Trial, e.Unreached = answer.GetResult(), answer.GetUnreached()
 		}
 	}
@@ -98,7 +102,9 @@ func filled(name, id string) (string, error) {
 	if id != "" {
 		text = strings.NewReplacer("{{vpceID}}", id, "{{vpcID}}", id).Replace(text)
 	}
-	return strings.NewReplacer("{{stageNameOrWildcard}}", "*", "{{httpVerbOrWildcard}}", "*", "{{resourcePathOrWildcard}}", "*").Replace(text), nil
+	return strings.NewReplacer(
+		"{{stageNameOrWildcard}}", "*", "{{httpVerbOrWildcard}}", "*", "{{resourcePathOrWildcard}}", "*",
+	).Replace(text), nil
 }
 
 // readable returns a stored policy with line breaks.

@@ -39,7 +39,10 @@ func (v *visit) privateDNS(j *journey) error {
 func (v *visit) followPrivateDNS(j *journey, w write, e *ec2v1.VpcEndpoint) error {
 	domain := partition.APIDomain(v.User.Region) + "."
 	// Probe with a name that no API has, because only private DNS resolves such a name.
-	answer, err := v.admin.ExplainName(v.ctx, &adminv1.ExplainNameRequest{Question: &dnsv1.Question{Name: "no-api." + domain, Place: e.GetVpcId()}})
+	answer, err := v.admin.ExplainName(v.ctx, &adminv1.ExplainNameRequest{Question: &dnsv1.Question{
+		Name:  "no-api." + domain,
+		Place: e.GetVpcId(),
+	}})
 	if err != nil {
 		return err
 	}

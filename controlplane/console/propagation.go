@@ -136,7 +136,10 @@ func (v *visit) change() error {
 	}
 	j := &journey{Version: version, DNS: status.GetDns()}
 	j.Edges, _ = split(status.GetPlaces())
-	audit, err := v.admin.ListAuditEvents(v.ctx, &adminv1.ListAuditEventsRequest{After: fmt.Sprintf("%020d.000000", version), Limit: maxWrites})
+	audit, err := v.admin.ListAuditEvents(v.ctx, &adminv1.ListAuditEventsRequest{
+		After: fmt.Sprintf("%020d.000000", version),
+		Limit: maxWrites,
+	})
 	j.Refused.note(err)
 	for _, e := range audit.GetEvents() {
 		if e.GetIndex() == version {

@@ -82,8 +82,13 @@ func (v *visit) identify() bool {
 		in.Account, in.ARN = caller.Account, caller.In(in.Region).ARN()
 		v.User, ctx = in, auth.With(ctx, caller)
 	}
-	md := metadata.Pairs(envelope.Account, in.Account, envelope.Region, in.Region, envelope.RequestID, rand.Text(), envelope.Source, v.r.RemoteAddr,
-		envelope.UserAgent, "postern-console")
+	md := metadata.Pairs(
+		envelope.Account, in.Account,
+		envelope.Region, in.Region,
+		envelope.RequestID, rand.Text(),
+		envelope.Source, v.r.RemoteAddr,
+		envelope.UserAgent, "postern-console",
+	)
 	if v.r.TLS != nil {
 		md.Set(envelope.Secure, "true")
 	}
@@ -118,7 +123,10 @@ func (v *visit) askWho(status int, link, problem string) error {
 	if link != "" {
 		key = keyOf(link)
 	}
-	return v.answer(status, "signin", frame{Title: "Sign in", Data: struct{ Link, Key, Next, Problem string }{link, key, v.r.FormValue("next"), problem}})
+	return v.answer(status, "signin", frame{
+		Title: "Sign in",
+		Data:  struct{ Link, Key, Next, Problem string }{link, key, v.r.FormValue("next"), problem},
+	})
 }
 
 // signIn starts a session from the token of a link, or else from an access key.
@@ -132,7 +140,8 @@ func (v *visit) signIn() error {
 		status, _ := refused.Answer(awsv1.Protocol_KIND_REST_JSON)
 		message := refused.Message
 		if refused.Kind == apierr.KindUnauthenticated {
-			status, message = http.StatusUnauthorized, "No active access key has this id and secret. Temporary credentials also need their session token, and expire."
+			status = http.StatusUnauthorized
+			message = "No active access key has this id and secret. Temporary credentials also need their session token, and expire."
 		}
 		return v.askWho(status, "", message)
 	}

@@ -64,7 +64,10 @@ func (v *visit) why() error {
 	page.Refused, page.Unreached = answer.GetDecisions(), answer.GetUnreached()
 	if n := len(page.Refused); n == refusedRows {
 		last := page.Refused[n-1]
-		page.Older = Prefix + "why?" + url.Values{"of": {page.Of}, "before": {strconv.FormatInt(last.GetTimeUnixNano(), 10) + "." + last.GetId()}}.Encode()
+		page.Older = Prefix + "why?" + url.Values{
+			"of":     {page.Of},
+			"before": {strconv.FormatInt(last.GetTimeUnixNano(), 10) + "." + last.GetId()},
+		}.Encode()
 	}
 	if err := v.explainNoAnswer(&page.NoAnswer); err != nil {
 		return err

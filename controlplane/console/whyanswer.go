@@ -57,7 +57,10 @@ const (
 // explainNoAnswer fills in the section about calls that got no answer.
 func (v *visit) explainNoAnswer(n *noAnswer) error {
 	in := v.r.URL.Query()
-	n.From, n.Name, n.Subnet, n.Group = in.Get("from"), strings.TrimSpace(in.Get("name")), strings.TrimSpace(in.Get("subnet")), strings.TrimSpace(in.Get("group"))
+	n.From = in.Get("from")
+	n.Name = strings.TrimSpace(in.Get("name"))
+	n.Subnet = strings.TrimSpace(in.Get("subnet"))
+	n.Group = strings.TrimSpace(in.Get("group"))
 	vpcs, err := v.ec2.DescribeVpcs(v.ctx, &ec2v1.DescribeVpcsRequest{})
 	if err = v.without(err); err != nil {
 		return err
@@ -109,7 +112,10 @@ func (v *visit) resolve(n *noAnswer) (addresses []string) {
 		for _, p := range e.GetPlaces() {
 			one := place{PlaceAnswer: p, Changes: dnswords.Change(e, p)}
 			for _, o := range p.GetOutcomes() {
-				a := answered{Result: dnswords.Result(o.GetResult()), OK: len(o.GetResult().GetRecords()) > 0 && o.GetResult().GetRcode() == "NOERROR"}
+				a := answered{
+					Result: dnswords.Result(o.GetResult()),
+					OK:     len(o.GetResult().GetRecords()) > 0 && o.GetResult().GetRcode() == "NOERROR",
+				}
 				if len(p.GetOutcomes()) > 1 {
 					a.Asked = strings.Join(o.GetAsked(), ", ")
 				}

@@ -81,8 +81,9 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 			b.change(c.Key, r)
 		}
 		switch c.Key.Type {
-		case statev1.Type_TYPE_VPC, statev1.Type_TYPE_VPC_ENDPOINT, statev1.Type_TYPE_HOSTED_ZONE, statev1.Type_TYPE_SUBNET, statev1.Type_TYPE_ADDRESS,
-			statev1.Type_TYPE_NETWORK_INTERFACE, statev1.Type_TYPE_RESOLVER_RULE_ASSOCIATION, statev1.Type_TYPE_RESOLVER_ENDPOINT, statev1.Type_TYPE_RESOLVER_RULE:
+		case statev1.Type_TYPE_VPC, statev1.Type_TYPE_VPC_ENDPOINT, statev1.Type_TYPE_HOSTED_ZONE,
+			statev1.Type_TYPE_SUBNET, statev1.Type_TYPE_ADDRESS, statev1.Type_TYPE_NETWORK_INTERFACE,
+			statev1.Type_TYPE_RESOLVER_RULE_ASSOCIATION, statev1.Type_TYPE_RESOLVER_ENDPOINT, statev1.Type_TYPE_RESOLVER_RULE:
 			vpcs = true
 		}
 	}

@@ -16,7 +16,12 @@ import (
 func forwardRules(v *state.View, vpc state.Key, assigned []string) (all []*dnsv1.ForwardRule) {
 	for r := range v.List(statev1.Type_TYPE_RESOLVER_RULE_ASSOCIATION, vpc.Account, vpc.Region, vpc.ID+"/") {
 		a := r.GetResolverRuleAssociation()
-		rule := v.Get(state.Key{Type: statev1.Type_TYPE_RESOLVER_RULE, Account: vpc.Account, Region: vpc.Region, ID: a.GetAssociation().GetResolverRuleId()}).GetResolverRule().GetRule()
+		rule := v.Get(state.Key{
+			Type:    statev1.Type_TYPE_RESOLVER_RULE,
+			Account: vpc.Account,
+			Region:  vpc.Region,
+			ID:      a.GetAssociation().GetResolverRuleId(),
+		}).GetResolverRule().GetRule()
 		if rule == nil {
 			continue
 		}

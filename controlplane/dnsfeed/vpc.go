@@ -49,7 +49,9 @@ func (b *Builder) vpcs(v *state.View) {
 }
 
 func (b *Builder) vpc(v *state.View, r *statev1.Record, endpoints []state.Key, zones []*dnsv1.HostedZone, assigned []string) *dnsv1.Vpc {
-	k, id, vpc := state.KeyOf(r.GetKey()), r.GetKey().GetId(), r.GetVpc()
+	k := state.KeyOf(r.GetKey())
+	id := r.GetKey().GetId()
+	vpc := r.GetVpc()
 	m := &dnsv1.Vpc{
 		Id: id, Account: k.Account, Region: k.Region,
 		Cidrs:              []string{vpc.GetVpc().GetCidrBlock()},

@@ -163,7 +163,9 @@ func (b *Barrier) merge(election uint64, node string, reports []*clusterv1.Place
 		}
 		s.index, s.clean = max(s.index, r.GetIndex()), max(s.clean, r.GetCleanIndex())
 		if !contact.Before(s.contact) {
-			s.contact, s.rejections, s.degraded = contact, r.GetRejections(), r.GetDegraded()
+			s.contact = contact
+			s.rejections = r.GetRejections()
+			s.degraded = r.GetDegraded()
 		}
 		if s.index >= s.goal {
 			if s.current = s.goalAt; contact.Before(s.current) {
@@ -284,7 +286,9 @@ func (b *Barrier) describe(p *statev1.Place, now time.Time) *adminv1.Place {
 		}
 		return out
 	}
-	out.Version, out.LastContactMs, out.Node = s.index, s.contact.UnixMilli(), s.node
+	out.Version = s.index
+	out.LastContactMs = s.contact.UnixMilli()
+	out.Node = s.node
 	for _, r := range s.rejections {
 		out.Rejections = append(out.Rejections, &adminv1.Rejection{Place: p.GetId(), Resource: r.GetResource(), Reason: r.GetReason()})
 	}

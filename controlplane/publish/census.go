@@ -69,7 +69,9 @@ func (c census) Collect(to chan<- prometheus.Metric) {
 		named = append(named, p.place.GetRejections()...)
 	}
 	for _, r := range named[:min(len(named), maxRejectionInfo)] {
-		to <- prometheus.MustNewConstMetric(rejectionInfo, prometheus.GaugeValue, 1, r.GetPlace(), resourceName(r.GetResource()), r.GetReason())
+		to <- prometheus.MustNewConstMetric(
+			rejectionInfo, prometheus.GaugeValue, 1, r.GetPlace(), resourceName(r.GetResource()), r.GetReason(),
+		)
 	}
 }
 
@@ -92,7 +94,9 @@ func (b *Barrier) census(store Store) []counted {
 	for r := range v.All(statev1.Type_TYPE_PLACE) {
 		c := counted{place: b.describe(r.GetPlace(), now), silent: now.Sub(b.elected), stale: now.Sub(b.elected)}
 		if s := b.of(r.GetPlace()); s != nil {
-			c.silent, c.stale, c.degraded = now.Sub(s.contact), now.Sub(s.current), s.degraded != ""
+			c.silent = now.Sub(s.contact)
+			c.stale = now.Sub(s.current)
+			c.degraded = s.degraded != ""
 		}
 		all = append(all, c)
 	}

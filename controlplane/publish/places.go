@@ -64,7 +64,13 @@ type proof struct {
 }
 
 func newConnected(on sched.Scheduler) *connected {
-	return &connected{sched: on, wake: make(chan struct{}, 1), carriers: map[carrierKey]*carrier{}, byPlace: map[string]*carrier{}, dirty: map[*carrier]bool{}}
+	return &connected{
+		sched:    on,
+		wake:     make(chan struct{}, 1),
+		carriers: map[carrierKey]*carrier{},
+		byPlace:  map[string]*carrier{},
+		dirty:    map[*carrier]bool{},
+	}
 }
 
 // touch marks a carrier for the next report. The caller holds c.mu.

@@ -94,7 +94,13 @@ func New(cfg Config) (*Publisher, error) {
 	if err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
-	p := &Publisher{cfg: cfg, feeds: map[syncv1.Domain]*feed{}, connected: newConnected(cfg.Sched), metrics: m, stopped: make(chan struct{})}
+	p := &Publisher{
+		cfg:       cfg,
+		feeds:     map[syncv1.Domain]*feed{},
+		connected: newConnected(cfg.Sched),
+		metrics:   m,
+		stopped:   make(chan struct{}),
+	}
 	p.reported.wake = make(chan struct{}, 1)
 	for domain, source := range cfg.Sources {
 		p.feeds[domain] = newFeed(domain, source, cfg.Signer, m.sent, cfg.Sched)

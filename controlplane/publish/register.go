@@ -42,7 +42,9 @@ func checkHello(domain syncv1.Domain, h *syncv1.Hello) error {
 	}
 	for _, p := range h.GetPlaces() {
 		if p.GetId() == "" || p.GetInstance() == "" || !kindIn(domain, p.GetKind()) || p.GetMaxStalenessMs() < 0 {
-			return status.Errorf(codes.InvalidArgument, "place %q of kind %q in domain %v: must have an id, an instance, and a kind of the domain", p.GetId(), p.GetKind(), domain)
+			return status.Errorf(codes.InvalidArgument,
+				"place %q of kind %q in domain %v: must have an id, an instance, and a kind of the domain",
+				p.GetId(), p.GetKind(), domain)
 		}
 	}
 	return nil
@@ -93,7 +95,8 @@ func (p *Publisher) register(ctx context.Context, domain syncv1.Domain, h *syncv
 
 // enrol registers places and returns an index of this node that has the registration.
 func (p *Publisher) enrol(ctx context.Context, req *adminv1.RegisterPlacesRequest) (index uint64, err error) {
-	ctx, cancel := sched.WithTimeout(ctx, p.cfg.Sched, patience, status.Error(codes.Unavailable, "this node has not applied the registration yet"))
+	ctx, cancel := sched.WithTimeout(ctx, p.cfg.Sched, patience, status.Error(codes.Unavailable,
+		"this node has not applied the registration yet"))
 	defer cancel()
 	if err := p.cfg.Register(ctx, req); err != nil {
 		return 0, err
@@ -134,7 +137,9 @@ func (p *Publisher) registeredAs(h *syncv1.Hello) bool {
 
 func sameRegistration(rec *statev1.Place, carrier string, info *syncv1.PlaceInfo) bool {
 	return rec.GetCarrier() == carrier && rec.GetKind() == info.GetKind() && rec.GetAz() == info.GetAz() &&
-		rec.GetAddress() == info.GetAddress() && rec.GetVpcPort() == info.GetVpcPort() && rec.GetMaxStalenessMs() == info.GetMaxStalenessMs()
+		rec.GetAddress() == info.GetAddress() &&
+		rec.GetVpcPort() == info.GetVpcPort() &&
+		rec.GetMaxStalenessMs() == info.GetMaxStalenessMs()
 }
 
 // carriesOthers reports whether the state holds places of the carrier that the

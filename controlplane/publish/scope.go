@@ -149,7 +149,9 @@ func (s *scope) advance() error {
 	if err != nil {
 		return fmt.Errorf("sign snapshot %d: %w", f.index, err)
 	}
-	s.index, s.seal, s.toward = f.index, seal{sum[:], signature, signer}, map[uint64]*delivery{}
+	s.index = f.index
+	s.seal = seal{sum[:], signature, signer}
+	s.toward = map[uint64]*delivery{}
 	return nil
 }
 
@@ -158,9 +160,18 @@ func (d *delivery) messages(packed bool) []*syncv1.SubscribeResponse {
 	parts := d.content.parts(packed)
 	list := make([]*syncv1.SubscribeResponse, len(parts))
 	for i, part := range parts {
-		m := &syncv1.Snapshot{Index: d.index, Full: d.full, More: i < len(parts)-1, Resources: part.GetResources(), Packed: part.GetPacked()}
+		m := &syncv1.Snapshot{
+			Index:     d.index,
+			Full:      d.full,
+			More:      i < len(parts)-1,
+			Resources: part.GetResources(),
+			Packed:    part.GetPacked(),
+		}
 		if !m.GetMore() {
-			m.Removed, m.SetHash, m.Signature, m.Signer = d.removed, d.seal.sum, d.seal.signature, d.seal.signer
+			m.Removed = d.removed
+			m.SetHash = d.seal.sum
+			m.Signature = d.seal.signature
+			m.Signer = d.seal.signer
 		}
 		list[i] = &syncv1.SubscribeResponse{Message: &syncv1.SubscribeResponse_Snapshot{Snapshot: m}}
 	}

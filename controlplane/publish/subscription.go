@@ -106,7 +106,10 @@ func (p *Publisher) Subscribe(rpc syncv1.EdgeSync_SubscribeServer) error {
 func (p *Publisher) turnAway(rpc syncv1.EdgeSync_SubscribeServer, hello *syncv1.Hello, err error) error {
 	if no, ok := errors.AsType[*refused](err); ok {
 		p.cfg.Logger.Info("client refused", "carrier", hello.GetCarrier(), "reason", no.reason, "removed", no.removed)
-		_ = rpc.Send(&syncv1.SubscribeResponse{Message: &syncv1.SubscribeResponse_Refused{Refused: &syncv1.Refused{Reason: no.reason, Removed: no.removed}}})
+		_ = rpc.Send(&syncv1.SubscribeResponse{Message: &syncv1.SubscribeResponse_Refused{Refused: &syncv1.Refused{
+			Reason:  no.reason,
+			Removed: no.removed,
+		}}})
 		return status.Error(codes.FailedPrecondition, no.reason)
 	}
 	return err
@@ -221,7 +224,9 @@ func (s *subscription) loop(ctx context.Context, hashes map[string][]byte) error
 			proven = pending
 		}
 		if now := s.p.cutOff.Load(); holds || now != cutOff || idle {
-			cutOff, idle, tick = now, false, on.Now().Add(currentEvery)
+			cutOff = now
+			idle = false
+			tick = on.Now().Add(currentEvery)
 			m := &syncv1.Current{Index: s.sent.Load(), Echo: proven.sentAt, CutOff: cutOff, Edges: s.p.edges.Load()}
 			if err := s.rpc.Send(&syncv1.SubscribeResponse{Message: &syncv1.SubscribeResponse_Current{Current: m}}); err != nil {
 				return err

@@ -19,7 +19,9 @@ import (
 // show the index. Wait calls progress, unless it is nil, with the places that
 // still block. An error means that there is no result: ctx ended, or this node
 // stopped leading.
-func (b *Barrier) Wait(ctx context.Context, index uint64, kinds []string, progress func(*adminv1.WaitResponse)) (*adminv1.WaitResponse, error) {
+func (b *Barrier) Wait(
+	ctx context.Context, index uint64, kinds []string, progress func(*adminv1.WaitResponse),
+) (*adminv1.WaitResponse, error) {
 	counts, err := countedKinds(kinds)
 	if err != nil {
 		return nil, err

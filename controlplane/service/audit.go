@@ -37,7 +37,9 @@ func auditOf(ctx context.Context, cfg Config, c Caller, v *state.View, txn *stat
 	e := &all.event
 	e.TimeUnixNano = cfg.Now().UnixNano()
 	e.Operation = operationOf(ctx)
-	e.Account, e.Region, e.Principal = c.Account, c.Region, c.ARN
+	e.Account = c.Account
+	e.Region = c.Region
+	e.Principal = c.ARN
 	e.AccessKeyId = shortened(c.AccessKeyID)
 	e.Source = shortened(c.Source)
 	e.UserAgent = shortened(c.UserAgent)
@@ -48,7 +50,9 @@ func auditOf(ctx context.Context, cfg Config, c Caller, v *state.View, txn *stat
 	}
 	if role := envelope.Get(ctx, envelope.Role); role != "" {
 		// Edges, DNS servers and nodes do not belong to an account.
-		e.Principal, e.Account, e.Region = role, "", ""
+		e.Principal = role
+		e.Account = ""
+		e.Region = ""
 	}
 	changes := all.list[:0]
 	add := func(k *statev1.Key, before, after *statev1.Record) {
@@ -56,7 +60,9 @@ func auditOf(ctx context.Context, cfg Config, c Caller, v *state.View, txn *stat
 		if len(changes) > 0 {
 			change = &statev1.AuditChange{}
 		}
-		change.Key, change.Before, change.After = k, valueHash(before), valueHash(after)
+		change.Key = k
+		change.Before = valueHash(before)
+		change.After = valueHash(after)
 		changes = append(changes, change)
 	}
 	for _, r := range txn.GetPuts() {

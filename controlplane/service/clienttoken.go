@@ -62,7 +62,11 @@ func WithClientToken[A proto.Message](cfg Config, req proto.Message, decide Deci
 		}
 		d.Txn.Guards = append(d.Txn.Guards, Absent(key))
 		d.Txn.Puts = append(d.Txn.Puts, &statev1.Record{Key: key.Proto(), Value: &statev1.Record_Token{Token: &statev1.Token{
-			Operation: operation, Fingerprint: parameters, Response: answer, Warnings: d.Warnings, ExpiresAt: cfg.Now().Add(tokenLife).Unix(),
+			Operation:   operation,
+			Fingerprint: parameters,
+			Response:    answer,
+			Warnings:    d.Warnings,
+			ExpiresAt:   cfg.Now().Add(tokenLife).Unix(),
 		}}})
 		return d, nil
 	}

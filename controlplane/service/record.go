@@ -41,7 +41,9 @@ func Read(ctx context.Context, cfg Config, find Finder, name string) (*state.Vie
 }
 
 // On returns a decision function that first looks up the request's record with find.
-func On[A proto.Message](find Finder, name string, decide func(v *state.View, c Caller, r *statev1.Record) (*Decision[A], error)) Decide[A] {
+func On[A proto.Message](
+	find Finder, name string, decide func(v *state.View, c Caller, r *statev1.Record) (*Decision[A], error),
+) Decide[A] {
 	return func(v *state.View, c Caller) (*Decision[A], error) {
 		r, err := find(v, c, name)
 		if err != nil {
@@ -53,7 +55,14 @@ func On[A proto.Message](find Finder, name string, decide func(v *state.View, c 
 
 // Edit is like Change, for an operation that changes one record. edit modifies a copy of the record and
 // returns the response.
-func Edit[A proto.Message](ctx context.Context, cfg Config, req proto.Message, find Finder, name string, edit func(v *state.View, c Caller, r *statev1.Record) (A, error)) (A, error) {
+func Edit[A proto.Message](
+	ctx context.Context,
+	cfg Config,
+	req proto.Message,
+	find Finder,
+	name string,
+	edit func(v *state.View, c Caller, r *statev1.Record) (A, error),
+) (A, error) {
 	return Change(ctx, cfg, req, On(find, name, func(v *state.View, c Caller, r *statev1.Record) (*Decision[A], error) {
 		after := &statev1.Record{Key: r.GetKey(), Value: proto.CloneOf(r).GetValue()}
 		answer, err := edit(v, c, after)

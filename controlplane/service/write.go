@@ -71,7 +71,9 @@ func Create[A proto.Message](ctx context.Context, cfg Config, req proto.Message,
 }
 
 // Write is like Change, but passes the request to the operation as a parameter.
-func Write[Q, A proto.Message](ctx context.Context, cfg Config, req Q, decide func(*state.View, Caller, Q) (*Decision[A], error)) (A, error) {
+func Write[Q, A proto.Message](
+	ctx context.Context, cfg Config, req Q, decide func(*state.View, Caller, Q) (*Decision[A], error),
+) (A, error) {
 	return Change(ctx, cfg, req, func(v *state.View, c Caller) (*Decision[A], error) { return decide(v, c, req) })
 }
 

@@ -43,7 +43,12 @@ func (b *Builder) stage(v *state.View, k state.Key, r *statev1.Record) {
 		return
 	}
 	if id := r.GetStage().GetClientCertificateId(); id != "" {
-		m.ClientCertificate = b.clientCertificate(v, state.Key{Type: statev1.Type_TYPE_CLIENT_CERTIFICATE, Account: k.Account, Region: k.Region, ID: id})
+		m.ClientCertificate = b.clientCertificate(v, state.Key{
+			Type:    statev1.Type_TYPE_CLIENT_CERTIFICATE,
+			Account: k.Account,
+			Region:  k.Region,
+			ID:      id,
+		})
 		if canary := m.GetCanary().GetStage(); canary != nil {
 			canary.ClientCertificate = m.ClientCertificate
 		}
@@ -80,7 +85,9 @@ func stageMessage(v *state.View, k state.Key, apiID string, s *apigatewayv1.Stag
 		return nil
 	}
 	own := func(m *edgev1.Stage, variables *awsv1.StringMap) {
-		m.Name, m.Variables, m.MethodSettings = s.GetStageName(), variables, s.GetMethodSettings().GetEntries()
+		m.Name = s.GetStageName()
+		m.Variables = variables
+		m.MethodSettings = s.GetMethodSettings().GetEntries()
 		m.AccessLogSettings, m.AuthorizerFlushes = s.GetAccessLogSettings(), s.GetAuthorizerFlushes()
 	}
 	cached := func(m *edgev1.Stage) {

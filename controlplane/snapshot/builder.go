@@ -129,7 +129,12 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 		case statev1.Type_TYPE_USAGE:
 			// A usage record without an account only tracks an edge's last report.
 			if c.Key.Account != "" {
-				b.usagePlanKey(v, state.Key{Type: statev1.Type_TYPE_USAGE_PLAN_KEY, Account: c.Key.Account, Region: c.Key.Region, ID: c.Key.ID})
+				b.usagePlanKey(v, state.Key{
+					Type:    statev1.Type_TYPE_USAGE_PLAN_KEY,
+					Account: c.Key.Account,
+					Region:  c.Key.Region,
+					ID:      c.Key.ID,
+				})
 			}
 		case statev1.Type_TYPE_DOMAIN_NAME:
 			// A domain name's record is rewritten by every change to its mappings and associations.

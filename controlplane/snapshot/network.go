@@ -150,7 +150,9 @@ func (b *Builder) group(n *network, r *statev1.Record) {
 // still shows it as "deleting".
 func (b *Builder) endpoint(v *state.View, n *network, r *statev1.Record) {
 	k, e := state.KeyOf(r.GetKey()), r.GetVpcEndpoint()
-	if e.GetDeletedAt() != 0 || e.GetEndpoint().GetVpcEndpointType() != "Interface" || !strings.HasSuffix(e.GetEndpoint().GetServiceName(), endpointService) {
+	if e.GetDeletedAt() != 0 ||
+		e.GetEndpoint().GetVpcEndpointType() != "Interface" ||
+		!strings.HasSuffix(e.GetEndpoint().GetServiceName(), endpointService) {
 		return
 	}
 	vpcID := e.GetEndpoint().GetVpcId()
@@ -168,9 +170,12 @@ func (b *Builder) endpoint(v *state.View, n *network, r *statev1.Record) {
 			return
 		}
 		m.Enis = append(m.Enis, &edgev1.Eni{
-			Id: id, Az: eni.GetAvailabilityZone(), Address: eni.GetPrivateIpAddress(),
-			BindAddress: b.bind(vpc.GetVpc().GetLoopbackOctet(), eni.GetPrivateIpAddress()), AcceptsAt: b.acceptsAt(e, eni.GetAvailabilityZone()),
-			Filters: packetFilters(v, vpc, eni),
+			Id:          id,
+			Az:          eni.GetAvailabilityZone(),
+			Address:     eni.GetPrivateIpAddress(),
+			BindAddress: b.bind(vpc.GetVpc().GetLoopbackOctet(), eni.GetPrivateIpAddress()),
+			AcceptsAt:   b.acceptsAt(e, eni.GetAvailabilityZone()),
+			Filters:     packetFilters(v, vpc, eni),
 		})
 	}
 	for _, g := range e.GetEndpoint().GetGroups() {

@@ -55,7 +55,12 @@ func (b *Builder) usagePlanKey(v *state.View, k state.Key) {
 func plansWith(v *state.View, apiKey state.Key) []state.Key {
 	var out []state.Key
 	for plan := range v.List(statev1.Type_TYPE_USAGE_PLAN, apiKey.Account, apiKey.Region, "") {
-		k := state.Key{Type: statev1.Type_TYPE_USAGE_PLAN_KEY, Account: apiKey.Account, Region: apiKey.Region, ID: plan.GetKey().GetId() + "/" + apiKey.ID}
+		k := state.Key{
+			Type:    statev1.Type_TYPE_USAGE_PLAN_KEY,
+			Account: apiKey.Account,
+			Region:  apiKey.Region,
+			ID:      plan.GetKey().GetId() + "/" + apiKey.ID,
+		}
 		if v.Get(k) != nil {
 			out = append(out, k)
 		}

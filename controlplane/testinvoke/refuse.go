@@ -30,7 +30,8 @@ func (t *Invoker) Refuse(invocation service.TestInvocation, stage *edgev1.Stage)
 		return failure(500, "Internal server error", configuration+model.Err.Error())
 	default:
 		if err := model.Model.Check(invocation.Input.Body); err != nil {
-			return failure(400, "Invalid request body", "Request body does not match model schema for content type "+contentTypeOf(contentType)+": ["+err.Error()+"]")
+			return failure(400, "Invalid request body",
+				"Request body does not match model schema for content type "+contentTypeOf(contentType)+": ["+err.Error()+"]")
 		}
 	}
 	return nil
@@ -47,7 +48,10 @@ func failure(status int, message, why string) *service.TestResult {
 	// Encoding a string cannot fail.
 	text, _ := json.Marshal(message)
 	return &service.TestResult{
-		Status: status, Header: map[string][]string{"Content-Type": {"application/json"}}, Body: []byte(`{"message": ` + string(text) + `}`), Failure: why,
+		Status:  status,
+		Header:  map[string][]string{"Content-Type": {"application/json"}},
+		Body:    []byte(`{"message": ` + string(text) + `}`),
+		Failure: why,
 	}
 }
 

@@ -136,7 +136,12 @@ func function(invocation service.TestInvocation, trace *integration.Trace) integ
 	return integration.Function{
 		Endpoints:  lambda.CompileEndpoints(state.Functions(invocation.Settings)),
 		Permission: permission.Compile(invocation.Permission),
-		SourceARN:  invocation.SourceARN, RequestID: invocation.ID, APIID: invocation.APIID, TraceID: invocation.TraceID, Time: invocation.Time, Trace: trace,
+		SourceARN:  invocation.SourceARN,
+		RequestID:  invocation.ID,
+		APIID:      invocation.APIID,
+		TraceID:    invocation.TraceID,
+		Time:       invocation.Time,
+		Trace:      trace,
 	}
 }
 
@@ -159,8 +164,12 @@ var refusals = map[integration.Fault]struct {
 	status       int
 	message, why string
 }{
-	integration.Timeout:          {504, "Endpoint request timed out", "Execution failed due to a timeout error"},
-	integration.Network:          {504, "Network error communicating with endpoint", "Execution failed due to a network error communicating with endpoint"},
+	integration.Timeout: {504, "Endpoint request timed out", "Execution failed due to a timeout error"},
+	integration.Network: {
+		504,
+		"Network error communicating with endpoint",
+		"Execution failed due to a network error communicating with endpoint",
+	},
 	integration.MediaType:        {415, "Unsupported Media Type", "Execution failed"},
 	integration.RequestTooLarge:  {413, "Request Too Long", "Execution failed: the request is too long"},
 	integration.BadFunction:      {502, "Internal server error", "Execution failed"},
@@ -170,7 +179,9 @@ var refusals = map[integration.Fault]struct {
 func refusal(fault integration.Fault, err error) service.TestResult {
 	a, ok := refusals[fault]
 	if !ok {
-		a.status, a.message, a.why = 500, "Internal server error", strings.TrimSuffix(configuration, ": ")
+		a.status = 500
+		a.message = "Internal server error"
+		a.why = strings.TrimSuffix(configuration, ": ")
 	}
 	if err != nil {
 		a.why += ": " + err.Error()
@@ -238,7 +249,13 @@ func (t *Invoker) Authorizer(ctx context.Context, invocation service.TestInvocat
 }
 
 // ask invokes an authorizer's function. It returns the policy exactly as the function wrote it.
-func (t *Invoker) ask(ctx context.Context, invocation service.TestInvocation, plan *authorizer.Plan, identity []string, trace *integration.Trace) (*authorizer.Answer, string, error) {
+func (t *Invoker) ask(
+	ctx context.Context,
+	invocation service.TestInvocation,
+	plan *authorizer.Plan,
+	identity []string,
+	trace *integration.Trace,
+) (*authorizer.Answer, string, error) {
 	event, err := plan.Event(&invocation.Input, identity, invocation.SourceARN)
 	if err != nil {
 		return nil, "", err

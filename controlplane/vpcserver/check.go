@@ -19,7 +19,9 @@ func fullName(text string) (string, error) {
 	for label := range strings.SplitSeq(text, ".") {
 		odd := func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-' && r != '_' }
 		if label == "" || len(label) > 63 || strings.ContainsFunc(label, odd) || strings.Trim(label, "-") != label {
-			return "", apierr.BadRequest("Invalid name %q: a server's name consists of letters, digits and hyphens, such as orders or orders.example.com", text)
+			return "", apierr.BadRequest(
+				"Invalid name %q: a server's name consists of letters, digits and hyphens, such as orders or orders.example.com",
+				text)
 		}
 	}
 	if !strings.Contains(text, ".") {
@@ -42,7 +44,8 @@ func checkPorts(ports []*statev1.ServerPort) error {
 	for _, p := range ports {
 		bind, err := netip.ParseAddrPort(p.GetBind())
 		if p.GetPort() == 0 || p.GetPort() > 65535 || err != nil || !bind.Addr().IsLoopback() {
-			return apierr.BadRequest("Invalid port %d at %q: must be from 1 to 65535, at a loopback address with a port", p.GetPort(), p.GetBind())
+			return apierr.BadRequest("Invalid port %d at %q: must be from 1 to 65535, at a loopback address with a port",
+				p.GetPort(), p.GetBind())
 		}
 	}
 	return nil

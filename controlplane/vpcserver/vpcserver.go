@@ -64,7 +64,8 @@ func (s *Servers) KeepServer(ctx context.Context, req *adminv1.KeepServerRequest
 	)
 	index, err := service.Commit(ctx, s.cfg, func(v *state.View) (*statev1.Txn, error) {
 		if v.Settings().GetAddresses() == "as-is" {
-			return nil, apierr.New(apierr.KindInvalid, "", "With --addresses=as-is, a server has the address of its own machine: start it there, and give it a name in Route 53")
+			return nil, apierr.New(apierr.KindInvalid, "",
+				"With --addresses=as-is, a server has the address of its own machine: start it there, and give it a name in Route 53")
 		}
 		if vpc, c, err = s.owned(ctx, v, req.GetVpc()); err != nil {
 			return nil, err
@@ -78,7 +79,9 @@ func (s *Servers) KeepServer(ctx context.Context, req *adminv1.KeepServerRequest
 			server.Ports = req.GetPorts()
 			return &statev1.Txn{Guards: []*statev1.Guard{service.Guard(r)}, Puts: []*statev1.Record{record(key, server)}}, nil
 		}
-		eni, txn, err := ec2.ServerInterface(s.cfg, v, c, req.GetVpc(), req.GetSubnet(), req.GetSecurityGroups(), strings.TrimSuffix(name, "."))
+		eni, txn, err := ec2.ServerInterface(
+			s.cfg, v, c, req.GetVpc(), req.GetSubnet(), req.GetSecurityGroups(), strings.TrimSuffix(name, "."),
+		)
 		if err != nil {
 			return nil, err
 		}

@@ -32,18 +32,42 @@ type Caller struct {
 
 // free lists the operations that need no permission. It includes AssumeRole, which the STS service
 // authorizes itself because the role's trust policy is involved.
-var free = map[string]bool{"sts:GetCallerIdentity": true, "sts:GetSessionToken": true, "sts:AssumeRole": true, "postern:CreateConsoleLink": true, "postern:UseConsoleLink": true}
+var free = map[string]bool{
+	"sts:GetCallerIdentity":     true,
+	"sts:GetSessionToken":       true,
+	"sts:AssumeRole":            true,
+	"postern:CreateConsoleLink": true,
+	"postern:UseConsoleLink":    true,
+}
 
 // ownAccount lists Postern's own operations that identities of any account may be granted. They change only
 // the caller's own resources and reveal nothing about other accounts. All other such operations are
 // reserved for the account that operates the cluster.
-var ownAccount = map[string]bool{"postern:Wait": true, "postern:EnsureClient": true, "postern:KeepServer": true, "postern:RemoveServer": true, "postern:ListServers": true, "postern:GetSettings": true, "postern:ReadLogs": true, "postern:ExplainConnection": true, "postern:ExplainDecision": true, "postern:ListDecisions": true, "postern:TryPolicy": true}
+var ownAccount = map[string]bool{
+	"postern:Wait":              true,
+	"postern:EnsureClient":      true,
+	"postern:KeepServer":        true,
+	"postern:RemoveServer":      true,
+	"postern:ListServers":       true,
+	"postern:GetSettings":       true,
+	"postern:ReadLogs":          true,
+	"postern:ExplainConnection": true,
+	"postern:ExplainDecision":   true,
+	"postern:ListDecisions":     true,
+	"postern:TryPolicy":         true,
+}
 
 // judge authorizes a call, and records a refusal.
 func (g *Guard) judge(ctx context.Context, c *Caller, method protoreflect.MethodDescriptor, req proto.Message) *apierr.Error {
 	refused := g.allow(ctx, c, method, req)
 	if refused != nil {
-		g.refused(ctx, denied, slog.String("principal", c.ARN()), slog.String("source", envelope.Get(ctx, envelope.Source)), slog.String("why", refused.Message))
+		g.refused(
+			ctx,
+			denied,
+			slog.String("principal", c.ARN()),
+			slog.String("source", envelope.Get(ctx, envelope.Source)),
+			slog.String("why", refused.Message),
+		)
 	}
 	return refused
 }
@@ -51,7 +75,12 @@ func (g *Guard) judge(ctx context.Context, c *Caller, method protoreflect.Method
 // allow evaluates the caller's policies for all actions of a request. It returns
 // nil if they are allowed, or a refusal in AWS's words.
 func (g *Guard) allow(ctx context.Context, c *Caller, method protoreflect.MethodDescriptor, req proto.Message) *apierr.Error {
-	where := lookup{Account: c.Account, Region: envelope.Get(ctx, envelope.Region), View: c.view, Caller: c.Holder.In(envelope.Get(ctx, envelope.Region))}
+	where := lookup{
+		Account: c.Account,
+		Region:  envelope.Get(ctx, envelope.Region),
+		View:    c.view,
+		Caller:  c.Holder.In(envelope.Get(ctx, envelope.Region)),
+	}
 	where.imports = where.definition(req)
 	where.functionURL = envelope.IsFunctionURL(ctx)
 	for _, action := range actionsOf(method, req, where) {
@@ -59,10 +88,13 @@ func (g *Guard) allow(ctx context.Context, c *Caller, method protoreflect.Method
 			continue
 		}
 		if c.unproven() && (strings.HasPrefix(action.Name, "iam:") || action.Name == "postern:CreateAccount") {
-			return apierr.New(apierr.KindUnauthenticated, flawCodes[protocolOf(method)][unknownKey], "The security token included in the request is invalid.")
+			return apierr.New(apierr.KindUnauthenticated, flawCodes[protocolOf(method)][unknownKey],
+				"The security token included in the request is invalid.")
 		}
 		if strings.HasPrefix(action.Name, "postern:") && !ownAccount[action.Name] && c.Account != identity.Operator(c.view) {
-			return apierr.New(apierr.KindAccessDenied, "", "%s affects all accounts: only identities of the account that runs the cluster can have this permission", action.Name)
+			return apierr.New(apierr.KindAccessDenied, "",
+				"%s affects all accounts: only identities of the account that runs the cluster can have this permission",
+				action.Name)
 		}
 		for _, resource := range action.Resources {
 			r := g.request(ctx, where, action.Name, resource)

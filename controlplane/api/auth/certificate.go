@@ -58,7 +58,9 @@ func (g *Guard) CheckRevoked(ctx context.Context) error {
 	if at == 0 || pki.Issued(info.State.PeerCertificates[0]).Unix() > at {
 		return nil
 	}
-	return status.Errorf(codes.PermissionDenied, "the certificate of %s %s was revoked at %s (postern admin revoke): issue another one", role, id, time.Unix(at, 0).UTC().Format(time.RFC3339))
+	return status.Errorf(codes.PermissionDenied,
+		"the certificate of %s %s was revoked at %s (postern admin revoke): issue another one",
+		role, id, time.Unix(at, 0).UTC().Format(time.RFC3339))
 }
 
 func certified(ctx context.Context) bool {

@@ -121,8 +121,12 @@ func (w lookup) key(t statev1.Type, id string) state.Key {
 
 // apiRecords maps the resource type names in API Gateway ARNs to the record types that can have tags.
 var apiRecords = map[string]statev1.Type{
-	"restapis": statev1.Type_TYPE_REST_API, "apikeys": statev1.Type_TYPE_API_KEY, "usageplans": statev1.Type_TYPE_USAGE_PLAN,
-	"vpclinks": statev1.Type_TYPE_VPC_LINK, "clientcertificates": statev1.Type_TYPE_CLIENT_CERTIFICATE, "domainnames": statev1.Type_TYPE_DOMAIN_NAME,
+	"restapis":           statev1.Type_TYPE_REST_API,
+	"apikeys":            statev1.Type_TYPE_API_KEY,
+	"usageplans":         statev1.Type_TYPE_USAGE_PLAN,
+	"vpclinks":           statev1.Type_TYPE_VPC_LINK,
+	"clientcertificates": statev1.Type_TYPE_CLIENT_CERTIFICATE,
+	"domainnames":        statev1.Type_TYPE_DOMAIN_NAME,
 }
 
 // describeAPI sets apigateway:Request/…, apigateway:Resource/…, and aws:ResourceTag/…

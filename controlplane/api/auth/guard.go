@@ -137,7 +137,9 @@ func (g *Guard) Authenticate(ctx context.Context, r Request) (*Caller, Scope, *a
 }
 
 // caller returns the caller that verify found in a View, or the refusal.
-func (g *Guard) caller(ctx context.Context, r Request, scope Scope, view *state.View, h *identity.Holder, refused *refusal) (*Caller, Scope, *apierr.Error) {
+func (g *Guard) caller(
+	ctx context.Context, r Request, scope Scope, view *state.View, h *identity.Holder, refused *refusal,
+) (*Caller, Scope, *apierr.Error) {
 	if refused != nil {
 		return nil, scope, g.recordFailure(ctx, r, scope.KeyID, refused)
 	}
@@ -218,7 +220,8 @@ func (g *Guard) verify(view *state.View, r Request, v *sigv4.Verifier, claim *si
 		return nil, &refusal{fault, apierr.Internal("secret of access key %s: %v", scope.KeyID, err)}
 	}
 	if r.Service == "" && !r.Stored && !sigv4.NeedsBody(r.Request) {
-		return nil, r.refuse(wrongSignature, "The payload of a call of the control plane must be signed: X-Amz-Content-Sha256 can't be "+sigv4.Unsigned+".")
+		return nil, r.refuse(wrongSignature,
+			"The payload of a call of the control plane must be signed: X-Amz-Content-Sha256 can't be "+sigv4.Unsigned+".")
 	}
 	var body []byte
 	if r.Body != nil {
@@ -253,11 +256,35 @@ const (
 
 // flawCodes holds the error codes of each protocol, by flaw.
 var flawCodes = map[awsv1.Protocol_Kind][expiredToken + 1]string{
-	awsv1.Protocol_KIND_REST_JSON: {"MissingAuthenticationTokenException", "IncompleteSignatureException", "InvalidSignatureException", "UnrecognizedClientException", "ExpiredTokenException"},
-	awsv1.Protocol_KIND_JSON:      {"MissingAuthenticationTokenException", "IncompleteSignatureException", "InvalidSignatureException", "UnrecognizedClientException", "ExpiredTokenException"},
+	awsv1.Protocol_KIND_REST_JSON: {
+		"MissingAuthenticationTokenException",
+		"IncompleteSignatureException",
+		"InvalidSignatureException",
+		"UnrecognizedClientException",
+		"ExpiredTokenException",
+	},
+	awsv1.Protocol_KIND_JSON: {
+		"MissingAuthenticationTokenException",
+		"IncompleteSignatureException",
+		"InvalidSignatureException",
+		"UnrecognizedClientException",
+		"ExpiredTokenException",
+	},
 	awsv1.Protocol_KIND_EC2_QUERY: {"MissingParameter", "IncompleteSignature", "SignatureDoesNotMatch", "AuthFailure", "RequestExpired"},
-	awsv1.Protocol_KIND_QUERY:     {"MissingAuthenticationToken", "IncompleteSignature", "SignatureDoesNotMatch", "InvalidClientTokenId", "ExpiredToken"},
-	awsv1.Protocol_KIND_REST_XML:  {"MissingAuthenticationToken", "IncompleteSignature", "SignatureDoesNotMatch", "InvalidClientTokenId", "ExpiredToken"},
+	awsv1.Protocol_KIND_QUERY: {
+		"MissingAuthenticationToken",
+		"IncompleteSignature",
+		"SignatureDoesNotMatch",
+		"InvalidClientTokenId",
+		"ExpiredToken",
+	},
+	awsv1.Protocol_KIND_REST_XML: {
+		"MissingAuthenticationToken",
+		"IncompleteSignature",
+		"SignatureDoesNotMatch",
+		"InvalidClientTokenId",
+		"ExpiredToken",
+	},
 }
 
 func (r Request) refuse(f flaw, message string) *refusal {

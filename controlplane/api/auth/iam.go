@@ -30,7 +30,9 @@ func (w lookup) namedResources(m protoreflect.Message) []string {
 	all := []string{e.arn}
 	// Renaming or moving an entity also needs permission for its new ARN, because
 	// policies may refer to that.
-	path, user, group := text(m, "new_path"), text(m, "new_user_name"), text(m, "new_group_name")
+	path := text(m, "new_path")
+	user := text(m, "new_user_name")
+	group := text(m, "new_group_name")
 	if path+user+group == "" {
 		return all
 	}
@@ -99,7 +101,10 @@ func (w lookup) entity(m protoreflect.Message) *entity {
 	case text(m, "policy_name") != "":
 		return &entity{arn: identity.PolicyARN(w.Account, path, text(m, "policy_name"))}
 	case text(m, "policy_arn") != "":
-		return &entity{arn: text(m, "policy_arn"), tags: identity.ManagedPolicy(w.View, identity.GlobalARN(text(m, "policy_arn"))).GetTags()}
+		return &entity{
+			arn:  text(m, "policy_arn"),
+			tags: identity.ManagedPolicy(w.View, identity.GlobalARN(text(m, "policy_arn"))).GetTags(),
+		}
 	case text(m, "virtual_mfa_device_name") != "":
 		return &entity{arn: identity.MFADeviceARN(w.Account, path, text(m, "virtual_mfa_device_name"))}
 	case text(m, "role_arn") != "":

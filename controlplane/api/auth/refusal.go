@@ -13,8 +13,12 @@ import (
 // one for each authentication failure, and one for calls that policies do not
 // allow.
 var reasons = [...]string{
-	noSignature: "unsigned", incompleteSignature: "incomplete", wrongSignature: "mismatch", unknownKey: "unknown_key", expiredToken: "expired",
-	denied: "denied",
+	noSignature:         "unsigned",
+	incompleteSignature: "incomplete",
+	wrongSignature:      "mismatch",
+	unknownKey:          "unknown_key",
+	expiredToken:        "expired",
+	denied:              "denied",
 }
 
 // refusal describes why a call could not be authenticated.
@@ -38,7 +42,13 @@ func newRefusals() *prometheus.CounterVec {
 // to do with the credentials, and returns the answer for the caller.
 func (g *Guard) recordFailure(ctx context.Context, r Request, keyID string, why *refusal) *apierr.Error {
 	if why.flaw != fault {
-		g.refused(ctx, why.flaw, slog.String("access_key_id", keyID), slog.String("source", r.RemoteAddr), slog.String("why", why.answer.Message))
+		g.refused(
+			ctx,
+			why.flaw,
+			slog.String("access_key_id", keyID),
+			slog.String("source", r.RemoteAddr),
+			slog.String("why", why.answer.Message),
+		)
 	}
 	return why.answer
 }

@@ -33,7 +33,11 @@ func (g *Guard) SignIn(ctx context.Context, key sigv4.Credentials, from string) 
 	if err := sigv4.NewSigner(SigningName).Sign(r, key, "us-east-1", sigv4.Empty, g.cfg.Now()); err != nil {
 		return "", apierr.Internal("%v", err)
 	}
-	if _, _, refused := g.Authenticate(ctx, Request{Request: r, Protocol: awsv1.Protocol_KIND_REST_JSON, Service: SigningName}); refused != nil {
+	if _, _, refused := g.Authenticate(ctx, Request{
+		Request:  r,
+		Protocol: awsv1.Protocol_KIND_REST_JSON,
+		Service:  SigningName,
+	}); refused != nil {
 		return "", refused
 	}
 	return g.Session(key.KeyID), nil

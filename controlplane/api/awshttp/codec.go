@@ -78,10 +78,18 @@ func protocolOf(desc protoreflect.ServiceDescriptor) *awsv1.Protocol {
 }
 
 // invoke calls the service, and sets the headers of its answer.
-func (g *Gateway) invoke(header http.Header, r *http.Request, c *call, op *operation, in protoreflect.Message) (protoreflect.Message, *apierr.Error) {
+func (g *Gateway) invoke(
+	header http.Header, r *http.Request, c *call, op *operation, in protoreflect.Message,
+) (protoreflect.Message, *apierr.Error) {
 	var md metadata.MD
 	out := op.out.New()
-	err := g.conn.Invoke(metadata.NewOutgoingContext(r.Context(), c.metadata()), op.method, in.Interface(), out.Interface(), grpc.Header(&md))
+	err := g.conn.Invoke(
+		metadata.NewOutgoingContext(r.Context(), c.metadata()),
+		op.method,
+		in.Interface(),
+		out.Interface(),
+		grpc.Header(&md),
+	)
 	setServerHeaders(header, md)
 	if err != nil {
 		return nil, apierr.FromGRPC(err)

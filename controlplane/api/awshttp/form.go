@@ -230,5 +230,6 @@ func parseScalar(desc protoreflect.FieldDescriptor, text string) (value protoref
 }
 
 func invalidParameter(path, value, why string) *apierr.Error {
-	return apierr.New(apierr.KindInvalid, "InvalidParameterValue", "Value (%s) for parameter %s is invalid. %s", value, lowerFirst(path), why)
+	return apierr.New(apierr.KindInvalid, "InvalidParameterValue",
+		"Value (%s) for parameter %s is invalid. %s", value, lowerFirst(path), why)
 }

@@ -91,7 +91,9 @@ func (s *restService) serve(w http.ResponseWriter, r *http.Request, c *call, que
 	write(w, status, cmp.Or(w.Header().Get("Content-Type"), contentType), s.document(op, out))
 }
 
-func (s *restService) answer(header http.Header, r *http.Request, c *call, query url.Values, data []byte) (*operation, protoreflect.Message, *apierr.Error) {
+func (s *restService) answer(
+	header http.Header, r *http.Request, c *call, query url.Values, data []byte,
+) (*operation, protoreflect.Message, *apierr.Error) {
 	to, path := s.find(r, query)
 	if to == nil {
 		return nil, nil, s.lacking(r)
@@ -117,7 +119,9 @@ func (s *restService) lacking(r *http.Request) *apierr.Error {
 
 // read builds the request of an operation from the path, the query, the headers and the body. A value in
 // the path takes precedence.
-func (s *restService) read(to *route, path []string, query url.Values, header http.Header, data []byte) (protoreflect.Message, *apierr.Error) {
+func (s *restService) read(
+	to *route, path []string, query url.Values, header http.Header, data []byte,
+) (protoreflect.Message, *apierr.Error) {
 	in := to.in.New()
 	var err *apierr.Error
 	switch {

@@ -84,7 +84,9 @@ func newShape(desc protoreflect.MessageDescriptor) *shape {
 		if m.GetInternal() {
 			continue
 		}
-		name, element, item := fd.JSONName(), fd.JSONName(), "item"
+		name := fd.JSONName()
+		element := fd.JSONName()
+		item := "item"
 		if kind == awsv1.Protocol_KIND_JSON && !protocol.GetLowerMembers() || protocol.GetUpperMembers() {
 			name = cmp.Or(m.GetQuery(), upperFirst(name))
 		}

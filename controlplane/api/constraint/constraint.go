@@ -361,7 +361,13 @@ func newShape(desc protoreflect.MessageDescriptor, seen map[protoreflect.FullNam
 	for i := range all.Len() {
 		fd := all.Get(i)
 		member, _ := proto.GetExtension(fd.Options(), awsv1.E_Member).(*awsv1.Member)
-		f := field{desc: fd, query: member.GetQuery(), required: member.GetRequired(), values: member.GetValues(), text: member.GetPattern()}
+		f := field{
+			desc:     fd,
+			query:    member.GetQuery(),
+			required: member.GetRequired(),
+			values:   member.GetValues(),
+			text:     member.GetPattern(),
+		}
 		if member != nil {
 			f.min, f.max = member.Min, member.Max
 		}

@@ -80,7 +80,8 @@ func New(cfg Config) *Forwarder {
 		targets: cfg.Targets,
 		logger:  cfg.Logger,
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "postern_elsewhere_requests_total", Help: "Requests passed on to the servers of other services, by service and HTTP status.",
+			Name: "postern_elsewhere_requests_total",
+			Help: "Requests passed on to the servers of other services, by service and HTTP status.",
 		}, []string{"service", "status"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "postern_elsewhere_request_seconds", Help: "Time until such a request was answered completely.",

@@ -25,7 +25,8 @@ const supersededGrace = 500 * time.Millisecond
 
 // errSuperseded means that the node that was asked no longer leads, and has not
 // answered.
-var errSuperseded = unavailable(reasonUnknownOutcome, "another node became the leader before the previous leader answered: the outcome of the write is unknown")
+var errSuperseded = unavailable(reasonUnknownOutcome,
+	"another node became the leader before the previous leader answered: the outcome of the write is unknown")
 
 // forward runs writes on the leader. It forwards the request rather than a decision. The leader's service
 // checks the request on the leader's own View, so writers of one root record queue there instead of failing
@@ -125,7 +126,14 @@ func forwardedMetadata(incoming metadata.MD) metadata.MD {
 
 // attempt runs a call on the leader. repeatable reports whether the leader would
 // apply the same write only once.
-func (s *Server) attempt(ctx context.Context, m *method, incoming metadata.MD, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (resp any, repeatable bool, err error) {
+func (s *Server) attempt(
+	ctx context.Context,
+	m *method,
+	incoming metadata.MD,
+	req any,
+	info *grpc.UnaryServerInfo,
+	handler grpc.UnaryHandler,
+) (resp any, repeatable bool, err error) {
 	if s.cfg.Leadership.IsLeader() {
 		resp, err = handler(ctx, req)
 		return resp, m.appliesOnce() && len(incoming.Get(envelope.Invocation)) > 0, err

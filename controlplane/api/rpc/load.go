@@ -47,7 +47,9 @@ func (l *load) enter(now time.Time) (wait time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.inFlight == 0 {
-		l.answered, l.fastest, l.before = now, 0, 0
+		l.answered = now
+		l.fastest = 0
+		l.before = 0
 	}
 	l.turn(now)
 	if l.inFlight >= loadFloor {

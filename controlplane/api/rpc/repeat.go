@@ -19,10 +19,12 @@ import (
 // resends the write if the leader dies while handling it.
 
 // ErrUnknownOutcome means that a write was started and may or may not have been committed.
-var ErrUnknownOutcome = unavailable(reasonUnknownOutcome, "the leadership was lost during the write: its outcome is unknown; read the resource, or repeat the write with a client token")
+var ErrUnknownOutcome = unavailable(reasonUnknownOutcome,
+	"the leadership was lost during the write: its outcome is unknown; read the resource, or repeat the write with a client token")
 
 // errBroken is ErrUnknownOutcome for a connection that ended during a call.
-var errBroken = unavailable(reasonUnknownOutcome, "the connection to the leader broke: the outcome of the write is unknown; read the resource, or repeat the write with a client token")
+var errBroken = unavailable(reasonUnknownOutcome,
+	"the connection to the leader broke: the outcome of the write is unknown; read the resource, or repeat the write with a client token")
 
 // errNoLeader means that a call needed a leader, found none, and had no effect.
 var errNoLeader = unavailable(reasonNoLeader, "no leader: a majority of the control-plane nodes must be up; see `postern status`")

@@ -187,7 +187,17 @@ func (s *Server) handle(ctx context.Context, req any, info *grpc.UnaryServerInfo
 	defer func() {
 		// One bad request must not crash the node and cost the cluster a voter.
 		if p := recover(); p != nil {
-			s.cfg.Logger.Error("handler panicked", "component", "rpc", "method", info.FullMethod, "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
+			s.cfg.Logger.Error(
+				"handler panicked",
+				"component",
+				"rpc",
+				"method",
+				info.FullMethod,
+				"panic",
+				fmt.Sprint(p),
+				"stack",
+				string(debug.Stack()),
+			)
 			resp, err = nil, status.Error(codes.Internal, "internal error")
 		}
 		ended := s.cfg.Sched.Now()

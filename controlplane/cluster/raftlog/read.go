@@ -122,7 +122,8 @@ func (f *file) read(l *Log) error {
 	if len(f.data) < headerBytes || string(f.data[:len(magic)]) != magic {
 		return f.damage(0, "it does not begin like a raft log of this version")
 	}
-	if crc32.Checksum(f.data[:28], castagnoli) != binary.LittleEndian.Uint32(f.data[28:]) || binary.LittleEndian.Uint64(f.data[8:]) != f.number {
+	if crc32.Checksum(f.data[:28], castagnoli) != binary.LittleEndian.Uint32(f.data[28:]) ||
+		binary.LittleEndian.Uint64(f.data[8:]) != f.number {
 		return f.damage(0, "the beginning of the file has changed")
 	}
 	f.salt = binary.LittleEndian.Uint32(f.data[16:])

@@ -40,7 +40,13 @@ var (
 		tags: func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetVpc().Vpc.Tags },
 	})
 	Subnet = row(Kind{
-		ID:   ID{"subnet-", "InvalidSubnetID.NotFound", "InvalidSubnetId.Malformed", "subnet ID", `Invalid id: "%s" (expecting "subnet-...")`},
+		ID: ID{
+			"subnet-",
+			"InvalidSubnetID.NotFound",
+			"InvalidSubnetId.Malformed",
+			"subnet ID",
+			`Invalid id: "%s" (expecting "subnet-...")`,
+		},
 		Name: "subnet", Record: statev1.Type_TYPE_SUBNET, Makers: []string{"CreateSubnet", "CreateDefaultSubnet"},
 		tags: func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetSubnet().Tags },
 	})
@@ -51,51 +57,113 @@ var (
 	})
 	// SecurityGroupRule resources are stored in the record of their group.
 	SecurityGroupRule = row(Kind{
-		ID:   ID{"sgr-", "InvalidSecurityGroupRuleId.NotFound", "InvalidSecurityGroupRuleId.Malformed", "security group rule ID", `Invalid id: "%s" (expecting "sgr-...")`},
+		ID: ID{
+			"sgr-",
+			"InvalidSecurityGroupRuleId.NotFound",
+			"InvalidSecurityGroupRuleId.Malformed",
+			"security group rule ID",
+			`Invalid id: "%s" (expecting "sgr-...")`,
+		},
 		Name: "security-group-rule", Record: statev1.Type_TYPE_SECURITY_GROUP,
 	})
 	VPCEndpoint = row(Kind{
-		ID:   ID{"vpce-", "InvalidVpcEndpointId.NotFound", "InvalidVpcEndpointId.Malformed", "Vpc Endpoint Id", `Invalid Id: '%s' (expecting 'vpce-...` + EndpointText},
+		ID: ID{
+			"vpce-",
+			"InvalidVpcEndpointId.NotFound",
+			"InvalidVpcEndpointId.Malformed",
+			"Vpc Endpoint Id",
+			`Invalid Id: '%s' (expecting 'vpce-...` + EndpointText,
+		},
 		Name: "vpc-endpoint", Record: statev1.Type_TYPE_VPC_ENDPOINT, Makers: []string{"CreateVpcEndpoint"},
 		tags: func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetVpcEndpoint().Endpoint.Tags },
 	})
 	NetworkInterface = row(Kind{
-		ID:   ID{"eni-", "InvalidNetworkInterfaceID.NotFound", "InvalidNetworkInterfaceId.Malformed", "networkInterface ID", `Invalid id: "%s" (expecting "eni-...")`},
+		ID: ID{
+			"eni-",
+			"InvalidNetworkInterfaceID.NotFound",
+			"InvalidNetworkInterfaceId.Malformed",
+			"networkInterface ID",
+			`Invalid id: "%s" (expecting "eni-...")`,
+		},
 		Name: "network-interface", Record: statev1.Type_TYPE_NETWORK_INTERFACE, Makers: []string{"CreateNetworkInterface"},
 		tags: func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetNetworkInterface().Tags },
 	})
 	NetworkACL = row(Kind{
-		ID:   ID{"acl-", "InvalidNetworkAclID.NotFound", "InvalidNetworkAclId.Malformed", "networkAcl ID", `Invalid id: "%s" (expecting "acl-...")`},
+		ID: ID{
+			"acl-",
+			"InvalidNetworkAclID.NotFound",
+			"InvalidNetworkAclId.Malformed",
+			"networkAcl ID",
+			`Invalid id: "%s" (expecting "acl-...")`,
+		},
 		Name: "network-acl", Record: statev1.Type_TYPE_NETWORK_ACL, Makers: []string{"CreateNetworkAcl"},
 		tags: func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetNetworkAcl().Tags },
 	})
 	DHCPOptions = row(Kind{
-		ID:   ID{"dopt-", "InvalidDhcpOptionID.NotFound", "InvalidDhcpOptionsId.Malformed", "dhcpOption ID", `Invalid id: "%s" (expecting "dopt-...")`},
+		ID: ID{
+			"dopt-",
+			"InvalidDhcpOptionID.NotFound",
+			"InvalidDhcpOptionsId.Malformed",
+			"dhcpOption ID",
+			`Invalid id: "%s" (expecting "dopt-...")`,
+		},
 		Name: "dhcp-options", Record: statev1.Type_TYPE_DHCP_OPTIONS, Makers: []string{"CreateDhcpOptions"},
 		tags: func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetDhcpOptions().Tags },
 	})
 	PrefixList = row(Kind{
-		ID:   ID{"pl-", "InvalidPrefixListID.NotFound", "InvalidPrefixListId.Malformed", "prefix list ID", `Invalid id: "%s" (expecting "pl-...")`},
+		ID: ID{
+			"pl-",
+			"InvalidPrefixListID.NotFound",
+			"InvalidPrefixListId.Malformed",
+			"prefix list ID",
+			`Invalid id: "%s" (expecting "pl-...")`,
+		},
 		Name: "prefix-list", Record: statev1.Type_TYPE_PREFIX_LIST, Makers: []string{"CreateManagedPrefixList"},
 		tags: func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetPrefixList().List.Tags },
 	})
 	RouteTable = row(Kind{
-		ID:   ID{"rtb-", "InvalidRouteTableID.NotFound", "InvalidRouteTableId.Malformed", "routeTable ID", `Invalid id: "%s" (expecting "rtb-...")`},
+		ID: ID{
+			"rtb-",
+			"InvalidRouteTableID.NotFound",
+			"InvalidRouteTableId.Malformed",
+			"routeTable ID",
+			`Invalid id: "%s" (expecting "rtb-...")`,
+		},
 		Name: "route-table", Record: statev1.Type_TYPE_ROUTE_TABLE, Makers: []string{"CreateRouteTable"},
 		tags: func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetRouteTable().Tags },
 	})
 	InternetGateway = row(Kind{
-		ID:   ID{"igw-", "InvalidInternetGatewayID.NotFound", "InvalidInternetGatewayId.Malformed", "internetGateway ID", `Invalid id: "%s" (expecting "igw-...")`},
+		ID: ID{
+			"igw-",
+			"InvalidInternetGatewayID.NotFound",
+			"InvalidInternetGatewayId.Malformed",
+			"internetGateway ID",
+			`Invalid id: "%s" (expecting "igw-...")`,
+		},
 		Name: "internet-gateway", Record: statev1.Type_TYPE_INTERNET_GATEWAY, Makers: []string{"CreateInternetGateway"},
 		tags: func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetInternetGateway().Tags },
 	})
 	EgressOnlyInternetGateway = row(Kind{
-		ID:   ID{"eigw-", "InvalidGatewayID.NotFound", "InvalidEgressOnlyInternetGatewayId.Malformed", "egress only internet gateway ID", `Invalid id: "%s" (expecting "eigw-...")`},
-		Name: "egress-only-internet-gateway", Record: statev1.Type_TYPE_INTERNET_GATEWAY, Makers: []string{"CreateEgressOnlyInternetGateway"},
-		tags: func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetInternetGateway().Tags },
+		ID: ID{
+			"eigw-",
+			"InvalidGatewayID.NotFound",
+			"InvalidEgressOnlyInternetGatewayId.Malformed",
+			"egress only internet gateway ID",
+			`Invalid id: "%s" (expecting "eigw-...")`,
+		},
+		Name:   "egress-only-internet-gateway",
+		Record: statev1.Type_TYPE_INTERNET_GATEWAY,
+		Makers: []string{"CreateEgressOnlyInternetGateway"},
+		tags:   func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetInternetGateway().Tags },
 	})
 	Address = row(Kind{
-		ID:   ID{"eipalloc-", "InvalidAllocationID.NotFound", "InvalidAllocationID.Malformed", "allocation ID", `Invalid id: "%s" (expecting "eipalloc-...")`},
+		ID: ID{
+			"eipalloc-",
+			"InvalidAllocationID.NotFound",
+			"InvalidAllocationID.Malformed",
+			"allocation ID",
+			`Invalid id: "%s" (expecting "eipalloc-...")`,
+		},
 		Name: "elastic-ip", Record: statev1.Type_TYPE_ADDRESS, Makers: []string{"AllocateAddress"},
 		tags: func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetAddress().Tags },
 	})
@@ -105,7 +173,13 @@ var (
 		tags: func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetNatGateway().Tags },
 	})
 	VPCPeeringConnection = row(Kind{
-		ID:   ID{"pcx-", "InvalidVpcPeeringConnectionID.NotFound", "InvalidVpcPeeringConnectionId.Malformed", "vpcPeeringConnection ID", `Invalid id: "%s" (expecting "pcx-...")`},
+		ID: ID{
+			"pcx-",
+			"InvalidVpcPeeringConnectionID.NotFound",
+			"InvalidVpcPeeringConnectionId.Malformed",
+			"vpcPeeringConnection ID",
+			`Invalid id: "%s" (expecting "pcx-...")`,
+		},
 		Name: "vpc-peering-connection", Record: statev1.Type_TYPE_VPC_PEERING_CONNECTION, Makers: []string{"CreateVpcPeeringConnection"},
 		tags: func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetVpcPeeringConnection().Tags },
 	})
@@ -115,17 +189,37 @@ var (
 		tags: func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetFlowLog().Tags },
 	})
 	BlockPublicAccessExclusion = row(Kind{
-		ID:   ID{"vpcbpa-exclude-", "InvalidVpcBlockPublicAccessExclusionId.NotFound", "InvalidVpcBlockPublicAccessExclusionId.Malformed", "exclusion ID", `Invalid id: "%s" (expecting "vpcbpa-exclude-...")`},
-		Name: "vpc-block-public-access-exclusion", Record: statev1.Type_TYPE_VPC_BLOCK_PUBLIC_ACCESS_EXCLUSION, Makers: []string{"CreateVpcBlockPublicAccessExclusion"},
-		tags: func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetVpcBlockPublicAccessExclusion().Tags },
+		ID: ID{
+			"vpcbpa-exclude-",
+			"InvalidVpcBlockPublicAccessExclusionId.NotFound",
+			"InvalidVpcBlockPublicAccessExclusionId.Malformed",
+			"exclusion ID",
+			`Invalid id: "%s" (expecting "vpcbpa-exclude-...")`,
+		},
+		Name:   "vpc-block-public-access-exclusion",
+		Record: statev1.Type_TYPE_VPC_BLOCK_PUBLIC_ACCESS_EXCLUSION,
+		Makers: []string{"CreateVpcBlockPublicAccessExclusion"},
+		tags:   func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetVpcBlockPublicAccessExclusion().Tags },
 	})
 	VPNGateway = row(Kind{
-		ID:   ID{"vgw-", "InvalidVpnGatewayID.NotFound", "InvalidVpnGatewayId.Malformed", "vpnGateway ID", `Invalid id: "%s" (expecting "vgw-...")`},
+		ID: ID{
+			"vgw-",
+			"InvalidVpnGatewayID.NotFound",
+			"InvalidVpnGatewayId.Malformed",
+			"vpnGateway ID",
+			`Invalid id: "%s" (expecting "vgw-...")`,
+		},
 		Name: "vpn-gateway", Record: statev1.Type_TYPE_VPN_GATEWAY, Makers: []string{"CreateVpnGateway"},
 		tags: func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetVpnGateway().Tags },
 	})
 	CustomerGateway = row(Kind{
-		ID:   ID{"cgw-", "InvalidCustomerGatewayID.NotFound", "InvalidCustomerGatewayId.Malformed", "customerGateway ID", `Invalid id: "%s" (expecting "cgw-...")`},
+		ID: ID{
+			"cgw-",
+			"InvalidCustomerGatewayID.NotFound",
+			"InvalidCustomerGatewayId.Malformed",
+			"customerGateway ID",
+			`Invalid id: "%s" (expecting "cgw-...")`,
+		},
 		Name: "customer-gateway", Record: statev1.Type_TYPE_CUSTOMER_GATEWAY, Makers: []string{"CreateCustomerGateway"},
 		tags: func(r *statev1.Record) *[]*ec2v1.Tag { return &r.GetCustomerGateway().Tags },
 	})

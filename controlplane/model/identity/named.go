@@ -31,7 +31,10 @@ func Unnameable(v *state.View, region, account string, document []byte, now time
 			if global == Anyone(owner).ARN() {
 				continue
 			}
-			if !ok || strings.HasPrefix(path, "/aws-service-role/") || strings.HasPrefix(path, "/aws-reserved/") || owner != account && !hasAccount(v, owner) {
+			if !ok ||
+				strings.HasPrefix(path, "/aws-service-role/") ||
+				strings.HasPrefix(path, "/aws-reserved/") ||
+				owner != account && !hasAccount(v, owner) {
 				// AWS services create these roles themselves.
 				continue
 			}
@@ -47,7 +50,8 @@ func Unnameable(v *state.View, region, account string, document []byte, now time
 			case foundPath != path:
 				wrong = append(wrong, fmt.Sprintf("%s: account %s has no such %s", arn, owner, kind))
 			case now.UnixNano() < since:
-				wrong = append(wrong, fmt.Sprintf("%s: the %s is too new: policies can name it in %v", arn, kind, time.Unix(0, since).Sub(now).Round(time.Millisecond)))
+				wrong = append(wrong, fmt.Sprintf("%s: the %s is too new: policies can name it in %v",
+					arn, kind, time.Unix(0, since).Sub(now).Round(time.Millisecond)))
 			}
 		}
 	}

@@ -46,8 +46,11 @@ var providedIndex = sync.OnceValue(func() map[string]*statev1.ManagedPolicy {
 // described holds the IDs and descriptions, which the file lacks, of the policies that concern Postern's
 // services.
 var described = map[string]struct{ id, description string }{
-	"AdministratorAccess":              {"ANPAIWMBCKSKIEE64ZLYK", "Provides full access to AWS services and resources."},
-	"AmazonAPIGatewayAdministrator":    {"ANPAJ4PT6VY5NLKTNUYSI", "Provides full access to create/edit/delete APIs in Amazon API Gateway via the AWS Management Console."},
+	"AdministratorAccess": {"ANPAIWMBCKSKIEE64ZLYK", "Provides full access to AWS services and resources."},
+	"AmazonAPIGatewayAdministrator": {
+		"ANPAJ4PT6VY5NLKTNUYSI",
+		"Provides full access to create/edit/delete APIs in Amazon API Gateway via the AWS Management Console.",
+	},
 	"AmazonAPIGatewayInvokeFullAccess": {"ANPAIIWAX2NOOQJ4AIEQ6", "Provides full access to invoke APIs in Amazon API Gateway."},
 }
 
@@ -92,8 +95,14 @@ func provided(arn string) *statev1.ManagedPolicy {
 		return nil
 	}
 	m := &statev1.ManagedPolicy{
-		Path: about.Path, Name: about.Name, Id: about.Id, Description: about.Description, CreatedAt: about.CreatedAt, UpdatedAt: about.UpdatedAt,
-		DefaultVersion: about.DefaultVersion, LastVersion: about.LastVersion,
+		Path:           about.Path,
+		Name:           about.Name,
+		Id:             about.Id,
+		Description:    about.Description,
+		CreatedAt:      about.CreatedAt,
+		UpdatedAt:      about.UpdatedAt,
+		DefaultVersion: about.DefaultVersion,
+		LastVersion:    about.LastVersion,
 	}
 	eachProvided(func(each string, fields []string) bool {
 		if each == arn {

@@ -70,7 +70,12 @@ func endpointInterfaces(v *state.View, vpc *statev1.Record) []Interface {
 			continue
 		}
 		for _, id := range e.GetNetworkInterfaceIds() {
-			eni := v.Get(state.Key{Type: statev1.Type_TYPE_NETWORK_INTERFACE, Account: k.GetAccount(), Region: k.GetRegion(), ID: k.GetId() + "/" + id})
+			eni := v.Get(state.Key{
+				Type:    statev1.Type_TYPE_NETWORK_INTERFACE,
+				Account: k.GetAccount(),
+				Region:  k.GetRegion(),
+				ID:      k.GetId() + "/" + id,
+			})
 			if at, ok := At(v, k, eni.GetNetworkInterface()); ok {
 				all = append(all, at)
 			}

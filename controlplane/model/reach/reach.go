@@ -53,7 +53,13 @@ func At(v *state.View, like *statev1.Key, eni *ec2v1.NetworkInterface) (Interfac
 	if vpc == nil || err != nil {
 		return Interface{}, false
 	}
-	at := Interface{vpc: vpc, subnet: eni.GetSubnetId(), zone: eni.GetAvailabilityZone(), table: tableOf(RouteTables(v, vpc), eni.GetSubnetId()), address: address}
+	at := Interface{
+		vpc:     vpc,
+		subnet:  eni.GetSubnetId(),
+		zone:    eni.GetAvailabilityZone(),
+		table:   tableOf(RouteTables(v, vpc), eni.GetSubnetId()),
+		address: address,
+	}
 	for _, g := range eni.GetGroups() {
 		at.groups = append(at.groups, g.GetGroupId())
 	}
@@ -181,7 +187,8 @@ func choose(t *ec2v1.RouteTable, to netip.Addr) (best *ec2v1.Route, prefix netip
 
 // Target returns the id of a route's target.
 func Target(r *ec2v1.Route) string {
-	return r.GetGatewayId() + r.GetEgressOnlyInternetGatewayId() + r.GetNatGatewayId() + r.GetNetworkInterfaceId() + r.GetVpcPeeringConnectionId()
+	return r.GetGatewayId() + r.GetEgressOnlyInternetGatewayId() + r.GetNatGatewayId() + r.GetNetworkInterfaceId() +
+		r.GetVpcPeeringConnectionId()
 }
 
 // egress evaluates the egress rules of the client's security groups. Edges do not enforce these rules.
@@ -192,7 +199,9 @@ func egress(v *state.View, from, to Interface, port int32) Hop {
 		return hop
 	}
 	hop.Ignored = true
-	hop.Detail = fmt.Sprintf("no rule allows TCP %d to %s, which stops the connection on AWS; Postern does not enforce egress rules", port, to.address)
+	hop.Detail = fmt.Sprintf(
+		"no rule allows TCP %d to %s, which stops the connection on AWS; Postern does not enforce egress rules",
+		port, to.address)
 	return hop
 }
 
@@ -212,7 +221,12 @@ func ingress(v *state.View, from, to Interface, port int32) Hop {
 func admitting(v *state.View, at, other Interface, port int32, egress bool) *ec2v1.SecurityGroupRule {
 	k := at.vpc.GetKey()
 	for _, id := range at.groups {
-		r := v.Get(state.Key{Type: statev1.Type_TYPE_SECURITY_GROUP, Account: k.GetAccount(), Region: k.GetRegion(), ID: k.GetId() + "/" + id})
+		r := v.Get(state.Key{
+			Type:    statev1.Type_TYPE_SECURITY_GROUP,
+			Account: k.GetAccount(),
+			Region:  k.GetRegion(),
+			ID:      k.GetId() + "/" + id,
+		})
 		for _, rule := range r.GetSecurityGroup().GetRules() {
 			if rule.GetIsEgress() != egress || !Covers(rule, port) {
 				continue
@@ -224,7 +238,12 @@ func admitting(v *state.View, at, other Interface, port int32, egress bool) *ec2
 			if covers(rule.GetCidrIpv4()+rule.GetCidrIpv6()) || slices.Contains(other.groups, rule.GetReferencedGroupInfo().GetGroupId()) {
 				return rule
 			}
-			list := v.Get(state.Key{Type: statev1.Type_TYPE_PREFIX_LIST, Account: k.GetAccount(), Region: k.GetRegion(), ID: rule.GetPrefixListId()})
+			list := v.Get(state.Key{
+				Type:    statev1.Type_TYPE_PREFIX_LIST,
+				Account: k.GetAccount(),
+				Region:  k.GetRegion(),
+				ID:      rule.GetPrefixListId(),
+			})
 			if slices.ContainsFunc(list.GetPrefixList().GetEntries(), func(e *ec2v1.PrefixListEntry) bool { return covers(e.GetCidr()) }) {
 				return rule
 			}

@@ -32,9 +32,13 @@ func (a *server) CreateAccount(ctx context.Context, req *adminv1.CreateAccountRe
 	case req.GetId() != "" && !envelope.IsAccount(req.GetId()):
 		return nil, apierr.BadRequest("Invalid account id %.20q: must have 12 digits", req.GetId())
 	case alias != "" && (!aliasText().MatchString(alias) || len(alias) < minAlias || len(alias) > maxAlias):
-		return nil, apierr.BadRequest("Invalid account name %.70q: must have 3 to 63 lower-case letters and digits, which single hyphens may separate", alias)
+		return nil, apierr.BadRequest(
+			"Invalid account name %.70q: must have 3 to 63 lower-case letters and digits, which single hyphens may separate",
+			alias)
 	}
-	return service.Change(ctx, a.cfg.Config, req, func(v *state.View, _ service.Caller) (*service.Decision[*adminv1.CreateAccountResponse], error) {
+	return service.Change(ctx, a.cfg.Config, req, func(
+		v *state.View, _ service.Caller,
+	) (*service.Decision[*adminv1.CreateAccountResponse], error) {
 		id := req.GetId()
 		for id == "" || req.GetId() == "" && known(v, id) {
 			id = a.cfg.Pick("123456789", 1) + a.cfg.Pick("0123456789", accountDigits-1)
@@ -43,9 +47,13 @@ func (a *server) CreateAccount(ctx context.Context, req *adminv1.CreateAccountRe
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &adminv1.CreateAccountResponse{AccessKeyId: account.GetAccessKeyIds()[0], SecretAccessKey: secret, Account: &adminv1.Account{
-			Id: id, Alias: account.GetAlias(), CreatedAt: account.GetCreatedAt(), RootAccessKeys: 1,
-		}}), nil
+		return service.Decided(txn, &adminv1.CreateAccountResponse{
+			AccessKeyId:     account.GetAccessKeyIds()[0],
+			SecretAccessKey: secret,
+			Account: &adminv1.Account{
+				Id: id, Alias: account.GetAlias(), CreatedAt: account.GetCreatedAt(), RootAccessKeys: 1,
+			},
+		}), nil
 	})
 }
 
@@ -69,7 +77,9 @@ func (a *server) ListAccounts(ctx context.Context, _ *adminv1.ListAccountsReques
 	}
 	for r := range v.All(statev1.Type_TYPE_IAM_ACCOUNT) {
 		account, known := of(r), r.GetIamAccount()
-		account.Alias, account.CreatedAt, account.RootAccessKeys = known.GetAlias(), known.GetCreatedAt(), uint32(len(known.GetAccessKeyIds()))
+		account.Alias = known.GetAlias()
+		account.CreatedAt = known.GetCreatedAt()
+		account.RootAccessKeys = uint32(len(known.GetAccessKeyIds()))
 	}
 	for r := range v.All(statev1.Type_TYPE_USER) {
 		of(r).Users++
@@ -80,5 +90,7 @@ func (a *server) ListAccounts(ctx context.Context, _ *adminv1.ListAccountsReques
 	for r := range v.All(statev1.Type_TYPE_MANAGED_POLICY) {
 		of(r).Policies++
 	}
-	return &adminv1.ListAccountsResponse{Accounts: slices.SortedFunc(maps.Values(all), func(x, y *adminv1.Account) int { return cmp.Compare(x.GetId(), y.GetId()) })}, nil
+	return &adminv1.ListAccountsResponse{Accounts: slices.SortedFunc(maps.Values(all), func(x, y *adminv1.Account) int {
+		return cmp.Compare(x.GetId(), y.GetId())
+	})}, nil
 }

@@ -163,7 +163,9 @@ func (a *server) Wait(req *adminv1.WaitRequest, stream grpc.ServerStreamingServe
 	ctx := stream.Context()
 	// A forwarded stream has no principal. The node that forwarded it withholds the details that its caller
 	// must not see.
-	if a.cfg.Guarded && envelope.Get(ctx, envelope.Principal) != "" && service.CallerOf(ctx).Account != identity.Operator(a.cfg.Cluster.StaleView()) {
+	if a.cfg.Guarded &&
+		envelope.Get(ctx, envelope.Principal) != "" &&
+		service.CallerOf(ctx).Account != identity.Operator(a.cfg.Cluster.StaleView()) {
 		stream = discreet{stream}
 	}
 	began := time.Now()
@@ -258,7 +260,12 @@ func (a *server) waitOnce(req *adminv1.WaitRequest, stream grpc.ServerStreamingS
 	return stream.Send(result)
 }
 
-func passOn(ctx context.Context, client adminv1.AdminClient, req *adminv1.WaitRequest, stream grpc.ServerStreamingServer[adminv1.WaitResponse]) error {
+func passOn(
+	ctx context.Context,
+	client adminv1.AdminClient,
+	req *adminv1.WaitRequest,
+	stream grpc.ServerStreamingServer[adminv1.WaitResponse],
+) error {
 	upstream, err := client.Wait(ctx, req)
 	if err != nil {
 		return err

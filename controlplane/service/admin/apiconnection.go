@@ -63,7 +63,8 @@ func (a *server) pathsToAPI(
 	for _, o := range explained.GetServers()[0].GetExplanation().GetPlaces()[0].GetOutcomes() {
 		if o.GetResult() == nil {
 			return nil, apierr.New(apierr.KindInvalid, "InvalidParameterValue",
-				"The resolver of %s forwards %s to another server: give the address that it answers as the target", from.VPC().GetId(), host)
+				"The resolver of %s forwards %s to another server: give the address that it answers as the target",
+				from.VPC().GetId(), host)
 		}
 		addresses := addressesIn(o.GetResult().GetRecords())
 		if len(addresses) == 0 {
@@ -122,7 +123,8 @@ func (a *server) hopsByName(
 		return append([]reach.Hop{resolved}, reach.Path(v, from, to, port)...)
 	}
 	captured := reach.Hop{Kind: hopAPI, Subject: api.GetKey().GetId()}
-	captured.Detail = "is public, and " + id + " serves private APIs only: it answers 403. Call the API by a custom domain name with an alias record"
+	captured.Detail = "is public, and " + id +
+		" serves private APIs only: it answers 403. Call the API by a custom domain name with an alias record"
 	if endpoint.GetPrivateDnsEnabled() {
 		captured.Detail += ", or disable the private DNS of " + id
 	}
@@ -135,7 +137,9 @@ func endpointOf(v *state.View, at reach.Interface) *ec2v1.VpcEndpoint {
 	for r := range v.List(statev1.Type_TYPE_VPC_ENDPOINT, vpc.GetAccount(), vpc.GetRegion(), "") {
 		e := r.GetVpcEndpoint()
 		if e.GetEndpoint().GetVpcId() == vpc.GetId() && dnschange.ServesAPIs(e) && slices.ContainsFunc(
-			dnschange.AddressesOf(v, state.KeyOf(r.GetKey()), e), func(z dnschange.ZonalAddress) bool { return z.Address == at.Address().String() }) {
+			dnschange.AddressesOf(v, state.KeyOf(r.GetKey()), e), func(z dnschange.ZonalAddress) bool {
+				return z.Address == at.Address().String()
+			}) {
 			return e.GetEndpoint()
 		}
 	}

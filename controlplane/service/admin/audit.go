@@ -27,7 +27,8 @@ func (a *server) note(ctx context.Context) {
 	txn := &statev1.Txn{}
 	txn.Audit = service.AuditOf(ctx, a.cfg.Config, a.cfg.Cluster.StaleView(), txn)
 	if _, err := a.cfg.Cluster.Propose(context.WithoutCancel(ctx), txn); err != nil {
-		a.cfg.Logger.Error("can't write the audit event of a membership change", "operation", txn.Audit.GetOperation(), "principal", txn.Audit.GetPrincipal(), "error", err)
+		a.cfg.Logger.Error("can't write the audit event of a membership change",
+			"operation", txn.Audit.GetOperation(), "principal", txn.Audit.GetPrincipal(), "error", err)
 	}
 }
 

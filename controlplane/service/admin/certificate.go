@@ -31,7 +31,9 @@ func (a *server) ListCertificates(ctx context.Context, _ *adminv1.ListCertificat
 		{syncv1.Domain_DOMAIN_EDGE, pki.RoleEdge, []string{"edge"}},
 		{syncv1.Domain_DOMAIN_DNS, pki.RoleDNS, []string{"authority", "resolver"}},
 	} {
-		found, err := a.cfg.Questions.Ask(ctx, asked.domain, &syncv1.Query{Question: &syncv1.Query_Certificates{Certificates: &syncv1.CertificateQuestion{}}})
+		found, err := a.cfg.Questions.Ask(ctx, asked.domain, &syncv1.Query{
+			Question: &syncv1.Query_Certificates{Certificates: &syncv1.CertificateQuestion{}},
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -59,7 +61,9 @@ func (a *server) ListCertificates(ctx context.Context, _ *adminv1.ListCertificat
 // nodes refuse the certificates that it has.
 func (a *server) RevokeCertificate(ctx context.Context, req *adminv1.RevokeCertificateRequest) (*adminv1.RevokeCertificateResponse, error) {
 	if role := pki.Role(req.GetRole()); role != pki.RoleEdge && role != pki.RoleDNS || req.GetId() == "" {
-		return nil, apierr.BadRequest("Invalid role %q: must be edge or dns, with the id of the process. A node has the key of the CA: remove it by `postern admin peers remove`, then replace the CA by `postern admin rotate-ca`", req.GetRole())
+		return nil, apierr.BadRequest(
+			"Invalid role %q: must be edge or dns, with the id of the process. A node has the key of the CA: remove it by `postern admin peers remove`, then replace the CA by `postern admin rotate-ca`",
+			req.GetRole())
 	}
 	var places []string
 	var at int64

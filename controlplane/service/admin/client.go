@@ -125,13 +125,16 @@ func (a *server) findVPC(v *state.View, c service.Caller, name string) (*statev1
 			continue
 		}
 		if found != nil {
-			return nil, apierr.New(apierr.KindInvalid, "InvalidParameterValue", "The VPCs %s and %s have the tag Name=%s: use the ID of one of them",
+			return nil, apierr.New(apierr.KindInvalid, "InvalidParameterValue",
+				"The VPCs %s and %s have the tag Name=%s: use the ID of one of them",
 				found.GetVpc().GetVpc().GetVpcId(), r.GetVpc().GetVpc().GetVpcId(), name)
 		}
 		found = r
 	}
 	if found == nil {
-		return nil, apierr.New(apierr.KindNotFound, "InvalidVpcID.NotFound", "The vpc ID '%s' does not exist, and no VPC has this tag Name (aws ec2 describe-vpcs lists them; postern vpc exec also knows onprem and internet)", name)
+		return nil, apierr.New(apierr.KindNotFound, "InvalidVpcID.NotFound",
+			"The vpc ID '%s' does not exist, and no VPC has this tag Name (aws ec2 describe-vpcs lists them; postern vpc exec also knows onprem and internet)",
+			name)
 	}
 	return found, nil
 }
@@ -224,7 +227,9 @@ func onPremClaim(address string) state.Key {
 // a client again.
 func lostRoute(v *state.View, eni *ec2v1.NetworkInterface) bool {
 	routes := tagValue(eni.GetTags(), tagRoutes)
-	return routes != "" && slices.ContainsFunc(strings.Split(routes, ","), func(vpc string) bool { return v.Find(statev1.Type_TYPE_VPC, "", vpc) == nil })
+	return routes != "" && slices.ContainsFunc(strings.Split(routes, ","), func(vpc string) bool {
+		return v.Find(statev1.Type_TYPE_VPC, "", vpc) == nil
+	})
 }
 
 // firstFree returns the lowest free address of a network, from .0.10 on.

@@ -29,11 +29,15 @@ func (a *server) CreateConsoleLink(ctx context.Context, req *adminv1.CreateConso
 	if !a.cfg.Guarded {
 		return &adminv1.CreateConsoleLinkResponse{}, nil
 	}
-	return service.Change(ctx, a.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[*adminv1.CreateConsoleLinkResponse], error) {
+	return service.Change(ctx, a.cfg.Config, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*adminv1.CreateConsoleLinkResponse], error) {
 		if c.AccessKeyID == "" {
 			return nil, apierr.BadRequest("The call was not signed with an access key")
 		}
-		key, token, end := linkKey(c.AccessKeyID), c.AccessKeyID+"."+rand.Text(), a.cfg.Now().Add(linkLife).Unix()
+		key := linkKey(c.AccessKeyID)
+		token := c.AccessKeyID + "." + rand.Text()
+		end := a.cfg.Now().Add(linkLife).Unix()
 		return service.Decided(&statev1.Txn{
 			Guards: []*statev1.Guard{{Key: key.Proto(), ModifyIndex: v.Get(key).GetModifyIndex()}},
 			Puts: []*statev1.Record{{Key: key.Proto(), Value: &statev1.Record_Token{Token: &statev1.Token{
@@ -45,10 +49,14 @@ func (a *server) CreateConsoleLink(ctx context.Context, req *adminv1.CreateConso
 
 // UseConsoleLink redeems the caller's link. If several calls present the same token, only one succeeds.
 func (a *server) UseConsoleLink(ctx context.Context, req *adminv1.UseConsoleLinkRequest) (*adminv1.UseConsoleLinkResponse, error) {
-	return service.Change(ctx, a.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[*adminv1.UseConsoleLinkResponse], error) {
+	return service.Change(ctx, a.cfg.Config, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*adminv1.UseConsoleLinkResponse], error) {
 		link := v.Get(linkKey(c.AccessKeyID))
-		if !bytes.Equal(link.GetToken().GetFingerprint(), identity.HashToken(req.GetToken())) || a.cfg.Now().Unix() >= link.GetToken().GetExpiresAt() {
-			return nil, apierr.NotFound("This link has been used, replaced by a newer one, or is older than a minute. `postern console` makes another one")
+		if !bytes.Equal(link.GetToken().GetFingerprint(), identity.HashToken(req.GetToken())) ||
+			a.cfg.Now().Unix() >= link.GetToken().GetExpiresAt() {
+			return nil, apierr.NotFound(
+				"This link has been used, replaced by a newer one, or is older than a minute. `postern console` makes another one")
 		}
 		return service.Decided(service.Removed(link), &adminv1.UseConsoleLinkResponse{}), nil
 	})

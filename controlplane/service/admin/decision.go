@@ -33,7 +33,9 @@ const (
 func (a *server) ExplainDecision(ctx context.Context, req *adminv1.ExplainDecisionRequest) (*adminv1.ExplainDecisionResponse, error) {
 	id := req.GetId()
 	if !decisionID().MatchString(id) {
-		return nil, apierr.BadRequest("Invalid decision id %.64q: an answer's x-postern-decision has ten letters and digits, without i, l, o and u", id)
+		return nil, apierr.BadRequest(
+			"Invalid decision id %.64q: an answer's x-postern-decision has ten letters and digits, without i, l, o and u",
+			id)
 	}
 	asked, err := a.cfg.Questions.Ask(ctx, syncv1.Domain_DOMAIN_EDGE, &syncv1.Query{Question: &syncv1.Query_Decision{Decision: id}})
 	if err != nil {
@@ -50,7 +52,8 @@ func (a *server) ExplainDecision(ctx context.Context, req *adminv1.ExplainDecisi
 				return nil, apierr.NotFound("no API of account %s has refused a request with decision %s", account, id)
 			}
 			withhold(v, d, account)
-		} else if _, status := identity.Find(v, d.GetAccessKey(), a.cfg.Now()); status == identity.Inactive && d.GetResult() == "unauthenticated" {
+		} else if _, status := identity.Find(v, d.GetAccessKey(), a.cfg.Now()); status == identity.Inactive &&
+			d.GetResult() == "unauthenticated" {
 			d.Reason += "; the access key is now inactive"
 		}
 		return &adminv1.ExplainDecisionResponse{Decision: d}, nil
@@ -84,7 +87,11 @@ func withhold(v *state.View, d *edgev1.Decision, account string) {
 		}
 		if owner != account {
 			d.Policies[i] = &edgev1.PolicyEvidence{
-				Kind: p.GetKind(), Decided: p.GetDecided(), Effect: p.GetEffect(), Statement: -1, Unexplained: "this policy belongs to another account",
+				Kind:        p.GetKind(),
+				Decided:     p.GetDecided(),
+				Effect:      p.GetEffect(),
+				Statement:   -1,
+				Unexplained: "this policy belongs to another account",
 			}
 		}
 	}
@@ -119,7 +126,11 @@ func (a *server) ListDecisions(ctx context.Context, req *adminv1.ListDecisionsRe
 		return nil, err
 	}
 	query := &edgev1.DecisionQuery{
-		Account: a.onlyOf(ctx, v), Stage: q.GetStage(), BeforeUnixNano: q.GetBeforeUnixNano(), BeforeId: q.GetBeforeId(), Limit: cmp.Or(q.GetLimit(), defaultDecisions),
+		Account:        a.onlyOf(ctx, v),
+		Stage:          q.GetStage(),
+		BeforeUnixNano: q.GetBeforeUnixNano(),
+		BeforeId:       q.GetBeforeId(),
+		Limit:          cmp.Or(q.GetLimit(), defaultDecisions),
 	}
 	if q.GetApiId() != "" {
 		api, err := a.findAPI(v, service.CallerOf(ctx), q.GetApiId())

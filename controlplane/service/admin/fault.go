@@ -45,7 +45,10 @@ func (a *server) SetDnsFault(ctx context.Context, req *adminv1.SetDnsFaultReques
 			f.EndsAt = now.Add(time.Duration(req.GetDurationMs()) * time.Millisecond).UnixNano()
 		}
 		key := faultKey(f.GetId())
-		txn := &statev1.Txn{Guards: []*statev1.Guard{{Key: key.Proto(), ModifyIndex: v.Get(key).GetModifyIndex()}}, Puts: []*statev1.Record{state.NewRecord(key, f)}}
+		txn := &statev1.Txn{
+			Guards: []*statev1.Guard{{Key: key.Proto(), ModifyIndex: v.Get(key).GetModifyIndex()}},
+			Puts:   []*statev1.Record{state.NewRecord(key, f)},
+		}
 		inForce := 0
 		for r := range v.All(statev1.Type_TYPE_DNS_FAULT) {
 			switch {

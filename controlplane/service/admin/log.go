@@ -57,7 +57,9 @@ func (a *server) ReadLogs(ctx context.Context, req *adminv1.ReadLogsRequest) (*a
 	}
 	// Explain an empty result only on the first request. A client that follows the log sends positions from
 	// its second request on.
-	if len(q.GetAfter()) == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(answer.Pages)), func(p *edgev1.LogPage) bool { return len(p.GetRequests()) > 0 }) {
+	if len(q.GetAfter()) == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(answer.Pages)), func(p *edgev1.LogPage) bool {
+		return len(p.GetRequests()) > 0
+	}) {
 		if err := checkLogs(v, api, stage); err != nil {
 			return nil, err
 		}

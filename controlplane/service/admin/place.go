@@ -50,7 +50,9 @@ func (a *server) RegisterPlaces(ctx context.Context, req *adminv1.RegisterPlaces
 			known := v.Get(key)
 			if known != nil {
 				if known.GetPlace().GetInstance() != p.GetInstance() {
-					return nil, apierr.Conflict("place %q is registered by another instance, which may still be serving: remove it first (`postern admin places remove %s`)", p.GetId(), p.GetId())
+					return nil, apierr.Conflict(
+						"place %q is registered by another instance, which may still be serving: remove it first (`postern admin places remove %s`)",
+						p.GetId(), p.GetId())
 				}
 				if proto.Equal(known.GetPlace(), place) {
 					continue
@@ -137,7 +139,8 @@ func (a *server) checkIdle(ctx context.Context, id string) error {
 					serving++
 				}
 			}
-			return apierr.BadRequest("%s %s serves, and would stop at once: %d of %d places of this kind would be left. Stop its process first, or repeat the command with --force",
+			return apierr.BadRequest(
+				"%s %s serves, and would stop at once: %d of %d places of this kind would be left. Stop its process first, or repeat the command with --force",
 				found.GetKind(), found.GetId(), serving, all)
 		}
 		select {

@@ -161,7 +161,8 @@ func checkAddresses(v *state.View, before, after *statev1.Settings) error {
 	}
 	for r := range v.All(statev1.Type_TYPE_VPC) {
 		if r.GetVpc().GetLoopbackOctet() == 0 {
-			return apierr.BadRequest("Invalid addresses %q: %s uses the addresses of a network (as-is). Delete it first", after.GetAddresses(), r.GetVpc().GetVpc().GetVpcId())
+			return apierr.BadRequest("Invalid addresses %q: %s uses the addresses of a network (as-is). Delete it first",
+				after.GetAddresses(), r.GetVpc().GetVpc().GetVpcId())
 		}
 	}
 	return nil
@@ -182,7 +183,9 @@ func (a *server) followed(ctx context.Context, index uint64) {
 	ctx, cancel := context.WithTimeout(ctx, followPatience)
 	defer cancel()
 	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
-		asked, err := a.cfg.Questions.Ask(ctx, syncv1.Domain_DOMAIN_DNS, &syncv1.Query{Question: &syncv1.Query_Progress{Progress: &dnsv1.ProgressQuestion{}}})
+		asked, err := a.cfg.Questions.Ask(ctx, syncv1.Domain_DOMAIN_DNS, &syncv1.Query{
+			Question: &syncv1.Query_Progress{Progress: &dnsv1.ProgressQuestion{}},
+		})
 		if err != nil {
 			return
 		}
@@ -202,7 +205,9 @@ func (a *server) followed(ctx context.Context, index uint64) {
 func (a *server) AdvanceDns(ctx context.Context, req *adminv1.AdvanceDnsRequest) (*adminv1.AdvanceDnsResponse, error) {
 	by := time.Duration(req.GetDurationMs()) * time.Millisecond
 	if req.GetDurationMs() <= 0 || req.GetDurationMs() > maxAdvance.Milliseconds() {
-		return nil, apierr.BadRequest("Invalid duration %d ms: the DNS clock can only move forward, by at most ten years at a time", req.GetDurationMs())
+		return nil, apierr.BadRequest(
+			"Invalid duration %d ms: the DNS clock can only move forward, by at most ten years at a time",
+			req.GetDurationMs())
 	}
 	var now time.Time
 	index, err := a.commit(ctx, func(v *state.View) (*statev1.Txn, error) {

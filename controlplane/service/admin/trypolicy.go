@@ -51,7 +51,10 @@ func (a *server) TryPolicy(ctx context.Context, req *adminv1.TryPolicyRequest) (
 		sum.RefusedExample = later(sum.GetRefusedExample(), one.GetRefusedExample())
 		sum.UndecidedExample = later(sum.GetUndecidedExample(), one.GetUndecidedExample())
 	}
-	return &adminv1.TryPolicyResponse{Result: sum, Unreached: a.unreached(asked, "edge", func(carrier string) bool { return heard[carrier] })}, nil
+	return &adminv1.TryPolicyResponse{
+		Result:    sum,
+		Unreached: a.unreached(asked, "edge", func(carrier string) bool { return heard[carrier] }),
+	}, nil
 }
 
 func later(a, b *edgev1.Call) *edgev1.Call {

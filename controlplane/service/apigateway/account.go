@@ -53,7 +53,9 @@ func (s *server) UpdateAccount(ctx context.Context, req *apigatewayv1.UpdateAcco
 		if err != nil {
 			return nil, err
 		}
-		if arn := after.GetCloudwatchRoleArn(); arn != "" && arn != before.GetCloudwatchRoleArn() && !identity.Trusts(v, who.Region, arn, "apigateway") {
+		if arn := after.GetCloudwatchRoleArn(); arn != "" &&
+			arn != before.GetCloudwatchRoleArn() &&
+			!identity.Trusts(v, who.Region, arn, "apigateway") {
 			return nil, errLogRole()
 		}
 		key := who.Key(statev1.Type_TYPE_ACCOUNT, accountID)
@@ -66,7 +68,8 @@ func (s *server) UpdateAccount(ctx context.Context, req *apigatewayv1.UpdateAcco
 }
 
 func errLogRole() error {
-	return apierr.BadRequest("The role ARN does not have required permissions configured. Please grant trust permission for API Gateway and add the required role policy.")
+	return apierr.BadRequest(
+		"The role ARN does not have required permissions configured. Please grant trust permission for API Gateway and add the required role policy.")
 }
 
 var accountPatch = classicTable([]patchRow[*apigatewayv1.Account]{

@@ -42,7 +42,9 @@ func apiKeyValueKey(who service.Caller, hash []byte) state.Key {
 func (s *server) CreateApiKey(ctx context.Context, req *apigatewayv1.CreateApiKeyRequest) (*apigatewayv1.ApiKey, error) {
 	return service.Change(ctx, s.cfg, req, func(v *state.View, who service.Caller) (*service.Decision[*apigatewayv1.ApiKey], error) {
 		value := req.GetValue()
-		create := service.WithClientToken(s.cfg, req, func(v *state.View, who service.Caller) (*service.Decision[*apigatewayv1.ApiKey], error) {
+		create := service.WithClientToken(s.cfg, req, func(
+			v *state.View, who service.Caller,
+		) (*service.Decision[*apigatewayv1.ApiKey], error) {
 			txn := &statev1.Txn{}
 			made, err := s.newAPIKey(v, who, req, &value, txn)
 			if err == nil && moreAPIKeys(v, who) < 1 {
@@ -82,7 +84,9 @@ func moreAPIKeys(v *state.View, who service.Caller) int {
 func errAPIKeys() error { return apierr.Limit("Maximum number of API keys is %d", maxAPIKeys) }
 
 // newAPIKey adds a new key to the Txn. It generates the value if there is none.
-func (s *server) newAPIKey(v *state.View, who service.Caller, req *apigatewayv1.CreateApiKeyRequest, value *string, txn *statev1.Txn) (*apigatewayv1.ApiKey, error) {
+func (s *server) newAPIKey(
+	v *state.View, who service.Caller, req *apigatewayv1.CreateApiKeyRequest, value *string, txn *statev1.Txn,
+) (*apigatewayv1.ApiKey, error) {
 	if err := identity.CheckKeyring(s.cfg.Keyring, v); err != nil {
 		return nil, err
 	}
@@ -216,7 +220,9 @@ func (s *server) GetApiKeys(ctx context.Context, req *apigatewayv1.GetApiKeysReq
 }
 
 func (s *server) DeleteApiKey(ctx context.Context, req *apigatewayv1.DeleteApiKeyRequest) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findAPIKey, req.GetApiKey(), func(v *state.View, who service.Caller, r *statev1.Record) (*service.Decision[*apigatewayv1.Empty], error) {
+	return service.Change(ctx, s.cfg, req, service.On(findAPIKey, req.GetApiKey(), func(
+		v *state.View, who service.Caller, r *statev1.Record,
+	) (*service.Decision[*apigatewayv1.Empty], error) {
 		txn := &statev1.Txn{
 			Guards:  []*statev1.Guard{service.Guard(r)},
 			Deletes: []*statev1.Key{r.Key, apiKeyValueKey(who, r.GetApiKey().GetValueHash()).Proto()},
@@ -229,7 +235,9 @@ func (s *server) DeleteApiKey(ctx context.Context, req *apigatewayv1.DeleteApiKe
 }
 
 func (s *server) UpdateApiKey(ctx context.Context, req *apigatewayv1.UpdateApiKeyRequest) (*apigatewayv1.ApiKey, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findAPIKey, req.GetApiKey(), func(v *state.View, who service.Caller, r *statev1.Record) (*service.Decision[*apigatewayv1.ApiKey], error) {
+	return service.Change(ctx, s.cfg, req, service.On(findAPIKey, req.GetApiKey(), func(
+		v *state.View, who service.Caller, r *statev1.Record,
+	) (*service.Decision[*apigatewayv1.ApiKey], error) {
 		before := r.GetApiKey()
 		after, err := apiKeyPatch(v, who).apply(before.GetKey(), req.GetPatchOperations())
 		if err != nil {
@@ -241,7 +249,11 @@ func (s *server) UpdateApiKey(ctx context.Context, req *apigatewayv1.UpdateApiKe
 		after.LastUpdatedDate = epoch(s.cfg.Now())
 		txn := &statev1.Txn{
 			Guards: []*statev1.Guard{service.Guard(r)},
-			Puts:   []*statev1.Record{state.NewRecord(state.KeyOf(r.Key), &statev1.ApiKey{Key: after, Sealed: before.Sealed, ValueHash: before.ValueHash})},
+			Puts: []*statev1.Record{state.NewRecord(state.KeyOf(r.Key), &statev1.ApiKey{
+				Key:       after,
+				Sealed:    before.Sealed,
+				ValueHash: before.ValueHash,
+			})},
 		}
 		return decided(txn, withTags(after)), nil
 	}))

@@ -31,7 +31,10 @@ var authorizers = collection[*apigatewayv1.Authorizer]{
 func errNoAuthorizer() error { return apierr.NotFound("Invalid Authorizer identifier specified") }
 
 func (s *server) CreateAuthorizer(ctx context.Context, req *apigatewayv1.CreateAuthorizerRequest) (*apigatewayv1.Authorizer, error) {
-	return service.Create(ctx, s.cfg, req, inAPI(req.GetRestApiId(), apierr.Conflict("Unable to complete operation due to concurrent modification. Please try again later."), func(a *restAPI) (*service.Decision[*apigatewayv1.Authorizer], error) {
+	return service.Create(ctx, s.cfg, req, inAPI(req.GetRestApiId(), apierr.Conflict(
+		"Unable to complete operation due to concurrent modification. Please try again later."), func(
+		a *restAPI,
+	) (*service.Decision[*apigatewayv1.Authorizer], error) {
 		made := &apigatewayv1.Authorizer{
 			Id:                           new(s.unusedID(a, statev1.Type_TYPE_AUTHORIZER)),
 			Name:                         req.Name,
@@ -86,7 +89,9 @@ func checkAuthorizer(a *restAPI, m *apigatewayv1.Authorizer) error {
 			return apierr.BadRequest("URI is a required field in an Authorizer")
 		}
 		if !invocation().MatchString(m.GetAuthorizerUri()) {
-			return apierr.BadRequest("Invalid Authorizer URI: %s. Authorizer URI should be a valid API Gateway ARN that represents a Lambda function invocation.", m.GetAuthorizerUri())
+			return apierr.BadRequest(
+				"Invalid Authorizer URI: %s. Authorizer URI should be a valid API Gateway ARN that represents a Lambda function invocation.",
+				m.GetAuthorizerUri())
 		}
 	case authorizerCognito:
 		if len(m.GetProviderArns()) == 0 {
@@ -131,7 +136,9 @@ func checkIdentitySources(m *apigatewayv1.Authorizer) error {
 			ok = ok || !strings.HasPrefix(source, "'") && isGeneralSource(source)
 		}
 		if !ok {
-			return apierr.BadRequest("Invalid mapping expression specified: Validation Result: warnings : [], errors : [Invalid mapping expression specified: %s]", source)
+			return apierr.BadRequest(
+				"Invalid mapping expression specified: Validation Result: warnings : [], errors : [Invalid mapping expression specified: %s]",
+				source)
 		}
 	}
 	return nil
@@ -141,17 +148,22 @@ func (s *server) GetAuthorizer(ctx context.Context, req *apigatewayv1.GetAuthori
 	return authorizers.get(ctx, s, req.GetRestApiId(), req.GetAuthorizerId(), errNoAuthorizer())
 }
 
-func (s *server) GetAuthorizers(ctx context.Context, req *apigatewayv1.GetAuthorizersRequest) (*apigatewayv1.GetAuthorizersResponse, error) {
+func (s *server) GetAuthorizers(
+	ctx context.Context, req *apigatewayv1.GetAuthorizersRequest,
+) (*apigatewayv1.GetAuthorizersResponse, error) {
 	page, next, err := authorizers.list(ctx, s, req.GetRestApiId(), req.Limit, req.Position, nil)
 	return &apigatewayv1.GetAuthorizersResponse{Item: page, Position: next}, err
 }
 
 func (s *server) DeleteAuthorizer(ctx context.Context, req *apigatewayv1.DeleteAuthorizerRequest) (*apigatewayv1.Empty, error) {
-	return authorizers.delete(ctx, s, req, req.GetRestApiId(), req.GetAuthorizerId(), errNoAuthorizer(), func(a *restAPI, by *apigatewayv1.Authorizer) error {
+	return authorizers.delete(ctx, s, req, req.GetRestApiId(), req.GetAuthorizerId(), errNoAuthorizer(), func(
+		a *restAPI, by *apigatewayv1.Authorizer,
+	) error {
 		for method, m := range a.methods() {
 			if m.GetAuthorizerId() == by.GetId() {
 				at := strings.LastIndexByte(method, '/')
-				return apierr.Conflict("Cannot delete authorizer '%s', is referenced in method: %s/%s", by.GetName(), method[at+1:], method[:at])
+				return apierr.Conflict("Cannot delete authorizer '%s', is referenced in method: %s/%s",
+					by.GetName(), method[at+1:], method[:at])
 			}
 		}
 		return nil
@@ -159,7 +171,9 @@ func (s *server) DeleteAuthorizer(ctx context.Context, req *apigatewayv1.DeleteA
 }
 
 func (s *server) UpdateAuthorizer(ctx context.Context, req *apigatewayv1.UpdateAuthorizerRequest) (*apigatewayv1.Authorizer, error) {
-	return authorizers.update(ctx, s, req, req.GetRestApiId(), req.GetAuthorizerId(), errNoAuthorizer(), func(a *restAPI, before *apigatewayv1.Authorizer) (*apigatewayv1.Authorizer, error) {
+	return authorizers.update(ctx, s, req, req.GetRestApiId(), req.GetAuthorizerId(), errNoAuthorizer(), func(
+		a *restAPI, before *apigatewayv1.Authorizer,
+	) (*apigatewayv1.Authorizer, error) {
 		after, err := authorizerPatch.apply(before, req.GetPatchOperations())
 		if err != nil {
 			return nil, err
@@ -208,7 +222,9 @@ var authorizerPatch = modernTable([]patchRow[*apigatewayv1.Authorizer]{
 		m.IdentitySource = given(&sources)
 		return nil
 	}},
-	{"/identityValidationExpression", opsReplace, setString(func(m *apigatewayv1.Authorizer) **string { return &m.IdentityValidationExpression })},
+	{"/identityValidationExpression", opsReplace, setString(func(m *apigatewayv1.Authorizer) **string {
+		return &m.IdentityValidationExpression
+	})},
 	{"/authorizerResultTtlInSeconds", opsReplace, func(m *apigatewayv1.Authorizer, p *patch) error {
 		n, err := strconv.ParseInt(p.value, 10, 32)
 		if err != nil {

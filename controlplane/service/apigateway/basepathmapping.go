@@ -48,7 +48,8 @@ func (d *domainName) mappingKey(basePath string) state.Key {
 func (d *domainName) checkMapping(who service.Caller, m *apigatewayv1.BasePathMapping, txn *statev1.Txn) error {
 	switch path := m.GetBasePath(); {
 	case strings.Contains(path, "/"):
-		return apierr.BadRequest("API Gateway V1 doesn't support the slash character (/) in base path mappings. To create a multi-level base path mapping, use API Gateway V2.")
+		return apierr.BadRequest(
+			"API Gateway V1 doesn't support the slash character (/) in base path mappings. To create a multi-level base path mapping, use API Gateway V2.")
 	case len(path) > maxBasePath || !basePathPattern().MatchString(path):
 		return apierr.BadRequest("Invalid base path specified: it can have at most %d characters of A-Z a-z 0-9 $-_.+!*'()", maxBasePath)
 	}
@@ -81,8 +82,12 @@ func stageGiven(name string) *string {
 	return given(&name)
 }
 
-func (s *server) CreateBasePathMapping(ctx context.Context, req *apigatewayv1.CreateBasePathMappingRequest) (*apigatewayv1.BasePathMapping, error) {
-	return service.Create(ctx, s.cfg, req, inDomain(req, func(d *domainName, who service.Caller) (*service.Decision[*apigatewayv1.BasePathMapping], error) {
+func (s *server) CreateBasePathMapping(
+	ctx context.Context, req *apigatewayv1.CreateBasePathMappingRequest,
+) (*apigatewayv1.BasePathMapping, error) {
+	return service.Create(ctx, s.cfg, req, inDomain(req, func(
+		d *domainName, who service.Caller,
+	) (*service.Decision[*apigatewayv1.BasePathMapping], error) {
 		m := &apigatewayv1.BasePathMapping{
 			BasePath: new(basePathOf(req.GetBasePath())), RestApiId: req.RestApiId, Stage: stageGiven(req.GetStage()),
 		}
@@ -99,7 +104,9 @@ func (s *server) CreateBasePathMapping(ctx context.Context, req *apigatewayv1.Cr
 	}))
 }
 
-func (s *server) GetBasePathMapping(ctx context.Context, req *apigatewayv1.GetBasePathMappingRequest) (*apigatewayv1.BasePathMapping, error) {
+func (s *server) GetBasePathMapping(
+	ctx context.Context, req *apigatewayv1.GetBasePathMappingRequest,
+) (*apigatewayv1.BasePathMapping, error) {
 	v, err := service.View(ctx, s.cfg)
 	if err != nil {
 		return nil, err
@@ -115,7 +122,9 @@ func (s *server) GetBasePathMapping(ctx context.Context, req *apigatewayv1.GetBa
 	return r.GetBasePathMapping(), nil
 }
 
-func (s *server) GetBasePathMappings(ctx context.Context, req *apigatewayv1.GetBasePathMappingsRequest) (*apigatewayv1.GetBasePathMappingsResponse, error) {
+func (s *server) GetBasePathMappings(
+	ctx context.Context, req *apigatewayv1.GetBasePathMappingsRequest,
+) (*apigatewayv1.GetBasePathMappingsResponse, error) {
 	v, err := service.View(ctx, s.cfg)
 	if err != nil {
 		return nil, err
@@ -130,8 +139,12 @@ func (s *server) GetBasePathMappings(ctx context.Context, req *apigatewayv1.GetB
 	return &apigatewayv1.GetBasePathMappingsResponse{Item: page, Position: next}, err
 }
 
-func (s *server) UpdateBasePathMapping(ctx context.Context, req *apigatewayv1.UpdateBasePathMappingRequest) (*apigatewayv1.BasePathMapping, error) {
-	return service.Change(ctx, s.cfg, req, inDomain(req, func(d *domainName, who service.Caller) (*service.Decision[*apigatewayv1.BasePathMapping], error) {
+func (s *server) UpdateBasePathMapping(
+	ctx context.Context, req *apigatewayv1.UpdateBasePathMappingRequest,
+) (*apigatewayv1.BasePathMapping, error) {
+	return service.Change(ctx, s.cfg, req, inDomain(req, func(
+		d *domainName, who service.Caller,
+	) (*service.Decision[*apigatewayv1.BasePathMapping], error) {
 		before := d.view.Get(d.mappingKey(req.GetBasePath()))
 		if before == nil {
 			return nil, errNoBasePath()
@@ -177,7 +190,9 @@ var mappingPatch = func() *patchTable[*apigatewayv1.BasePathMapping] {
 }()
 
 func (s *server) DeleteBasePathMapping(ctx context.Context, req *apigatewayv1.DeleteBasePathMappingRequest) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, inDomain(req, func(d *domainName, who service.Caller) (*service.Decision[*apigatewayv1.Empty], error) {
+	return service.Change(ctx, s.cfg, req, inDomain(req, func(
+		d *domainName, who service.Caller,
+	) (*service.Decision[*apigatewayv1.Empty], error) {
 		r := d.view.Get(d.mappingKey(req.GetBasePath()))
 		if r == nil {
 			return nil, errNoBasePath()

@@ -36,8 +36,12 @@ var findClientCertificate = owned(statev1.Type_TYPE_CLIENT_CERTIFICATE, errNoCli
 
 // GenerateClientCertificate creates a self-signed certificate. A backend that trusts the certificate can
 // verify that a request comes from a stage of this account.
-func (s *server) GenerateClientCertificate(ctx context.Context, req *apigatewayv1.GenerateClientCertificateRequest) (*apigatewayv1.ClientCertificate, error) {
-	return service.Create(ctx, s.cfg, req, func(v *state.View, who service.Caller) (*service.Decision[*apigatewayv1.ClientCertificate], error) {
+func (s *server) GenerateClientCertificate(
+	ctx context.Context, req *apigatewayv1.GenerateClientCertificateRequest,
+) (*apigatewayv1.ClientCertificate, error) {
+	return service.Create(ctx, s.cfg, req, func(
+		v *state.View, who service.Caller,
+	) (*service.Decision[*apigatewayv1.ClientCertificate], error) {
 		now := s.cfg.Now().Truncate(time.Second)
 		certificate, key, err := selfSigned(now)
 		if err != nil {
@@ -101,36 +105,53 @@ func selfSigned(now time.Time) (certificate, key []byte, err error) {
 	return certificate, key, err
 }
 
-func (s *server) GetClientCertificate(ctx context.Context, req *apigatewayv1.GetClientCertificateRequest) (*apigatewayv1.ClientCertificate, error) {
+func (s *server) GetClientCertificate(
+	ctx context.Context, req *apigatewayv1.GetClientCertificateRequest,
+) (*apigatewayv1.ClientCertificate, error) {
 	_, _, r, err := service.Read(ctx, s.cfg, findClientCertificate, req.GetClientCertificateId())
 	return withTags(r.GetClientCertificate().GetCertificate()), err
 }
 
-func (s *server) GetClientCertificates(ctx context.Context, req *apigatewayv1.GetClientCertificatesRequest) (*apigatewayv1.GetClientCertificatesResponse, error) {
+func (s *server) GetClientCertificates(
+	ctx context.Context, req *apigatewayv1.GetClientCertificatesRequest,
+) (*apigatewayv1.GetClientCertificatesResponse, error) {
 	page, next, err := listOwned(ctx, s, statev1.Type_TYPE_CLIENT_CERTIFICATE, func(r *statev1.Record) *apigatewayv1.ClientCertificate {
 		return r.GetClientCertificate().GetCertificate()
 	}, req.Limit, req.Position)
 	return &apigatewayv1.GetClientCertificatesResponse{Item: page, Position: next}, err
 }
 
-func (s *server) DeleteClientCertificate(ctx context.Context, req *apigatewayv1.DeleteClientCertificateRequest) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findClientCertificate, req.GetClientCertificateId(), func(v *state.View, who service.Caller, r *statev1.Record) (*service.Decision[*apigatewayv1.Empty], error) {
+func (s *server) DeleteClientCertificate(
+	ctx context.Context, req *apigatewayv1.DeleteClientCertificateRequest,
+) (*apigatewayv1.Empty, error) {
+	return service.Change(ctx, s.cfg, req, service.On(findClientCertificate, req.GetClientCertificateId(), func(
+		v *state.View, who service.Caller, r *statev1.Record,
+	) (*service.Decision[*apigatewayv1.Empty], error) {
 		for _, stage := range ownedBy(v, who, statev1.Type_TYPE_STAGE, "") {
 			if stage.GetStage().GetClientCertificateId() == req.GetClientCertificateId() {
-				return nil, apierr.Conflict("Client certificate %s is used by stage %s: give the stage another clientCertificateId first", req.GetClientCertificateId(), stage.GetKey().GetId())
+				return nil, apierr.Conflict(
+					"Client certificate %s is used by stage %s: give the stage another clientCertificateId first",
+					req.GetClientCertificateId(), stage.GetKey().GetId())
 			}
 		}
 		return service.Decided(service.Removed(r), &apigatewayv1.Empty{}), nil
 	}))
 }
 
-func (s *server) UpdateClientCertificate(ctx context.Context, req *apigatewayv1.UpdateClientCertificateRequest) (*apigatewayv1.ClientCertificate, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findClientCertificate, req.GetClientCertificateId(), func(v *state.View, who service.Caller, r *statev1.Record) (*service.Decision[*apigatewayv1.ClientCertificate], error) {
+func (s *server) UpdateClientCertificate(
+	ctx context.Context, req *apigatewayv1.UpdateClientCertificateRequest,
+) (*apigatewayv1.ClientCertificate, error) {
+	return service.Change(ctx, s.cfg, req, service.On(findClientCertificate, req.GetClientCertificateId(), func(
+		v *state.View, who service.Caller, r *statev1.Record,
+	) (*service.Decision[*apigatewayv1.ClientCertificate], error) {
 		after, err := clientCertificatePatch.apply(r.GetClientCertificate().GetCertificate(), req.GetPatchOperations())
 		if err != nil {
 			return nil, err
 		}
-		return decided(service.Replaced(r, &statev1.ClientCertificate{Certificate: after, PrivateKey: r.GetClientCertificate().GetPrivateKey()}), withTags(after)), nil
+		return decided(service.Replaced(r, &statev1.ClientCertificate{
+			Certificate: after,
+			PrivateKey:  r.GetClientCertificate().GetPrivateKey(),
+		}), withTags(after)), nil
 	}))
 }
 

@@ -29,7 +29,12 @@ func (c collection[M]) record(who service.Caller, apiID string, m M) *statev1.Re
 
 // inside returns a decision function for a request about one object in an API. The decision fails with
 // c.unknown if the API or the object does not exist.
-func inside[A proto.Message](t statev1.Type, apiID, id string, unknown error, decide func(*restAPI, *statev1.Record) (*service.Decision[A], error)) service.Decide[A] {
+func inside[A proto.Message](
+	t statev1.Type,
+	apiID, id string,
+	unknown error,
+	decide func(*restAPI, *statev1.Record) (*service.Decision[A], error),
+) service.Decide[A] {
 	return inAPI(apiID, unknown, func(a *restAPI) (*service.Decision[A], error) {
 		if r := a.child(t, id); r != nil {
 			return decide(a, r)
@@ -61,7 +66,9 @@ func (c collection[M]) all(a *restAPI) []M {
 }
 
 // list returns a page of the objects for which keep returns true. If keep is nil, all objects are included.
-func (c collection[M]) list(ctx context.Context, s *server, apiID string, limit *int32, position *string, keep func(M) bool) (page []M, next *string, err error) {
+func (c collection[M]) list(
+	ctx context.Context, s *server, apiID string, limit *int32, position *string, keep func(M) bool,
+) (page []M, next *string, err error) {
 	a, err := s.readAPI(ctx, apiID, nil)
 	if err != nil {
 		return nil, nil, err
@@ -74,8 +81,17 @@ func (c collection[M]) list(ctx context.Context, s *server, apiID string, limit 
 }
 
 // update replaces an object with the result of change.
-func (c collection[M]) update(ctx context.Context, s *server, req proto.Message, apiID, id string, unknown error, change func(a *restAPI, before M) (M, error)) (M, error) {
-	return service.Change(ctx, s.cfg, req, inside(c.kind, apiID, id, unknown, func(a *restAPI, r *statev1.Record) (*service.Decision[M], error) {
+func (c collection[M]) update(
+	ctx context.Context,
+	s *server,
+	req proto.Message,
+	apiID, id string,
+	unknown error,
+	change func(a *restAPI, before M) (M, error),
+) (M, error) {
+	return service.Change(ctx, s.cfg, req, inside(c.kind, apiID, id, unknown, func(
+		a *restAPI, r *statev1.Record,
+	) (*service.Decision[M], error) {
 		after, err := change(a, c.value(r))
 		if err != nil {
 			return nil, err
@@ -85,8 +101,17 @@ func (c collection[M]) update(ctx context.Context, s *server, req proto.Message,
 }
 
 // delete removes an object, unless used returns an error.
-func (c collection[M]) delete(ctx context.Context, s *server, req proto.Message, apiID, id string, unknown error, used func(a *restAPI, m M) error) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, inside(c.kind, apiID, id, unknown, func(a *restAPI, r *statev1.Record) (*service.Decision[*apigatewayv1.Empty], error) {
+func (c collection[M]) delete(
+	ctx context.Context,
+	s *server,
+	req proto.Message,
+	apiID, id string,
+	unknown error,
+	used func(a *restAPI, m M) error,
+) (*apigatewayv1.Empty, error) {
+	return service.Change(ctx, s.cfg, req, inside(c.kind, apiID, id, unknown, func(
+		a *restAPI, r *statev1.Record,
+	) (*service.Decision[*apigatewayv1.Empty], error) {
 		if err := used(a, c.value(r)); err != nil {
 			return nil, err
 		}

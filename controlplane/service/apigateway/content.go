@@ -84,7 +84,12 @@ func (a *restAPI) editable() []*statev1.Record {
 
 // belongings returns all records that belong to the API.
 func (a *restAPI) belongings() []*statev1.Record {
-	return slices.Concat(a.editable(), a.children(statev1.Type_TYPE_DEPLOYMENT), a.children(statev1.Type_TYPE_STAGE), a.children(statev1.Type_TYPE_DOCUMENTATION_VERSION))
+	return slices.Concat(
+		a.editable(),
+		a.children(statev1.Type_TYPE_DEPLOYMENT),
+		a.children(statev1.Type_TYPE_STAGE),
+		a.children(statev1.Type_TYPE_DOCUMENTATION_VERSION),
+	)
 }
 
 // copyContent returns a copy of the content of the API from, with new IDs, for use in the API to.

@@ -20,7 +20,8 @@ func (s *server) newAPIID(v *state.View, region string, tags map[string]string) 
 		return s.unusedAPIID(v, region), nil
 	}
 	if len(id) != apiIDLength || strings.Trim(id, "abcdefghijklmnopqrstuvwxyz0123456789") != "" {
-		return "", apierr.BadRequest("Invalid tag %s specified: the ID of an API has %d lower-case letters and digits", customID, apiIDLength)
+		return "", apierr.BadRequest("Invalid tag %s specified: the ID of an API has %d lower-case letters and digits",
+			customID, apiIDLength)
 	}
 	if v.Find(statev1.Type_TYPE_REST_API, region, id) != nil {
 		return "", apierr.New(apierr.KindConflict, "", "An API with the ID %s exists already", id)

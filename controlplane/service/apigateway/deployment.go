@@ -23,7 +23,9 @@ func errNoDeployment() error { return apierr.NotFound("Invalid Deployment identi
 
 func (s *server) CreateDeployment(ctx context.Context, req *apigatewayv1.CreateDeploymentRequest) (*apigatewayv1.Deployment, error) {
 	var change *policyChange
-	made, err := service.Create(ctx, s.cfg, req, func(v *state.View, who service.Caller) (*service.Decision[*apigatewayv1.Deployment], error) {
+	made, err := service.Create(ctx, s.cfg, req, func(
+		v *state.View, who service.Caller,
+	) (*service.Decision[*apigatewayv1.Deployment], error) {
 		a, err := findAPI(v, who, req.GetRestApiId(), nil)
 		if err != nil {
 			return nil, err
@@ -38,7 +40,9 @@ func (s *server) CreateDeployment(ctx context.Context, req *apigatewayv1.CreateD
 	return made, nil
 }
 
-func (s *server) createDeployment(a *restAPI, req *apigatewayv1.CreateDeploymentRequest) (*service.Decision[*apigatewayv1.Deployment], error) {
+func (s *server) createDeployment(
+	a *restAPI, req *apigatewayv1.CreateDeploymentRequest,
+) (*service.Decision[*apigatewayv1.Deployment], error) {
 	if err := checkCanaryDeployment(a, req); err != nil {
 		return nil, err
 	}
@@ -82,7 +86,9 @@ func checkCanaryDeployment(a *restAPI, req *apigatewayv1.CreateDeploymentRequest
 		}
 		return nil
 	case req.StageName == nil:
-		return apierr.BadRequest(invalid + "Non null and non empty stageName must be provided for canary deployment. Provided value is null")
+		return apierr.BadRequest(
+			invalid + "Non null and non empty stageName must be provided for canary deployment. Provided value is null",
+		)
 	case name == "":
 		return apierr.BadRequest(invalid + "Non null and non empty stageName must be provided for canary deployment. Provided value is ")
 	case stage == nil:
@@ -192,7 +198,9 @@ func summarised(d *statev1.Deployment) *apigatewayv1.Deployment {
 	return out
 }
 
-func (s *server) GetDeployments(ctx context.Context, req *apigatewayv1.GetDeploymentsRequest) (*apigatewayv1.GetDeploymentsResponse, error) {
+func (s *server) GetDeployments(
+	ctx context.Context, req *apigatewayv1.GetDeploymentsRequest,
+) (*apigatewayv1.GetDeploymentsResponse, error) {
 	a, err := s.readAPI(ctx, req.GetRestApiId(), nil)
 	if err != nil {
 		return nil, err
@@ -210,7 +218,9 @@ func (s *server) GetDeployments(ctx context.Context, req *apigatewayv1.GetDeploy
 }
 
 func (s *server) DeleteDeployment(ctx context.Context, req *apigatewayv1.DeleteDeploymentRequest) (*apigatewayv1.Empty, error) {
-	return deployments.delete(ctx, s, req, req.GetRestApiId(), req.GetDeploymentId(), errNoDeployment(), func(a *restAPI, _ *statev1.Deployment) error {
+	return deployments.delete(ctx, s, req, req.GetRestApiId(), req.GetDeploymentId(), errNoDeployment(), func(
+		a *restAPI, _ *statev1.Deployment,
+	) error {
 		for _, r := range a.children(statev1.Type_TYPE_STAGE) {
 			switch req.GetDeploymentId() {
 			case r.GetStage().GetDeploymentId():
@@ -224,7 +234,9 @@ func (s *server) DeleteDeployment(ctx context.Context, req *apigatewayv1.DeleteD
 }
 
 func (s *server) UpdateDeployment(ctx context.Context, req *apigatewayv1.UpdateDeploymentRequest) (*apigatewayv1.Deployment, error) {
-	return service.Change(ctx, s.cfg, req, inside(statev1.Type_TYPE_DEPLOYMENT, req.GetRestApiId(), req.GetDeploymentId(), errNoDeployment(), func(a *restAPI, r *statev1.Record) (*service.Decision[*apigatewayv1.Deployment], error) {
+	decide := inside(statev1.Type_TYPE_DEPLOYMENT, req.GetRestApiId(), req.GetDeploymentId(), errNoDeployment(), func(
+		a *restAPI, r *statev1.Record,
+	) (*service.Decision[*apigatewayv1.Deployment], error) {
 		content := proto.CloneOf(r.GetDeployment())
 		after, err := deploymentPatch.apply(content.GetDeployment(), req.GetPatchOperations())
 		if err != nil {
@@ -232,7 +244,8 @@ func (s *server) UpdateDeployment(ctx context.Context, req *apigatewayv1.UpdateD
 		}
 		content.Deployment = after
 		return decided(a.change(deployments.record(a.who, a.GetId(), content)), after), nil
-	}))
+	})
+	return service.Change(ctx, s.cfg, req, decide)
 }
 
 var deploymentPatch = classicTable([]patchRow[*apigatewayv1.Deployment]{

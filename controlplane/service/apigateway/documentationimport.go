@@ -58,8 +58,12 @@ func mergeProperties(m, older *apigatewayv1.DocumentationPart) {
 
 // ImportDocumentationParts imports only the documentation parts of a definition. The rest of the API does
 // not change.
-func (s *server) ImportDocumentationParts(ctx context.Context, req *apigatewayv1.ImportDocumentationPartsRequest) (*apigatewayv1.DocumentationPartIds, error) {
-	return service.Change(ctx, s.cfg, req, func(v *state.View, who service.Caller) (*service.Decision[*apigatewayv1.DocumentationPartIds], error) {
+func (s *server) ImportDocumentationParts(
+	ctx context.Context, req *apigatewayv1.ImportDocumentationPartsRequest,
+) (*apigatewayv1.DocumentationPartIds, error) {
+	return service.Change(ctx, s.cfg, req, func(
+		v *state.View, who service.Caller,
+	) (*service.Decision[*apigatewayv1.DocumentationPartIds], error) {
 		definition, err := openapi.Parse(req.GetBody(), who.Account, who.Region)
 		if err != nil {
 			return nil, service.Explained(apierr.BadRequest("Unable to build importer with provided input."), err.Error())

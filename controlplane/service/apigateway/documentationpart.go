@@ -26,8 +26,12 @@ func errDocumentationParts() error {
 	return apierr.Limit("Maximum number of documentation parts for this API is %d", openapi.MaxDocumentation)
 }
 
-func (s *server) CreateDocumentationPart(ctx context.Context, req *apigatewayv1.CreateDocumentationPartRequest) (*apigatewayv1.DocumentationPart, error) {
-	return service.Create(ctx, s.cfg, req, inAPI(req.GetRestApiId(), nil, func(a *restAPI) (*service.Decision[*apigatewayv1.DocumentationPart], error) {
+func (s *server) CreateDocumentationPart(
+	ctx context.Context, req *apigatewayv1.CreateDocumentationPartRequest,
+) (*apigatewayv1.DocumentationPart, error) {
+	return service.Create(ctx, s.cfg, req, inAPI(req.GetRestApiId(), nil, func(
+		a *restAPI,
+	) (*service.Decision[*apigatewayv1.DocumentationPart], error) {
 		location, err := openapi.Located(req.GetLocation())
 		if err != nil {
 			return nil, apierr.BadRequest("%v", err)
@@ -56,7 +60,9 @@ func (s *server) CreateDocumentationPart(ctx context.Context, req *apigatewayv1.
 // checkProperties checks that the properties of a part are a JSON object.
 func checkProperties(m *apigatewayv1.DocumentationPart) error {
 	if _, err := propertiesOf(m); err != nil {
-		return apierr.BadRequest("Invalid properties specified for the documentation part of %s: they must be a JSON object: %v", openapi.Place(m.GetLocation()), err)
+		return apierr.BadRequest(
+			"Invalid properties specified for the documentation part of %s: they must be a JSON object: %v",
+			openapi.Place(m.GetLocation()), err)
 	}
 	return nil
 }
@@ -70,11 +76,15 @@ func propertiesOf(m *apigatewayv1.DocumentationPart) (map[string]json.RawMessage
 	return properties, err
 }
 
-func (s *server) GetDocumentationPart(ctx context.Context, req *apigatewayv1.GetDocumentationPartRequest) (*apigatewayv1.DocumentationPart, error) {
+func (s *server) GetDocumentationPart(
+	ctx context.Context, req *apigatewayv1.GetDocumentationPartRequest,
+) (*apigatewayv1.DocumentationPart, error) {
 	return documentationParts.get(ctx, s, req.GetRestApiId(), req.GetDocumentationPartId(), errNoDocumentationPart())
 }
 
-func (s *server) GetDocumentationParts(ctx context.Context, req *apigatewayv1.GetDocumentationPartsRequest) (*apigatewayv1.GetDocumentationPartsResponse, error) {
+func (s *server) GetDocumentationParts(
+	ctx context.Context, req *apigatewayv1.GetDocumentationPartsRequest,
+) (*apigatewayv1.GetDocumentationPartsResponse, error) {
 	wanted := func(m *apigatewayv1.DocumentationPart) bool {
 		at := m.GetLocation()
 		return (req.GetType() == "" || at.GetType() == req.GetType()) &&
@@ -98,7 +108,9 @@ func (s *server) GetDocumentationParts(ctx context.Context, req *apigatewayv1.Ge
 	return out, err
 }
 
-func (s *server) DeleteDocumentationPart(ctx context.Context, req *apigatewayv1.DeleteDocumentationPartRequest) (*apigatewayv1.Empty, error) {
+func (s *server) DeleteDocumentationPart(
+	ctx context.Context, req *apigatewayv1.DeleteDocumentationPartRequest,
+) (*apigatewayv1.Empty, error) {
 	return service.Change(ctx, s.cfg, req, inAPI(req.GetRestApiId(), nil, func(a *restAPI) (*service.Decision[*apigatewayv1.Empty], error) {
 		r := a.child(statev1.Type_TYPE_DOCUMENTATION_PART, req.GetDocumentationPartId())
 		if r == nil {
@@ -108,7 +120,9 @@ func (s *server) DeleteDocumentationPart(ctx context.Context, req *apigatewayv1.
 	}))
 }
 
-func (s *server) UpdateDocumentationPart(ctx context.Context, req *apigatewayv1.UpdateDocumentationPartRequest) (*apigatewayv1.DocumentationPart, error) {
+func (s *server) UpdateDocumentationPart(
+	ctx context.Context, req *apigatewayv1.UpdateDocumentationPartRequest,
+) (*apigatewayv1.DocumentationPart, error) {
 	return documentationParts.update(ctx, s, req, req.GetRestApiId(), req.GetDocumentationPartId(), errNoDocumentationPart(),
 		func(_ *restAPI, before *apigatewayv1.DocumentationPart) (*apigatewayv1.DocumentationPart, error) {
 			after, err := documentationPartPatch.apply(before, req.GetPatchOperations())

@@ -23,11 +23,16 @@ func errNoDocumentationVersion() error {
 
 // CreateDocumentationVersion saves a snapshot of the API's documentation parts, and associates it with a
 // stage if the request names one.
-func (s *server) CreateDocumentationVersion(ctx context.Context, req *apigatewayv1.CreateDocumentationVersionRequest) (*apigatewayv1.DocumentationVersion, error) {
-	return service.Create(ctx, s.cfg, req, inAPI(req.GetRestApiId(), nil, func(a *restAPI) (*service.Decision[*apigatewayv1.DocumentationVersion], error) {
+func (s *server) CreateDocumentationVersion(
+	ctx context.Context, req *apigatewayv1.CreateDocumentationVersionRequest,
+) (*apigatewayv1.DocumentationVersion, error) {
+	return service.Create(ctx, s.cfg, req, inAPI(req.GetRestApiId(), nil, func(
+		a *restAPI,
+	) (*service.Decision[*apigatewayv1.DocumentationVersion], error) {
 		switch name := req.GetDocumentationVersion(); {
 		case name == "" || len(name) > 64 || strings.ContainsAny(name, "/ "):
-			return nil, apierr.BadRequest("Invalid Documentation version specified: it must have 1 to 64 characters, without spaces and slashes")
+			return nil, apierr.BadRequest(
+				"Invalid Documentation version specified: it must have 1 to 64 characters, without spaces and slashes")
 		case a.child(statev1.Type_TYPE_DOCUMENTATION_VERSION, name) != nil:
 			return nil, apierr.Conflict("Documentation version already exists: %s", name)
 		}
@@ -36,7 +41,10 @@ func (s *server) CreateDocumentationVersion(ctx context.Context, req *apigateway
 			CreatedDate: epoch(s.cfg.Now()),
 			Description: given(req.Description),
 		}
-		txn := a.change(documentationVersions.record(a.who, a.GetId(), &statev1.DocumentationVersion{Version: made, Parts: documentationParts.all(a)}))
+		txn := a.change(documentationVersions.record(a.who, a.GetId(), &statev1.DocumentationVersion{
+			Version: made,
+			Parts:   documentationParts.all(a),
+		}))
 		if req.GetStageName() != "" {
 			stage := proto.CloneOf(a.child(statev1.Type_TYPE_STAGE, req.GetStageName()).GetStage())
 			if stage == nil {
@@ -58,12 +66,16 @@ func checkDocumentationVersion(a *restAPI, before, after *apigatewayv1.Stage) er
 	return nil
 }
 
-func (s *server) GetDocumentationVersion(ctx context.Context, req *apigatewayv1.GetDocumentationVersionRequest) (*apigatewayv1.DocumentationVersion, error) {
+func (s *server) GetDocumentationVersion(
+	ctx context.Context, req *apigatewayv1.GetDocumentationVersionRequest,
+) (*apigatewayv1.DocumentationVersion, error) {
 	m, err := documentationVersions.get(ctx, s, req.GetRestApiId(), req.GetDocumentationVersion(), errNoDocumentationVersion())
 	return m.GetVersion(), err
 }
 
-func (s *server) GetDocumentationVersions(ctx context.Context, req *apigatewayv1.GetDocumentationVersionsRequest) (*apigatewayv1.GetDocumentationVersionsResponse, error) {
+func (s *server) GetDocumentationVersions(
+	ctx context.Context, req *apigatewayv1.GetDocumentationVersionsRequest,
+) (*apigatewayv1.GetDocumentationVersionsResponse, error) {
 	versions, position, err := documentationVersions.list(ctx, s, req.GetRestApiId(), req.Limit, req.Position, nil)
 	out := &apigatewayv1.GetDocumentationVersionsResponse{Position: position}
 	for _, m := range versions {
@@ -73,20 +85,28 @@ func (s *server) GetDocumentationVersions(ctx context.Context, req *apigatewayv1
 }
 
 // DeleteDocumentationVersion deletes a documentation version unless a stage uses it.
-func (s *server) DeleteDocumentationVersion(ctx context.Context, req *apigatewayv1.DeleteDocumentationVersionRequest) (*apigatewayv1.Empty, error) {
+func (s *server) DeleteDocumentationVersion(
+	ctx context.Context, req *apigatewayv1.DeleteDocumentationVersionRequest,
+) (*apigatewayv1.Empty, error) {
 	return documentationVersions.delete(ctx, s, req, req.GetRestApiId(), req.GetDocumentationVersion(), errNoDocumentationVersion(),
 		func(a *restAPI, m *statev1.DocumentationVersion) error {
 			for _, r := range a.children(statev1.Type_TYPE_STAGE) {
 				if r.GetStage().GetDocumentationVersion() == m.GetVersion().GetVersion() {
-					return apierr.Conflict("Documentation version %s is used by stage %s: give the stage another documentationVersion first", m.GetVersion().GetVersion(), r.GetStage().GetStageName())
+					return apierr.Conflict(
+						"Documentation version %s is used by stage %s: give the stage another documentationVersion first",
+						m.GetVersion().GetVersion(), r.GetStage().GetStageName())
 				}
 			}
 			return nil
 		})
 }
 
-func (s *server) UpdateDocumentationVersion(ctx context.Context, req *apigatewayv1.UpdateDocumentationVersionRequest) (*apigatewayv1.DocumentationVersion, error) {
-	return service.Change(ctx, s.cfg, req, inside(statev1.Type_TYPE_DOCUMENTATION_VERSION, req.GetRestApiId(), req.GetDocumentationVersion(), errNoDocumentationVersion(), func(a *restAPI, r *statev1.Record) (*service.Decision[*apigatewayv1.DocumentationVersion], error) {
+func (s *server) UpdateDocumentationVersion(
+	ctx context.Context, req *apigatewayv1.UpdateDocumentationVersionRequest,
+) (*apigatewayv1.DocumentationVersion, error) {
+	decide := inside(statev1.Type_TYPE_DOCUMENTATION_VERSION, req.GetRestApiId(), req.GetDocumentationVersion(), errNoDocumentationVersion(), func(
+		a *restAPI, r *statev1.Record,
+	) (*service.Decision[*apigatewayv1.DocumentationVersion], error) {
 		before := r.GetDocumentationVersion()
 		after, err := documentationVersionPatch.apply(before.GetVersion(), req.GetPatchOperations())
 		if err != nil {
@@ -95,7 +115,8 @@ func (s *server) UpdateDocumentationVersion(ctx context.Context, req *apigateway
 		// The parts are stored but left out of the response, because they can amount to megabytes.
 		stored := &statev1.DocumentationVersion{Version: after, Parts: before.GetParts()}
 		return decided(a.change(documentationVersions.record(a.who, a.GetId(), stored)), after), nil
-	}))
+	})
+	return service.Change(ctx, s.cfg, req, decide)
 }
 
 var documentationVersionPatch = modernTable([]patchRow[*apigatewayv1.DocumentationVersion]{

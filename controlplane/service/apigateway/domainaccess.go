@@ -54,7 +54,11 @@ func (d *domainName) admits(who service.Caller) bool {
 	caller, err := policy.ParsePrincipal(who.ARN)
 	// Unsigned requests have no principal ARN, so use the account's root user.
 	if err != nil {
-		caller = &policy.Principal{Type: policy.TypeAccount, ARN: partition.Of(who.Region).ARN("iam", "", who.Account, "root"), Account: who.Account}
+		caller = &policy.Principal{
+			Type:    policy.TypeAccount,
+			ARN:     partition.Of(who.Region).ARN("iam", "", who.Account, "root"),
+			Account: who.Account,
+		}
 	}
 	r.SetPrincipal(caller)
 	r.Set(policy.KeyResourceAccount, d.record.GetKey().GetAccount())
@@ -81,18 +85,27 @@ func sharedDomains(v *state.View, who service.Caller) []*statev1.Record {
 	for r := range v.All(statev1.Type_TYPE_DOMAIN_NAME) {
 		// GetDomain returns nil if the record only reserves a name.
 		d := &domainName{DomainName: r.GetDomainName().GetDomain(), record: r, view: v}
-		if r.GetKey().GetRegion() == who.Region && r.GetKey().GetAccount() != who.Account && d.GetManagementPolicy() != "" && d.admits(who) {
+		if r.GetKey().GetRegion() == who.Region &&
+			r.GetKey().GetAccount() != who.Account &&
+			d.GetManagementPolicy() != "" &&
+			d.admits(who) {
 			out = append(out, r)
 		}
 	}
 	return out
 }
 
-func (s *server) CreateDomainNameAccessAssociation(ctx context.Context, req *apigatewayv1.CreateDomainNameAccessAssociationRequest) (*apigatewayv1.DomainNameAccessAssociation, error) {
-	return service.Create(ctx, s.cfg, req, func(v *state.View, who service.Caller) (*service.Decision[*apigatewayv1.DomainNameAccessAssociation], error) {
+func (s *server) CreateDomainNameAccessAssociation(
+	ctx context.Context, req *apigatewayv1.CreateDomainNameAccessAssociationRequest,
+) (*apigatewayv1.DomainNameAccessAssociation, error) {
+	return service.Create(ctx, s.cfg, req, func(
+		v *state.View, who service.Caller,
+	) (*service.Decision[*apigatewayv1.DomainNameAccessAssociation], error) {
 		d, err := domainByARN(v, who.Region, req.GetDomainNameArn())
 		if err != nil || !d.admits(who) {
-			return nil, apierr.NotFound("Invalid domain name ARN specified: %s is no PRIVATE domain name of account %s, and none whose managementPolicy allows it %s", req.GetDomainNameArn(), who.Account, associateAction)
+			return nil, apierr.NotFound(
+				"Invalid domain name ARN specified: %s is no PRIVATE domain name of account %s, and none whose managementPolicy allows it %s",
+				req.GetDomainNameArn(), who.Account, associateAction)
 		}
 		endpoint := req.GetAccessAssociationSource()
 		if v.Get(who.Key(statev1.Type_TYPE_VPC_ENDPOINT, endpoint)) == nil || !endpointExists(v, who.Region, endpoint) {
@@ -108,7 +121,9 @@ func (s *server) CreateDomainNameAccessAssociation(ctx context.Context, req *api
 				return nil, apierr.Conflict("The domain name access association already exists: %s", m.GetDomainNameAccessAssociationArn())
 			}
 			if name, _, _ := strings.Cut(other.GetKey().GetId(), "+"); name == d.GetDomainName() {
-				return nil, apierr.Conflict("VPC endpoint %s is already associated with another domain name %s. Use one endpoint for each.", endpoint, name)
+				return nil, apierr.Conflict(
+					"VPC endpoint %s is already associated with another domain name %s. Use one endpoint for each.",
+					endpoint, name)
 			}
 		}
 		if len(own) >= maxAccessAssociations {
@@ -127,7 +142,10 @@ func (s *server) CreateDomainNameAccessAssociation(ctx context.Context, req *api
 		}
 		m.Tags = givenTags(req.Tags)
 		key := who.Key(statev1.Type_TYPE_DOMAIN_NAME_ACCESS_ASSOCIATION, id+"/"+endpoint)
-		txn := d.change(state.NewRecord(key, &statev1.DomainNameAccessAssociation{Association: m, DomainAccount: d.record.GetKey().GetAccount()}))
+		txn := d.change(state.NewRecord(key, &statev1.DomainNameAccessAssociation{
+			Association:   m,
+			DomainAccount: d.record.GetKey().GetAccount(),
+		}))
 		txn.Guards = append(txn.Guards, service.Absent(key))
 		return decided(txn, m), nil
 	})
@@ -135,7 +153,9 @@ func (s *server) CreateDomainNameAccessAssociation(ctx context.Context, req *api
 
 // GetDomainNameAccessAssociations lists the caller's own associations, or the associations of other
 // accounts with the caller's domain names.
-func (s *server) GetDomainNameAccessAssociations(ctx context.Context, req *apigatewayv1.GetDomainNameAccessAssociationsRequest) (*apigatewayv1.GetDomainNameAccessAssociationsResponse, error) {
+func (s *server) GetDomainNameAccessAssociations(
+	ctx context.Context, req *apigatewayv1.GetDomainNameAccessAssociationsRequest,
+) (*apigatewayv1.GetDomainNameAccessAssociationsResponse, error) {
 	v, err := service.View(ctx, s.cfg)
 	if err != nil {
 		return nil, err
@@ -145,7 +165,9 @@ func (s *server) GetDomainNameAccessAssociations(ctx context.Context, req *apiga
 	if req.GetResourceOwner() == otherAccounts {
 		records = nil
 		for r := range v.All(statev1.Type_TYPE_DOMAIN_NAME_ACCESS_ASSOCIATION) {
-			if k := r.GetKey(); k.GetRegion() == who.Region && k.GetAccount() != who.Account && r.GetDomainNameAccessAssociation().GetDomainAccount() == who.Account {
+			if k := r.GetKey(); k.GetRegion() == who.Region &&
+				k.GetAccount() != who.Account &&
+				r.GetDomainNameAccessAssociation().GetDomainAccount() == who.Account {
 				records = append(records, r)
 			}
 		}
@@ -167,11 +189,18 @@ func findAccess(v *state.View, region, arn string) *statev1.Record {
 	if !ok || !found {
 		return nil
 	}
-	return v.Get(state.Key{Type: statev1.Type_TYPE_DOMAIN_NAME_ACCESS_ASSOCIATION, Account: parts[4], Region: region, ID: id + "/" + endpoint})
+	return v.Get(state.Key{
+		Type:    statev1.Type_TYPE_DOMAIN_NAME_ACCESS_ASSOCIATION,
+		Account: parts[4],
+		Region:  region,
+		ID:      id + "/" + endpoint,
+	})
 }
 
 // removeAccess removes an association if may returns true for it.
-func (s *server) removeAccess(ctx context.Context, req proto.Message, arn string, may func(who service.Caller, r *statev1.Record) bool) (*apigatewayv1.Empty, error) {
+func (s *server) removeAccess(
+	ctx context.Context, req proto.Message, arn string, may func(who service.Caller, r *statev1.Record) bool,
+) (*apigatewayv1.Empty, error) {
 	return service.Change(ctx, s.cfg, req, func(v *state.View, who service.Caller) (*service.Decision[*apigatewayv1.Empty], error) {
 		r := findAccess(v, who.Region, arn)
 		if r == nil || !may(who, r) {
@@ -185,7 +214,9 @@ func (s *server) removeAccess(ctx context.Context, req proto.Message, arn string
 	})
 }
 
-func (s *server) DeleteDomainNameAccessAssociation(ctx context.Context, req *apigatewayv1.DeleteDomainNameAccessAssociationRequest) (*apigatewayv1.Empty, error) {
+func (s *server) DeleteDomainNameAccessAssociation(
+	ctx context.Context, req *apigatewayv1.DeleteDomainNameAccessAssociationRequest,
+) (*apigatewayv1.Empty, error) {
 	return s.removeAccess(ctx, req, req.GetDomainNameAccessAssociationArn(), func(who service.Caller, r *statev1.Record) bool {
 		return r.GetKey().GetAccount() == who.Account
 	})
@@ -193,9 +224,13 @@ func (s *server) DeleteDomainNameAccessAssociation(ctx context.Context, req *api
 
 // RejectDomainNameAccessAssociation removes an association of another account with one of
 // the caller's domain names.
-func (s *server) RejectDomainNameAccessAssociation(ctx context.Context, req *apigatewayv1.RejectDomainNameAccessAssociationRequest) (*apigatewayv1.Empty, error) {
+func (s *server) RejectDomainNameAccessAssociation(
+	ctx context.Context, req *apigatewayv1.RejectDomainNameAccessAssociationRequest,
+) (*apigatewayv1.Empty, error) {
 	return s.removeAccess(ctx, req, req.GetDomainNameAccessAssociationArn(), func(who service.Caller, r *statev1.Record) bool {
 		m := r.GetDomainNameAccessAssociation()
-		return r.GetKey().GetAccount() != who.Account && m.GetDomainAccount() == who.Account && m.GetAssociation().GetDomainNameArn() == req.GetDomainNameArn()
+		return r.GetKey().GetAccount() != who.Account &&
+			m.GetDomainAccount() == who.Account &&
+			m.GetAssociation().GetDomainNameArn() == req.GetDomainNameArn()
 	})
 }

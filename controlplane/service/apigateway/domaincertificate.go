@@ -17,7 +17,9 @@ import (
 )
 
 // givenCertificate returns the certificate in a request, or nil if there is none.
-func (s *server) givenCertificate(v *state.View, domain state.Key, req *apigatewayv1.CreateDomainNameRequest) (*statev1.Certificate, error) {
+func (s *server) givenCertificate(
+	v *state.View, domain state.Key, req *apigatewayv1.CreateDomainNameRequest,
+) (*statev1.Certificate, error) {
 	body, key := req.GetCertificateBody(), req.GetCertificatePrivateKey()
 	switch {
 	case body == "" && key == "" && req.GetCertificateChain() == "":
@@ -33,7 +35,8 @@ func (s *server) givenCertificate(v *state.View, domain state.Key, req *apigatew
 	// Never report the underlying error, because it could contain part of the private key.
 	pair, err := tls.X509KeyPair([]byte(body+"\n"+req.GetCertificateChain()), []byte(key))
 	if err != nil {
-		return nil, apierr.BadRequest("The certificate is invalid: certificateBody and certificateChain must be certificates in PEM, and certificatePrivateKey the unencrypted key of certificateBody.")
+		return nil, apierr.BadRequest(
+			"The certificate is invalid: certificateBody and certificateChain must be certificates in PEM, and certificatePrivateKey the unencrypted key of certificateBody.")
 	}
 	if err := checkLeaf(pair.Leaf, req.GetDomainName()); err != nil {
 		return nil, err

@@ -127,7 +127,9 @@ func (s *server) CreateDomainName(ctx context.Context, req *apigatewayv1.CreateD
 }
 
 // newDomainName returns the domain name that a request describes.
-func (s *server) newDomainName(v *state.View, who service.Caller, req *apigatewayv1.CreateDomainNameRequest) (*apigatewayv1.DomainName, error) {
+func (s *server) newDomainName(
+	v *state.View, who service.Caller, req *apigatewayv1.CreateDomainNameRequest,
+) (*apigatewayv1.DomainName, error) {
 	config, err := newDomainEndpoint(req.GetEndpointConfiguration())
 	if err != nil {
 		return nil, err
@@ -163,7 +165,9 @@ func (s *server) newDomainName(v *state.View, who service.Caller, req *apigatewa
 	d.Tags = givenTags(req.Tags)
 	if kind == typePrivate {
 		d.DomainNameId = new(s.cfg.Alphanumeric(domainNameIDLength))
-		d.DomainNameArn = new(partition.ARN("apigateway", who.Region, who.Account, "/domainnames/"+domainID(d.GetDomainName(), d.GetDomainNameId())))
+		d.DomainNameArn = new(partition.ARN(
+			"apigateway", who.Region, who.Account, "/domainnames/"+domainID(d.GetDomainName(), d.GetDomainNameId()),
+		))
 		if err := setDomainPolicy(d, req.GetPolicy()); err != nil {
 			return nil, err
 		}
@@ -298,7 +302,9 @@ func (s *server) GetDomainName(ctx context.Context, req *apigatewayv1.GetDomainN
 
 // GetDomainNames lists the caller's domain names, or the private domain names of other accounts with which
 // the caller may associate endpoints.
-func (s *server) GetDomainNames(ctx context.Context, req *apigatewayv1.GetDomainNamesRequest) (*apigatewayv1.GetDomainNamesResponse, error) {
+func (s *server) GetDomainNames(
+	ctx context.Context, req *apigatewayv1.GetDomainNamesRequest,
+) (*apigatewayv1.GetDomainNamesResponse, error) {
 	v, err := service.View(ctx, s.cfg)
 	if err != nil {
 		return nil, err
@@ -313,7 +319,9 @@ func (s *server) GetDomainNames(ctx context.Context, req *apigatewayv1.GetDomain
 		if r.GetKey().GetAccount() != who.Account {
 			// Hide both policies from other accounts.
 			d = proto.CloneOf(d)
-			d.Policy, d.ManagementPolicy, d.Tags = nil, nil, nil
+			d.Policy = nil
+			d.ManagementPolicy = nil
+			d.Tags = nil
 		}
 		return d
 	}, req.Limit, req.Position)
@@ -321,10 +329,14 @@ func (s *server) GetDomainNames(ctx context.Context, req *apigatewayv1.GetDomain
 }
 
 func (s *server) DeleteDomainName(ctx context.Context, req *apigatewayv1.DeleteDomainNameRequest) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, inDomain(req, func(d *domainName, who service.Caller) (*service.Decision[*apigatewayv1.Empty], error) {
+	return service.Change(ctx, s.cfg, req, inDomain(req, func(
+		d *domainName, who service.Caller,
+	) (*service.Decision[*apigatewayv1.Empty], error) {
 		id := d.record.GetKey().GetId()
 		if n := len(d.associations()); n > 0 {
-			return nil, apierr.BadRequest("Deleting domain name %s failed. Please remove its %d domain name access associations first.", d.GetDomainName(), n)
+			return nil, apierr.BadRequest(
+				"Deleting domain name %s failed. Please remove its %d domain name access associations first.",
+				d.GetDomainName(), n)
 		}
 		txn := service.Removed(d.record)
 		for _, r := range ownedBy(d.view, who, statev1.Type_TYPE_BASE_PATH_MAPPING, id+"/") {

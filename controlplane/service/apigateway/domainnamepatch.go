@@ -17,7 +17,9 @@ import (
 )
 
 func (s *server) UpdateDomainName(ctx context.Context, req *apigatewayv1.UpdateDomainNameRequest) (*apigatewayv1.DomainName, error) {
-	return service.Change(ctx, s.cfg, req, inDomain(req, func(d *domainName, who service.Caller) (*service.Decision[*apigatewayv1.DomainName], error) {
+	return service.Change(ctx, s.cfg, req, inDomain(req, func(
+		d *domainName, who service.Caller,
+	) (*service.Decision[*apigatewayv1.DomainName], error) {
 		after, err := domainPatch.apply(d.DomainName, req.GetPatchOperations())
 		if err != nil {
 			return nil, err
@@ -44,7 +46,9 @@ func (s *server) UpdateDomainName(ctx context.Context, req *apigatewayv1.UpdateD
 
 // mapsPrivate reports whether a private API is mapped to the domain name.
 func (d *domainName) mapsPrivate(who service.Caller) bool {
-	return slices.ContainsFunc(ownedBy(d.view, who, statev1.Type_TYPE_BASE_PATH_MAPPING, d.record.GetKey().GetId()+"/"), func(r *statev1.Record) bool {
+	return slices.ContainsFunc(ownedBy(d.view, who, statev1.Type_TYPE_BASE_PATH_MAPPING, d.record.GetKey().GetId()+"/"), func(
+		r *statev1.Record,
+	) bool {
 		a, err := findAPI(d.view, who, r.GetBasePathMapping().GetRestApiId(), nil)
 		return err == nil && isPrivate(a.RestApi)
 	})
@@ -93,7 +97,9 @@ var domainPatch = func() *patchTable[*apigatewayv1.DomainName] {
 		{"/certificateArn", opsReplace, setString(func(d domain) **string { return &d.CertificateArn })},
 		{"/regionalCertificateName", opsReplace, setString(func(d domain) **string { return &d.RegionalCertificateName })},
 		{"/regionalCertificateArn", opsReplace, setString(func(d domain) **string { return &d.RegionalCertificateArn })},
-		{"/ownershipVerificationCertificateArn", opsReplace, setString(func(d domain) **string { return &d.OwnershipVerificationCertificateArn })},
+		{"/ownershipVerificationCertificateArn", opsReplace, setString(func(d domain) **string {
+			return &d.OwnershipVerificationCertificateArn
+		})},
 		{"/securityPolicy", opsReplace, func(d domain, p *patch) error {
 			d.SecurityPolicy = new(p.value)
 			return nil

@@ -28,7 +28,12 @@ func (s *server) GetExport(ctx context.Context, req *apigatewayv1.GetExportReque
 	if stage == nil {
 		return nil, errNoStage()
 	}
-	e := openapi.Export{Swagger: req.GetExportType() == "swagger", Account: a.who.Account, Region: a.who.Region, Stage: stage.GetStageName()}
+	e := openapi.Export{
+		Swagger: req.GetExportType() == "swagger",
+		Account: a.who.Account,
+		Region:  a.who.Region,
+		Stage:   stage.GetStageName(),
+	}
 	if !e.Swagger && req.GetExportType() != "oas30" {
 		return nil, apierr.BadRequest("Invalid export type specified: %s. Valid options are oas30,swagger", req.GetExportType())
 	}
@@ -41,11 +46,15 @@ func (s *server) GetExport(ctx context.Context, req *apigatewayv1.GetExportReque
 		case "documentation":
 			e.ListDocumentation = true
 		case "apigateway":
-			e.Integrations, e.Authorizers, e.ListDocumentation = true, true, true
+			e.Integrations = true
+			e.Authorizers = true
+			e.ListDocumentation = true
 		case "", "postman":
 		// Postman can import a plain definition.
 		default:
-			return nil, apierr.BadRequest("Invalid extensions specified: %s. Valid options are integrations,authorizers,documentation,apigateway,postman", extension)
+			return nil, apierr.BadRequest(
+				"Invalid extensions specified: %s. Valid options are integrations,authorizers,documentation,apigateway,postman",
+				extension)
 		}
 	}
 	e.Documentation = a.child(statev1.Type_TYPE_DOCUMENTATION_VERSION, stage.GetDocumentationVersion()).GetDocumentationVersion()
@@ -56,7 +65,8 @@ func (s *server) GetExport(ctx context.Context, req *apigatewayv1.GetExportReque
 	}
 	definition, err := openapi.Write(d, e)
 	if err != nil {
-		return nil, apierr.BadRequest("Unable to export stage %s: %v. Give the stage another documentationVersion.", stage.GetStageName(), err)
+		return nil, apierr.BadRequest("Unable to export stage %s: %v. Give the stage another documentationVersion.",
+			stage.GetStageName(), err)
 	}
 	body, form := openapi.JSON(definition, "  "), "json"
 	// Drop the indentation, so that the export may still fit the size limit of an import.

@@ -31,9 +31,13 @@ var gaps = service.NewGaps(service.GapRows{
 		return !isPrivate(a) && a.GetEndpointConfiguration().GetIpAddressType() == dualstack
 	}, "ipAddressType dualstack: the names of APIs have IPv4 addresses only"),
 
-	"postern.apigateway.v1.RestApi.security_policy": service.GapIf(func(a *apigatewayv1.RestApi) bool { return a.GetSecurityPolicy() != tls12 },
+	"postern.apigateway.v1.RestApi.security_policy": service.GapIf(func(a *apigatewayv1.RestApi) bool {
+		return a.GetSecurityPolicy() != tls12
+	},
 		"securityPolicy: "+anyTLS),
-	"postern.apigateway.v1.RestApi.endpoint_access_mode": service.GapIf(func(a *apigatewayv1.RestApi) bool { return a.GetEndpointAccessMode() == accessStrict },
+	"postern.apigateway.v1.RestApi.endpoint_access_mode": service.GapIf(func(a *apigatewayv1.RestApi) bool {
+		return a.GetEndpointAccessMode() == accessStrict
+	},
 		"endpointAccessMode STRICT: edges don't compare the name in the TLS handshake with the Host header"),
 
 	"postern.apigateway.v1.Model.schema": service.Gap(func(m *apigatewayv1.Model) string {
@@ -51,24 +55,33 @@ var gaps = service.NewGaps(service.GapRows{
 		}
 		return ""
 	}),
-	"postern.apigateway.v1.Integration.credentials": service.GapAlways("credentials are used only for functions of other accounts: those of this account need no permission"),
+	"postern.apigateway.v1.Integration.credentials": service.GapAlways(
+		"credentials are used only for functions of other accounts: those of this account need no permission"),
 
 	"postern.apigateway.v1.Stage.tracing_enabled": service.GapIf((*apigatewayv1.Stage).GetTracingEnabled,
 		"tracingEnabled: no traces are sent to X-Ray"),
 	"postern.apigateway.v1.MethodSetting.metrics_enabled": service.GapIf((*apigatewayv1.MethodSetting).GetMetricsEnabled,
 		"metrics/enabled: "+noLogs+"; edges have metrics of their own"),
 
-	"postern.apigateway.v1.GatewayResponse.response_type": service.GapIf(func(m *apigatewayv1.GatewayResponse) bool { return m.GetResponseType() == "REQUEST_TOO_LARGE" },
+	"postern.apigateway.v1.GatewayResponse.response_type": service.GapIf(func(m *apigatewayv1.GatewayResponse) bool {
+		return m.GetResponseType() == "REQUEST_TOO_LARGE"
+	},
 		"REQUEST_TOO_LARGE: API Gateway gives its own response nevertheless, and so do edges"),
-	"postern.apigateway.v1.GatewayResponse.response_templates": service.GapIf(func(m *apigatewayv1.GatewayResponse) bool { return usesLanguage(m.GetResponseTemplates().GetEntries()) },
+	"postern.apigateway.v1.GatewayResponse.response_templates": service.GapIf(func(m *apigatewayv1.GatewayResponse) bool {
+		return usesLanguage(m.GetResponseTemplates().GetEntries())
+	},
 		"responseTemplates: those of gateway responses only replace $context.NAME, $stageVariables.NAME and $method.request.PLACE.NAME; directives, $input and $util stay as text"),
 
 	"postern.apigateway.v1.DomainName.certificate_arn":          service.GapAlways("certificateArn: " + ownCertificate),
 	"postern.apigateway.v1.DomainName.regional_certificate_arn": service.GapAlways("regionalCertificateArn: " + ownCertificate),
-	"postern.apigateway.v1.DomainName.security_policy": service.GapIf(func(d *apigatewayv1.DomainName) bool { return d.GetSecurityPolicy() != tls12 },
+	"postern.apigateway.v1.DomainName.security_policy": service.GapIf(func(d *apigatewayv1.DomainName) bool {
+		return d.GetSecurityPolicy() != tls12
+	},
 		"securityPolicy: "+anyTLS),
 
-	"postern.apigateway.v1.Account.cloudwatch_role_arn": service.GapAlways("cloudwatchRoleArn: " + noLogs + "; postern logs shows the logs of stages"),
+	"postern.apigateway.v1.Account.cloudwatch_role_arn": service.GapAlways(
+		"cloudwatchRoleArn: " + noLogs + "; postern logs shows the logs of stages",
+	),
 })
 
 // doubts finds probable errors in mapping templates. Its warnings are returned when a template is saved or

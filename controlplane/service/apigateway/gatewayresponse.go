@@ -77,8 +77,12 @@ func (a *restAPI) gatewayResponse(kind string) *apigatewayv1.GatewayResponse {
 	return out
 }
 
-func (s *server) PutGatewayResponse(ctx context.Context, req *apigatewayv1.PutGatewayResponseRequest) (*apigatewayv1.GatewayResponse, error) {
-	return service.Create(ctx, s.cfg, req, inAPI(req.GetRestApiId(), nil, func(a *restAPI) (*service.Decision[*apigatewayv1.GatewayResponse], error) {
+func (s *server) PutGatewayResponse(
+	ctx context.Context, req *apigatewayv1.PutGatewayResponseRequest,
+) (*apigatewayv1.GatewayResponse, error) {
+	return service.Create(ctx, s.cfg, req, inAPI(req.GetRestApiId(), nil, func(
+		a *restAPI,
+	) (*service.Decision[*apigatewayv1.GatewayResponse], error) {
 		var err error
 		made := &apigatewayv1.GatewayResponse{
 			ResponseType:    new(req.GetResponseType()),
@@ -143,7 +147,9 @@ func checkGatewayResponse(m *apigatewayv1.GatewayResponse) error {
 	})
 }
 
-func (s *server) GetGatewayResponse(ctx context.Context, req *apigatewayv1.GetGatewayResponseRequest) (*apigatewayv1.GatewayResponse, error) {
+func (s *server) GetGatewayResponse(
+	ctx context.Context, req *apigatewayv1.GetGatewayResponseRequest,
+) (*apigatewayv1.GatewayResponse, error) {
 	a, err := s.readAPI(ctx, req.GetRestApiId(), nil)
 	if err != nil {
 		return nil, err
@@ -152,12 +158,16 @@ func (s *server) GetGatewayResponse(ctx context.Context, req *apigatewayv1.GetGa
 }
 
 // GetGatewayResponses returns all types in one page, unless a limit is given.
-func (s *server) GetGatewayResponses(ctx context.Context, req *apigatewayv1.GetGatewayResponsesRequest) (*apigatewayv1.GetGatewayResponsesResponse, error) {
+func (s *server) GetGatewayResponses(
+	ctx context.Context, req *apigatewayv1.GetGatewayResponsesRequest,
+) (*apigatewayv1.GetGatewayResponsesResponse, error) {
 	a, err := s.readAPI(ctx, req.GetRestApiId(), nil)
 	if err != nil {
 		return nil, err
 	}
-	kinds, position, err := listPage(slices.Collect(maps.Keys(gatewayStatus)), func(kind string) string { return kind }, req.Limit, req.Position)
+	kinds, position, err := listPage(slices.Collect(maps.Keys(gatewayStatus)), func(kind string) string {
+		return kind
+	}, req.Limit, req.Position)
 	if err != nil {
 		return nil, err
 	}
@@ -180,8 +190,12 @@ func (s *server) DeleteGatewayResponse(ctx context.Context, req *apigatewayv1.De
 
 // UpdateGatewayResponse patches a gateway response. If the type is not customized yet, the patch applies to
 // the API's effective response for that type.
-func (s *server) UpdateGatewayResponse(ctx context.Context, req *apigatewayv1.UpdateGatewayResponseRequest) (*apigatewayv1.GatewayResponse, error) {
-	return service.Change(ctx, s.cfg, req, inAPI(req.GetRestApiId(), nil, func(a *restAPI) (*service.Decision[*apigatewayv1.GatewayResponse], error) {
+func (s *server) UpdateGatewayResponse(
+	ctx context.Context, req *apigatewayv1.UpdateGatewayResponseRequest,
+) (*apigatewayv1.GatewayResponse, error) {
+	return service.Change(ctx, s.cfg, req, inAPI(req.GetRestApiId(), nil, func(
+		a *restAPI,
+	) (*service.Decision[*apigatewayv1.GatewayResponse], error) {
 		before := a.gatewayResponse(req.GetResponseType())
 		after, err := gatewayResponsePatch.apply(before, req.GetPatchOperations())
 		if err != nil {
@@ -206,13 +220,23 @@ var gatewayResponsePatch = classicTable([]patchRow[*apigatewayv1.GatewayResponse
 		m.StatusCode = new(p.value)
 		return nil
 	}},
-	{"/responseParameters/{}", opsEdit, gatewayResponseEntries("responseParameters", errNoParameter, func(m *apigatewayv1.GatewayResponse) **awsv1.StringMap { return &m.ResponseParameters })},
-	{"/responseTemplates/{}", opsEdit, gatewayResponseEntries("responseTemplates", errNoContentType, func(m *apigatewayv1.GatewayResponse) **awsv1.StringMap { return &m.ResponseTemplates })},
+	{"/responseParameters/{}", opsEdit, gatewayResponseEntries(
+		"responseParameters",
+		errNoParameter,
+		func(m *apigatewayv1.GatewayResponse) **awsv1.StringMap { return &m.ResponseParameters },
+	)},
+	{"/responseTemplates/{}", opsEdit, gatewayResponseEntries(
+		"responseTemplates",
+		errNoContentType,
+		func(m *apigatewayv1.GatewayResponse) **awsv1.StringMap { return &m.ResponseTemplates },
+	)},
 })
 
 // gatewayResponseEntries returns a patch function for the entries of a map field. The map stays present
 // even when it is empty.
-func gatewayResponseEntries(member string, missing func(*patch) error, of func(*apigatewayv1.GatewayResponse) **awsv1.StringMap) func(*apigatewayv1.GatewayResponse, *patch) error {
+func gatewayResponseEntries(
+	member string, missing func(*patch) error, of func(*apigatewayv1.GatewayResponse) **awsv1.StringMap,
+) func(*apigatewayv1.GatewayResponse, *patch) error {
 	entries := stringEntries(of)
 	entries.missing = missing
 	entries.parse = func(s string) (string, error) {

@@ -95,7 +95,10 @@ func (s *server) PutRestApi(ctx context.Context, req *apigatewayv1.PutRestApiReq
 			return nil, err
 		}
 		options := openapi.Options{
-			APIID: before.GetId(), BasePath: req.GetBasepath(), Models: map[string]bool{}, NoDocumentation: ignoresDocumentation(req.GetIgnore()),
+			APIID:           before.GetId(),
+			BasePath:        req.GetBasepath(),
+			Models:          map[string]bool{},
+			NoDocumentation: ignoresDocumentation(req.GetIgnore()),
 		}
 		if !overwrite {
 			for _, r := range before.children(statev1.Type_TYPE_MODEL) {
@@ -143,7 +146,8 @@ func (s *server) replace(before *restAPI, after *apigatewayv1.RestApi, records [
 // of the problem.
 func readDefinition(body []byte, who service.Caller) (*openapi.Definition, error) {
 	if len(body) > openapi.MaxBytes {
-		return nil, apierr.New(apierr.KindTooLarge, "", "The definition has %d bytes, and at most %d (6 MB) are allowed", len(body), openapi.MaxBytes)
+		return nil, apierr.New(apierr.KindTooLarge, "",
+			"The definition has %d bytes, and at most %d (6 MB) are allowed", len(body), openapi.MaxBytes)
 	}
 	definition, err := openapi.Parse(body, who.Account, who.Region)
 	mistake, placed := errors.AsType[*document.Error](err)
@@ -190,11 +194,19 @@ func (i *imported) adopt(before *statev1.Deployment, a *apigatewayv1.RestApi, ov
 	name := func(m *apigatewayv1.RequestValidator) string { return m.GetName() }
 	after.RequestValidators, validators = adoptNamed(i, before.GetRequestValidators(), read.GetRequestValidators(), overwrite, name,
 		func(m *apigatewayv1.RequestValidator) **string { return &m.Id })
-	after.Authorizers, authorizers = adoptNamed(i, before.GetAuthorizers(), read.GetAuthorizers(), overwrite, (*apigatewayv1.Authorizer).GetName,
+	after.Authorizers, authorizers = adoptNamed(i, before.GetAuthorizers(), read.GetAuthorizers(), overwrite,
+		(*apigatewayv1.Authorizer).GetName,
 		func(m *apigatewayv1.Authorizer) **string { return &m.Id })
 	after.Models, _ = adoptNamed(i, before.GetModels(), read.GetModels(), overwrite, (*apigatewayv1.Model).GetName,
 		func(m *apigatewayv1.Model) **string { return &m.Id })
-	after.GatewayResponses, _ = adoptNamed(i, before.GetGatewayResponses(), read.GetGatewayResponses(), overwrite, (*apigatewayv1.GatewayResponse).GetResponseType, nil)
+	after.GatewayResponses, _ = adoptNamed(
+		i,
+		before.GetGatewayResponses(),
+		read.GetGatewayResponses(),
+		overwrite,
+		(*apigatewayv1.GatewayResponse).GetResponseType,
+		nil,
+	)
 
 	for _, r := range read.GetResources() {
 		for _, m := range r.GetResourceMethods() {
@@ -257,7 +269,9 @@ func importedOr[T any](before, read *T, overwrite bool) *T {
 
 // adoptNamed merges the definition's objects with the existing objects, matching them by name, and returns
 // a map from names to IDs. An object keeps its ID as long as its name is unchanged.
-func adoptNamed[M any](i *imported, before, read []M, overwrite bool, name func(M) string, id func(M) **string) (after []M, ids map[string]string) {
+func adoptNamed[M any](
+	i *imported, before, read []M, overwrite bool, name func(M) string, id func(M) **string,
+) (after []M, ids map[string]string) {
 	ids = make(map[string]string)
 	replaced := make(map[string]bool, len(read))
 	for _, m := range read {

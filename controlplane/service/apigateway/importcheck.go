@@ -79,7 +79,9 @@ func (i *imported) check(before *apigatewayv1.RestApi) {
 		return
 	}
 	if n := len(i.documented); n > openapi.MaxDocumentation {
-		i.fail(nil, "The API would have %d documentation parts, and at most %d are allowed: the parameter ignore=documentation leaves them out", n, openapi.MaxDocumentation)
+		i.fail(nil,
+			"The API would have %d documentation parts, and at most %d are allowed: the parameter ignore=documentation leaves them out",
+			n, openapi.MaxDocumentation)
 		return
 	}
 	if n := len(i.after.GetResources()); n > maxImportedResources {
@@ -113,8 +115,11 @@ func (i *imported) check(before *apigatewayv1.RestApi) {
 			m := r.GetResourceMethods()[verb]
 			if i.definition.At(m) != nil {
 				i.checkMethod(a, r.GetPath(), m)
-			} else if by := a.child(statev1.Type_TYPE_AUTHORIZER, m.GetAuthorizerId()).GetAuthorizer(); usesAuthorizer(m) && !authorizes(by, m) {
-				i.fail(by, "Unable to change authorizer '%s': %s %s, which stays, needs one for %s", by.GetName(), verb, r.GetPath(), m.GetAuthorizationType())
+			} else if by := a.child(statev1.Type_TYPE_AUTHORIZER, m.GetAuthorizerId()).GetAuthorizer(); usesAuthorizer(m) &&
+				!authorizes(by, m) {
+				i.fail(by,
+					"Unable to change authorizer '%s': %s %s, which stays, needs one for %s",
+					by.GetName(), verb, r.GetPath(), m.GetAuthorizationType())
 			}
 		}
 	}
@@ -147,7 +152,9 @@ func (i *imported) checkSettings(a *restAPI, before, read *apigatewayv1.RestApi)
 func (i *imported) checkGatewayResponse(m *apigatewayv1.GatewayResponse) {
 	kind := m.GetResponseType()
 	if _, known := gatewayStatus[kind]; !known {
-		i.fail(m, "Unable to put gateway response '%s': the type must be one of %s", kind, strings.Join(slices.Sorted(maps.Keys(gatewayStatus)), ", "))
+		i.fail(m,
+			"Unable to put gateway response '%s': the type must be one of %s",
+			kind, strings.Join(slices.Sorted(maps.Keys(gatewayStatus)), ", "))
 		return
 	}
 	if err := checkGatewayResponse(m); err != nil {

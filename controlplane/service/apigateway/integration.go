@@ -37,7 +37,9 @@ var uriVariable = pattern.Lazy(`\$?\{[^{}]*\}`)
 func isHTTP(kind string) bool { return kind == integrationHTTP || kind == integrationProxy }
 
 func (s *server) PutIntegration(ctx context.Context, req *apigatewayv1.PutIntegrationRequest) (*apigatewayv1.Integration, error) {
-	return service.Change(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetResourceMethod(), errNoMethod(), func(_ *restAPI, m *apigatewayv1.Method) (*apigatewayv1.Integration, error) {
+	return service.Change(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetResourceMethod(), errNoMethod(), func(
+		_ *restAPI, m *apigatewayv1.Method,
+	) (*apigatewayv1.Integration, error) {
 		in := &apigatewayv1.Integration{
 			Type:                 new(req.GetType()),
 			HttpMethod:           given(req.HttpMethod),
@@ -137,7 +139,8 @@ func checkURI(in *apigatewayv1.Integration) error {
 		}
 		called := parts[4]
 		if in.GetType() == integrationAWSProxy && called != "lambda" && called != "firehose" {
-			return apierr.BadRequest("Integrations of type 'AWS_PROXY' currently only supports Lambda function and Firehose stream invocations.")
+			return apierr.BadRequest(
+				"Integrations of type 'AWS_PROXY' currently only supports Lambda function and Firehose stream invocations.")
 		}
 		if called != "lambda" && in.Credentials == nil {
 			return apierr.BadRequest("Role ARN must be specified for AWS integrations")
@@ -169,7 +172,9 @@ func (s *server) GetIntegration(ctx context.Context, req *apigatewayv1.GetIntegr
 }
 
 func (s *server) DeleteIntegration(ctx context.Context, req *apigatewayv1.DeleteIntegrationRequest) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetHttpMethod(), errNoIntegration(), func(_ *restAPI, m *apigatewayv1.Method) (*apigatewayv1.Empty, error) {
+	return service.Change(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetHttpMethod(), errNoIntegration(), func(
+		_ *restAPI, m *apigatewayv1.Method,
+	) (*apigatewayv1.Empty, error) {
 		if m.MethodIntegration == nil {
 			return nil, errNoIntegration()
 		}
@@ -179,7 +184,9 @@ func (s *server) DeleteIntegration(ctx context.Context, req *apigatewayv1.Delete
 }
 
 func (s *server) UpdateIntegration(ctx context.Context, req *apigatewayv1.UpdateIntegrationRequest) (*apigatewayv1.Integration, error) {
-	return service.Change(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetHttpMethod(), errNoIntegration(), func(_ *restAPI, m *apigatewayv1.Method) (*apigatewayv1.Integration, error) {
+	return service.Change(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetHttpMethod(), errNoIntegration(), func(
+		_ *restAPI, m *apigatewayv1.Method,
+	) (*apigatewayv1.Integration, error) {
 		if m.MethodIntegration == nil {
 			return nil, errNoIntegration()
 		}
@@ -229,7 +236,9 @@ func integrationPatch(m *apigatewayv1.Method) *patchTable[*apigatewayv1.Integrat
 			}
 			return nil
 		}},
-		{"/timeoutInMillis", opsReplace, setInt(func(in integration) **int32 { return &in.TimeoutInMillis }, minTimeout, maxTimeout, func(*patch) error { return errTimeout() })},
+		{"/timeoutInMillis", opsReplace, setInt(func(in integration) **int32 {
+			return &in.TimeoutInMillis
+		}, minTimeout, maxTimeout, func(*patch) error { return errTimeout() })},
 		{"/responseTransferMode", opsReplace, setString(func(in integration) **string { return &in.ResponseTransferMode })},
 		{"/integrationTarget", opsReplaceRemove, lacks[integration]("integrationTarget")},
 		{"/contentHandling", opsReplaceRemove, patchContentHandling(func(in integration) **string { return &in.ContentHandling })},

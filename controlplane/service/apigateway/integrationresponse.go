@@ -12,8 +12,12 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-func (s *server) PutIntegrationResponse(ctx context.Context, req *apigatewayv1.PutIntegrationResponseRequest) (*apigatewayv1.IntegrationResponse, error) {
-	return service.Change(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetHttpMethod(), errNoMethod(), func(_ *restAPI, m *apigatewayv1.Method) (*apigatewayv1.IntegrationResponse, error) {
+func (s *server) PutIntegrationResponse(
+	ctx context.Context, req *apigatewayv1.PutIntegrationResponseRequest,
+) (*apigatewayv1.IntegrationResponse, error) {
+	return service.Change(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetHttpMethod(), errNoMethod(), func(
+		_ *restAPI, m *apigatewayv1.Method,
+	) (*apigatewayv1.IntegrationResponse, error) {
 		in := m.MethodIntegration
 		if in == nil {
 			return nil, errNoIntegration()
@@ -52,7 +56,9 @@ func checkIntegrationResponse(m *apigatewayv1.Method, r *apigatewayv1.Integratio
 	})
 }
 
-func (s *server) GetIntegrationResponse(ctx context.Context, req *apigatewayv1.GetIntegrationResponseRequest) (*apigatewayv1.IntegrationResponse, error) {
+func (s *server) GetIntegrationResponse(
+	ctx context.Context, req *apigatewayv1.GetIntegrationResponseRequest,
+) (*apigatewayv1.IntegrationResponse, error) {
 	m, err := s.readMethod(ctx, req.GetRestApiId(), req.GetResourceId(), req.GetHttpMethod())
 	if err != nil {
 		return nil, err
@@ -67,8 +73,12 @@ func (s *server) GetIntegrationResponse(ctx context.Context, req *apigatewayv1.G
 	return r, nil
 }
 
-func (s *server) DeleteIntegrationResponse(ctx context.Context, req *apigatewayv1.DeleteIntegrationResponseRequest) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetHttpMethod(), errNoIntegration(), func(_ *restAPI, m *apigatewayv1.Method) (*apigatewayv1.Empty, error) {
+func (s *server) DeleteIntegrationResponse(
+	ctx context.Context, req *apigatewayv1.DeleteIntegrationResponseRequest,
+) (*apigatewayv1.Empty, error) {
+	return service.Change(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetHttpMethod(), errNoIntegration(), func(
+		_ *restAPI, m *apigatewayv1.Method,
+	) (*apigatewayv1.Empty, error) {
 		switch in := m.MethodIntegration; {
 		case in == nil:
 			return nil, errNoIntegration()
@@ -80,8 +90,12 @@ func (s *server) DeleteIntegrationResponse(ctx context.Context, req *apigatewayv
 	}))
 }
 
-func (s *server) UpdateIntegrationResponse(ctx context.Context, req *apigatewayv1.UpdateIntegrationResponseRequest) (*apigatewayv1.IntegrationResponse, error) {
-	return service.Change(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetHttpMethod(), errNoMethod(), func(_ *restAPI, m *apigatewayv1.Method) (*apigatewayv1.IntegrationResponse, error) {
+func (s *server) UpdateIntegrationResponse(
+	ctx context.Context, req *apigatewayv1.UpdateIntegrationResponseRequest,
+) (*apigatewayv1.IntegrationResponse, error) {
+	return service.Change(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetHttpMethod(), errNoMethod(), func(
+		_ *restAPI, m *apigatewayv1.Method,
+	) (*apigatewayv1.IntegrationResponse, error) {
 		if m.MethodIntegration == nil {
 			return nil, errNoIntegration()
 		}

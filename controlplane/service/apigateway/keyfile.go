@@ -76,7 +76,9 @@ func readKeyFile(data []byte) (rows []keyRow, warnings []string, err error) {
 	}
 	for _, required := range []string{"name", "key"} {
 		if !slices.Contains(columns, required) {
-			return nil, nil, apierr.BadRequest("Invalid API key file: line 1 lacks the column %s. It must name the columns Name and Key, separated by commas", keyColumns[required].shown)
+			return nil, nil, apierr.BadRequest(
+				"Invalid API key file: line 1 lacks the column %s. It must name the columns Name and Key, separated by commas",
+				keyColumns[required].shown)
 		}
 	}
 	for {

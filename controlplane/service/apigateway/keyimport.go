@@ -97,7 +97,11 @@ func (i *keyImport) add(row keyRow) (id string, err error) {
 		if i.more < 1 {
 			return "", errAPIKeys()
 		}
-		made, err := i.s.newAPIKey(i.v, i.who, &apigatewayv1.CreateApiKeyRequest{Name: &row.name, Description: &row.description, Enabled: &row.enabled}, &row.key, txn)
+		made, err := i.s.newAPIKey(i.v, i.who, &apigatewayv1.CreateApiKeyRequest{
+			Name:        &row.name,
+			Description: &row.description,
+			Enabled:     &row.enabled,
+		}, &row.key, txn)
 		if err != nil {
 			return "", inColumn(row, err)
 		}
@@ -105,12 +109,19 @@ func (i *keyImport) add(row keyRow) (id string, err error) {
 	} else {
 		r := i.v.Get(i.who.Key(statev1.Type_TYPE_API_KEY, id))
 		after := proto.CloneOf(r.GetApiKey().GetKey())
-		after.Name, after.Description, after.Enabled, after.LastUpdatedDate = given(&row.name), given(&row.description), &row.enabled, epoch(i.s.cfg.Now())
+		after.Name = given(&row.name)
+		after.Description = given(&row.description)
+		after.Enabled = &row.enabled
+		after.LastUpdatedDate = epoch(i.s.cfg.Now())
 		if err := checkAPIKey(after); err != nil {
 			return "", inColumn(row, err)
 		}
 		txn.Guards = append(txn.Guards, service.Guard(r))
-		txn.Puts = append(txn.Puts, state.NewRecord(state.KeyOf(r.Key), &statev1.ApiKey{Key: after, Sealed: r.GetApiKey().Sealed, ValueHash: r.GetApiKey().ValueHash}))
+		txn.Puts = append(txn.Puts, state.NewRecord(state.KeyOf(r.Key), &statev1.ApiKey{
+			Key:       after,
+			Sealed:    r.GetApiKey().Sealed,
+			ValueHash: r.GetApiKey().ValueHash,
+		}))
 	}
 	joined, err := i.join(txn, id, isNew, row.plans)
 	if err != nil {
@@ -165,7 +176,9 @@ func (i *keyImport) join(txn *statev1.Txn, keyID string, isNew bool, planIDs []s
 		}
 		for _, other := range has {
 			if shared := sharedStage(other.GetUsagePlan(), plan.GetUsagePlan().GetApiStages()); shared != "" {
-				return nil, apierr.Conflict("UsagePlanIds: the usage plans %s and %s of the key have the same API Stage %s", other.GetKey().GetId(), id, shared)
+				return nil, apierr.Conflict(
+					"UsagePlanIds: the usage plans %s and %s of the key have the same API Stage %s",
+					other.GetKey().GetId(), id, shared)
 			}
 		}
 		txn.Puts = append(txn.Puts, planKeyRecord(i.who, id, keyID))

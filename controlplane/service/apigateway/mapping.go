@@ -105,7 +105,8 @@ func checkMappings(mappings map[string]string, check func(destination, source st
 	if len(faults) == 0 {
 		return nil
 	}
-	return apierr.BadRequest("Invalid mapping expression specified: Validation Result: warnings : [], errors : [%s]", strings.Join(faults, ", "))
+	return apierr.BadRequest("Invalid mapping expression specified: Validation Result: warnings : [], errors : [%s]",
+		strings.Join(faults, ", "))
 }
 
 var mediaType = pattern.Lazy(`^[a-zA-Z0-9!#$&^_.+*-]+/[a-zA-Z0-9!#$&^_.+*-]+( *;.*)?$`)

@@ -32,7 +32,9 @@ func checkVerb(verb string) error {
 // inResource returns a decision function for a request that changes one resource. change receives a copy of
 // the resource and returns the response. An unknown API causes the same error as an unknown resource.
 func inResource[M proto.Message](apiID, resourceID string, change func(a *restAPI, r *apigatewayv1.Resource) (M, error)) service.Decide[M] {
-	return inside(statev1.Type_TYPE_RESOURCE, apiID, resourceID, errNoResource(), func(a *restAPI, record *statev1.Record) (*service.Decision[M], error) {
+	return inside(statev1.Type_TYPE_RESOURCE, apiID, resourceID, errNoResource(), func(
+		a *restAPI, record *statev1.Record,
+	) (*service.Decision[M], error) {
 		r := proto.CloneOf(record.GetResource())
 		answer, err := change(a, r)
 		if err != nil {
@@ -44,7 +46,9 @@ func inResource[M proto.Message](apiID, resourceID string, change func(a *restAP
 
 // inMethod is inResource for changes inside one method. It returns missing if the method
 // does not exist.
-func inMethod[M proto.Message](apiID, resourceID, verb string, missing error, change func(a *restAPI, m *apigatewayv1.Method) (M, error)) service.Decide[M] {
+func inMethod[M proto.Message](
+	apiID, resourceID, verb string, missing error, change func(a *restAPI, m *apigatewayv1.Method) (M, error),
+) service.Decide[M] {
 	return inResource(apiID, resourceID, func(a *restAPI, r *apigatewayv1.Resource) (M, error) {
 		m := r.ResourceMethods[verb]
 		if m == nil {
@@ -66,7 +70,9 @@ func (s *server) readMethod(ctx context.Context, apiID, resourceID, verb string)
 }
 
 func (s *server) PutMethod(ctx context.Context, req *apigatewayv1.PutMethodRequest) (*apigatewayv1.Method, error) {
-	return service.Create(ctx, s.cfg, req, inResource(req.GetRestApiId(), req.GetResourceId(), func(a *restAPI, r *apigatewayv1.Resource) (*apigatewayv1.Method, error) {
+	return service.Create(ctx, s.cfg, req, inResource(req.GetRestApiId(), req.GetResourceId(), func(
+		a *restAPI, r *apigatewayv1.Resource,
+	) (*apigatewayv1.Method, error) {
 		m := &apigatewayv1.Method{
 			HttpMethod:          new(req.GetHttpMethod()),
 			AuthorizationType:   new(strings.ToUpper(req.GetAuthorizationType())),
@@ -139,7 +145,8 @@ func usesAuthorizer(m *apigatewayv1.Method) bool {
 }
 
 func errAuthorizer() error {
-	return apierr.BadRequest("Invalid authorizer ID specified. Setting the authorization type to CUSTOM or COGNITO_USER_POOLS requires a valid authorizer.")
+	return apierr.BadRequest(
+		"Invalid authorizer ID specified. Setting the authorization type to CUSTOM or COGNITO_USER_POOLS requires a valid authorizer.")
 }
 
 // checkParameterNames checks the syntax of the parameters that a method
@@ -148,7 +155,9 @@ func checkParameterNames(parameters map[string]bool) error {
 	names := make(map[string]bool)
 	for _, p := range slices.Sorted(maps.Keys(parameters)) {
 		if !isRequestParameter(p) {
-			return apierr.BadRequest("Invalid mapping expression specified: Validation Result: warnings : [], errors : [Invalid mapping expression specified: %s]", p)
+			return apierr.BadRequest(
+				"Invalid mapping expression specified: Validation Result: warnings : [], errors : [Invalid mapping expression specified: %s]",
+				p)
 		}
 		name := p[strings.LastIndexByte(p, '.')+1:]
 		if names[name] {
@@ -181,7 +190,9 @@ func (s *server) GetMethod(ctx context.Context, req *apigatewayv1.GetMethodReque
 }
 
 func (s *server) DeleteMethod(ctx context.Context, req *apigatewayv1.DeleteMethodRequest) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, inResource(req.GetRestApiId(), req.GetResourceId(), func(_ *restAPI, r *apigatewayv1.Resource) (*apigatewayv1.Empty, error) {
+	return service.Change(ctx, s.cfg, req, inResource(req.GetRestApiId(), req.GetResourceId(), func(
+		_ *restAPI, r *apigatewayv1.Resource,
+	) (*apigatewayv1.Empty, error) {
 		if r.ResourceMethods[req.GetHttpMethod()] == nil {
 			return nil, errNoMethod()
 		}
@@ -191,7 +202,9 @@ func (s *server) DeleteMethod(ctx context.Context, req *apigatewayv1.DeleteMetho
 }
 
 func (s *server) UpdateMethod(ctx context.Context, req *apigatewayv1.UpdateMethodRequest) (*apigatewayv1.Method, error) {
-	return service.Change(ctx, s.cfg, req, inResource(req.GetRestApiId(), req.GetResourceId(), func(a *restAPI, r *apigatewayv1.Resource) (*apigatewayv1.Method, error) {
+	return service.Change(ctx, s.cfg, req, inResource(req.GetRestApiId(), req.GetResourceId(), func(
+		a *restAPI, r *apigatewayv1.Resource,
+	) (*apigatewayv1.Method, error) {
 		before := r.ResourceMethods[req.GetHttpMethod()]
 		if before == nil {
 			return nil, errNoMethod()

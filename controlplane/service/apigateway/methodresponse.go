@@ -17,7 +17,9 @@ import (
 func errNoResponse() error { return apierr.NotFound("Invalid Response status code specified") }
 
 func (s *server) PutMethodResponse(ctx context.Context, req *apigatewayv1.PutMethodResponseRequest) (*apigatewayv1.MethodResponse, error) {
-	return service.Create(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetHttpMethod(), errNoMethod(), func(a *restAPI, m *apigatewayv1.Method) (*apigatewayv1.MethodResponse, error) {
+	return service.Create(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetHttpMethod(), errNoMethod(), func(
+		a *restAPI, m *apigatewayv1.Method,
+	) (*apigatewayv1.MethodResponse, error) {
 		if m.MethodResponses[req.GetStatusCode()] != nil {
 			return nil, apierr.Conflict("Response already exists for this resource")
 		}
@@ -45,7 +47,9 @@ func (s *server) PutMethodResponse(ctx context.Context, req *apigatewayv1.PutMet
 func checkResponseParameter(name string) error {
 	header, ok := strings.CutPrefix(name, "method.response.header.")
 	if !ok || !parameterName().MatchString(header) {
-		return apierr.BadRequest("Invalid mapping expression specified: Validation Result: warnings : [], errors : [Invalid mapping expression specified: %s]", name)
+		return apierr.BadRequest(
+			"Invalid mapping expression specified: Validation Result: warnings : [], errors : [Invalid mapping expression specified: %s]",
+			name)
 	}
 	return nil
 }
@@ -63,7 +67,9 @@ func (s *server) GetMethodResponse(ctx context.Context, req *apigatewayv1.GetMet
 }
 
 func (s *server) DeleteMethodResponse(ctx context.Context, req *apigatewayv1.DeleteMethodResponseRequest) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetHttpMethod(), errNoMethod(), func(_ *restAPI, m *apigatewayv1.Method) (*apigatewayv1.Empty, error) {
+	return service.Change(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetHttpMethod(), errNoMethod(), func(
+		_ *restAPI, m *apigatewayv1.Method,
+	) (*apigatewayv1.Empty, error) {
 		if m.MethodResponses[req.GetStatusCode()] == nil {
 			return nil, errNoResponse()
 		}
@@ -72,8 +78,12 @@ func (s *server) DeleteMethodResponse(ctx context.Context, req *apigatewayv1.Del
 	}))
 }
 
-func (s *server) UpdateMethodResponse(ctx context.Context, req *apigatewayv1.UpdateMethodResponseRequest) (*apigatewayv1.MethodResponse, error) {
-	return service.Change(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetHttpMethod(), errNoMethod(), func(a *restAPI, m *apigatewayv1.Method) (*apigatewayv1.MethodResponse, error) {
+func (s *server) UpdateMethodResponse(
+	ctx context.Context, req *apigatewayv1.UpdateMethodResponseRequest,
+) (*apigatewayv1.MethodResponse, error) {
+	return service.Change(ctx, s.cfg, req, inMethod(req.GetRestApiId(), req.GetResourceId(), req.GetHttpMethod(), errNoMethod(), func(
+		a *restAPI, m *apigatewayv1.Method,
+	) (*apigatewayv1.MethodResponse, error) {
 		before := m.MethodResponses[req.GetStatusCode()]
 		if before == nil {
 			return nil, errNoResponse()

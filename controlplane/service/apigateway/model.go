@@ -68,7 +68,9 @@ func (s *server) GetModels(ctx context.Context, req *apigatewayv1.GetModelsReque
 }
 
 func (s *server) DeleteModel(ctx context.Context, req *apigatewayv1.DeleteModelRequest) (*apigatewayv1.Empty, error) {
-	return models.delete(ctx, s, req, req.GetRestApiId(), req.GetModelName(), errNoModel(req.GetModelName()), func(a *restAPI, m *apigatewayv1.Model) error {
+	return models.delete(ctx, s, req, req.GetRestApiId(), req.GetModelName(), errNoModel(req.GetModelName()), func(
+		a *restAPI, m *apigatewayv1.Model,
+	) error {
 		if user := a.modelUser(m.GetName()); user != "" {
 			return apierr.Conflict("Cannot delete model '%s', is referenced in %s", m.GetName(), user)
 		}
@@ -115,7 +117,9 @@ func (a *restAPI) methods() func(yield func(string, *apigatewayv1.Method) bool) 
 }
 
 func (s *server) UpdateModel(ctx context.Context, req *apigatewayv1.UpdateModelRequest) (*apigatewayv1.Model, error) {
-	return models.update(ctx, s, req, req.GetRestApiId(), req.GetModelName(), errNoModel(req.GetModelName()), func(a *restAPI, before *apigatewayv1.Model) (*apigatewayv1.Model, error) {
+	return models.update(ctx, s, req, req.GetRestApiId(), req.GetModelName(), errNoModel(req.GetModelName()), func(
+		a *restAPI, before *apigatewayv1.Model,
+	) (*apigatewayv1.Model, error) {
 		after, err := modelPatch.apply(before, req.GetPatchOperations())
 		if err == nil && after.GetSchema() != before.GetSchema() {
 			err = a.checkSchema(after)

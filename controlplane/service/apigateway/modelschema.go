@@ -51,7 +51,8 @@ func checkSchema(all *schema.Models, m *apigatewayv1.Model) error {
 		if err != nil {
 			return err
 		}
-		return service.Explained(refuse("Invalid model schema specified. Unsupported keyword(s): "+string(list)), "schema: leave out "+strings.Join(unknown, ", "))
+		return service.Explained(refuse("Invalid model schema specified. Unsupported keyword(s): "+string(list)),
+			"schema: leave out "+strings.Join(unknown, ", "))
 	}
 	return nil
 }

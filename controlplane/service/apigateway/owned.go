@@ -36,7 +36,9 @@ func (s *server) unusedOwnedID(v *state.View, who service.Caller, t statev1.Type
 }
 
 // listOwned returns a page of the caller's objects of one type.
-func listOwned[M any](ctx context.Context, s *server, t statev1.Type, value func(*statev1.Record) M, limit *int32, position *string) (page []M, next *string, err error) {
+func listOwned[M any](
+	ctx context.Context, s *server, t statev1.Type, value func(*statev1.Record) M, limit *int32, position *string,
+) (page []M, next *string, err error) {
 	v, err := service.View(ctx, s.cfg)
 	if err != nil {
 		return nil, nil, err
@@ -45,7 +47,13 @@ func listOwned[M any](ctx context.Context, s *server, t statev1.Type, value func
 }
 
 // valuePage is like listPage, but converts each record with value.
-func valuePage[M any](records []*statev1.Record, order func(*statev1.Record) string, value func(*statev1.Record) M, limit *int32, position *string) (page []M, next *string, err error) {
+func valuePage[M any](
+	records []*statev1.Record,
+	order func(*statev1.Record) string,
+	value func(*statev1.Record) M,
+	limit *int32,
+	position *string,
+) (page []M, next *string, err error) {
 	records, next, err = listPage(records, order, limit, position)
 	for _, r := range records {
 		page = append(page, value(r))

@@ -166,7 +166,8 @@ func refuseListed[M proto.Message](t *patchTable[M], p *patch, shown func(path s
 	if len(paths) == 0 {
 		return apierr.BadRequest("Invalid patch path  '%s' specified for op '%s'. Please choose supported operations", p.path, p.op)
 	}
-	return apierr.BadRequest("Invalid patch path  '%s' specified for op '%s'. Must be one of: [%s]", p.path, p.op, strings.Join(paths, ", "))
+	return apierr.BadRequest("Invalid patch path  '%s' specified for op '%s'. Must be one of: [%s]",
+		p.path, p.op, strings.Join(paths, ", "))
 }
 
 // These sets of operations are in the order in which AWS prints them.

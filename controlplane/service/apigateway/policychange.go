@@ -30,8 +30,9 @@ func changeOfPolicy(a *restAPI, stage string) *policyChange {
 	}
 	return &policyChange{
 		api: a.GetId(), stage: stage,
-		under: "arn:" + policy.PartitionOf(a.who.Region) + ":execute-api:" + a.who.Region + ":" + a.who.Account + ":" + a.GetId() + "/" + stage + "/",
-		live:  effectivePolicy(live), next: effectivePolicy(a.RestApi),
+		under: "arn:" + policy.PartitionOf(a.who.Region) + ":execute-api:" + a.who.Region + ":" + a.who.Account +
+			":" + a.GetId() + "/" + stage + "/",
+		live: effectivePolicy(live), next: effectivePolicy(a.RestApi),
 	}
 }
 

@@ -19,8 +19,11 @@ func errNoValidator() error {
 
 func errBlankValidator() error { return apierr.BadRequest("Request Validator name cannot be blank") }
 
-func (s *server) CreateRequestValidator(ctx context.Context, req *apigatewayv1.CreateRequestValidatorRequest) (*apigatewayv1.RequestValidator, error) {
-	return service.Create(ctx, s.cfg, req, inAPI(req.GetRestApiId(), apierr.BadRequest("Invalid REST API identifier specified"), func(a *restAPI) (*service.Decision[*apigatewayv1.RequestValidator], error) {
+func (s *server) CreateRequestValidator(
+	ctx context.Context, req *apigatewayv1.CreateRequestValidatorRequest,
+) (*apigatewayv1.RequestValidator, error) {
+	return service.Create(ctx, s.cfg, req, inAPI(req.GetRestApiId(), apierr.BadRequest(
+		"Invalid REST API identifier specified"), func(a *restAPI) (*service.Decision[*apigatewayv1.RequestValidator], error) {
 		if req.GetName() == "" {
 			return nil, errBlankValidator()
 		}
@@ -34,17 +37,23 @@ func (s *server) CreateRequestValidator(ctx context.Context, req *apigatewayv1.C
 	}))
 }
 
-func (s *server) GetRequestValidator(ctx context.Context, req *apigatewayv1.GetRequestValidatorRequest) (*apigatewayv1.RequestValidator, error) {
+func (s *server) GetRequestValidator(
+	ctx context.Context, req *apigatewayv1.GetRequestValidatorRequest,
+) (*apigatewayv1.RequestValidator, error) {
 	return requestValidators.get(ctx, s, req.GetRestApiId(), req.GetRequestValidatorId(), errNoValidator())
 }
 
-func (s *server) GetRequestValidators(ctx context.Context, req *apigatewayv1.GetRequestValidatorsRequest) (*apigatewayv1.GetRequestValidatorsResponse, error) {
+func (s *server) GetRequestValidators(
+	ctx context.Context, req *apigatewayv1.GetRequestValidatorsRequest,
+) (*apigatewayv1.GetRequestValidatorsResponse, error) {
 	page, next, err := requestValidators.list(ctx, s, req.GetRestApiId(), req.Limit, req.Position, nil)
 	return &apigatewayv1.GetRequestValidatorsResponse{Item: page, Position: next}, err
 }
 
 func (s *server) DeleteRequestValidator(ctx context.Context, req *apigatewayv1.DeleteRequestValidatorRequest) (*apigatewayv1.Empty, error) {
-	return requestValidators.delete(ctx, s, req, req.GetRestApiId(), req.GetRequestValidatorId(), errNoValidator(), func(a *restAPI, rv *apigatewayv1.RequestValidator) error {
+	return requestValidators.delete(ctx, s, req, req.GetRestApiId(), req.GetRequestValidatorId(), errNoValidator(), func(
+		a *restAPI, rv *apigatewayv1.RequestValidator,
+	) error {
 		for method, m := range a.methods() {
 			if m.GetRequestValidatorId() == rv.GetId() {
 				return apierr.Conflict("Cannot delete request validator '%s', is referenced in method request: %s", rv.GetId(), method)
@@ -54,8 +63,12 @@ func (s *server) DeleteRequestValidator(ctx context.Context, req *apigatewayv1.D
 	})
 }
 
-func (s *server) UpdateRequestValidator(ctx context.Context, req *apigatewayv1.UpdateRequestValidatorRequest) (*apigatewayv1.RequestValidator, error) {
-	return requestValidators.update(ctx, s, req, req.GetRestApiId(), req.GetRequestValidatorId(), errNoValidator(), func(_ *restAPI, before *apigatewayv1.RequestValidator) (*apigatewayv1.RequestValidator, error) {
+func (s *server) UpdateRequestValidator(
+	ctx context.Context, req *apigatewayv1.UpdateRequestValidatorRequest,
+) (*apigatewayv1.RequestValidator, error) {
+	return requestValidators.update(ctx, s, req, req.GetRestApiId(), req.GetRequestValidatorId(), errNoValidator(), func(
+		_ *restAPI, before *apigatewayv1.RequestValidator,
+	) (*apigatewayv1.RequestValidator, error) {
 		return validatorPatch.apply(before, req.GetPatchOperations())
 	})
 }
@@ -68,6 +81,8 @@ var validatorPatch = modernTable([]patchRow[*apigatewayv1.RequestValidator]{
 		rv.Name = new(p.value)
 		return nil
 	}},
-	{"/validateRequestParameters", opsReplace, setBool(func(rv *apigatewayv1.RequestValidator) **bool { return &rv.ValidateRequestParameters })},
+	{"/validateRequestParameters", opsReplace, setBool(func(rv *apigatewayv1.RequestValidator) **bool {
+		return &rv.ValidateRequestParameters
+	})},
 	{"/validateRequestBody", opsReplace, setBool(func(rv *apigatewayv1.RequestValidator) **bool { return &rv.ValidateRequestBody })},
 })

@@ -87,7 +87,8 @@ func (t *resourceTree) below(id, top string) bool {
 // parent. self is the resource's id, "" if it does not exist yet.
 func (t *resourceTree) checkPlace(parentID, part, self string) error {
 	if !plainPart().MatchString(part) && !variablePart().MatchString(part) {
-		return apierr.BadRequest("Resource's path part only allow a-zA-Z0-9._-: or a valid greedy path variable and curly braces at the beginning and the end.")
+		return apierr.BadRequest(
+			"Resource's path part only allow a-zA-Z0-9._-: or a valid greedy path variable and curly braces at the beginning and the end.")
 	}
 	parent := t.byID[parentID]
 	if isGreedy(parent.GetPathPart()) {
@@ -103,7 +104,9 @@ func (t *resourceTree) checkPlace(parentID, part, self string) error {
 	}
 	for _, sibling := range t.children(parentID) {
 		if sibling.GetId() != self && isVariable(part) && isVariable(sibling.GetPathPart()) {
-			return apierr.BadRequest("A sibling (%s) of this resource already has a variable path part -- only one is allowed", sibling.GetPathPart())
+			return apierr.BadRequest(
+				"A sibling (%s) of this resource already has a variable path part -- only one is allowed",
+				sibling.GetPathPart())
 		}
 	}
 	if isGreedy(part) && self != "" && len(t.children(self)) > 0 {
@@ -132,7 +135,9 @@ func (t *resourceTree) records() []*statev1.Record {
 }
 
 func (s *server) CreateResource(ctx context.Context, req *apigatewayv1.CreateResourceRequest) (*apigatewayv1.Resource, error) {
-	return service.Create(ctx, s.cfg, req, inAPI(req.GetRestApiId(), nil, func(a *restAPI) (*service.Decision[*apigatewayv1.Resource], error) {
+	return service.Create(ctx, s.cfg, req, inAPI(req.GetRestApiId(), nil, func(
+		a *restAPI,
+	) (*service.Decision[*apigatewayv1.Resource], error) {
 		t := a.tree()
 		if t.byID[req.GetParentId()] == nil {
 			return nil, errNoResource()
@@ -141,7 +146,8 @@ func (s *server) CreateResource(ctx context.Context, req *apigatewayv1.CreateRes
 			return nil, err
 		}
 		if len(t.byID) >= int(a.view.Settings().GetResourcesPerApi()) {
-			limit := apierr.Limit("Maximum number of resources for this API has been reached. Please contact AWS if you need additional resources.")
+			limit := apierr.Limit(
+				"Maximum number of resources for this API has been reached. Please contact AWS if you need additional resources.")
 			return nil, service.Explained(limit, "the setting resources-per-api raises the limit")
 		}
 		id := s.unusedID(a, statev1.Type_TYPE_RESOURCE)
@@ -170,7 +176,9 @@ func (s *server) GetResources(ctx context.Context, req *apigatewayv1.GetResource
 }
 
 func (s *server) DeleteResource(ctx context.Context, req *apigatewayv1.DeleteResourceRequest) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, inside(statev1.Type_TYPE_RESOURCE, req.GetRestApiId(), req.GetResourceId(), errNoResource(), func(a *restAPI, top *statev1.Record) (*service.Decision[*apigatewayv1.Empty], error) {
+	decide := inside(statev1.Type_TYPE_RESOURCE, req.GetRestApiId(), req.GetResourceId(), errNoResource(), func(
+		a *restAPI, top *statev1.Record,
+	) (*service.Decision[*apigatewayv1.Empty], error) {
 		if top.GetResource().ParentId == nil {
 			return nil, apierr.BadRequest("Cannot remove root resource")
 		}
@@ -182,11 +190,14 @@ func (s *server) DeleteResource(ctx context.Context, req *apigatewayv1.DeleteRes
 			}
 		}
 		return service.Decided(a.remove(gone...), &apigatewayv1.Empty{}), nil
-	}))
+	})
+	return service.Change(ctx, s.cfg, req, decide)
 }
 
 func (s *server) UpdateResource(ctx context.Context, req *apigatewayv1.UpdateResourceRequest) (*apigatewayv1.Resource, error) {
-	return service.Change(ctx, s.cfg, req, inside(statev1.Type_TYPE_RESOURCE, req.GetRestApiId(), req.GetResourceId(), errNoResource(), func(a *restAPI, r *statev1.Record) (*service.Decision[*apigatewayv1.Resource], error) {
+	decide := inside(statev1.Type_TYPE_RESOURCE, req.GetRestApiId(), req.GetResourceId(), errNoResource(), func(
+		a *restAPI, r *statev1.Record,
+	) (*service.Decision[*apigatewayv1.Resource], error) {
 		t := a.tree()
 		after, err := t.patchTable().apply(r.GetResource(), req.GetPatchOperations())
 		if err != nil {
@@ -197,7 +208,8 @@ func (s *server) UpdateResource(ctx context.Context, req *apigatewayv1.UpdateRes
 			t.repath(after.GetId())
 		}
 		return decided(a.change(t.records()...), answerResource(after, false)), nil
-	}))
+	})
+	return service.Change(ctx, s.cfg, req, decide)
 }
 
 // patchTable returns the PATCH operations of one resource. They do not change

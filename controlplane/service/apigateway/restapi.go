@@ -272,7 +272,9 @@ func setPolicy(v *state.View, now time.Time, a *apigatewayv1.RestApi, text strin
 // errPolicy returns AWS's error for an invalid policy. AWS gives no reason, so errPolicy adds a hint if the
 // policy starts with a byte-order mark, which users cannot see.
 func errPolicy(text string) error {
-	return apierr.BadRequest("Invalid policy document. Please check the policy syntax and ensure that Principals are valid.%s", markOf(text))
+	return apierr.BadRequest(
+		"Invalid policy document. Please check the policy syntax and ensure that Principals are valid.%s",
+		markOf(text))
 }
 
 // markOf describes the byte-order mark at the start of text, if any. The AWS CLI passes on the mark when it
@@ -316,14 +318,18 @@ func (s *server) GetRestApi(ctx context.Context, req *apigatewayv1.GetRestApiReq
 
 // GetRestApis lists APIs in order of creation, like AWS.
 func (s *server) GetRestApis(ctx context.Context, req *apigatewayv1.GetRestApisRequest) (*apigatewayv1.GetRestApisResponse, error) {
-	page, next, err := listOwned(ctx, s, statev1.Type_TYPE_REST_API, func(r *statev1.Record) *apigatewayv1.RestApi { return answerAPI(r.GetRestApi(), false) }, req.Limit, req.Position)
+	page, next, err := listOwned(ctx, s, statev1.Type_TYPE_REST_API, func(r *statev1.Record) *apigatewayv1.RestApi {
+		return answerAPI(r.GetRestApi(), false)
+	}, req.Limit, req.Position)
 	return &apigatewayv1.GetRestApisResponse{Item: page, Position: next}, err
 }
 
 func (s *server) DeleteRestApi(ctx context.Context, req *apigatewayv1.DeleteRestApiRequest) (*apigatewayv1.Empty, error) {
 	return service.Change(ctx, s.cfg, req, inAPI(req.GetRestApiId(), nil, func(a *restAPI) (*service.Decision[*apigatewayv1.Empty], error) {
 		if names := a.domains(""); len(names) > 0 {
-			return nil, apierr.BadRequest("Deleting RestApi %s failed. Please remove all base path mappings related to the RestApi in your domains: %s.", a.GetId(), strings.Join(names, ", "))
+			return nil, apierr.BadRequest(
+				"Deleting RestApi %s failed. Please remove all base path mappings related to the RestApi in your domains: %s.",
+				a.GetId(), strings.Join(names, ", "))
 		}
 		txn := service.Removed(a.record)
 		for _, r := range a.belongings() {
@@ -336,7 +342,9 @@ func (s *server) DeleteRestApi(ctx context.Context, req *apigatewayv1.DeleteRest
 }
 
 func (s *server) UpdateRestApi(ctx context.Context, req *apigatewayv1.UpdateRestApiRequest) (*apigatewayv1.RestApi, error) {
-	return service.Change(ctx, s.cfg, req, inAPI(req.GetRestApiId(), nil, func(before *restAPI) (*service.Decision[*apigatewayv1.RestApi], error) {
+	return service.Change(ctx, s.cfg, req, inAPI(req.GetRestApiId(), nil, func(
+		before *restAPI,
+	) (*service.Decision[*apigatewayv1.RestApi], error) {
 		p := restAPIPatch{view: before.view, now: dnschange.Now(s.cfg, before.view), who: before.who}
 		after, err := p.table().apply(before.RestApi, req.GetPatchOperations())
 		if err != nil {
@@ -344,7 +352,9 @@ func (s *server) UpdateRestApi(ctx context.Context, req *apigatewayv1.UpdateRest
 		}
 		if isPrivate(before.RestApi) != isPrivate(after) {
 			if names := before.domains(""); len(names) > 0 {
-				return nil, apierr.BadRequest("Cannot update the endpoint type of an API with base path mappings. Please remove those in your domains: %s.", strings.Join(names, ", "))
+				return nil, apierr.BadRequest(
+					"Cannot update the endpoint type of an API with base path mappings. Please remove those in your domains: %s.",
+					strings.Join(names, ", "))
 			}
 		}
 		if err := checkAssociations(before.view, before.who.Region, after, before.RestApi); err != nil {

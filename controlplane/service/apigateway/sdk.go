@@ -31,7 +31,9 @@ func (s *server) GetSdk(ctx context.Context, req *apigatewayv1.GetSdkRequest) (*
 	case stage == nil:
 		return nil, errNoStage()
 	case foreignSDKTypes[req.GetSdkType()]:
-		return nil, apierr.Unsupported("Postern writes no SDK of type %s: use javascript, or give the stage's definition (GetExport) to a generator", req.GetSdkType())
+		return nil, apierr.Unsupported(
+			"Postern writes no SDK of type %s: use javascript, or give the stage's definition (GetExport) to a generator",
+			req.GetSdkType())
 	case req.GetSdkType() != sdkTypes[0].GetId():
 		return nil, errNoSDKType(req.GetSdkType())
 	}

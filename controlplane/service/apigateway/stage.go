@@ -31,7 +31,9 @@ var (
 	variableValue = pattern.Lazy(`^[A-Za-z0-9\-._~:/?#&=,]{1,512}$`)
 )
 
-var stages = collection[*apigatewayv1.Stage]{statev1.Type_TYPE_STAGE, (*statev1.Record).GetStage, (*apigatewayv1.Stage).GetStageName, byCreation}
+var stages = collection[*apigatewayv1.Stage]{
+	statev1.Type_TYPE_STAGE, (*statev1.Record).GetStage, (*apigatewayv1.Stage).GetStageName, byCreation,
+}
 
 func errNoStage() error { return apierr.NotFound("Invalid stage identifier specified") }
 
@@ -73,7 +75,8 @@ func (s *server) newStage(a *restAPI, req *apigatewayv1.CreateStageRequest) (*ap
 		return nil, apierr.BadRequest("Stage name only allows a-zA-Z0-9_-")
 	}
 	if len(a.children(statev1.Type_TYPE_STAGE)) >= maxStages {
-		return nil, apierr.Limit("Maximum number of stages for this API has been reached. Please contact AWS if you need additional stages.")
+		return nil, apierr.Limit(
+			"Maximum number of stages for this API has been reached. Please contact AWS if you need additional stages.")
 	}
 	now := epoch(s.cfg.Now())
 	stage := &apigatewayv1.Stage{
@@ -162,10 +165,14 @@ func checkVariables(variables map[string]string) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
 		if !variableName().MatchString(name) {
-			return apierr.BadRequest("Invalid stage variable name: %s. Please use names with alphanumeric characters and the symbol '_', at most 64 characters.", name)
+			return apierr.BadRequest(
+				"Invalid stage variable name: %s. Please use names with alphanumeric characters and the symbol '_', at most 64 characters.",
+				name)
 		}
 		if !variableValue().MatchString(variables[name]) {
-			return apierr.BadRequest("Invalid stage variable value: %s. Please use values with alphanumeric and the symbols '-', '.', '_', '~', ':', '/', '?', '#', '&', '=', and ','.", variables[name])
+			return apierr.BadRequest(
+				"Invalid stage variable value: %s. Please use values with alphanumeric and the symbols '-', '.', '_', '~', ':', '/', '?', '#', '&', '=', and ','.",
+				variables[name])
 		}
 	}
 	return nil
@@ -190,9 +197,13 @@ func (s *server) GetStages(ctx context.Context, req *apigatewayv1.GetStagesReque
 }
 
 func (s *server) DeleteStage(ctx context.Context, req *apigatewayv1.DeleteStageRequest) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, inStage(req, func(a *restAPI, r *statev1.Record) (*service.Decision[*apigatewayv1.Empty], error) {
+	return service.Change(ctx, s.cfg, req, inStage(req, func(
+		a *restAPI, r *statev1.Record,
+	) (*service.Decision[*apigatewayv1.Empty], error) {
 		if names := a.domains(req.GetStageName()); len(names) > 0 {
-			return nil, apierr.BadRequest("Deleting stage %s failed. Please remove all base path mappings related to the stage in your domains: %s.", req.GetStageName(), strings.Join(names, ", "))
+			return nil, apierr.BadRequest(
+				"Deleting stage %s failed. Please remove all base path mappings related to the stage in your domains: %s.",
+				req.GetStageName(), strings.Join(names, ", "))
 		}
 		txn := a.remove(r)
 		a.closeStages(txn, req.GetStageName())
@@ -203,7 +214,9 @@ func (s *server) DeleteStage(ctx context.Context, req *apigatewayv1.DeleteStageR
 // FlushStageCache empties the stage's cache on all edges. The flush reaches them like any other change to
 // the stage.
 func (s *server) FlushStageCache(ctx context.Context, req *apigatewayv1.FlushStageCacheRequest) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, inStage(req, func(a *restAPI, r *statev1.Record) (*service.Decision[*apigatewayv1.Empty], error) {
+	return service.Change(ctx, s.cfg, req, inStage(req, func(
+		a *restAPI, r *statev1.Record,
+	) (*service.Decision[*apigatewayv1.Empty], error) {
 		stage := proto.CloneOf(r.GetStage())
 		stage.CacheFlushes++
 		return service.Decided(a.change(stages.record(a.who, a.GetId(), stage)), &apigatewayv1.Empty{}), nil
@@ -211,7 +224,9 @@ func (s *server) FlushStageCache(ctx context.Context, req *apigatewayv1.FlushSta
 }
 
 func (s *server) UpdateStage(ctx context.Context, req *apigatewayv1.UpdateStageRequest) (*apigatewayv1.Stage, error) {
-	return service.Change(ctx, s.cfg, req, inStage(req, func(a *restAPI, r *statev1.Record) (*service.Decision[*apigatewayv1.Stage], error) {
+	return service.Change(ctx, s.cfg, req, inStage(req, func(
+		a *restAPI, r *statev1.Record,
+	) (*service.Decision[*apigatewayv1.Stage], error) {
 		before := r.GetStage()
 		deploymentExists := func(id string) bool { return a.child(statev1.Type_TYPE_DEPLOYMENT, id) != nil }
 		after, err := stagePatch(deploymentExists).apply(before, req.GetPatchOperations())
@@ -256,7 +271,9 @@ func checkAccessLog(before, after *apigatewayv1.AccessLogSettings) error {
 	case len(utf16.Encode([]rune(format))) > maxLogFormat:
 		return apierr.BadRequest("Access log format must be less than or equal to %d characters", maxLogFormat)
 	case strings.ContainsAny(strings.TrimRight(format, "\r\n"), "\r\n"):
-		return apierr.BadRequest("Access Log format must be single line, new line character is allowed only at end of the format: '%s'", format)
+		return apierr.BadRequest(
+			"Access Log format must be single line, new line character is allowed only at end of the format: '%s'",
+			format)
 	case !strings.Contains(format, "$context.requestId") && !strings.Contains(format, "$context.extendedRequestId"):
 		return apierr.BadRequest("Access Log format must include either $context.requestId or $context.extendedRequestId : '%s'", format)
 	}

@@ -114,7 +114,9 @@ func refuseStage(_ *stageTable, p *patch, ops []string) error {
 	known := slices.ContainsFunc(ops, func(op string) bool { return op != "remove" })
 	switch {
 	case p.op == "copy":
-		return apierr.BadRequest("Invalid copy operation with path: %s and from %s. Valid copy:path are [/deploymentId, /variables] and valid copy:from are [/canarySettings/deploymentId, /canarySettings/stageVariableOverrides]", p.path, p.from)
+		return apierr.BadRequest(
+			"Invalid copy operation with path: %s and from %s. Valid copy:path are [/deploymentId, /variables] and valid copy:from are [/canarySettings/deploymentId, /canarySettings/stageVariableOverrides]",
+			p.path, p.from)
 	case p.op == "remove":
 		return nothingToRemove(p)
 	case known:
@@ -125,7 +127,8 @@ func refuseStage(_ *stageTable, p *patch, ops []string) error {
 
 // nothingToRemove is the error for removing anything that does not exist.
 func nothingToRemove(p *patch) error {
-	return apierr.BadRequest("Cannot remove method setting %s because there is no method setting for this method ", strings.TrimPrefix(p.path, "/"))
+	return apierr.BadRequest("Cannot remove method setting %s because there is no method setting for this method ",
+		strings.TrimPrefix(p.path, "/"))
 }
 
 // stagePaths is AWS's list, including its missing separators.
@@ -174,7 +177,8 @@ func inCanary(apply func(*apigatewayv1.Stage, *patch) error) func(*apigatewayv1.
 func patchAccessLog(s *apigatewayv1.Stage, p *patch) error {
 	name := p.args[0]
 	if name != "destinationArn" && name != "format" {
-		return apierr.BadRequest("Invalid accessLogSettings path. Must be one of : [/accessLogSettings/destinationArn, /accessLogSettings/format]")
+		return apierr.BadRequest(
+			"Invalid accessLogSettings path. Must be one of : [/accessLogSettings/destinationArn, /accessLogSettings/format]")
 	}
 	if p.value == "" {
 		return apierr.BadRequest("Access Log value must not be empty")
@@ -194,8 +198,12 @@ func patchAccessLog(s *apigatewayv1.Stage, p *patch) error {
 var methodSettings = []patchRow[*apigatewayv1.MethodSetting]{
 	{"metrics/enabled", opsAddReplace, setBool(func(m *apigatewayv1.MethodSetting) **bool { return &m.MetricsEnabled })},
 	{"logging/dataTrace", opsAddReplace, setBool(func(m *apigatewayv1.MethodSetting) **bool { return &m.DataTraceEnabled })},
-	{"logging/loglevel", opsAddReplace, settingOneOf(func(m *apigatewayv1.MethodSetting) **string { return &m.LoggingLevel }, "OFF", "ERROR", "INFO")},
-	{"throttling/burstLimit", opsAddReplace, setInt(func(m *apigatewayv1.MethodSetting) **int32 { return &m.ThrottlingBurstLimit }, -1, math.MaxInt32, errSetting)},
+	{"logging/loglevel", opsAddReplace, settingOneOf(func(m *apigatewayv1.MethodSetting) **string {
+		return &m.LoggingLevel
+	}, "OFF", "ERROR", "INFO")},
+	{"throttling/burstLimit", opsAddReplace, setInt(func(m *apigatewayv1.MethodSetting) **int32 {
+		return &m.ThrottlingBurstLimit
+	}, -1, math.MaxInt32, errSetting)},
 	{"throttling/rateLimit", opsAddReplace, func(m *apigatewayv1.MethodSetting, p *patch) error {
 		rate, err := strconv.ParseFloat(p.value, 64)
 		if err != nil || !(rate >= -1 && rate <= 1e9) {
@@ -205,10 +213,16 @@ var methodSettings = []patchRow[*apigatewayv1.MethodSetting]{
 		return nil
 	}},
 	{"caching/enabled", opsAddReplace, setBool(func(m *apigatewayv1.MethodSetting) **bool { return &m.CachingEnabled })},
-	{"caching/ttlInSeconds", opsAddReplace, setInt(func(m *apigatewayv1.MethodSetting) **int32 { return &m.CacheTtlInSeconds }, 0, 3600, errSetting)},
+	{"caching/ttlInSeconds", opsAddReplace, setInt(func(m *apigatewayv1.MethodSetting) **int32 {
+		return &m.CacheTtlInSeconds
+	}, 0, 3600, errSetting)},
 	{"caching/dataEncrypted", opsAddReplace, setBool(func(m *apigatewayv1.MethodSetting) **bool { return &m.CacheDataEncrypted })},
-	{"caching/requireAuthorizationForCacheControl", opsAddReplace, setBool(func(m *apigatewayv1.MethodSetting) **bool { return &m.RequireAuthorizationForCacheControl })},
-	{"caching/unauthorizedCacheControlHeaderStrategy", opsAddReplace, settingOneOf(func(m *apigatewayv1.MethodSetting) **string { return &m.UnauthorizedCacheControlHeaderStrategy },
+	{"caching/requireAuthorizationForCacheControl", opsAddReplace, setBool(func(m *apigatewayv1.MethodSetting) **bool {
+		return &m.RequireAuthorizationForCacheControl
+	})},
+	{"caching/unauthorizedCacheControlHeaderStrategy", opsAddReplace, settingOneOf(func(m *apigatewayv1.MethodSetting) **string {
+		return &m.UnauthorizedCacheControlHeaderStrategy
+	},
 		"FAIL_WITH_403", "SUCCEED_WITH_RESPONSE_HEADER", "SUCCEED_WITHOUT_RESPONSE_HEADER")},
 }
 

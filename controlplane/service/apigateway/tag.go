@@ -144,8 +144,12 @@ func (s *server) UntagResource(ctx context.Context, req *apigatewayv1.UntagResou
 	})
 }
 
-func (s *server) retag(ctx context.Context, req proto.Message, arn string, change func(tags map[string]string)) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findTagged, arn, func(v *state.View, who service.Caller, r *statev1.Record) (*service.Decision[*apigatewayv1.Empty], error) {
+func (s *server) retag(
+	ctx context.Context, req proto.Message, arn string, change func(tags map[string]string),
+) (*apigatewayv1.Empty, error) {
+	return service.Change(ctx, s.cfg, req, service.On(findTagged, arn, func(
+		v *state.View, who service.Caller, r *statev1.Record,
+	) (*service.Decision[*apigatewayv1.Empty], error) {
 		tags := make(map[string]string)
 		maps.Copy(tags, (*tagsOf(r)).GetEntries())
 		change(tags)

@@ -17,7 +17,9 @@ const authorizerStage = "ESTestInvoke-stage"
 
 // TestInvokeAuthorizer calls the authorizer as currently configured, whether or not it is deployed. It
 // bypasses the cache.
-func (s *server) TestInvokeAuthorizer(ctx context.Context, req *apigatewayv1.TestInvokeAuthorizerRequest) (*apigatewayv1.TestInvokeAuthorizerResponse, error) {
+func (s *server) TestInvokeAuthorizer(
+	ctx context.Context, req *apigatewayv1.TestInvokeAuthorizerRequest,
+) (*apigatewayv1.TestInvokeAuthorizerResponse, error) {
 	a, err := s.readAPI(ctx, req.GetRestApiId(), errNoAuthorizer())
 	if err != nil {
 		return nil, err
@@ -76,8 +78,12 @@ func hidden(s string) string {
 
 // FlushStageAuthorizersCache makes edges discard the cached authorizer results of a stage. The flush is an
 // ordinary change to the stage, so `postern wait` reports when all edges have applied it.
-func (s *server) FlushStageAuthorizersCache(ctx context.Context, req *apigatewayv1.FlushStageAuthorizersCacheRequest) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, inStage(req, func(a *restAPI, r *statev1.Record) (*service.Decision[*apigatewayv1.Empty], error) {
+func (s *server) FlushStageAuthorizersCache(
+	ctx context.Context, req *apigatewayv1.FlushStageAuthorizersCacheRequest,
+) (*apigatewayv1.Empty, error) {
+	return service.Change(ctx, s.cfg, req, inStage(req, func(
+		a *restAPI, r *statev1.Record,
+	) (*service.Decision[*apigatewayv1.Empty], error) {
 		stage := proto.CloneOf(r.GetStage())
 		stage.AuthorizerFlushes++
 		return service.Decided(a.change(stages.record(a.who, a.GetId(), stage)), &apigatewayv1.Empty{}), nil

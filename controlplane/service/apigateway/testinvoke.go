@@ -27,7 +27,9 @@ import (
 
 // TestInvokeMethod invokes the current method, deployed or not, without
 // authorization or resource policy.
-func (s *server) TestInvokeMethod(ctx context.Context, req *apigatewayv1.TestInvokeMethodRequest) (*apigatewayv1.TestInvokeMethodResponse, error) {
+func (s *server) TestInvokeMethod(
+	ctx context.Context, req *apigatewayv1.TestInvokeMethodRequest,
+) (*apigatewayv1.TestInvokeMethodResponse, error) {
 	a, err := s.readAPI(ctx, req.GetRestApiId(), errNoResource())
 	if err != nil {
 		return nil, err
@@ -235,15 +237,21 @@ func (t *testInvocation) mock() service.TestResult {
 // failed returns the response that an edge sends when a mapping fails.
 func failed(err error) service.TestResult {
 	r := service.TestResult{
-		Status: 500, Header: map[string][]string{"Content-Type": {"application/json"}}, Body: []byte(`{"message": "Internal server error"}`),
+		Status:  500,
+		Header:  map[string][]string{"Content-Type": {"application/json"}},
+		Body:    []byte(`{"message": "Internal server error"}`),
 		Failure: "Execution failed due to configuration error: " + err.Error(),
 	}
 	var none mapping.ErrNoResponse
 	switch {
 	case errors.Is(err, mapping.ErrMediaType):
-		r.Status, r.Body, r.Failure = 415, []byte(`{"message": "Unsupported Media Type"}`), "Execution failed: "+err.Error()
+		r.Status = 415
+		r.Body = []byte(`{"message": "Unsupported Media Type"}`)
+		r.Failure = "Execution failed: " + err.Error()
 	case errors.As(err, &none):
-		r.Failure = fmt.Sprintf("Execution failed due to configuration error: No match for output mapping and no default output mapping configured. Endpoint Response Status Code: %d", none.Status)
+		r.Failure = fmt.Sprintf(
+			"Execution failed due to configuration error: No match for output mapping and no default output mapping configured. Endpoint Response Status Code: %d",
+			none.Status)
 	}
 	return r
 }

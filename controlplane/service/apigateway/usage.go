@@ -38,7 +38,9 @@ func (s *server) GetUsage(ctx context.Context, req *apigatewayv1.GetUsageRequest
 		prefix += id
 	}
 	records := slices.DeleteFunc(ownedBy(v, who, statev1.Type_TYPE_USAGE, prefix), func(r *statev1.Record) bool {
-		return !slices.ContainsFunc(r.GetUsage().GetDays(), func(d *statev1.UsageDay) bool { return d.GetDay() >= first && d.GetDay() <= last })
+		return !slices.ContainsFunc(r.GetUsage().GetDays(), func(d *statev1.UsageDay) bool {
+			return d.GetDay() >= first && d.GetDay() <= last
+		})
 	})
 	byID := func(r *statev1.Record) string { return r.GetKey().GetId() }
 	records, position, err := listPage(records, byID, req.Limit, req.Position)

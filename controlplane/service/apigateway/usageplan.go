@@ -284,10 +284,14 @@ func (s *server) GetUsagePlans(ctx context.Context, req *apigatewayv1.GetUsagePl
 }
 
 func (s *server) DeleteUsagePlan(ctx context.Context, req *apigatewayv1.DeleteUsagePlanRequest) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findUsagePlan, req.GetUsagePlanId(), func(v *state.View, who service.Caller, r *statev1.Record) (*service.Decision[*apigatewayv1.Empty], error) {
+	return service.Change(ctx, s.cfg, req, service.On(findUsagePlan, req.GetUsagePlanId(), func(
+		v *state.View, who service.Caller, r *statev1.Record,
+	) (*service.Decision[*apigatewayv1.Empty], error) {
 		id := req.GetUsagePlanId()
 		if stages := r.GetUsagePlan().GetApiStages(); len(stages) > 0 {
-			return nil, apierr.BadRequest("Cannot delete Usage Plan %s because there are API Stages associated with it, including %s", id, stageOf(stages[0]))
+			return nil, apierr.BadRequest(
+				"Cannot delete Usage Plan %s because there are API Stages associated with it, including %s",
+				id, stageOf(stages[0]))
 		}
 		txn := service.Removed(r)
 		for _, t := range []statev1.Type{statev1.Type_TYPE_USAGE_PLAN_KEY, statev1.Type_TYPE_USAGE} {
@@ -300,7 +304,9 @@ func (s *server) DeleteUsagePlan(ctx context.Context, req *apigatewayv1.DeleteUs
 }
 
 func (s *server) UpdateUsagePlan(ctx context.Context, req *apigatewayv1.UpdateUsagePlanRequest) (*apigatewayv1.UsagePlan, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findUsagePlan, req.GetUsagePlanId(), func(v *state.View, who service.Caller, r *statev1.Record) (*service.Decision[*apigatewayv1.UsagePlan], error) {
+	return service.Change(ctx, s.cfg, req, service.On(findUsagePlan, req.GetUsagePlanId(), func(
+		v *state.View, who service.Caller, r *statev1.Record,
+	) (*service.Decision[*apigatewayv1.UsagePlan], error) {
 		before := r.GetUsagePlan()
 		after, err := usagePlanPatch.apply(before, req.GetPatchOperations())
 		if err != nil {

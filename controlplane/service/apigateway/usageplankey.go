@@ -37,7 +37,9 @@ func planKeyRecords(v *state.View, who service.Caller, planID, keyID string) []*
 
 func (s *server) CreateUsagePlanKey(ctx context.Context, req *apigatewayv1.CreateUsagePlanKeyRequest) (*apigatewayv1.UsagePlanKey, error) {
 	return service.Change(ctx, s.cfg, req, func(v *state.View, who service.Caller) (*service.Decision[*apigatewayv1.UsagePlanKey], error) {
-		add := service.WithClientToken(s.cfg, req, func(v *state.View, who service.Caller) (*service.Decision[*apigatewayv1.UsagePlanKey], error) {
+		add := service.WithClientToken(s.cfg, req, func(
+			v *state.View, who service.Caller,
+		) (*service.Decision[*apigatewayv1.UsagePlanKey], error) {
 			return addPlanKey(v, who, req)
 		})
 		d, err := add(v, who)
@@ -123,7 +125,9 @@ func (s *server) GetUsagePlanKey(ctx context.Context, req *apigatewayv1.GetUsage
 	return s.answerPlanKey(key)
 }
 
-func (s *server) GetUsagePlanKeys(ctx context.Context, req *apigatewayv1.GetUsagePlanKeysRequest) (*apigatewayv1.GetUsagePlanKeysResponse, error) {
+func (s *server) GetUsagePlanKeys(
+	ctx context.Context, req *apigatewayv1.GetUsagePlanKeysRequest,
+) (*apigatewayv1.GetUsagePlanKeysResponse, error) {
 	v, _, _, err := service.Read(ctx, s.cfg, findUsagePlan, req.GetUsagePlanId())
 	if err != nil {
 		return nil, err

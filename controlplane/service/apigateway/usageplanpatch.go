@@ -32,7 +32,8 @@ var usagePlanPatch = &patchTable[plan]{
 		}},
 		{"/throttle", opsRemove, func(m plan, _ *patch) error {
 			if slices.ContainsFunc(m.GetApiStages(), func(s *apigatewayv1.ApiStage) bool { return len(s.GetThrottle().GetEntries()) > 0 }) {
-				return apierr.BadRequest("Can not remove usage plan throttling if fine grain throttling is defined for one or more api-stages.")
+				return apierr.BadRequest(
+					"Can not remove usage plan throttling if fine grain throttling is defined for one or more api-stages.")
 			}
 			m.Throttle = nil
 			return nil
@@ -158,7 +159,8 @@ func removeMethod(m plan, p *patch) error {
 	}
 	method := p.args[1] + "/" + p.args[2]
 	if stage.GetThrottle().GetEntries()[method] == nil {
-		return apierr.NotFound("Method throttle does not exist for {resourcePath: %s, method: %s} for usageplan %s", p.args[1], p.args[2], m.GetId())
+		return apierr.NotFound("Method throttle does not exist for {resourcePath: %s, method: %s} for usageplan %s",
+			p.args[1], p.args[2], m.GetId())
 	}
 	delete(stage.Throttle.Entries, method)
 	return nil
@@ -187,7 +189,10 @@ func patchStageThrottle(m plan, p *patch) error {
 	}
 	stage.Throttle = &apigatewayv1.MethodThrottles{}
 	for method, limits := range given {
-		setMethodThrottle(stage, method, &apigatewayv1.ThrottleSettings{BurstLimit: new(limits.BurstLimit), RateLimit: new(limits.RateLimit)})
+		setMethodThrottle(stage, method, &apigatewayv1.ThrottleSettings{
+			BurstLimit: new(limits.BurstLimit),
+			RateLimit:  new(limits.RateLimit),
+		})
 	}
 	return nil
 }

@@ -90,7 +90,9 @@ func (s *server) GetVpcLinks(ctx context.Context, req *apigatewayv1.GetVpcLinksR
 }
 
 func (s *server) UpdateVpcLink(ctx context.Context, req *apigatewayv1.UpdateVpcLinkRequest) (*apigatewayv1.VpcLink, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findVPCLink, req.GetVpcLinkId(), func(v *state.View, who service.Caller, r *statev1.Record) (*service.Decision[*apigatewayv1.VpcLink], error) {
+	return service.Change(ctx, s.cfg, req, service.On(findVPCLink, req.GetVpcLinkId(), func(
+		v *state.View, who service.Caller, r *statev1.Record,
+	) (*service.Decision[*apigatewayv1.VpcLink], error) {
 		after, err := vpcLinkPatch.apply(r.GetVpcLink(), req.GetPatchOperations())
 		if err != nil {
 			return nil, err
@@ -108,10 +110,14 @@ var vpcLinkPatch = modernTable([]patchRow[*apigatewayv1.VpcLink]{
 })
 
 func (s *server) DeleteVpcLink(ctx context.Context, req *apigatewayv1.DeleteVpcLinkRequest) (*apigatewayv1.Empty, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findVPCLink, req.GetVpcLinkId(), func(v *state.View, who service.Caller, r *statev1.Record) (*service.Decision[*apigatewayv1.Empty], error) {
+	return service.Change(ctx, s.cfg, req, service.On(findVPCLink, req.GetVpcLinkId(), func(
+		v *state.View, who service.Caller, r *statev1.Record,
+	) (*service.Decision[*apigatewayv1.Empty], error) {
 		id := req.GetVpcLinkId()
 		if users := usersOfLink(v, who, id); len(users) > 0 {
-			return nil, apierr.BadRequest("Cannot delete vpc link. Vpc link '%s', is referenced in [%s] in format of [RESTApiId:Method:Resource:Stage].", id, strings.Join(users, ", "))
+			return nil, apierr.BadRequest(
+				"Cannot delete vpc link. Vpc link '%s', is referenced in [%s] in format of [RESTApiId:Method:Resource:Stage].",
+				id, strings.Join(users, ", "))
 		}
 		return service.Decided(service.Removed(r), &apigatewayv1.Empty{}), nil
 	}))
@@ -142,7 +148,8 @@ func usersOfLink(v *state.View, who service.Caller, id string) (users []string) 
 // verbsThrough returns the methods of a resource whose integrations use a link.
 func verbsThrough(r *apigatewayv1.Resource, link string, variables map[string]string) (verbs []string) {
 	for verb, m := range r.GetResourceMethods() {
-		if connection, err := mapping.FillVariables(m.GetMethodIntegration().GetConnectionId(), variables); err == nil && connection == link {
+		if connection, err := mapping.FillVariables(m.GetMethodIntegration().GetConnectionId(), variables); err == nil &&
+			connection == link {
 			verbs = append(verbs, verb)
 		}
 	}

@@ -30,7 +30,8 @@ import (
 // endpoints must also go through TouchEndpoints.
 func (l *Ledger) OfAPI(v *state.View, before, after *apigatewayv1.RestApi, key state.Key) *statev1.Record {
 	if had, has := before.GetEndpointConfiguration(), after.GetEndpointConfiguration(); before != nil && after != nil &&
-		slices.Equal(had.GetTypes().GetValues(), has.GetTypes().GetValues()) && slices.Equal(had.GetVpcEndpointIds(), has.GetVpcEndpointIds()) {
+		slices.Equal(had.GetTypes().GetValues(), has.GetTypes().GetValues()) &&
+		slices.Equal(had.GetVpcEndpointIds(), has.GetVpcEndpointIds()) {
 		// This is the usual case. The names depend only on the endpoint type and the associated endpoints.
 		return nil
 	}

@@ -47,14 +47,20 @@ func regionalNames(d *apigatewayv1.DomainName) nameSet {
 func (l *Ledger) distribution(v *state.View, key state.Key, name string, exists bool) *statev1.Record {
 	apex, ttl := name+".", positiveTTL(v)
 	soa := &statev1.RRset{Ttl: ttl, Values: []string{rdata.NameServer(0) + " " + rdata.Hostmaster + " 1 7200 900 1209600 60"}}
-	records := []*statev1.RecordChange{{Name: apex, Type: "SOA", After: soa}, {Name: apex, Type: "A", After: rrset(ttl, []string{publicEdgeAddress})}}
+	records := []*statev1.RecordChange{
+		{Name: apex, Type: "SOA", After: soa},
+		{Name: apex, Type: "A", After: rrset(ttl, []string{publicEdgeAddress})},
+	}
 	if !exists {
 		for _, r := range records {
 			r.Before, r.After = r.After, nil
 		}
 	}
 	c := l.OfRecords(v, records)
-	c.Comment, c.Subject, c.Account, c.Region = "Names of "+key.ID, key.ID, key.Account, key.Region
+	c.Comment = "Names of " + key.ID
+	c.Subject = key.ID
+	c.Account = key.Account
+	c.Region = key.Region
 	c.Zone = &statev1.ZoneRef{Id: DistributionZone, Name: apex}
 	return Record(c)
 }

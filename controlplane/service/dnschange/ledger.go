@@ -79,7 +79,9 @@ func (l *Ledger) follow(v *state.View) {
 	}
 	changes, ok := v.Changed(l.index, statev1.Type_TYPE_DNS_CHANGE)
 	if l.index == 0 || !ok {
-		l.latest, l.pending, l.of = 0, make(map[string]*statev1.DnsChange), make(map[subject]map[string]*statev1.DnsChange)
+		l.latest = 0
+		l.pending = make(map[string]*statev1.DnsChange)
+		l.of = make(map[subject]map[string]*statev1.DnsChange)
 		for r := range v.All(statev1.Type_TYPE_DNS_CHANGE) {
 			l.note(r.GetDnsChange())
 		}

@@ -95,7 +95,12 @@ func ServesAPIs(e *statev1.VpcEndpoint) bool {
 func AddressesOf(v *state.View, key state.Key, e *statev1.VpcEndpoint) []ZonalAddress {
 	var out []ZonalAddress
 	for _, id := range e.GetEndpoint().GetNetworkInterfaceIds() {
-		child := state.Key{Type: statev1.Type_TYPE_NETWORK_INTERFACE, Account: key.Account, Region: key.Region, ID: e.GetEndpoint().GetVpcId() + "/" + id}
+		child := state.Key{
+			Type:    statev1.Type_TYPE_NETWORK_INTERFACE,
+			Account: key.Account,
+			Region:  key.Region,
+			ID:      e.GetEndpoint().GetVpcId() + "/" + id,
+		}
 		if eni := v.Get(child).GetNetworkInterface(); eni != nil {
 			out = append(out, ZonalAddress{Zone: eni.GetAvailabilityZone(), Address: eni.GetPrivateIpAddress()})
 		}

@@ -20,7 +20,9 @@ func unsupportedPool() error {
 }
 
 func (s *server) AllocateAddress(ctx context.Context, req *ec2v1.AllocateAddressRequest) (*ec2v1.AllocateAddressResponse, error) {
-	return create(ctx, s, req, ec2kind.Address, func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.AllocateAddressResponse], error) {
+	return create(ctx, s, req, ec2kind.Address, func(
+		v *state.View, c service.Caller, tags []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.AllocateAddressResponse], error) {
 		switch {
 		case req.GetDomain() != "" && req.GetDomain() != "vpc":
 			return nil, invalidValue("Value (%s) for parameter domain is invalid. The only domain is vpc.", req.GetDomain())
@@ -33,14 +35,19 @@ func (s *server) AllocateAddress(ctx context.Context, req *ec2v1.AllocateAddress
 		id := s.cfg.EC2ID("eipalloc")
 		public, free := publicAddress(v, id)
 		if !free {
-			return nil, apierr.New(apierr.KindLimit, "AddressLimitExceeded", "The maximum number of addresses has been reached: all %d are allocated.", publicAddresses)
+			return nil, apierr.New(apierr.KindLimit, "AddressLimitExceeded",
+				"The maximum number of addresses has been reached: all %d are allocated.", publicAddresses)
 		}
 		a := &ec2v1.Address{
 			AllocationId: &id, Domain: new("vpc"), Tags: tags, PublicIpv4Pool: new("amazon"), NetworkBorderGroup: new(c.Region),
 			PublicIp: new(public.String()),
 		}
 		return service.Decided(added(c, ec2kind.Address, id, a), &ec2v1.AllocateAddressResponse{
-			AllocationId: a.AllocationId, PublicIp: a.PublicIp, Domain: a.Domain, PublicIpv4Pool: a.PublicIpv4Pool, NetworkBorderGroup: a.NetworkBorderGroup,
+			AllocationId:       a.AllocationId,
+			PublicIp:           a.PublicIp,
+			Domain:             a.Domain,
+			PublicIpv4Pool:     a.PublicIpv4Pool,
+			NetworkBorderGroup: a.NetworkBorderGroup,
 		}), nil
 	})
 }
@@ -75,7 +82,9 @@ func findAddress(v *state.View, c service.Caller, allocation, association, ip st
 	}
 	for r := range v.List(statev1.Type_TYPE_ADDRESS, c.Account, c.Region, "") {
 		a := r.GetAddress()
-		if (allocation == "" || a.GetAllocationId() == allocation) && (association == "" || a.GetAssociationId() == association) && (ip == "" || a.GetPublicIp() == ip) {
+		if (allocation == "" || a.GetAllocationId() == allocation) &&
+			(association == "" || a.GetAssociationId() == association) &&
+			(ip == "" || a.GetPublicIp() == ip) {
 			return r, nil
 		}
 	}
@@ -110,11 +119,16 @@ func (s *server) ReleaseAddress(ctx context.Context, req *ec2v1.ReleaseAddressRe
 // mapTo associates an address with a network interface.
 func mapTo(cfg service.Config, a *ec2v1.Address, eni *ec2v1.NetworkInterface) {
 	a.AssociationId = new(cfg.EC2ID("eipassoc"))
-	a.NetworkInterfaceId, a.NetworkInterfaceOwnerId, a.PrivateIpAddress = eni.NetworkInterfaceId, eni.OwnerId, eni.PrivateIpAddress
+	a.NetworkInterfaceId = eni.NetworkInterfaceId
+	a.NetworkInterfaceOwnerId = eni.OwnerId
+	a.PrivateIpAddress = eni.PrivateIpAddress
 }
 
 func unmap(a *ec2v1.Address) {
-	a.AssociationId, a.NetworkInterfaceId, a.NetworkInterfaceOwnerId, a.PrivateIpAddress = nil, nil, nil, nil
+	a.AssociationId = nil
+	a.NetworkInterfaceId = nil
+	a.NetworkInterfaceOwnerId = nil
+	a.PrivateIpAddress = nil
 }
 
 // notYours returns the error for an attempt to change a resource that another resource manages.
@@ -143,11 +157,13 @@ func (s *server) AssociateAddress(ctx context.Context, req *ec2v1.AssociateAddre
 		case eni.GetRequesterManaged():
 			return nil, notYours()
 		case req.GetPrivateIpAddress() != "" && req.GetPrivateIpAddress() != eni.GetPrivateIpAddress():
-			return nil, invalidValue("The private IP address %s is not assigned to the interface %s", req.GetPrivateIpAddress(), eni.GetNetworkInterfaceId())
+			return nil, invalidValue("The private IP address %s is not assigned to the interface %s",
+				req.GetPrivateIpAddress(), eni.GetNetworkInterfaceId())
 		case gatewayOf(v, w.key) == "":
 			return nil, apierr.New(apierr.KindInvalid, "Gateway.NotAttached", "Network %s is not attached to any internet gateway", w.id())
 		case r.GetAddress().GetAssociationId() != "" && !req.GetAllowReassociation():
-			return nil, alreadyAssociated("resource %s is already associated with associate-id %s", r.GetAddress().GetAllocationId(), r.GetAddress().GetAssociationId())
+			return nil, alreadyAssociated("resource %s is already associated with associate-id %s",
+				r.GetAddress().GetAllocationId(), r.GetAddress().GetAssociationId())
 		}
 		a := w.guarded(r).GetAddress()
 		mapTo(s.cfg, a, eni)
@@ -155,7 +171,9 @@ func (s *server) AssociateAddress(ctx context.Context, req *ec2v1.AssociateAddre
 	})
 }
 
-func (s *server) DisassociateAddress(ctx context.Context, req *ec2v1.DisassociateAddressRequest) (*ec2v1.DisassociateAddressResponse, error) {
+func (s *server) DisassociateAddress(
+	ctx context.Context, req *ec2v1.DisassociateAddressRequest,
+) (*ec2v1.DisassociateAddressResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.DisassociateAddressResponse], error) {
 		r, err := findAddress(v, c, "", req.GetAssociationId(), req.GetPublicIp())
 		if err != nil {
@@ -192,7 +210,9 @@ func (s *server) DescribeAddresses(ctx context.Context, req *ec2v1.DescribeAddre
 }
 
 // DescribeAddressesAttribute reports no domain names, because addresses in Postern have none.
-func (s *server) DescribeAddressesAttribute(ctx context.Context, req *ec2v1.DescribeAddressesAttributeRequest) (*ec2v1.DescribeAddressesAttributeResponse, error) {
+func (s *server) DescribeAddressesAttribute(
+	ctx context.Context, req *ec2v1.DescribeAddressesAttributeRequest,
+) (*ec2v1.DescribeAddressesAttributeResponse, error) {
 	_, next, err := describe(ctx, s, addressListing, req, req.GetAllocationIds())
 	return &ec2v1.DescribeAddressesAttributeResponse{NextToken: next}, err
 }

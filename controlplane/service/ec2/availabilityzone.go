@@ -118,7 +118,9 @@ var zoneFilters = members[*ec2v1.AvailabilityZone](
 	"message": func(*ec2v1.AvailabilityZone) []string { return nil },
 })
 
-func (s *server) DescribeAvailabilityZones(ctx context.Context, req *ec2v1.DescribeAvailabilityZonesRequest) (*ec2v1.DescribeAvailabilityZonesResponse, error) {
+func (s *server) DescribeAvailabilityZones(
+	ctx context.Context, req *ec2v1.DescribeAvailabilityZonesRequest,
+) (*ec2v1.DescribeAvailabilityZonesResponse, error) {
 	_, c, err := s.read(ctx, req.DryRun)
 	if err != nil {
 		return nil, err

@@ -21,7 +21,9 @@ func blockOptionsKey(c service.Caller) state.Key {
 	return c.Key(statev1.Type_TYPE_VPC_BLOCK_PUBLIC_ACCESS_OPTIONS, "options")
 }
 
-func (s *server) DescribeVpcBlockPublicAccessOptions(ctx context.Context, _ *ec2v1.DescribeVpcBlockPublicAccessOptionsRequest) (*ec2v1.DescribeVpcBlockPublicAccessOptionsResponse, error) {
+func (s *server) DescribeVpcBlockPublicAccessOptions(
+	ctx context.Context, _ *ec2v1.DescribeVpcBlockPublicAccessOptionsRequest,
+) (*ec2v1.DescribeVpcBlockPublicAccessOptionsResponse, error) {
 	v, err := service.View(ctx, s.cfg)
 	if err != nil {
 		return nil, err
@@ -37,17 +39,34 @@ func (s *server) DescribeVpcBlockPublicAccessOptions(ctx context.Context, _ *ec2
 	return &ec2v1.DescribeVpcBlockPublicAccessOptionsResponse{VpcBlockPublicAccessOptions: options}, nil
 }
 
-func (s *server) ModifyVpcBlockPublicAccessOptions(ctx context.Context, req *ec2v1.ModifyVpcBlockPublicAccessOptionsRequest) (*ec2v1.ModifyVpcBlockPublicAccessOptionsResponse, error) {
-	return write(ctx, s, req, func(_ *state.View, c service.Caller) (*service.Decision[*ec2v1.ModifyVpcBlockPublicAccessOptionsResponse], error) {
-		if err := checkMode("internetGatewayBlockMode", req.GetInternetGatewayBlockMode(), "off", "block-bidirectional", "block-ingress"); err != nil {
+func (s *server) ModifyVpcBlockPublicAccessOptions(
+	ctx context.Context, req *ec2v1.ModifyVpcBlockPublicAccessOptionsRequest,
+) (*ec2v1.ModifyVpcBlockPublicAccessOptionsResponse, error) {
+	return write(ctx, s, req, func(
+		_ *state.View, c service.Caller,
+	) (*service.Decision[*ec2v1.ModifyVpcBlockPublicAccessOptionsResponse], error) {
+		if err := checkMode(
+			"internetGatewayBlockMode",
+			req.GetInternetGatewayBlockMode(),
+			"off",
+			"block-bidirectional",
+			"block-ingress",
+		); err != nil {
 			return nil, err
 		}
 		options := &ec2v1.VpcBlockPublicAccessOptions{
-			AwsAccountId: &c.Account, AwsRegion: &c.Region, State: new("update-complete"), InternetGatewayBlockMode: req.InternetGatewayBlockMode,
-			LastUpdateTimestamp: new(service.Timestamp(s.cfg.Now())), ManagedBy: new("account"), ExclusionsAllowed: new("allowed"),
+			AwsAccountId:             &c.Account,
+			AwsRegion:                &c.Region,
+			State:                    new("update-complete"),
+			InternetGatewayBlockMode: req.InternetGatewayBlockMode,
+			LastUpdateTimestamp:      new(service.Timestamp(s.cfg.Now())),
+			ManagedBy:                new("account"),
+			ExclusionsAllowed:        new("allowed"),
 		}
 		answer := &ec2v1.ModifyVpcBlockPublicAccessOptionsResponse{VpcBlockPublicAccessOptions: proto.CloneOf(options)}
-		return service.Decided(&statev1.Txn{Puts: []*statev1.Record{state.NewRecord(blockOptionsKey(c), options)}}, answer, gaps.In(options)...), nil
+		return service.Decided(&statev1.Txn{
+			Puts: []*statev1.Record{state.NewRecord(blockOptionsKey(c), options)},
+		}, answer, gaps.In(options)...), nil
 	})
 }
 
@@ -62,8 +81,12 @@ func checkExclusion(mode string) error {
 	return checkMode("internetGatewayExclusionMode", mode, "allow-bidirectional", "allow-egress")
 }
 
-func (s *server) CreateVpcBlockPublicAccessExclusion(ctx context.Context, req *ec2v1.CreateVpcBlockPublicAccessExclusionRequest) (*ec2v1.CreateVpcBlockPublicAccessExclusionResponse, error) {
-	return create(ctx, s, req, ec2kind.BlockPublicAccessExclusion, func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateVpcBlockPublicAccessExclusionResponse], error) {
+func (s *server) CreateVpcBlockPublicAccessExclusion(
+	ctx context.Context, req *ec2v1.CreateVpcBlockPublicAccessExclusionRequest,
+) (*ec2v1.CreateVpcBlockPublicAccessExclusionResponse, error) {
+	return create(ctx, s, req, ec2kind.BlockPublicAccessExclusion, func(
+		v *state.View, c service.Caller, tags []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.CreateVpcBlockPublicAccessExclusionResponse], error) {
 		var err error
 		resource := "vpc/" + req.GetVpcId()
 		switch {
@@ -92,8 +115,12 @@ func (s *server) CreateVpcBlockPublicAccessExclusion(ctx context.Context, req *e
 	})
 }
 
-func (s *server) ModifyVpcBlockPublicAccessExclusion(ctx context.Context, req *ec2v1.ModifyVpcBlockPublicAccessExclusionRequest) (*ec2v1.ModifyVpcBlockPublicAccessExclusionResponse, error) {
-	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.ModifyVpcBlockPublicAccessExclusionResponse], error) {
+func (s *server) ModifyVpcBlockPublicAccessExclusion(
+	ctx context.Context, req *ec2v1.ModifyVpcBlockPublicAccessExclusionRequest,
+) (*ec2v1.ModifyVpcBlockPublicAccessExclusionResponse, error) {
+	return write(ctx, s, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*ec2v1.ModifyVpcBlockPublicAccessExclusionResponse], error) {
 		r, err := find(v, c, ec2kind.BlockPublicAccessExclusion, req.GetExclusionId())
 		if err == nil {
 			err = checkExclusion(req.GetInternetGatewayExclusionMode())
@@ -102,21 +129,29 @@ func (s *server) ModifyVpcBlockPublicAccessExclusion(ctx context.Context, req *e
 			return nil, err
 		}
 		e := proto.CloneOf(r.GetVpcBlockPublicAccessExclusion())
-		e.InternetGatewayExclusionMode, e.State, e.LastUpdateTimestamp = req.InternetGatewayExclusionMode, new("update-complete"), new(service.Timestamp(s.cfg.Now()))
+		e.InternetGatewayExclusionMode = req.InternetGatewayExclusionMode
+		e.State = new("update-complete")
+		e.LastUpdateTimestamp = new(service.Timestamp(s.cfg.Now()))
 		answer := &ec2v1.ModifyVpcBlockPublicAccessExclusionResponse{VpcBlockPublicAccessExclusion: proto.CloneOf(e)}
 		return service.Decided(service.Replaced(r, e), answer), nil
 	})
 }
 
-func (s *server) DeleteVpcBlockPublicAccessExclusion(ctx context.Context, req *ec2v1.DeleteVpcBlockPublicAccessExclusionRequest) (*ec2v1.DeleteVpcBlockPublicAccessExclusionResponse, error) {
-	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.DeleteVpcBlockPublicAccessExclusionResponse], error) {
+func (s *server) DeleteVpcBlockPublicAccessExclusion(
+	ctx context.Context, req *ec2v1.DeleteVpcBlockPublicAccessExclusionRequest,
+) (*ec2v1.DeleteVpcBlockPublicAccessExclusionResponse, error) {
+	return write(ctx, s, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*ec2v1.DeleteVpcBlockPublicAccessExclusionResponse], error) {
 		r, err := find(v, c, ec2kind.BlockPublicAccessExclusion, req.GetExclusionId())
 		if err != nil {
 			return nil, err
 		}
 		e := proto.CloneOf(r.GetVpcBlockPublicAccessExclusion())
 		e.State, e.DeletionTimestamp = new("delete-complete"), new(service.Timestamp(s.cfg.Now()))
-		return service.Decided(service.Removed(r), &ec2v1.DeleteVpcBlockPublicAccessExclusionResponse{VpcBlockPublicAccessExclusion: e}), nil
+		return service.Decided(service.Removed(r), &ec2v1.DeleteVpcBlockPublicAccessExclusionResponse{
+			VpcBlockPublicAccessExclusion: e,
+		}), nil
 	})
 }
 
@@ -126,7 +161,9 @@ var exclusionListing = listing[*ec2v1.VpcBlockPublicAccessExclusion]{
 	all:     stored(statev1.Type_TYPE_VPC_BLOCK_PUBLIC_ACCESS_EXCLUSION, "", (*statev1.Record).GetVpcBlockPublicAccessExclusion),
 }
 
-func (s *server) DescribeVpcBlockPublicAccessExclusions(ctx context.Context, req *ec2v1.DescribeVpcBlockPublicAccessExclusionsRequest) (*ec2v1.DescribeVpcBlockPublicAccessExclusionsResponse, error) {
+func (s *server) DescribeVpcBlockPublicAccessExclusions(
+	ctx context.Context, req *ec2v1.DescribeVpcBlockPublicAccessExclusionsRequest,
+) (*ec2v1.DescribeVpcBlockPublicAccessExclusionsResponse, error) {
 	found, next, err := describe(ctx, s, exclusionListing, req, req.GetExclusionIds())
 	return &ec2v1.DescribeVpcBlockPublicAccessExclusionsResponse{VpcBlockPublicAccessExclusions: found, NextToken: next}, err
 }

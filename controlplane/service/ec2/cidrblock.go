@@ -24,12 +24,18 @@ const (
 
 var (
 	idVPCRange = ec2kind.ID{
-		Prefix: "vpc-cidr-assoc-", NotFound: "InvalidVpcCidrBlockAssociationID.NotFound", Malformed: "InvalidVpcCidrBlockAssociationId.Malformed",
-		Noun: "vpc CIDR block association ID", MalformedText: `Invalid id: "%s" (expecting "vpc-cidr-assoc-...")`,
+		Prefix:        "vpc-cidr-assoc-",
+		NotFound:      "InvalidVpcCidrBlockAssociationID.NotFound",
+		Malformed:     "InvalidVpcCidrBlockAssociationId.Malformed",
+		Noun:          "vpc CIDR block association ID",
+		MalformedText: `Invalid id: "%s" (expecting "vpc-cidr-assoc-...")`,
 	}
 	idSubnetRange = ec2kind.ID{
-		Prefix: "subnet-cidr-assoc-", NotFound: "InvalidSubnetCidrBlockAssociationID.NotFound", Malformed: "InvalidSubnetCidrBlockAssociationId.Malformed",
-		Noun: "subnet CIDR block association ID", MalformedText: `Invalid id: "%s" (expecting "subnet-cidr-assoc-...")`,
+		Prefix:        "subnet-cidr-assoc-",
+		NotFound:      "InvalidSubnetCidrBlockAssociationID.NotFound",
+		Malformed:     "InvalidSubnetCidrBlockAssociationId.Malformed",
+		Noun:          "subnet CIDR block association ID",
+		MalformedText: `Invalid id: "%s" (expecting "subnet-cidr-assoc-...")`,
 	}
 )
 
@@ -58,12 +64,17 @@ func amazonRange(cfg service.Config, v *state.View, region string) *ec2v1.Ipv6Ci
 }
 
 // AssociateVpcCidrBlock adds an IPv4 range or an Amazon-provided IPv6 range to a VPC.
-func (s *server) AssociateVpcCidrBlock(ctx context.Context, req *ec2v1.AssociateVpcCidrBlockRequest) (*ec2v1.AssociateVpcCidrBlockResponse, error) {
-	return create(ctx, s, req, nil, func(v *state.View, c service.Caller, _ []*ec2v1.Tag) (*service.Decision[*ec2v1.AssociateVpcCidrBlockResponse], error) {
+func (s *server) AssociateVpcCidrBlock(
+	ctx context.Context, req *ec2v1.AssociateVpcCidrBlockRequest,
+) (*ec2v1.AssociateVpcCidrBlockResponse, error) {
+	return create(ctx, s, req, nil, func(
+		v *state.View, c service.Caller, _ []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.AssociateVpcCidrBlockResponse], error) {
 		var cidr netip.Prefix
 		ipv6 := req.GetAmazonProvidedIpv6CidrBlock()
 		switch {
-		case req.GetIpv4IpamPoolId() != "" || req.Ipv4NetmaskLength != nil || req.GetIpv6IpamPoolId() != "" || req.Ipv6NetmaskLength != nil || req.GetIpv6CidrBlock() != "":
+		case req.GetIpv4IpamPoolId() != "" || req.Ipv4NetmaskLength != nil || req.GetIpv6IpamPoolId() != "" ||
+			req.Ipv6NetmaskLength != nil || req.GetIpv6CidrBlock() != "":
 			return nil, errNoPools()
 		case ipv6 == (req.GetCidrBlock() != ""):
 			return nil, invalidCombination("The request must contain exactly one of cidrBlock and amazonProvidedIpv6CidrBlock")
@@ -92,16 +103,22 @@ func (s *server) AssociateVpcCidrBlock(ctx context.Context, req *ec2v1.Associate
 		}
 		for _, own := range reach.Ranges(vpc) {
 			if own.Overlaps(cidr) {
-				return nil, apierr.New(apierr.KindInvalid, "CidrConflict", "The CIDR '%s' overlaps with %s, which the VPC has already.", cidr, own)
+				return nil, apierr.New(apierr.KindInvalid, "CidrConflict",
+					"The CIDR '%s' overlaps with %s, which the VPC has already.", cidr, own)
 			}
 		}
 		if peer := w.peerIn(cidr); peer != "" {
-			return nil, apierr.New(apierr.KindInvalid, "CidrConflict", "The CIDR '%s' overlaps with a range of %s, with which the VPC is peered.", cidr, peer)
+			return nil, apierr.New(apierr.KindInvalid, "CidrConflict",
+				"The CIDR '%s' overlaps with a range of %s, with which the VPC is peered.", cidr, peer)
 		}
 		if len(vpc.CidrBlockAssociations) >= maxIPv4Ranges {
 			return nil, rangeLimit(w.id(), maxIPv4Ranges)
 		}
-		made := &ec2v1.VpcCidrBlockAssociation{AssociationId: new(s.cfg.EC2ID("vpc-cidr-assoc")), CidrBlock: new(cidr.String()), CidrBlockState: associated()}
+		made := &ec2v1.VpcCidrBlockAssociation{
+			AssociationId:  new(s.cfg.EC2ID("vpc-cidr-assoc")),
+			CidrBlock:      new(cidr.String()),
+			CidrBlockState: associated(),
+		}
 		vpc.CidrBlockAssociations = append(vpc.CidrBlockAssociations, made)
 		answer.CidrBlockAssociation = proto.CloneOf(made)
 		answer.CidrBlockAssociation.CidrBlockState.State = new("associating")
@@ -110,7 +127,8 @@ func (s *server) AssociateVpcCidrBlock(ctx context.Context, req *ec2v1.Associate
 }
 
 func errNoPools() error {
-	return apierr.Unsupported("IPAM and own IPv6 pools are not available: name the IPv4 range in cidrBlock, and let Amazon provide the IPv6 range (amazonProvidedIpv6CidrBlock).")
+	return apierr.Unsupported(
+		"IPAM and own IPv6 pools are not available: name the IPv4 range in cidrBlock, and let Amazon provide the IPv6 range (amazonProvidedIpv6CidrBlock).")
 }
 
 func rangeLimit(vpc string, most int) error {
@@ -139,7 +157,9 @@ func (w *vpcWrite) peerIn(cidr netip.Prefix) string {
 	return ""
 }
 
-func (s *server) DisassociateVpcCidrBlock(ctx context.Context, req *ec2v1.DisassociateVpcCidrBlockRequest) (*ec2v1.DisassociateVpcCidrBlockResponse, error) {
+func (s *server) DisassociateVpcCidrBlock(
+	ctx context.Context, req *ec2v1.DisassociateVpcCidrBlockRequest,
+) (*ec2v1.DisassociateVpcCidrBlockResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.DisassociateVpcCidrBlockResponse], error) {
 		id := req.GetAssociationId()
 		if err := idVPCRange.Check(id); err != nil {
@@ -148,8 +168,12 @@ func (s *server) DisassociateVpcCidrBlock(ctx context.Context, req *ec2v1.Disass
 		answer := &ec2v1.DisassociateVpcCidrBlockResponse{}
 		for r := range v.List(statev1.Type_TYPE_VPC, c.Account, c.Region, "") {
 			vpc := r.GetVpc().GetVpc()
-			four := slices.IndexFunc(vpc.GetCidrBlockAssociations(), func(a *ec2v1.VpcCidrBlockAssociation) bool { return a.GetAssociationId() == id })
-			six := slices.IndexFunc(vpc.GetIpv6CidrBlockAssociations(), func(a *ec2v1.Ipv6CidrBlockAssociation) bool { return a.GetAssociationId() == id })
+			four := slices.IndexFunc(vpc.GetCidrBlockAssociations(), func(a *ec2v1.VpcCidrBlockAssociation) bool {
+				return a.GetAssociationId() == id
+			})
+			six := slices.IndexFunc(vpc.GetIpv6CidrBlockAssociations(), func(a *ec2v1.Ipv6CidrBlockAssociation) bool {
+				return a.GetAssociationId() == id
+			})
 			if four < 0 && six < 0 {
 				continue
 			}
@@ -163,7 +187,9 @@ func (s *server) DisassociateVpcCidrBlock(ctx context.Context, req *ec2v1.Disass
 			if four >= 0 {
 				a := own.CidrBlockAssociations[four]
 				if gone = a.GetCidrBlock(); gone == own.GetCidrBlock() {
-					return nil, apierr.New(apierr.KindInvalid, "OperationNotPermitted", "The vpc CIDR block with association ID %s may not be disassociated. It is the primary IPv4 CIDR block of the VPC", id)
+					return nil, apierr.New(apierr.KindInvalid, "OperationNotPermitted",
+						"The vpc CIDR block with association ID %s may not be disassociated. It is the primary IPv4 CIDR block of the VPC",
+						id)
 				}
 				own.CidrBlockAssociations = slices.Delete(own.CidrBlockAssociations, four, four+1)
 				a.CidrBlockState.State = new("disassociating")
@@ -176,7 +202,8 @@ func (s *server) DisassociateVpcCidrBlock(ctx context.Context, req *ec2v1.Disass
 				answer.Ipv6CidrBlockAssociation = a
 			}
 			if subnet := w.subnetIn(netip.MustParsePrefix(gone)); subnet != "" {
-				return nil, apierr.New(apierr.KindConflict, "InvalidCidrBlock.InUse", "The vpc %s currently has a subnet within CIDR block %s: %s", w.id(), gone, subnet)
+				return nil, apierr.New(apierr.KindConflict, "InvalidCidrBlock.InUse",
+					"The vpc %s currently has a subnet within CIDR block %s: %s", w.id(), gone, subnet)
 			}
 			return service.Decided(w.done(), answer), nil
 		}
@@ -227,7 +254,9 @@ func (w *vpcWrite) subnetRange6(text string) (*ec2v1.Ipv6CidrBlockAssociation, e
 	}, nil
 }
 
-func (s *server) AssociateSubnetCidrBlock(ctx context.Context, req *ec2v1.AssociateSubnetCidrBlockRequest) (*ec2v1.AssociateSubnetCidrBlockResponse, error) {
+func (s *server) AssociateSubnetCidrBlock(
+	ctx context.Context, req *ec2v1.AssociateSubnetCidrBlockRequest,
+) (*ec2v1.AssociateSubnetCidrBlockResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.AssociateSubnetCidrBlockResponse], error) {
 		if req.GetIpv6IpamPoolId() != "" || req.Ipv6NetmaskLength != nil {
 			return nil, errNoPools()
@@ -241,7 +270,8 @@ func (s *server) AssociateSubnetCidrBlock(ctx context.Context, req *ec2v1.Associ
 			return nil, err
 		}
 		if subnetIPv6(subnet) != "" {
-			return nil, apierr.New(apierr.KindLimit, "SubnetCidrBlockLimitExceeded", "The subnet '%s' has an IPv6 CIDR block already.", req.GetSubnetId())
+			return nil, apierr.New(apierr.KindLimit, "SubnetCidrBlockLimitExceeded",
+				"The subnet '%s' has an IPv6 CIDR block already.", req.GetSubnetId())
 		}
 		made, err := w.subnetRange6(req.GetIpv6CidrBlock())
 		if err != nil {
@@ -264,7 +294,9 @@ func openSubnet(cfg service.Config, v *state.View, c service.Caller, id string) 
 	return w, w.open(state.KeyOf(r.GetKey())).GetSubnet(), nil
 }
 
-func (s *server) DisassociateSubnetCidrBlock(ctx context.Context, req *ec2v1.DisassociateSubnetCidrBlockRequest) (*ec2v1.DisassociateSubnetCidrBlockResponse, error) {
+func (s *server) DisassociateSubnetCidrBlock(
+	ctx context.Context, req *ec2v1.DisassociateSubnetCidrBlockRequest,
+) (*ec2v1.DisassociateSubnetCidrBlockResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.DisassociateSubnetCidrBlockResponse], error) {
 		id := req.GetAssociationId()
 		if err := idSubnetRange.Check(id); err != nil {
@@ -281,13 +313,17 @@ func (s *server) DisassociateSubnetCidrBlock(ctx context.Context, req *ec2v1.Dis
 			}
 			for eni := range v.List(statev1.Type_TYPE_NETWORK_INTERFACE, c.Account, c.Region, w.id()+"/") {
 				if e := eni.GetNetworkInterface(); e.GetSubnetId() == subnet.GetSubnetId() && len(e.GetIpv6Addresses()) > 0 {
-					return nil, apierr.New(apierr.KindConflict, "InvalidCidrBlock.InUse", "The CIDR block %s is in use by %s", subnetIPv6(subnet), e.GetNetworkInterfaceId())
+					return nil, apierr.New(apierr.KindConflict, "InvalidCidrBlock.InUse",
+						"The CIDR block %s is in use by %s", subnetIPv6(subnet), e.GetNetworkInterfaceId())
 				}
 			}
 			a := subnet.Ipv6CidrBlockAssociations[0]
 			subnet.Ipv6CidrBlockAssociations, subnet.AssignIpv6AddressOnCreation = nil, new(false)
 			a.Ipv6CidrBlockState.State = new("disassociating")
-			return service.Decided(w.done(), &ec2v1.DisassociateSubnetCidrBlockResponse{SubnetId: subnet.SubnetId, Ipv6CidrBlockAssociation: a}), nil
+			return service.Decided(w.done(), &ec2v1.DisassociateSubnetCidrBlockResponse{
+				SubnetId:                 subnet.SubnetId,
+				Ipv6CidrBlockAssociation: a,
+			}), nil
 		}
 		return nil, idSubnetRange.Missing(id)
 	})

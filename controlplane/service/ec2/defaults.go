@@ -73,10 +73,13 @@ func newDefaultSubnet(cfg service.Config, c service.Caller, vpc string, n int, z
 
 // CreateDefaultVpc creates the default VPC again after it was deleted.
 func (s *server) CreateDefaultVpc(ctx context.Context, req *ec2v1.CreateDefaultVpcRequest) (*ec2v1.CreateDefaultVpcResponse, error) {
-	return create(ctx, s, req, nil, func(v *state.View, c service.Caller, _ []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateDefaultVpcResponse], error) {
+	return create(ctx, s, req, nil, func(
+		v *state.View, c service.Caller, _ []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.CreateDefaultVpcResponse], error) {
 		answer := &ec2v1.CreateDefaultVpcResponse{}
 		if defaultVPC(v, c) != nil {
-			return nil, apierr.New(apierr.KindConflict, "DefaultVpcAlreadyExists", "A Default VPC already exists for this account in this region.")
+			return nil, apierr.New(apierr.KindConflict, "DefaultVpcAlreadyExists",
+				"A Default VPC already exists for this account in this region.")
 		}
 		// Guard the marker, so that only one of two concurrent requests creates a default VPC.
 		marker := v.Get(defaultsMarker(c))
@@ -93,8 +96,12 @@ func (s *server) CreateDefaultVpc(ctx context.Context, req *ec2v1.CreateDefaultV
 
 // CreateDefaultSubnet creates the default subnet of a zone again after it was deleted,
 // in the lowest free range of its size.
-func (s *server) CreateDefaultSubnet(ctx context.Context, req *ec2v1.CreateDefaultSubnetRequest) (*ec2v1.CreateDefaultSubnetResponse, error) {
-	return create(ctx, s, req, nil, func(v *state.View, c service.Caller, _ []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateDefaultSubnetResponse], error) {
+func (s *server) CreateDefaultSubnet(
+	ctx context.Context, req *ec2v1.CreateDefaultSubnetRequest,
+) (*ec2v1.CreateDefaultSubnetResponse, error) {
+	return create(ctx, s, req, nil, func(
+		v *state.View, c service.Caller, _ []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.CreateDefaultSubnetResponse], error) {
 		if req.GetAvailabilityZone() == "" && req.GetAvailabilityZoneId() == "" {
 			return nil, missingParameter("availabilityZone")
 		}
@@ -103,7 +110,8 @@ func (s *server) CreateDefaultSubnet(ctx context.Context, req *ec2v1.CreateDefau
 		}
 		vpc := defaultVPC(v, c)
 		if vpc == nil {
-			return nil, apierr.New(apierr.KindNotFound, "DefaultVpcDoesNotExist", "There is no default VPC in this region. Create one with CreateDefaultVpc.")
+			return nil, apierr.New(apierr.KindNotFound, "DefaultVpcDoesNotExist",
+				"There is no default VPC in this region. Create one with CreateDefaultVpc.")
 		}
 		w, err := openVPC(s.cfg, v, c, vpc.GetVpc().GetVpcId())
 		if err != nil {
@@ -132,7 +140,8 @@ func (s *server) CreateDefaultSubnet(ctx context.Context, req *ec2v1.CreateDefau
 			w.put(w.child(statev1.Type_TYPE_SUBNET, made.GetSubnetId()), made)
 			return service.Decided(w.done(), &ec2v1.CreateDefaultSubnetResponse{Subnet: made}), nil
 		}
-		return nil, apierr.New(apierr.KindLimit, "InsufficientFreeAddressesInSubnet", "The default VPC has no free range for a default subnet.")
+		return nil, apierr.New(apierr.KindLimit, "InsufficientFreeAddressesInSubnet",
+			"The default VPC has no free range for a default subnet.")
 	})
 }
 
@@ -148,7 +157,9 @@ var accountAttributes = []accountAttribute{
 	{"vpc-max-elastic-ips", "5"},
 }
 
-func (s *server) DescribeAccountAttributes(ctx context.Context, req *ec2v1.DescribeAccountAttributesRequest) (*ec2v1.DescribeAccountAttributesResponse, error) {
+func (s *server) DescribeAccountAttributes(
+	ctx context.Context, req *ec2v1.DescribeAccountAttributesRequest,
+) (*ec2v1.DescribeAccountAttributesResponse, error) {
 	v, c, err := s.read(ctx, req.DryRun)
 	if err != nil {
 		return nil, err

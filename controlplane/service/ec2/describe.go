@@ -54,7 +54,9 @@ func queryOf(req proto.Message) (q query) {
 
 // describe returns one page of the requested resources, sorted by ID, and the token for the next page. ids
 // and names are the resources that the request selects explicitly.
-func describe[T proto.Message](ctx context.Context, s *server, l listing[T], req proto.Message, ids []string, names ...string) ([]T, *string, error) {
+func describe[T proto.Message](
+	ctx context.Context, s *server, l listing[T], req proto.Message, ids []string, names ...string,
+) ([]T, *string, error) {
 	q := queryOf(req)
 	v, c, err := s.read(ctx, q.dryRun)
 	if err != nil {

@@ -96,17 +96,25 @@ func isAddress(text string) bool {
 }
 
 func (s *server) CreateDhcpOptions(ctx context.Context, req *ec2v1.CreateDhcpOptionsRequest) (*ec2v1.CreateDhcpOptionsResponse, error) {
-	return create(ctx, s, req, ec2kind.DHCPOptions, func(_ *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateDhcpOptionsResponse], error) {
+	return create(ctx, s, req, ec2kind.DHCPOptions, func(
+		_ *state.View, c service.Caller, tags []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.CreateDhcpOptionsResponse], error) {
 		options, err := newDHCPConfigurations(req.GetDhcpConfigurations())
 		if err != nil {
 			return nil, err
 		}
 		o := &ec2v1.DhcpOptions{DhcpOptionsId: new(s.cfg.EC2ID("dopt")), OwnerId: new(c.Account), DhcpConfigurations: options, Tags: tags}
-		return service.Decided(added(c, ec2kind.DHCPOptions, o.GetDhcpOptionsId(), o), &ec2v1.CreateDhcpOptionsResponse{DhcpOptions: o}, gaps.In(o)...), nil
+		return service.Decided(
+			added(c, ec2kind.DHCPOptions, o.GetDhcpOptionsId(), o),
+			&ec2v1.CreateDhcpOptionsResponse{DhcpOptions: o},
+			gaps.In(o)...,
+		), nil
 	})
 }
 
-func (s *server) AssociateDhcpOptions(ctx context.Context, req *ec2v1.AssociateDhcpOptionsRequest) (*ec2v1.AssociateDhcpOptionsResponse, error) {
+func (s *server) AssociateDhcpOptions(
+	ctx context.Context, req *ec2v1.AssociateDhcpOptionsRequest,
+) (*ec2v1.AssociateDhcpOptionsResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.AssociateDhcpOptionsResponse], error) {
 		id := req.GetDhcpOptionsId()
 		w, err := openVPC(s.cfg, v, c, req.GetVpcId())
@@ -135,7 +143,8 @@ func (s *server) DeleteDhcpOptions(ctx context.Context, req *ec2v1.DeleteDhcpOpt
 			return nil, err
 		}
 		if id == defaultDHCPOptionsID(c) {
-			return nil, apierr.New(apierr.KindInvalid, "OperationNotPermitted", "The dhcpOptions '%s' are the region's default and cannot be deleted.", id)
+			return nil, apierr.New(apierr.KindInvalid, "OperationNotPermitted",
+				"The dhcpOptions '%s' are the region's default and cannot be deleted.", id)
 		}
 		for r := range v.List(statev1.Type_TYPE_VPC, c.Account, c.Region, "") {
 			if r.GetVpc().GetVpc().GetDhcpOptionsId() == id {
@@ -157,7 +166,9 @@ var dhcpOptionsListing = listing[*ec2v1.DhcpOptions]{
 	all: func(_ *server, v *state.View, c service.Caller) []*ec2v1.DhcpOptions { return dhcpOptions(v, c) },
 }
 
-func (s *server) DescribeDhcpOptions(ctx context.Context, req *ec2v1.DescribeDhcpOptionsRequest) (*ec2v1.DescribeDhcpOptionsResponse, error) {
+func (s *server) DescribeDhcpOptions(
+	ctx context.Context, req *ec2v1.DescribeDhcpOptionsRequest,
+) (*ec2v1.DescribeDhcpOptionsResponse, error) {
 	found, next, err := describe(ctx, s, dhcpOptionsListing, req, req.GetDhcpOptionsIds())
 	return &ec2v1.DescribeDhcpOptionsResponse{DhcpOptions: found, NextToken: next}, err
 }

@@ -73,10 +73,18 @@ func write[A proto.Message](ctx context.Context, s *server, req proto.Message, d
 
 // create is like write, for requests that create a resource. It also handles the request's client token and
 // passes the new resource's tags to decide.
-func create[A proto.Message](ctx context.Context, s *server, req proto.Message, kind *ec2kind.Kind, decide func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[A], error)) (A, error) {
+func create[A proto.Message](
+	ctx context.Context,
+	s *server,
+	req proto.Message,
+	kind *ec2kind.Kind,
+	decide func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[A], error),
+) (A, error) {
 	if n := len(service.ClientToken(service.CallerOf(ctx), req)); n > service.MaxClientToken {
 		var none A
-		return none, invalidValue("Value for parameter clientToken is invalid. It has %d characters, at most %d are allowed.", n, service.MaxClientToken)
+		return none, invalidValue(
+			"Value for parameter clientToken is invalid. It has %d characters, at most %d are allowed.",
+			n, service.MaxClientToken)
 	}
 	return write(ctx, s, req, service.WithClientToken(s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[A], error) {
 		var tags []*ec2v1.Tag
@@ -193,8 +201,16 @@ func (w *vpcWrite) done() *statev1.Txn {
 // The endpoint operations word their errors differently from the rest of EC2, according to reports by AWS
 // users.
 var (
-	idEndpointVPC    = ec2kind.ID{Prefix: "vpc-", Malformed: "InvalidVpcId.Malformed", MalformedText: `Invalid Id: '%s' (expecting 'vpc-...` + ec2kind.EndpointText}
-	idEndpointSubnet = ec2kind.ID{Prefix: "subnet-", Malformed: "InvalidSubnetId.Malformed", MalformedText: `Invalid Subnet Id: '%s' (expecting 'subnet-...` + ec2kind.EndpointText}
+	idEndpointVPC = ec2kind.ID{
+		Prefix:        "vpc-",
+		Malformed:     "InvalidVpcId.Malformed",
+		MalformedText: `Invalid Id: '%s' (expecting 'vpc-...` + ec2kind.EndpointText,
+	}
+	idEndpointSubnet = ec2kind.ID{
+		Prefix:        "subnet-",
+		Malformed:     "InvalidSubnetId.Malformed",
+		MalformedText: `Invalid Subnet Id: '%s' (expecting 'subnet-...` + ec2kind.EndpointText,
+	}
 )
 
 // unsuccessful returns the entry for a failed resource in the response to a batch action.

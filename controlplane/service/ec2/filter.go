@@ -204,7 +204,9 @@ func pageOf(maxResults *int32, nextToken *string, idsParameter string, ids []str
 		}
 		switch n := *maxResults; {
 		case n < minPage:
-			return p, invalidValue("Value ( %d ) for parameter maxResults is invalid. Expecting a value greater than or equal to %d.", n, minPage)
+			return p, invalidValue(
+				"Value ( %d ) for parameter maxResults is invalid. Expecting a value greater than or equal to %d.",
+				n, minPage)
 		default:
 			// A larger value is capped rather than rejected.
 			p.size = min(int(n), maxPage)

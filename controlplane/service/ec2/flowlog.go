@@ -31,7 +31,9 @@ func newFlowLog(cfg service.Config, req *ec2v1.CreateFlowLogsRequest) (*ec2v1.Fl
 	case req.GetTrafficType() == "":
 		return nil, missingParameter("trafficType")
 	case !slices.Contains([]string{"ACCEPT", "REJECT", "ALL"}, req.GetTrafficType()):
-		return nil, invalidValue("Value (%s) for parameter trafficType is invalid. Valid values are ACCEPT, REJECT and ALL.", req.GetTrafficType())
+		return nil, invalidValue(
+			"Value (%s) for parameter trafficType is invalid. Valid values are ACCEPT, REJECT and ALL.",
+			req.GetTrafficType())
 	case interval != 60 && interval != 600:
 		return nil, invalidValue("Value (%d) for parameter maxAggregationInterval is invalid. Valid values are 60 and 600.", interval)
 	case to == "cloud-watch-logs" && (req.GetLogGroupName() == "") == (req.GetLogDestination() == ""):
@@ -41,7 +43,9 @@ func newFlowLog(cfg service.Config, req *ec2v1.CreateFlowLogsRequest) (*ec2v1.Fl
 	case (to == "s3" || to == "kinesis-data-firehose") && req.GetLogDestination() == "":
 		return nil, missingParameter("logDestination")
 	case !slices.Contains([]string{"cloud-watch-logs", "s3", "kinesis-data-firehose"}, to):
-		return nil, invalidValue("Value (%s) for parameter logDestinationType is invalid. Valid values are cloud-watch-logs, s3 and kinesis-data-firehose.", to)
+		return nil, invalidValue(
+			"Value (%s) for parameter logDestinationType is invalid. Valid values are cloud-watch-logs, s3 and kinesis-data-firehose.",
+			to)
 	}
 	log := &ec2v1.FlowLog{
 		CreationTime: new(service.Timestamp(cfg.Now())), DeliverLogsStatus: new("SUCCESS"), FlowLogStatus: new("ACTIVE"),
@@ -64,14 +68,18 @@ func newFlowLog(cfg service.Config, req *ec2v1.CreateFlowLogsRequest) (*ec2v1.Fl
 // CreateFlowLogs creates a flow log for each resource, but no traffic is ever logged. As on AWS, a failure
 // for one resource does not fail the request and is listed in the response.
 func (s *server) CreateFlowLogs(ctx context.Context, req *ec2v1.CreateFlowLogsRequest) (*ec2v1.CreateFlowLogsResponse, error) {
-	return create(ctx, s, req, ec2kind.FlowLog, func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateFlowLogsResponse], error) {
+	return create(ctx, s, req, ec2kind.FlowLog, func(
+		v *state.View, c service.Caller, tags []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.CreateFlowLogsResponse], error) {
 		log, err := newFlowLog(s.cfg, req)
 		if err != nil {
 			return nil, err
 		}
 		about, ok := logged[req.GetResourceType()]
 		if !ok {
-			return nil, apierr.Unsupported("Flow logs of the resource type %s are not available, only of VPC, Subnet and NetworkInterface.", req.GetResourceType())
+			return nil, apierr.Unsupported(
+				"Flow logs of the resource type %s are not available, only of VPC, Subnet and NetworkInterface.",
+				req.GetResourceType())
 		}
 		log.Tags = tags
 		answer := &ec2v1.CreateFlowLogsResponse{ClientToken: req.ClientToken}
@@ -100,9 +108,13 @@ func logs(v *state.View, c service.Caller, kind *ec2kind.Kind, id string, log *e
 	}
 	for r := range v.List(statev1.Type_TYPE_FLOW_LOG, c.Account, c.Region, "") {
 		l := r.GetFlowLog()
-		if l.GetResourceId() == id && l.GetTrafficType() == log.GetTrafficType() && l.GetLogDestinationType() == log.GetLogDestinationType() &&
+		if l.GetResourceId() == id &&
+			l.GetTrafficType() == log.GetTrafficType() &&
+			l.GetLogDestinationType() == log.GetLogDestinationType() &&
 			l.GetLogDestination() == log.GetLogDestination() && l.GetLogGroupName() == log.GetLogGroupName() && err == nil {
-			return apierr.New(apierr.KindExists, "FlowLogAlreadyExists", "Error. There is an existing Flow Log with the same configuration and log destination: %s", l.GetFlowLogId())
+			return apierr.New(apierr.KindExists, "FlowLogAlreadyExists",
+				"Error. There is an existing Flow Log with the same configuration and log destination: %s",
+				l.GetFlowLogId())
 		}
 	}
 	return err

@@ -24,10 +24,13 @@ var gaps = service.NewGaps(service.GapRows{
 		if strings.HasSuffix(e.GetServiceName(), "."+apiService) {
 			return ""
 		}
-		return "serviceName: Postern serves endpoints for " + apiService + " only; nothing answers at one for " + e.GetServiceName() + ", and its names do not resolve"
+		return "serviceName: Postern serves endpoints for " + apiService + " only; nothing answers at one for " +
+			e.GetServiceName() + ", and its names do not resolve"
 	}),
 	"postern.ec2.v1.VpcBlockPublicAccessOptions.internet_gateway_block_mode": service.GapIf(
-		func(o *ec2v1.VpcBlockPublicAccessOptions) bool { return o.GetInternetGatewayBlockMode() != "off" }, "internetGatewayBlockMode: nothing is blocked"),
+		func(o *ec2v1.VpcBlockPublicAccessOptions) bool {
+			return o.GetInternetGatewayBlockMode() != "off"
+		}, "internetGatewayBlockMode: nothing is blocked"),
 	"postern.ec2.v1.FlowLog.traffic_type": service.GapIf(func(*ec2v1.FlowLog) bool { return true },
 		"flow logs: nothing is written to their destination"),
 	"postern.ec2.v1.DhcpOptions.dhcp_configurations": service.GapIf(func(o *ec2v1.DhcpOptions) bool {
@@ -36,7 +39,8 @@ var gaps = service.NewGaps(service.GapRows{
 		})
 	}, "domain-name-servers: clients in the VPC ask its own resolver"),
 	"postern.ec2.v1.PeeringConnectionOptions.allow_dns_resolution_from_remote_vpc": service.GapIf(
-		(*ec2v1.PeeringConnectionOptions).GetAllowDnsResolutionFromRemoteVpc, "allowDnsResolutionFromRemoteVpc: there are no instances with public host names"),
+		(*ec2v1.PeeringConnectionOptions).GetAllowDnsResolutionFromRemoteVpc,
+		"allowDnsResolutionFromRemoteVpc: there are no instances with public host names"),
 	"postern.ec2.v1.SecurityGroupRule.is_egress": service.GapIf(func(r *ec2v1.SecurityGroupRule) bool {
 		everything := allTraffic()
 		everything.cidr4 = "0.0.0.0/0"

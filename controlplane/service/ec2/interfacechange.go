@@ -19,8 +19,12 @@ import (
 // This file implements the network interfaces that users create. Postern has no instances, so these
 // interfaces are never attached. They have addresses and security groups, and can be the target of a route.
 
-func (s *server) CreateNetworkInterface(ctx context.Context, req *ec2v1.CreateNetworkInterfaceRequest) (*ec2v1.CreateNetworkInterfaceResponse, error) {
-	return create(ctx, s, req, ec2kind.NetworkInterface, func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateNetworkInterfaceResponse], error) {
+func (s *server) CreateNetworkInterface(
+	ctx context.Context, req *ec2v1.CreateNetworkInterfaceRequest,
+) (*ec2v1.CreateNetworkInterfaceResponse, error) {
+	return create(ctx, s, req, ec2kind.NetworkInterface, func(
+		v *state.View, c service.Caller, tags []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.CreateNetworkInterfaceResponse], error) {
 		if t := req.GetInterfaceType(); t != "" && t != "interface" {
 			return nil, apierr.Unsupported("Network interfaces of type %s are not available: leave interfaceType out.", t)
 		}
@@ -40,7 +44,9 @@ func (s *server) CreateNetworkInterface(ctx context.Context, req *ec2v1.CreateNe
 		if err != nil {
 			return nil, err
 		}
-		eni.Description, eni.Tags, eni.Status = new(req.GetDescription()), tags, new("available")
+		eni.Description = new(req.GetDescription())
+		eni.Tags = tags
+		eni.Status = new("available")
 		if err := w.addIPv4(eni, subnet, addresses[1:]); err != nil {
 			return nil, err
 		}
@@ -56,7 +62,10 @@ func (s *server) CreateNetworkInterface(ctx context.Context, req *ec2v1.CreateNe
 			return nil, err
 		}
 		w.put(w.child(statev1.Type_TYPE_NETWORK_INTERFACE, eni.GetNetworkInterfaceId()), eni)
-		return service.Decided(w.done(), &ec2v1.CreateNetworkInterfaceResponse{NetworkInterface: proto.CloneOf(eni), ClientToken: req.ClientToken}), nil
+		return service.Decided(w.done(), &ec2v1.CreateNetworkInterfaceResponse{
+			NetworkInterface: proto.CloneOf(eni),
+			ClientToken:      req.ClientToken,
+		}), nil
 	})
 }
 
@@ -160,7 +169,9 @@ func (w *vpcWrite) addIPv6(eni *ec2v1.NetworkInterface, subnet *ec2v1.Subnet, wa
 
 // editInterface handles a request that changes an interface created by the user. The interfaces of
 // endpoints, NAT gateways and local programs are managed by their owners and cannot be changed this way.
-func editInterface[Q, A proto.Message](ctx context.Context, s *server, req Q, id string, edit func(w *vpcWrite, eni *ec2v1.NetworkInterface) (A, error)) (A, error) {
+func editInterface[Q, A proto.Message](
+	ctx context.Context, s *server, req Q, id string, edit func(w *vpcWrite, eni *ec2v1.NetworkInterface) (A, error),
+) (A, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[A], error) {
 		w, r, err := openChild(s.cfg, v, c, ec2kind.NetworkInterface, id)
 		if err != nil {
@@ -177,10 +188,15 @@ func editInterface[Q, A proto.Message](ctx context.Context, s *server, req Q, id
 	})
 }
 
-func (s *server) DeleteNetworkInterface(ctx context.Context, req *ec2v1.DeleteNetworkInterfaceRequest) (*ec2v1.DeleteNetworkInterfaceResponse, error) {
-	return editInterface(ctx, s, req, req.GetNetworkInterfaceId(), func(w *vpcWrite, eni *ec2v1.NetworkInterface) (*ec2v1.DeleteNetworkInterfaceResponse, error) {
+func (s *server) DeleteNetworkInterface(
+	ctx context.Context, req *ec2v1.DeleteNetworkInterfaceRequest,
+) (*ec2v1.DeleteNetworkInterfaceResponse, error) {
+	return editInterface(ctx, s, req, req.GetNetworkInterfaceId(), func(
+		w *vpcWrite, eni *ec2v1.NetworkInterface,
+	) (*ec2v1.DeleteNetworkInterfaceResponse, error) {
 		if eni.GetStatus() == "in-use" {
-			return nil, apierr.New(apierr.KindConflict, "InvalidNetworkInterface.InUse", "Network interface '%s' is currently in use.", eni.GetNetworkInterfaceId())
+			return nil, apierr.New(apierr.KindConflict, "InvalidNetworkInterface.InUse",
+				"Network interface '%s' is currently in use.", eni.GetNetworkInterfaceId())
 		}
 		for r := range w.view.List(statev1.Type_TYPE_ADDRESS, w.key.Account, w.key.Region, "") {
 			if r.GetAddress().GetNetworkInterfaceId() == eni.GetNetworkInterfaceId() {
@@ -192,7 +208,9 @@ func (s *server) DeleteNetworkInterface(ctx context.Context, req *ec2v1.DeleteNe
 	})
 }
 
-func (s *server) ModifyNetworkInterfaceAttribute(ctx context.Context, req *ec2v1.ModifyNetworkInterfaceAttributeRequest) (*ec2v1.ModifyNetworkInterfaceAttributeResponse, error) {
+func (s *server) ModifyNetworkInterfaceAttribute(
+	ctx context.Context, req *ec2v1.ModifyNetworkInterfaceAttributeRequest,
+) (*ec2v1.ModifyNetworkInterfaceAttributeResponse, error) {
 	given := 0
 	for _, set := range []bool{req.Description != nil, req.SourceDestCheck != nil, len(req.GetGroups()) > 0, req.Attachment != nil} {
 		if set {
@@ -204,9 +222,12 @@ func (s *server) ModifyNetworkInterfaceAttribute(ctx context.Context, req *ec2v1
 		return nil, missingParameter("attribute")
 	case 1:
 	default:
-		return nil, invalidCombination("Fields for multiple attribute types specified: exactly one attribute of a network interface may be changed at a time")
+		return nil, invalidCombination(
+			"Fields for multiple attribute types specified: exactly one attribute of a network interface may be changed at a time")
 	}
-	return editInterface(ctx, s, req, req.GetNetworkInterfaceId(), func(w *vpcWrite, eni *ec2v1.NetworkInterface) (_ *ec2v1.ModifyNetworkInterfaceAttributeResponse, err error) {
+	return editInterface(ctx, s, req, req.GetNetworkInterfaceId(), func(
+		w *vpcWrite, eni *ec2v1.NetworkInterface,
+	) (_ *ec2v1.ModifyNetworkInterfaceAttributeResponse, err error) {
 		switch {
 		case req.Description != nil:
 			eni.Description = new(req.GetDescription().GetValue())
@@ -225,17 +246,27 @@ func (s *server) ModifyNetworkInterfaceAttribute(ctx context.Context, req *ec2v1
 }
 
 func noAttachment(id string) error {
-	return apierr.New(apierr.KindNotFound, "InvalidAttachmentID.NotFound", "The attachment '%s' does not exist. Postern has no instances, so no network interface is attached to one.", id)
+	return apierr.New(apierr.KindNotFound, "InvalidAttachmentID.NotFound",
+		"The attachment '%s' does not exist. Postern has no instances, so no network interface is attached to one.",
+		id)
 }
 
 // AttachNetworkInterface returns EC2's error for an unknown instance, because Postern has no instances.
-func (s *server) AttachNetworkInterface(ctx context.Context, req *ec2v1.AttachNetworkInterfaceRequest) (*ec2v1.AttachNetworkInterfaceResponse, error) {
-	return editInterface(ctx, s, req, req.GetNetworkInterfaceId(), func(*vpcWrite, *ec2v1.NetworkInterface) (*ec2v1.AttachNetworkInterfaceResponse, error) {
-		return nil, apierr.New(apierr.KindNotFound, "InvalidInstanceID.NotFound", "The instance ID '%s' does not exist. Postern has no instances: `postern vpc exec` runs programs in a VPC.", req.GetInstanceId())
+func (s *server) AttachNetworkInterface(
+	ctx context.Context, req *ec2v1.AttachNetworkInterfaceRequest,
+) (*ec2v1.AttachNetworkInterfaceResponse, error) {
+	return editInterface(ctx, s, req, req.GetNetworkInterfaceId(), func(
+		*vpcWrite, *ec2v1.NetworkInterface,
+	) (*ec2v1.AttachNetworkInterfaceResponse, error) {
+		return nil, apierr.New(apierr.KindNotFound, "InvalidInstanceID.NotFound",
+			"The instance ID '%s' does not exist. Postern has no instances: `postern vpc exec` runs programs in a VPC.",
+			req.GetInstanceId())
 	})
 }
 
-func (s *server) DetachNetworkInterface(_ context.Context, req *ec2v1.DetachNetworkInterfaceRequest) (*ec2v1.DetachNetworkInterfaceResponse, error) {
+func (s *server) DetachNetworkInterface(
+	_ context.Context, req *ec2v1.DetachNetworkInterfaceRequest,
+) (*ec2v1.DetachNetworkInterfaceResponse, error) {
 	return nil, noAttachment(req.GetAttachmentId())
 }
 
@@ -243,7 +274,9 @@ func (w *vpcWrite) subnetOf(eni *ec2v1.NetworkInterface) *ec2v1.Subnet {
 	return w.view.Get(w.child(statev1.Type_TYPE_SUBNET, eni.GetSubnetId())).GetSubnet()
 }
 
-func (s *server) AssignPrivateIpAddresses(ctx context.Context, req *ec2v1.AssignPrivateIpAddressesRequest) (*ec2v1.AssignPrivateIpAddressesResponse, error) {
+func (s *server) AssignPrivateIpAddresses(
+	ctx context.Context, req *ec2v1.AssignPrivateIpAddressesRequest,
+) (*ec2v1.AssignPrivateIpAddressesResponse, error) {
 	wanted := make([]netip.Addr, max(0, req.GetSecondaryPrivateIpAddressCount()))
 	for _, text := range req.GetPrivateIpAddresses() {
 		a, err := parseIPv4(text)
@@ -255,30 +288,40 @@ func (s *server) AssignPrivateIpAddresses(ctx context.Context, req *ec2v1.Assign
 	if len(wanted) == 0 {
 		return nil, missingParameter("privateIpAddress")
 	}
-	return editInterface(ctx, s, req, req.GetNetworkInterfaceId(), func(w *vpcWrite, eni *ec2v1.NetworkInterface) (*ec2v1.AssignPrivateIpAddressesResponse, error) {
+	return editInterface(ctx, s, req, req.GetNetworkInterfaceId(), func(
+		w *vpcWrite, eni *ec2v1.NetworkInterface,
+	) (*ec2v1.AssignPrivateIpAddressesResponse, error) {
 		answer := &ec2v1.AssignPrivateIpAddressesResponse{NetworkInterfaceId: req.NetworkInterfaceId}
 		before := len(eni.PrivateIpAddresses)
 		if err := w.addIPv4(eni, w.subnetOf(eni), wanted); err != nil {
 			return nil, err
 		}
 		for _, a := range eni.PrivateIpAddresses[before:] {
-			answer.AssignedPrivateIpAddresses = append(answer.AssignedPrivateIpAddresses, &ec2v1.AssignedPrivateIpAddress{PrivateIpAddress: a.PrivateIpAddress})
+			answer.AssignedPrivateIpAddresses = append(answer.AssignedPrivateIpAddresses, &ec2v1.AssignedPrivateIpAddress{
+				PrivateIpAddress: a.PrivateIpAddress,
+			})
 		}
 		return answer, nil
 	})
 }
 
-func (s *server) UnassignPrivateIpAddresses(ctx context.Context, req *ec2v1.UnassignPrivateIpAddressesRequest) (*ec2v1.UnassignPrivateIpAddressesResponse, error) {
+func (s *server) UnassignPrivateIpAddresses(
+	ctx context.Context, req *ec2v1.UnassignPrivateIpAddressesRequest,
+) (*ec2v1.UnassignPrivateIpAddressesResponse, error) {
 	if len(req.GetPrivateIpAddresses()) == 0 {
 		return nil, missingParameter("privateIpAddress")
 	}
-	return editInterface(ctx, s, req, req.GetNetworkInterfaceId(), func(_ *vpcWrite, eni *ec2v1.NetworkInterface) (*ec2v1.UnassignPrivateIpAddressesResponse, error) {
+	return editInterface(ctx, s, req, req.GetNetworkInterfaceId(), func(
+		_ *vpcWrite, eni *ec2v1.NetworkInterface,
+	) (*ec2v1.UnassignPrivateIpAddressesResponse, error) {
 		for _, text := range req.GetPrivateIpAddresses() {
 			i := slices.IndexFunc(eni.PrivateIpAddresses, func(a *ec2v1.NetworkInterfacePrivateIpAddress) bool {
 				return !a.GetPrimary() && a.GetPrivateIpAddress() == text
 			})
 			if i < 0 {
-				return nil, invalidValue("Some of the specified addresses are not assigned to interface %s, or are its primary one: %s", eni.GetNetworkInterfaceId(), text)
+				return nil, invalidValue(
+					"Some of the specified addresses are not assigned to interface %s, or are its primary one: %s",
+					eni.GetNetworkInterfaceId(), text)
 			}
 			eni.PrivateIpAddresses = slices.Delete(eni.PrivateIpAddresses, i, i+1)
 		}
@@ -286,21 +329,29 @@ func (s *server) UnassignPrivateIpAddresses(ctx context.Context, req *ec2v1.Unas
 	})
 }
 
-func (s *server) AssignIpv6Addresses(ctx context.Context, req *ec2v1.AssignIpv6AddressesRequest) (*ec2v1.AssignIpv6AddressesResponse, error) {
+func (s *server) AssignIpv6Addresses(
+	ctx context.Context, req *ec2v1.AssignIpv6AddressesRequest,
+) (*ec2v1.AssignIpv6AddressesResponse, error) {
 	if len(req.GetIpv6Addresses()) == 0 && req.GetIpv6AddressCount() <= 0 {
 		return nil, missingParameter("ipv6AddressCount")
 	}
-	return editInterface(ctx, s, req, req.GetNetworkInterfaceId(), func(w *vpcWrite, eni *ec2v1.NetworkInterface) (*ec2v1.AssignIpv6AddressesResponse, error) {
+	return editInterface(ctx, s, req, req.GetNetworkInterfaceId(), func(
+		w *vpcWrite, eni *ec2v1.NetworkInterface,
+	) (*ec2v1.AssignIpv6AddressesResponse, error) {
 		added, err := w.addIPv6(eni, w.subnetOf(eni), req.GetIpv6Addresses(), int(req.GetIpv6AddressCount()))
 		return &ec2v1.AssignIpv6AddressesResponse{NetworkInterfaceId: req.NetworkInterfaceId, AssignedIpv6Addresses: added}, err
 	})
 }
 
-func (s *server) UnassignIpv6Addresses(ctx context.Context, req *ec2v1.UnassignIpv6AddressesRequest) (*ec2v1.UnassignIpv6AddressesResponse, error) {
+func (s *server) UnassignIpv6Addresses(
+	ctx context.Context, req *ec2v1.UnassignIpv6AddressesRequest,
+) (*ec2v1.UnassignIpv6AddressesResponse, error) {
 	if len(req.GetIpv6Addresses()) == 0 {
 		return nil, missingParameter("ipv6Addresses")
 	}
-	return editInterface(ctx, s, req, req.GetNetworkInterfaceId(), func(_ *vpcWrite, eni *ec2v1.NetworkInterface) (*ec2v1.UnassignIpv6AddressesResponse, error) {
+	return editInterface(ctx, s, req, req.GetNetworkInterfaceId(), func(
+		_ *vpcWrite, eni *ec2v1.NetworkInterface,
+	) (*ec2v1.UnassignIpv6AddressesResponse, error) {
 		for _, text := range req.GetIpv6Addresses() {
 			i := slices.IndexFunc(eni.Ipv6Addresses, func(a *ec2v1.NetworkInterfaceIpv6Address) bool { return a.GetIpv6Address() == text })
 			if i < 0 {
@@ -312,7 +363,10 @@ func (s *server) UnassignIpv6Addresses(ctx context.Context, req *ec2v1.UnassignI
 		if len(eni.Ipv6Addresses) > 0 {
 			eni.Ipv6Address = eni.Ipv6Addresses[0].Ipv6Address
 		}
-		return &ec2v1.UnassignIpv6AddressesResponse{NetworkInterfaceId: req.NetworkInterfaceId, UnassignedIpv6Addresses: req.GetIpv6Addresses()}, nil
+		return &ec2v1.UnassignIpv6AddressesResponse{
+			NetworkInterfaceId:      req.NetworkInterfaceId,
+			UnassignedIpv6Addresses: req.GetIpv6Addresses(),
+		}, nil
 	})
 }
 

@@ -40,8 +40,12 @@ func gatewayOf(v *state.View, vpc state.Key) string {
 	return ""
 }
 
-func (s *server) CreateInternetGateway(ctx context.Context, req *ec2v1.CreateInternetGatewayRequest) (*ec2v1.CreateInternetGatewayResponse, error) {
-	return create(ctx, s, req, ec2kind.InternetGateway, func(_ *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateInternetGatewayResponse], error) {
+func (s *server) CreateInternetGateway(
+	ctx context.Context, req *ec2v1.CreateInternetGatewayRequest,
+) (*ec2v1.CreateInternetGatewayResponse, error) {
+	return create(ctx, s, req, ec2kind.InternetGateway, func(
+		_ *state.View, c service.Caller, tags []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.CreateInternetGatewayResponse], error) {
 		g := &ec2v1.InternetGateway{InternetGatewayId: new(s.cfg.EC2ID("igw")), OwnerId: new(c.Account), Tags: tags}
 		txn := added(c, ec2kind.InternetGateway, g.GetInternetGatewayId(), g)
 		return service.Decided(txn, &ec2v1.CreateInternetGatewayResponse{InternetGateway: proto.CloneOf(g)}), nil
@@ -58,7 +62,9 @@ func openGateway(cfg service.Config, v *state.View, c service.Caller, k *ec2kind
 	return w, r, err
 }
 
-func (s *server) AttachInternetGateway(ctx context.Context, req *ec2v1.AttachInternetGatewayRequest) (*ec2v1.AttachInternetGatewayResponse, error) {
+func (s *server) AttachInternetGateway(
+	ctx context.Context, req *ec2v1.AttachInternetGatewayRequest,
+) (*ec2v1.AttachInternetGatewayResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.AttachInternetGatewayResponse], error) {
 		w, r, err := openGateway(s.cfg, v, c, ec2kind.InternetGateway, req.GetInternetGatewayId(), req.GetVpcId())
 		if err != nil {
@@ -75,18 +81,23 @@ func (s *server) AttachInternetGateway(ctx context.Context, req *ec2v1.AttachInt
 	})
 }
 
-func (s *server) DetachInternetGateway(ctx context.Context, req *ec2v1.DetachInternetGatewayRequest) (*ec2v1.DetachInternetGatewayResponse, error) {
+func (s *server) DetachInternetGateway(
+	ctx context.Context, req *ec2v1.DetachInternetGatewayRequest,
+) (*ec2v1.DetachInternetGatewayResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.DetachInternetGatewayResponse], error) {
 		w, r, err := openGateway(s.cfg, v, c, ec2kind.InternetGateway, req.GetInternetGatewayId(), req.GetVpcId())
 		if err != nil {
 			return nil, err
 		}
 		if attachedTo(r.GetInternetGateway()) != w.id() {
-			return nil, apierr.New(apierr.KindInvalid, "Gateway.NotAttached", "resource %s is not attached to network %s", req.GetInternetGatewayId(), w.id())
+			return nil, apierr.New(apierr.KindInvalid, "Gateway.NotAttached",
+				"resource %s is not attached to network %s", req.GetInternetGatewayId(), w.id())
 		}
 		for a := range v.List(statev1.Type_TYPE_ADDRESS, c.Account, c.Region, "") {
 			if v.Get(w.child(statev1.Type_TYPE_NETWORK_INTERFACE, a.GetAddress().GetNetworkInterfaceId())) != nil {
-				return nil, dependencyViolation("Network %s has some mapped public address(es). Please unmap those public address(es) before detaching the gateway.", w.id())
+				return nil, dependencyViolation(
+					"Network %s has some mapped public address(es). Please unmap those public address(es) before detaching the gateway.",
+					w.id())
 			}
 		}
 		w.guarded(r).GetInternetGateway().Attachments = nil
@@ -94,7 +105,9 @@ func (s *server) DetachInternetGateway(ctx context.Context, req *ec2v1.DetachInt
 	})
 }
 
-func (s *server) DeleteInternetGateway(ctx context.Context, req *ec2v1.DeleteInternetGatewayRequest) (*ec2v1.DeleteInternetGatewayResponse, error) {
+func (s *server) DeleteInternetGateway(
+	ctx context.Context, req *ec2v1.DeleteInternetGatewayRequest,
+) (*ec2v1.DeleteInternetGatewayResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.DeleteInternetGatewayResponse], error) {
 		r, err := find(v, c, ec2kind.InternetGateway, req.GetInternetGatewayId())
 		if err != nil {
@@ -115,13 +128,19 @@ var internetGatewayListing = listing[*ec2v1.InternetGateway]{
 	all: stored(statev1.Type_TYPE_INTERNET_GATEWAY, ec2kind.InternetGateway.Prefix, (*statev1.Record).GetInternetGateway),
 }
 
-func (s *server) DescribeInternetGateways(ctx context.Context, req *ec2v1.DescribeInternetGatewaysRequest) (*ec2v1.DescribeInternetGatewaysResponse, error) {
+func (s *server) DescribeInternetGateways(
+	ctx context.Context, req *ec2v1.DescribeInternetGatewaysRequest,
+) (*ec2v1.DescribeInternetGatewaysResponse, error) {
 	found, next, err := describe(ctx, s, internetGatewayListing, req, req.GetInternetGatewayIds())
 	return &ec2v1.DescribeInternetGatewaysResponse{InternetGateways: found, NextToken: next}, err
 }
 
-func (s *server) CreateEgressOnlyInternetGateway(ctx context.Context, req *ec2v1.CreateEgressOnlyInternetGatewayRequest) (*ec2v1.CreateEgressOnlyInternetGatewayResponse, error) {
-	return create(ctx, s, req, ec2kind.EgressOnlyInternetGateway, func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateEgressOnlyInternetGatewayResponse], error) {
+func (s *server) CreateEgressOnlyInternetGateway(
+	ctx context.Context, req *ec2v1.CreateEgressOnlyInternetGatewayRequest,
+) (*ec2v1.CreateEgressOnlyInternetGatewayResponse, error) {
+	return create(ctx, s, req, ec2kind.EgressOnlyInternetGateway, func(
+		v *state.View, c service.Caller, tags []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.CreateEgressOnlyInternetGatewayResponse], error) {
 		w, err := openVPC(s.cfg, v, c, req.GetVpcId())
 		if err != nil {
 			return nil, err
@@ -130,7 +149,10 @@ func (s *server) CreateEgressOnlyInternetGateway(ctx context.Context, req *ec2v1
 			InternetGatewayId: new(s.cfg.EC2ID("eigw")), OwnerId: new(c.Account), Tags: tags, Attachments: attachment(w.id()),
 		}
 		w.put(c.Key(statev1.Type_TYPE_INTERNET_GATEWAY, g.GetInternetGatewayId()), g)
-		return service.Decided(w.done(), &ec2v1.CreateEgressOnlyInternetGatewayResponse{EgressOnlyInternetGateway: egressOnly(g), ClientToken: req.ClientToken}), nil
+		return service.Decided(w.done(), &ec2v1.CreateEgressOnlyInternetGatewayResponse{
+			EgressOnlyInternetGateway: egressOnly(g),
+			ClientToken:               req.ClientToken,
+		}), nil
 	})
 }
 
@@ -140,8 +162,12 @@ func egressOnly(g *ec2v1.InternetGateway) *ec2v1.EgressOnlyInternetGateway {
 	return &ec2v1.EgressOnlyInternetGateway{EgressOnlyInternetGatewayId: g.InternetGatewayId, Attachments: attachments, Tags: g.GetTags()}
 }
 
-func (s *server) DeleteEgressOnlyInternetGateway(ctx context.Context, req *ec2v1.DeleteEgressOnlyInternetGatewayRequest) (*ec2v1.DeleteEgressOnlyInternetGatewayResponse, error) {
-	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.DeleteEgressOnlyInternetGatewayResponse], error) {
+func (s *server) DeleteEgressOnlyInternetGateway(
+	ctx context.Context, req *ec2v1.DeleteEgressOnlyInternetGatewayRequest,
+) (*ec2v1.DeleteEgressOnlyInternetGatewayResponse, error) {
+	return write(ctx, s, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*ec2v1.DeleteEgressOnlyInternetGatewayResponse], error) {
 		r, err := find(v, c, ec2kind.EgressOnlyInternetGateway, req.GetEgressOnlyInternetGatewayId())
 		if err != nil {
 			return nil, err
@@ -151,14 +177,20 @@ func (s *server) DeleteEgressOnlyInternetGateway(ctx context.Context, req *ec2v1
 }
 
 var egressGatewayListing = listing[*ec2v1.EgressOnlyInternetGateway]{
-	kind: ec2kind.EgressOnlyInternetGateway.ID, idsParameter: "egressOnlyInternetGatewayIds", id: (*ec2v1.EgressOnlyInternetGateway).GetEgressOnlyInternetGatewayId,
-	filters: filters[*ec2v1.EgressOnlyInternetGateway]{}.withTags(),
-	all: stored(statev1.Type_TYPE_INTERNET_GATEWAY, ec2kind.EgressOnlyInternetGateway.Prefix, func(r *statev1.Record) *ec2v1.EgressOnlyInternetGateway {
+	kind:         ec2kind.EgressOnlyInternetGateway.ID,
+	idsParameter: "egressOnlyInternetGatewayIds",
+	id:           (*ec2v1.EgressOnlyInternetGateway).GetEgressOnlyInternetGatewayId,
+	filters:      filters[*ec2v1.EgressOnlyInternetGateway]{}.withTags(),
+	all: stored(statev1.Type_TYPE_INTERNET_GATEWAY, ec2kind.EgressOnlyInternetGateway.Prefix, func(
+		r *statev1.Record,
+	) *ec2v1.EgressOnlyInternetGateway {
 		return egressOnly(r.GetInternetGateway())
 	}),
 }
 
-func (s *server) DescribeEgressOnlyInternetGateways(ctx context.Context, req *ec2v1.DescribeEgressOnlyInternetGatewaysRequest) (*ec2v1.DescribeEgressOnlyInternetGatewaysResponse, error) {
+func (s *server) DescribeEgressOnlyInternetGateways(
+	ctx context.Context, req *ec2v1.DescribeEgressOnlyInternetGatewaysRequest,
+) (*ec2v1.DescribeEgressOnlyInternetGatewaysResponse, error) {
 	found, next, err := describe(ctx, s, egressGatewayListing, req, req.GetEgressOnlyInternetGatewayIds())
 	return &ec2v1.DescribeEgressOnlyInternetGatewaysResponse{EgressOnlyInternetGateways: found, NextToken: next}, err
 }

@@ -55,10 +55,12 @@ func claimLoopback(v *state.View, txn *statev1.Txn, cidr netip.Prefix) (uint32, 
 func (w *vpcWrite) bound(subnet *ec2v1.Subnet) error {
 	first, err := netip.ParsePrefix(w.vpc.GetVpc().GetCidrBlock())
 	cidr, wrong := netip.ParsePrefix(subnet.GetCidrBlock())
-	if w.vpc.GetLoopbackOctet() == 0 || w.view.Settings().GetAddresses() != "loopback" || err != nil || wrong != nil || first.Contains(cidr.Addr()) {
+	if w.vpc.GetLoopbackOctet() == 0 || w.view.Settings().GetAddresses() != "loopback" || err != nil || wrong != nil ||
+		first.Contains(cidr.Addr()) {
 		return nil
 	}
-	return apierr.Unsupported("On one machine, endpoints and programs need a subnet in the first range of the VPC, %s: %s has %s. Choose another subnet, or run `postern server` with --addresses=as-is.",
+	return apierr.Unsupported(
+		"On one machine, endpoints and programs need a subnet in the first range of the VPC, %s: %s has %s. Choose another subnet, or run `postern server` with --addresses=as-is.",
 		first, subnet.GetSubnetId(), cidr)
 }
 

@@ -18,16 +18,20 @@ import (
 // CreateNatGateway creates a NAT gateway and its interface. Only the response shows the state "pending". As
 // on AWS, a public NAT gateway enters the state "failed" if its VPC has no internet gateway.
 func (s *server) CreateNatGateway(ctx context.Context, req *ec2v1.CreateNatGatewayRequest) (*ec2v1.CreateNatGatewayResponse, error) {
-	return create(ctx, s, req, ec2kind.NATGateway, func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateNatGatewayResponse], error) {
+	return create(ctx, s, req, ec2kind.NATGateway, func(
+		v *state.View, c service.Caller, tags []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.CreateNatGatewayResponse], error) {
 		var address netip.Addr
 		public := req.GetConnectivityType() != "private"
 		switch {
 		case req.GetAvailabilityMode() == "regional" || req.GetVpcId() != "":
 			return nil, apierr.Unsupported("Regional NAT gateways are not available: give subnetId.")
-		case len(req.GetSecondaryAllocationIds())+len(req.GetSecondaryPrivateIpAddresses()) > 0 || req.GetSecondaryPrivateIpAddressCount() > 0:
+		case len(req.GetSecondaryAllocationIds())+len(req.GetSecondaryPrivateIpAddresses()) > 0 ||
+			req.GetSecondaryPrivateIpAddressCount() > 0:
 			return nil, apierr.Unsupported("Secondary addresses of a NAT gateway are not available.")
 		case public && req.GetConnectivityType() != "" && req.GetConnectivityType() != "public":
-			return nil, invalidValue("Value (%s) for parameter connectivityType is invalid. It is public or private.", req.GetConnectivityType())
+			return nil, invalidValue("Value (%s) for parameter connectivityType is invalid. It is public or private.",
+				req.GetConnectivityType())
 		case public && req.GetAllocationId() == "":
 			return nil, missingParameter("AllocationId")
 		case !public && req.GetAllocationId() != "":
@@ -86,7 +90,9 @@ func (w *vpcWrite) connect(nat *ec2v1.NatGateway, subnet *ec2v1.Subnet, private 
 	if err != nil {
 		return err
 	}
-	eni.InterfaceType, eni.RequesterManaged, eni.SourceDestCheck = new("nat_gateway"), new(true), new(false)
+	eni.InterfaceType = new("nat_gateway")
+	eni.RequesterManaged = new(true)
+	eni.SourceDestCheck = new(false)
 	eni.Description = new("Interface for NAT Gateway " + nat.GetNatGatewayId())
 	w.put(w.child(statev1.Type_TYPE_NETWORK_INTERFACE, eni.GetNetworkInterfaceId()), eni)
 	own := &ec2v1.NatGatewayAddress{
@@ -94,7 +100,9 @@ func (w *vpcWrite) connect(nat *ec2v1.NatGateway, subnet *ec2v1.Subnet, private 
 	}
 	if elastic != nil {
 		mapTo(w.cfg, elastic, eni)
-		own.AllocationId, own.PublicIp, own.AssociationId = elastic.AllocationId, elastic.PublicIp, elastic.AssociationId
+		own.AllocationId = elastic.AllocationId
+		own.PublicIp = elastic.PublicIp
+		own.AssociationId = elastic.AssociationId
 	}
 	nat.NatGatewayAddresses = []*ec2v1.NatGatewayAddress{own}
 	return nil
@@ -127,7 +135,9 @@ var natGatewayListing = listing[*ec2v1.NatGateway]{
 	all: stored(statev1.Type_TYPE_NAT_GATEWAY, "", (*statev1.Record).GetNatGateway),
 }
 
-func (s *server) DescribeNatGateways(ctx context.Context, req *ec2v1.DescribeNatGatewaysRequest) (*ec2v1.DescribeNatGatewaysResponse, error) {
+func (s *server) DescribeNatGateways(
+	ctx context.Context, req *ec2v1.DescribeNatGatewaysRequest,
+) (*ec2v1.DescribeNatGatewaysResponse, error) {
 	found, next, err := describe(ctx, s, natGatewayListing, req, req.GetNatGatewayIds())
 	return &ec2v1.DescribeNatGatewaysResponse{NatGateways: found, NextToken: next}, err
 }

@@ -53,7 +53,9 @@ func (w *vpcWrite) networkACL(id string) *ec2v1.NetworkAcl {
 }
 
 func (s *server) CreateNetworkAcl(ctx context.Context, req *ec2v1.CreateNetworkAclRequest) (*ec2v1.CreateNetworkAclResponse, error) {
-	return create(ctx, s, req, ec2kind.NetworkACL, func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateNetworkAclResponse], error) {
+	return create(ctx, s, req, ec2kind.NetworkACL, func(
+		v *state.View, c service.Caller, tags []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.CreateNetworkAclResponse], error) {
 		w, err := openVPC(s.cfg, v, c, req.GetVpcId())
 		if err != nil {
 			return nil, err
@@ -84,8 +86,12 @@ func (s *server) DeleteNetworkAcl(ctx context.Context, req *ec2v1.DeleteNetworkA
 }
 
 // ReplaceNetworkAclAssociation moves a subnet to another ACL of its VPC.
-func (s *server) ReplaceNetworkAclAssociation(ctx context.Context, req *ec2v1.ReplaceNetworkAclAssociationRequest) (*ec2v1.ReplaceNetworkAclAssociationResponse, error) {
-	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.ReplaceNetworkAclAssociationResponse], error) {
+func (s *server) ReplaceNetworkAclAssociation(
+	ctx context.Context, req *ec2v1.ReplaceNetworkAclAssociationRequest,
+) (*ec2v1.ReplaceNetworkAclAssociationResponse, error) {
+	return write(ctx, s, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*ec2v1.ReplaceNetworkAclAssociationResponse], error) {
 		old := req.GetAssociationId()
 		answer := &ec2v1.ReplaceNetworkAclAssociationResponse{}
 		subnet := ""
@@ -135,7 +141,8 @@ var networkACLFilters = members[*ec2v1.NetworkAcl](
 	"network-acl-id", "vpc-id", "owner-id", "default", "association.subnet-id",
 	"association.association-id=associations.network_acl_association_id", "association.network-acl-id", "entry.cidr=entrys.cidr_block",
 	"entry.ipv6-cidr=entrys.ipv6_cidr_block", "entry.protocol", "entry.rule-action", "entry.egress", "entry.rule-number",
-	"entry.port-range.from", "entry.port-range.to", "entry.icmp.code=entrys.icmp_type_code.code", "entry.icmp.type=entrys.icmp_type_code.type",
+	"entry.port-range.from", "entry.port-range.to", "entry.icmp.code=entrys.icmp_type_code.code",
+	"entry.icmp.type=entrys.icmp_type_code.type",
 ).withTags()
 
 var networkACLListing = listing[*ec2v1.NetworkAcl]{
@@ -152,7 +159,9 @@ var networkACLListing = listing[*ec2v1.NetworkAcl]{
 	},
 }
 
-func (s *server) DescribeNetworkAcls(ctx context.Context, req *ec2v1.DescribeNetworkAclsRequest) (*ec2v1.DescribeNetworkAclsResponse, error) {
+func (s *server) DescribeNetworkAcls(
+	ctx context.Context, req *ec2v1.DescribeNetworkAclsRequest,
+) (*ec2v1.DescribeNetworkAclsResponse, error) {
 	found, next, err := describe(ctx, s, networkACLListing, req, req.GetNetworkAclIds())
 	return &ec2v1.DescribeNetworkAclsResponse{NetworkAcls: found, NextToken: next}, err
 }

@@ -124,7 +124,15 @@ func setEntryProtocol(e *ec2v1.NetworkAclEntry, req entryRequest) error {
 
 // editEntries handles a request that changes the entries of an ACL. edit receives the index of the entry
 // with the given rule number, or -1 if there is none.
-func editEntries[Q, A proto.Message](ctx context.Context, s *server, req Q, id string, egress bool, number int32, edit func(acl *ec2v1.NetworkAcl, i int) (A, error)) (A, error) {
+func editEntries[Q, A proto.Message](
+	ctx context.Context,
+	s *server,
+	req Q,
+	id string,
+	egress bool,
+	number int32,
+	edit func(acl *ec2v1.NetworkAcl, i int) (A, error),
+) (A, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[A], error) {
 		w, acl, err := openACL(s.cfg, v, c, id)
 		if err != nil {
@@ -140,29 +148,39 @@ func editEntries[Q, A proto.Message](ctx context.Context, s *server, req Q, id s
 }
 
 func noEntry(number int32) error {
-	return apierr.New(apierr.KindNotFound, "InvalidNetworkAclEntry.NotFound", "The network acl entry identified by %d does not exist.", number)
+	return apierr.New(apierr.KindNotFound, "InvalidNetworkAclEntry.NotFound",
+		"The network acl entry identified by %d does not exist.", number)
 }
 
-func (s *server) CreateNetworkAclEntry(ctx context.Context, req *ec2v1.CreateNetworkAclEntryRequest) (*ec2v1.CreateNetworkAclEntryResponse, error) {
+func (s *server) CreateNetworkAclEntry(
+	ctx context.Context, req *ec2v1.CreateNetworkAclEntryRequest,
+) (*ec2v1.CreateNetworkAclEntryResponse, error) {
 	e, err := newEntry(req)
 	if err != nil {
 		return nil, err
 	}
-	return editEntries(ctx, s, req, req.GetNetworkAclId(), req.GetEgress(), req.GetRuleNumber(), func(acl *ec2v1.NetworkAcl, i int) (*ec2v1.CreateNetworkAclEntryResponse, error) {
+	return editEntries(ctx, s, req, req.GetNetworkAclId(), req.GetEgress(), req.GetRuleNumber(), func(
+		acl *ec2v1.NetworkAcl, i int,
+	) (*ec2v1.CreateNetworkAclEntryResponse, error) {
 		if i >= 0 {
-			return nil, apierr.New(apierr.KindConflict, "NetworkAclEntryAlreadyExists", "The network acl entry identified by %d already exists.", req.GetRuleNumber())
+			return nil, apierr.New(apierr.KindConflict, "NetworkAclEntryAlreadyExists",
+				"The network acl entry identified by %d already exists.", req.GetRuleNumber())
 		}
 		acl.Entrys = append(acl.Entrys, e)
 		return &ec2v1.CreateNetworkAclEntryResponse{Return: new(true)}, nil
 	})
 }
 
-func (s *server) ReplaceNetworkAclEntry(ctx context.Context, req *ec2v1.ReplaceNetworkAclEntryRequest) (*ec2v1.ReplaceNetworkAclEntryResponse, error) {
+func (s *server) ReplaceNetworkAclEntry(
+	ctx context.Context, req *ec2v1.ReplaceNetworkAclEntryRequest,
+) (*ec2v1.ReplaceNetworkAclEntryResponse, error) {
 	e, err := newEntry(req)
 	if err != nil {
 		return nil, err
 	}
-	return editEntries(ctx, s, req, req.GetNetworkAclId(), req.GetEgress(), req.GetRuleNumber(), func(acl *ec2v1.NetworkAcl, i int) (*ec2v1.ReplaceNetworkAclEntryResponse, error) {
+	return editEntries(ctx, s, req, req.GetNetworkAclId(), req.GetEgress(), req.GetRuleNumber(), func(
+		acl *ec2v1.NetworkAcl, i int,
+	) (*ec2v1.ReplaceNetworkAclEntryResponse, error) {
 		if i < 0 {
 			return nil, noEntry(req.GetRuleNumber())
 		}
@@ -171,11 +189,15 @@ func (s *server) ReplaceNetworkAclEntry(ctx context.Context, req *ec2v1.ReplaceN
 	})
 }
 
-func (s *server) DeleteNetworkAclEntry(ctx context.Context, req *ec2v1.DeleteNetworkAclEntryRequest) (*ec2v1.DeleteNetworkAclEntryResponse, error) {
+func (s *server) DeleteNetworkAclEntry(
+	ctx context.Context, req *ec2v1.DeleteNetworkAclEntryRequest,
+) (*ec2v1.DeleteNetworkAclEntryResponse, error) {
 	if err := checkEntryNumber(req.GetRuleNumber()); err != nil {
 		return nil, err
 	}
-	return editEntries(ctx, s, req, req.GetNetworkAclId(), req.GetEgress(), req.GetRuleNumber(), func(acl *ec2v1.NetworkAcl, i int) (*ec2v1.DeleteNetworkAclEntryResponse, error) {
+	return editEntries(ctx, s, req, req.GetNetworkAclId(), req.GetEgress(), req.GetRuleNumber(), func(
+		acl *ec2v1.NetworkAcl, i int,
+	) (*ec2v1.DeleteNetworkAclEntryResponse, error) {
 		if i < 0 {
 			return nil, noEntry(req.GetRuleNumber())
 		}

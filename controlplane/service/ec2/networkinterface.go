@@ -35,7 +35,9 @@ func memberOf(eni *ec2v1.NetworkInterface, group string) bool {
 // returns the lowest free address. An address is in use if it appears in the View or in taken.
 func (w *vpcWrite) freeAddress(subnet *ec2v1.Subnet, address netip.Addr, taken map[netip.Addr]bool) (netip.Addr, error) {
 	if subnet.GetIpv6Native() {
-		return address, apierr.Unsupported("Network interfaces have an IPv4 address, and the subnet %s is IPv6-only. Choose another subnet.", subnet.GetSubnetId())
+		return address, apierr.Unsupported(
+			"Network interfaces have an IPv4 address, and the subnet %s is IPv6-only. Choose another subnet.",
+			subnet.GetSubnetId())
 	}
 	cidr, err := netip.ParsePrefix(subnet.GetCidrBlock())
 	if err != nil {
@@ -68,7 +70,8 @@ func (w *vpcWrite) freeAddress(subnet *ec2v1.Subnet, address netip.Addr, taken m
 		for address = first; !free(address); address = address.Next() {
 		}
 		if !cidr.Contains(address.Next()) {
-			return address, apierr.New(apierr.KindLimit, "InsufficientFreeAddressesInSubnet", "The specified subnet does not have enough free addresses to satisfy the request.")
+			return address, apierr.New(apierr.KindLimit, "InsufficientFreeAddressesInSubnet",
+				"The specified subnet does not have enough free addresses to satisfy the request.")
 		}
 	}
 	return address, nil
@@ -84,7 +87,9 @@ func privateName(region string, address netip.Addr) string {
 }
 
 // newInterface returns a new interface in the subnet. freeAddress chooses its address.
-func (w *vpcWrite) newInterface(subnet *ec2v1.Subnet, address netip.Addr, groups []*ec2v1.GroupIdentifier, taken map[netip.Addr]bool) (*ec2v1.NetworkInterface, error) {
+func (w *vpcWrite) newInterface(
+	subnet *ec2v1.Subnet, address netip.Addr, groups []*ec2v1.GroupIdentifier, taken map[netip.Addr]bool,
+) (*ec2v1.NetworkInterface, error) {
 	address, err := w.freeAddress(subnet, address, taken)
 	if err != nil {
 		return nil, err
@@ -147,7 +152,9 @@ func (w *vpcWrite) groupsNamed(given []string) ([]*ec2v1.GroupIdentifier, error)
 // ClientInterface returns the interface that local clients use in a subnet with exactly the given security
 // groups. It also returns the Txn that creates the interface, or nil if the interface exists. The subnet
 // defaults to the VPC's subnet with the lowest address, and the groups default to the VPC's default group.
-func ClientInterface(cfg service.Config, v *state.View, c service.Caller, vpc, subnet string, groups []string) (*ec2v1.NetworkInterface, *statev1.Txn, error) {
+func ClientInterface(
+	cfg service.Config, v *state.View, c service.Caller, vpc, subnet string, groups []string,
+) (*ec2v1.NetworkInterface, *statev1.Txn, error) {
 	w, err := openVPC(cfg, v, c, vpc)
 	if err != nil {
 		return nil, nil, err
@@ -256,7 +263,9 @@ var interfaceListing = listing[*ec2v1.NetworkInterface]{
 	},
 }
 
-func (s *server) DescribeNetworkInterfaces(ctx context.Context, req *ec2v1.DescribeNetworkInterfacesRequest) (*ec2v1.DescribeNetworkInterfacesResponse, error) {
+func (s *server) DescribeNetworkInterfaces(
+	ctx context.Context, req *ec2v1.DescribeNetworkInterfacesRequest,
+) (*ec2v1.DescribeNetworkInterfacesResponse, error) {
 	found, next, err := describe(ctx, s, interfaceListing, req, req.GetNetworkInterfaceIds())
 	return &ec2v1.DescribeNetworkInterfacesResponse{NetworkInterfaces: found, NextToken: next}, err
 }

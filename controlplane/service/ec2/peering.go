@@ -51,8 +51,12 @@ func peeringSide(k state.Key, vpc *ec2v1.Vpc) *ec2v1.VpcPeeringConnectionVpcInfo
 
 // CreateVpcPeeringConnection requests a connection to another VPC. As on AWS, an invalid peer VPC does not
 // fail the request; the connection enters the state "failed" instead.
-func (s *server) CreateVpcPeeringConnection(ctx context.Context, req *ec2v1.CreateVpcPeeringConnectionRequest) (*ec2v1.CreateVpcPeeringConnectionResponse, error) {
-	return create(ctx, s, req, ec2kind.VPCPeeringConnection, func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateVpcPeeringConnectionResponse], error) {
+func (s *server) CreateVpcPeeringConnection(
+	ctx context.Context, req *ec2v1.CreateVpcPeeringConnectionRequest,
+) (*ec2v1.CreateVpcPeeringConnectionResponse, error) {
+	return create(ctx, s, req, ec2kind.VPCPeeringConnection, func(
+		v *state.View, c service.Caller, tags []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.CreateVpcPeeringConnectionResponse], error) {
 		if err := ec2kind.VPC.Check(req.GetPeerVpcId()); err != nil {
 			return nil, err
 		}
@@ -100,7 +104,8 @@ func (s *server) CreateVpcPeeringConnection(ctx context.Context, req *ec2v1.Crea
 		p.Tags = tags
 		w.put(c.Key(statev1.Type_TYPE_VPC_PEERING_CONNECTION, p.GetVpcPeeringConnectionId()), p)
 		answer.VpcPeeringConnection = proto.CloneOf(p)
-		answer.VpcPeeringConnection.Status = peeringStatus("initiating-request", "Initiating Request to "+p.GetAccepterVpcInfo().GetOwnerId())
+		answer.VpcPeeringConnection.Status = peeringStatus("initiating-request",
+			"Initiating Request to "+p.GetAccepterVpcInfo().GetOwnerId())
 		return service.Decided(w.done(), answer), nil
 	})
 }
@@ -130,7 +135,12 @@ func owns(c service.Caller, side *ec2v1.VpcPeeringConnectionVpcInfo) bool {
 
 // editPeering returns the Txn that applies edit to the records of both sides of a connection, and the
 // connection as the caller sees it. If edit returns nil, both records are deleted.
-func (s *server) editPeering(v *state.View, c service.Caller, id string, edit func(p *ec2v1.VpcPeeringConnection) (*ec2v1.VpcPeeringConnection, error)) (txn *statev1.Txn, own *ec2v1.VpcPeeringConnection, err error) {
+func (s *server) editPeering(
+	v *state.View,
+	c service.Caller,
+	id string,
+	edit func(p *ec2v1.VpcPeeringConnection) (*ec2v1.VpcPeeringConnection, error),
+) (txn *statev1.Txn, own *ec2v1.VpcPeeringConnection, err error) {
 	if err := ec2kind.VPCPeeringConnection.Check(id); err != nil {
 		return nil, nil, err
 	}
@@ -168,9 +178,12 @@ func (s *server) respond(v *state.View, c service.Caller, id, code, message stri
 		case accepter.GetOwnerId() != c.Account:
 			return nil, notPermitted("User (%s) cannot accept peering %s", c.Account, id)
 		case accepter.GetRegion() != c.Region:
-			return nil, notPermitted("Incorrect region (%s) specified for this request. VPC peering connection %s must be accepted in region %s", c.Region, id, accepter.GetRegion())
+			return nil, notPermitted(
+				"Incorrect region (%s) specified for this request. VPC peering connection %s must be accepted in region %s",
+				c.Region, id, accepter.GetRegion())
 		case p.GetStatus().GetCode() != peeringPending:
-			return nil, apierr.New(apierr.KindConflict, "InvalidStateTransition", "Invalid state transition for %s, attempted to transition from %s to %s",
+			return nil, apierr.New(apierr.KindConflict, "InvalidStateTransition",
+				"Invalid state transition for %s, attempted to transition from %s to %s",
 				id, p.GetStatus().GetCode(), code)
 		}
 		p.Status, p.ExpirationTime = peeringStatus(code, message), nil
@@ -178,14 +191,18 @@ func (s *server) respond(v *state.View, c service.Caller, id, code, message stri
 	})
 }
 
-func (s *server) AcceptVpcPeeringConnection(ctx context.Context, req *ec2v1.AcceptVpcPeeringConnectionRequest) (*ec2v1.AcceptVpcPeeringConnectionResponse, error) {
+func (s *server) AcceptVpcPeeringConnection(
+	ctx context.Context, req *ec2v1.AcceptVpcPeeringConnectionRequest,
+) (*ec2v1.AcceptVpcPeeringConnectionResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.AcceptVpcPeeringConnectionResponse], error) {
 		txn, p, err := s.respond(v, c, req.GetVpcPeeringConnectionId(), peeringActive, "Active")
 		return service.Decided(txn, &ec2v1.AcceptVpcPeeringConnectionResponse{VpcPeeringConnection: p}), err
 	})
 }
 
-func (s *server) RejectVpcPeeringConnection(ctx context.Context, req *ec2v1.RejectVpcPeeringConnectionRequest) (*ec2v1.RejectVpcPeeringConnectionResponse, error) {
+func (s *server) RejectVpcPeeringConnection(
+	ctx context.Context, req *ec2v1.RejectVpcPeeringConnectionRequest,
+) (*ec2v1.RejectVpcPeeringConnectionResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.RejectVpcPeeringConnectionResponse], error) {
 		txn, _, err := s.respond(v, c, req.GetVpcPeeringConnectionId(), peeringRejected, "Inactive")
 		return service.Decided(txn, &ec2v1.RejectVpcPeeringConnectionResponse{Return: new(true)}), err
@@ -194,11 +211,16 @@ func (s *server) RejectVpcPeeringConnection(ctx context.Context, req *ec2v1.Reje
 
 // DeleteVpcPeeringConnection immediately removes a connection from both sides. It also deletes failed and
 // rejected connections, which AWS removes automatically after a while.
-func (s *server) DeleteVpcPeeringConnection(ctx context.Context, req *ec2v1.DeleteVpcPeeringConnectionRequest) (*ec2v1.DeleteVpcPeeringConnectionResponse, error) {
+func (s *server) DeleteVpcPeeringConnection(
+	ctx context.Context, req *ec2v1.DeleteVpcPeeringConnectionRequest,
+) (*ec2v1.DeleteVpcPeeringConnectionResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.DeleteVpcPeeringConnectionResponse], error) {
-		txn, _, err := s.editPeering(v, c, req.GetVpcPeeringConnectionId(), func(p *ec2v1.VpcPeeringConnection) (*ec2v1.VpcPeeringConnection, error) {
+		txn, _, err := s.editPeering(v, c, req.GetVpcPeeringConnectionId(), func(
+			p *ec2v1.VpcPeeringConnection,
+		) (*ec2v1.VpcPeeringConnection, error) {
 			if p.GetStatus().GetCode() == peeringPending && !owns(c, p.GetRequesterVpcInfo()) {
-				return nil, notPermitted("User (%s) cannot delete the pending peering %s: reject it", c.Account, p.GetVpcPeeringConnectionId())
+				return nil, notPermitted("User (%s) cannot delete the pending peering %s: reject it",
+					c.Account, p.GetVpcPeeringConnectionId())
 			}
 			return nil, nil
 		})
@@ -206,24 +228,34 @@ func (s *server) DeleteVpcPeeringConnection(ctx context.Context, req *ec2v1.Dele
 	})
 }
 
-func (s *server) ModifyVpcPeeringConnectionOptions(ctx context.Context, req *ec2v1.ModifyVpcPeeringConnectionOptionsRequest) (*ec2v1.ModifyVpcPeeringConnectionOptionsResponse, error) {
-	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.ModifyVpcPeeringConnectionOptionsResponse], error) {
+func (s *server) ModifyVpcPeeringConnectionOptions(
+	ctx context.Context, req *ec2v1.ModifyVpcPeeringConnectionOptionsRequest,
+) (*ec2v1.ModifyVpcPeeringConnectionOptionsResponse, error) {
+	return write(ctx, s, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*ec2v1.ModifyVpcPeeringConnectionOptionsResponse], error) {
 		given := []*ec2v1.PeeringConnectionOptions{req.GetRequesterPeeringConnectionOptions(), req.GetAccepterPeeringConnectionOptions()}
 		if slices.ContainsFunc(given, func(o *ec2v1.PeeringConnectionOptions) bool {
 			return o.GetAllowEgressFromLocalClassicLinkToRemoteVpc() || o.GetAllowEgressFromLocalVpcToRemoteClassicLink()
 		}) {
-			return nil, apierr.Unsupported("ClassicLink is retired: of the peering options, only allowDnsResolutionFromRemoteVpc can be set.")
+			return nil, apierr.Unsupported(
+				"ClassicLink is retired: of the peering options, only allowDnsResolutionFromRemoteVpc can be set.")
 		}
-		txn, p, err := s.editPeering(v, c, req.GetVpcPeeringConnectionId(), func(p *ec2v1.VpcPeeringConnection) (*ec2v1.VpcPeeringConnection, error) {
+		txn, p, err := s.editPeering(v, c, req.GetVpcPeeringConnectionId(), func(
+			p *ec2v1.VpcPeeringConnection,
+		) (*ec2v1.VpcPeeringConnection, error) {
 			if p.GetStatus().GetCode() != peeringActive {
-				return nil, notPermitted("Peering %s is not active. Peering options can be added only to active peerings.", p.GetVpcPeeringConnectionId())
+				return nil, notPermitted(
+					"Peering %s is not active. Peering options can be added only to active peerings.",
+					p.GetVpcPeeringConnectionId())
 			}
 			for i, side := range []*ec2v1.VpcPeeringConnectionVpcInfo{p.GetRequesterVpcInfo(), p.GetAccepterVpcInfo()} {
 				if given[i] == nil {
 					continue
 				}
 				if !owns(c, side) {
-					return nil, notPermitted("User (%s) cannot modify the peering options of %s in region %s", c.Account, side.GetVpcId(), side.GetRegion())
+					return nil, notPermitted("User (%s) cannot modify the peering options of %s in region %s",
+						c.Account, side.GetVpcId(), side.GetRegion())
 				}
 				side.PeeringOptions.AllowDnsResolutionFromRemoteVpc = new(given[i].GetAllowDnsResolutionFromRemoteVpc())
 			}
@@ -244,7 +276,9 @@ func (s *server) ModifyVpcPeeringConnectionOptions(ctx context.Context, req *ec2
 }
 
 var peeringListing = listing[*ec2v1.VpcPeeringConnection]{
-	kind: ec2kind.VPCPeeringConnection.ID, idsParameter: "vpcPeeringConnectionIds", id: (*ec2v1.VpcPeeringConnection).GetVpcPeeringConnectionId,
+	kind:         ec2kind.VPCPeeringConnection.ID,
+	idsParameter: "vpcPeeringConnectionIds",
+	id:           (*ec2v1.VpcPeeringConnection).GetVpcPeeringConnectionId,
 	filters: members[*ec2v1.VpcPeeringConnection](
 		"vpc-peering-connection-id", "status-code=status.code", "status-message=status.message", "expiration-time",
 		"requester-vpc-info.vpc-id", "requester-vpc-info.owner-id", "requester-vpc-info.cidr-block", "accepter-vpc-info.vpc-id",
@@ -259,7 +293,9 @@ var peeringListing = listing[*ec2v1.VpcPeeringConnection]{
 	},
 }
 
-func (s *server) DescribeVpcPeeringConnections(ctx context.Context, req *ec2v1.DescribeVpcPeeringConnectionsRequest) (*ec2v1.DescribeVpcPeeringConnectionsResponse, error) {
+func (s *server) DescribeVpcPeeringConnections(
+	ctx context.Context, req *ec2v1.DescribeVpcPeeringConnectionsRequest,
+) (*ec2v1.DescribeVpcPeeringConnectionsResponse, error) {
 	found, next, err := describe(ctx, s, peeringListing, req, req.GetVpcPeeringConnectionIds())
 	return &ec2v1.DescribeVpcPeeringConnectionsResponse{VpcPeeringConnections: found, NextToken: next}, err
 }
@@ -273,7 +309,9 @@ func (w *vpcWrite) dropPeerings() error {
 			continue
 		}
 		if p.GetStatus().GetCode() == peeringPending && requester.GetOwnerId() != w.key.Account && !expired(w.cfg, p) {
-			return dependencyViolation("The vpc '%s' has dependencies and cannot be deleted: reject the peering connection %s first.", w.id(), p.GetVpcPeeringConnectionId())
+			return dependencyViolation(
+				"The vpc '%s' has dependencies and cannot be deleted: reject the peering connection %s first.",
+				w.id(), p.GetVpcPeeringConnectionId())
 		}
 		for r := range w.view.FindPrefix(statev1.Type_TYPE_VPC_PEERING_CONNECTION, "", p.GetVpcPeeringConnectionId()) {
 			w.txn.Guards = append(w.txn.Guards, service.Guard(r))

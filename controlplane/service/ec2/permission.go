@@ -22,7 +22,8 @@ func (r ruleRequest) permissions() ([]*ec2v1.IpPermission, error) {
 	simple := r.protocol != "" || r.cidr != "" || r.from != nil || r.to != nil || r.sourceGroup != ""
 	switch {
 	case simple && len(r.perms) > 0:
-		return nil, invalidCombination("The parameter ipPermissions cannot be used with the parameters ipProtocol, fromPort, toPort, cidrIp and sourceSecurityGroupName")
+		return nil, invalidCombination(
+			"The parameter ipPermissions cannot be used with the parameters ipProtocol, fromPort, toPort, cidrIp and sourceSecurityGroupName")
 	case !simple:
 		return r.perms, nil
 	case r.cidr != "" && r.sourceGroup != "":
@@ -169,7 +170,8 @@ var ruleText = pattern.Lazy(`^[a-zA-Z0-9 ._\-:/()#,@\[\]+=&;{}!$*]{0,255}$`)
 
 func ruleDescription(text *string) (string, error) {
 	if !ruleText().MatchString(deref(text)) {
-		return "", invalidValue("Invalid rule description. Valid descriptions are strings less than 256 characters from the following set:  a-zA-Z0-9. _-:/()#,@[]+=&;{}!$*")
+		return "", invalidValue(
+			"Invalid rule description. Valid descriptions are strings less than 256 characters from the following set:  a-zA-Z0-9. _-:/()#,@[]+=&;{}!$*")
 	}
 	return deref(text), nil
 }
@@ -195,12 +197,21 @@ func (r ruleSpec) fromPair(v *state.View, c service.Caller, vpc string, pair *ec
 		return r.fromGroup(c.Account, id), nil
 	}
 	for p := range v.List(statev1.Type_TYPE_VPC_PEERING_CONNECTION, c.Account, c.Region, "") {
-		ends := []*ec2v1.VpcPeeringConnectionVpcInfo{p.GetVpcPeeringConnection().GetRequesterVpcInfo(), p.GetVpcPeeringConnection().GetAccepterVpcInfo()}
+		ends := []*ec2v1.VpcPeeringConnectionVpcInfo{
+			p.GetVpcPeeringConnection().GetRequesterVpcInfo(), p.GetVpcPeeringConnection().GetAccepterVpcInfo(),
+		}
 		for i, far := range ends {
-			if ends[1-i].GetVpcId() != vpc || far.GetRegion() != c.Region || p.GetVpcPeeringConnection().GetStatus().GetCode() != peeringActive {
+			if ends[1-i].GetVpcId() != vpc ||
+				far.GetRegion() != c.Region ||
+				p.GetVpcPeeringConnection().GetStatus().GetCode() != peeringActive {
 				continue
 			}
-			if v.Get(state.Key{Type: statev1.Type_TYPE_SECURITY_GROUP, Account: far.GetOwnerId(), Region: c.Region, ID: far.GetVpcId() + "/" + id}) != nil {
+			if v.Get(state.Key{
+				Type:    statev1.Type_TYPE_SECURITY_GROUP,
+				Account: far.GetOwnerId(),
+				Region:  c.Region,
+				ID:      far.GetVpcId() + "/" + id,
+			}) != nil {
 				r = r.fromGroup(far.GetOwnerId(), id)
 				r.groupVPC, r.peering = far.GetVpcId(), p.GetVpcPeeringConnection().GetVpcPeeringConnectionId()
 				return r, nil
@@ -234,7 +245,9 @@ func mergeRule(perms []*ec2v1.IpPermission, rule *ec2v1.SecurityGroupRule) []*ec
 	default:
 		pair := &ec2v1.UserIdGroupPair{GroupId: new(spec.group), UserId: new(spec.groupOwner), Description: rule.Description}
 		if spec.peering != "" {
-			pair.VpcId, pair.VpcPeeringConnectionId, pair.PeeringStatus = new(spec.groupVPC), new(spec.peering), new(peeringActive)
+			pair.VpcId = new(spec.groupVPC)
+			pair.VpcPeeringConnectionId = new(spec.peering)
+			pair.PeeringStatus = new(peeringActive)
 		}
 		p.UserIdGroupPairs = append(p.UserIdGroupPairs, pair)
 	}

@@ -85,13 +85,18 @@ func ownPrefixList(v *state.View, c service.Caller, id string) (*statev1.Record,
 	}
 	r := v.Get(c.Key(statev1.Type_TYPE_PREFIX_LIST, id))
 	if r == nil {
-		return nil, apierr.New(apierr.KindAccessDenied, "UnauthorizedOperation", "The prefix list '%s' is managed by AWS and can't be changed.", id)
+		return nil, apierr.New(apierr.KindAccessDenied, "UnauthorizedOperation",
+			"The prefix list '%s' is managed by AWS and can't be changed.", id)
 	}
 	return r, nil
 }
 
-func (s *server) CreateManagedPrefixList(ctx context.Context, req *ec2v1.CreateManagedPrefixListRequest) (*ec2v1.CreateManagedPrefixListResponse, error) {
-	return create(ctx, s, req, ec2kind.PrefixList, func(_ *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateManagedPrefixListResponse], error) {
+func (s *server) CreateManagedPrefixList(
+	ctx context.Context, req *ec2v1.CreateManagedPrefixListRequest,
+) (*ec2v1.CreateManagedPrefixListResponse, error) {
+	return create(ctx, s, req, ec2kind.PrefixList, func(
+		_ *state.View, c service.Caller, tags []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.CreateManagedPrefixListResponse], error) {
 		if err := checkPrefixListName(req.GetPrefixListName()); err != nil {
 			return nil, err
 		}
@@ -123,7 +128,9 @@ func (s *server) CreateManagedPrefixList(ctx context.Context, req *ec2v1.CreateM
 
 func checkPrefixListName(name string) error {
 	if strings.HasPrefix(name, "com.amazonaws") || len(name) > 255 {
-		return invalidValue("Value (%s) for parameter prefixListName is invalid. A name has up to 255 characters and can't start with com.amazonaws.", name)
+		return invalidValue(
+			"Value (%s) for parameter prefixListName is invalid. A name has up to 255 characters and can't start with com.amazonaws.",
+			name)
 	}
 	return nil
 }
@@ -181,12 +188,15 @@ func changeEntries(l *statev1.PrefixList, add []*ec2v1.AddPrefixListEntry, remov
 	case limit < 1 || limit > maxPrefixListEntries:
 		return invalidValue("Value (%d) for parameter maxEntries is invalid. It must be between 1 and %d.", limit, maxPrefixListEntries)
 	case len(l.Entries) > int(limit):
-		return apierr.New(apierr.KindLimit, "PrefixListMaxEntriesExceeded", "The prefix list has %d entries, more than its maximum of %d.", len(l.Entries), limit)
+		return apierr.New(apierr.KindLimit, "PrefixListMaxEntriesExceeded",
+			"The prefix list has %d entries, more than its maximum of %d.", len(l.Entries), limit)
 	}
 	return nil
 }
 
-func (s *server) ModifyManagedPrefixList(ctx context.Context, req *ec2v1.ModifyManagedPrefixListRequest) (*ec2v1.ModifyManagedPrefixListResponse, error) {
+func (s *server) ModifyManagedPrefixList(
+	ctx context.Context, req *ec2v1.ModifyManagedPrefixListRequest,
+) (*ec2v1.ModifyManagedPrefixListResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.ModifyManagedPrefixListResponse], error) {
 		entries := len(req.GetAddEntries())+len(req.GetRemoveEntries()) > 0
 		if entries && req.MaxEntries != nil {
@@ -205,7 +215,8 @@ func (s *server) ModifyManagedPrefixList(ctx context.Context, req *ec2v1.ModifyM
 		after := proto.CloneOf(r)
 		l := after.GetPrefixList()
 		if req.CurrentVersion != nil && req.GetCurrentVersion() != l.GetList().GetVersion() {
-			return nil, apierr.New(apierr.KindConflict, "PrefixListVersionMismatch", "The prefix list has the incorrect version number: the latest is %d.", l.GetList().GetVersion())
+			return nil, apierr.New(apierr.KindConflict, "PrefixListVersionMismatch",
+				"The prefix list has the incorrect version number: the latest is %d.", l.GetList().GetVersion())
 		}
 		if req.PrefixListName != nil {
 			l.List.PrefixListName = req.PrefixListName
@@ -227,7 +238,9 @@ func (s *server) ModifyManagedPrefixList(ctx context.Context, req *ec2v1.ModifyM
 	})
 }
 
-func (s *server) DeleteManagedPrefixList(ctx context.Context, req *ec2v1.DeleteManagedPrefixListRequest) (*ec2v1.DeleteManagedPrefixListResponse, error) {
+func (s *server) DeleteManagedPrefixList(
+	ctx context.Context, req *ec2v1.DeleteManagedPrefixListRequest,
+) (*ec2v1.DeleteManagedPrefixListResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.DeleteManagedPrefixListResponse], error) {
 		answer := &ec2v1.DeleteManagedPrefixListResponse{}
 		r, err := ownPrefixList(v, c, req.GetPrefixListId())
@@ -237,14 +250,18 @@ func (s *server) DeleteManagedPrefixList(ctx context.Context, req *ec2v1.DeleteM
 		for group := range v.List(statev1.Type_TYPE_SECURITY_GROUP, c.Account, c.Region, "") {
 			for _, rule := range group.GetSecurityGroup().GetRules() {
 				if rule.GetPrefixListId() == req.GetPrefixListId() {
-					return nil, dependencyViolation("The prefix list '%s' is used by a rule of the security group %s and cannot be deleted.", req.GetPrefixListId(), rule.GetGroupId())
+					return nil, dependencyViolation(
+						"The prefix list '%s' is used by a rule of the security group %s and cannot be deleted.",
+						req.GetPrefixListId(), rule.GetGroupId())
 				}
 			}
 		}
 		for _, table := range routeTableListing.all(s, v, c) {
 			for _, route := range table.GetRoutes() {
 				if route.GetDestinationPrefixListId() == req.GetPrefixListId() {
-					return nil, dependencyViolation("The prefix list '%s' is used by the route table %s and cannot be deleted.", req.GetPrefixListId(), table.GetRouteTableId())
+					return nil, dependencyViolation(
+						"The prefix list '%s' is used by the route table %s and cannot be deleted.",
+						req.GetPrefixListId(), table.GetRouteTableId())
 				}
 			}
 		}
@@ -281,13 +298,17 @@ var managedPrefixListListing = listing[*ec2v1.ManagedPrefixList]{
 	},
 }
 
-func (s *server) DescribeManagedPrefixLists(ctx context.Context, req *ec2v1.DescribeManagedPrefixListsRequest) (*ec2v1.DescribeManagedPrefixListsResponse, error) {
+func (s *server) DescribeManagedPrefixLists(
+	ctx context.Context, req *ec2v1.DescribeManagedPrefixListsRequest,
+) (*ec2v1.DescribeManagedPrefixListsResponse, error) {
 	found, next, err := describe(ctx, s, managedPrefixListListing, req, req.GetPrefixListIds())
 	return &ec2v1.DescribeManagedPrefixListsResponse{PrefixLists: found, NextToken: next}, err
 }
 
 // GetManagedPrefixListEntries returns the entries of the latest version. Earlier versions are not stored.
-func (s *server) GetManagedPrefixListEntries(ctx context.Context, req *ec2v1.GetManagedPrefixListEntriesRequest) (*ec2v1.GetManagedPrefixListEntriesResponse, error) {
+func (s *server) GetManagedPrefixListEntries(
+	ctx context.Context, req *ec2v1.GetManagedPrefixListEntriesRequest,
+) (*ec2v1.GetManagedPrefixListEntriesResponse, error) {
 	v, c, err := s.read(ctx, req.DryRun)
 	if err != nil {
 		return nil, err
@@ -334,7 +355,9 @@ var prefixListListing = listing[*ec2v1.PrefixList]{
 }
 
 // DescribePrefixLists shows the lists of AWS's services.
-func (s *server) DescribePrefixLists(ctx context.Context, req *ec2v1.DescribePrefixListsRequest) (*ec2v1.DescribePrefixListsResponse, error) {
+func (s *server) DescribePrefixLists(
+	ctx context.Context, req *ec2v1.DescribePrefixListsRequest,
+) (*ec2v1.DescribePrefixListsResponse, error) {
 	found, next, err := describe(ctx, s, prefixListListing, req, req.GetPrefixListIds())
 	return &ec2v1.DescribePrefixListsResponse{PrefixLists: found, NextToken: next}, err
 }

@@ -50,7 +50,8 @@ func captureWarnings(v *state.View, key state.Key, e *statev1.VpcEndpoint) []str
 	return []string{
 		fmt.Sprintf("private DNS: clients in %s can't call public APIs by their names in %s any more: %s",
 			e.GetEndpoint().GetVpcId(), domain, strings.Join(named, ", ")),
-		fmt.Sprintf("private DNS: call public APIs by custom domain names with alias records (a CNAME is captured, too); or disable private DNS, and call private APIs by the names of their association, API-%s.%s",
+		fmt.Sprintf(
+			"private DNS: call public APIs by custom domain names with alias records (a CNAME is captured, too); or disable private DNS, and call private APIs by the names of their association, API-%s.%s",
 			e.GetEndpoint().GetVpcEndpointId(), domain),
 	}
 }

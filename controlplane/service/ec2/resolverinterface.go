@@ -14,7 +14,15 @@ import (
 // ResolverInterfaces creates interfaces for a Resolver endpoint in subnets of a VPC, and deletes the
 // interfaces whose IDs are in removed. Each new interface gets the requested address or a free address. It
 // returns the new interfaces and the Txn that applies the changes.
-func ResolverInterfaces(cfg service.Config, v *state.View, c service.Caller, vpc string, in []service.SubnetAddress, removed, groups []string, endpoint string) ([]*ec2v1.NetworkInterface, *statev1.Txn, error) {
+func ResolverInterfaces(
+	cfg service.Config,
+	v *state.View,
+	c service.Caller,
+	vpc string,
+	in []service.SubnetAddress,
+	removed, groups []string,
+	endpoint string,
+) ([]*ec2v1.NetworkInterface, *statev1.Txn, error) {
 	w, err := openVPC(cfg, v, c, vpc)
 	if err != nil {
 		return nil, nil, err

@@ -53,7 +53,8 @@ func destinationOf(req destinationRequest) (destination, error) {
 		return destination{}, missingParameter("destinationCidrBlock")
 	case 1:
 	default:
-		return destination{}, invalidCombination("The request must contain exactly one of destinationCidrBlock, destinationIpv6CidrBlock and destinationPrefixListId")
+		return destination{}, invalidCombination(
+			"The request must contain exactly one of destinationCidrBlock, destinationIpv6CidrBlock and destinationPrefixListId")
 	}
 	d := found[0]
 	if d.member == "destination-prefix-list-id" {
@@ -136,7 +137,9 @@ func (w *vpcWrite) aim(r *ec2v1.Route, table string, req targetRequest) error {
 		req.GetCoreNetworkArn(), req.GetVpcEndpointId(), req.GetOdbNetworkArn(),
 	} {
 		if other != "" {
-			return apierr.Unsupported("Routes to %s are not available: the target is an internet, egress-only or VPN gateway, a NAT gateway, a network interface or a peering connection.", other)
+			return apierr.Unsupported(
+				"Routes to %s are not available: the target is an internet, egress-only or VPN gateway, a NAT gateway, a network interface or a peering connection.",
+				other)
 		}
 	}
 	gateway, nat := req.GetGatewayId(), req.GetNatGatewayId()
@@ -144,7 +147,13 @@ func (w *vpcWrite) aim(r *ec2v1.Route, table string, req targetRequest) error {
 		// EC2 accepts a NAT gateway's ID in the GatewayId parameter.
 		gateway, nat = "", gateway
 	}
-	given := slices.DeleteFunc([]string{gateway, nat, req.GetEgressOnlyInternetGatewayId(), req.GetNetworkInterfaceId(), req.GetVpcPeeringConnectionId()},
+	given := slices.DeleteFunc([]string{
+		gateway,
+		nat,
+		req.GetEgressOnlyInternetGatewayId(),
+		req.GetNetworkInterfaceId(),
+		req.GetVpcPeeringConnectionId(),
+	},
 		func(id string) bool { return id == "" })
 	switch len(given) {
 	case 0:
@@ -153,7 +162,11 @@ func (w *vpcWrite) aim(r *ec2v1.Route, table string, req targetRequest) error {
 	default:
 		return invalidCombination("A route has exactly one target, not %s", strings.Join(given, " and "))
 	}
-	r.GatewayId, r.NatGatewayId, r.EgressOnlyInternetGatewayId, r.NetworkInterfaceId, r.VpcPeeringConnectionId = nil, nil, nil, nil, nil
+	r.GatewayId = nil
+	r.NatGatewayId = nil
+	r.EgressOnlyInternetGatewayId = nil
+	r.NetworkInterfaceId = nil
+	r.VpcPeeringConnectionId = nil
 	id := given[0]
 	switch {
 	case gateway != "":
@@ -187,7 +200,9 @@ func (w *vpcWrite) aim(r *ec2v1.Route, table string, req targetRequest) error {
 
 // attached returns an error unless the gateway exists and is attached to the VPC.
 func (w *vpcWrite) attached(table, gateway string) error {
-	if r, vpn := w.view.Get(w.sibling(statev1.Type_TYPE_INTERNET_GATEWAY, gateway)), w.view.Get(w.sibling(statev1.Type_TYPE_VPN_GATEWAY, gateway)); r == nil && vpn == nil {
+	if r, vpn := w.view.Get(
+		w.sibling(statev1.Type_TYPE_INTERNET_GATEWAY, gateway),
+	), w.view.Get(w.sibling(statev1.Type_TYPE_VPN_GATEWAY, gateway)); r == nil && vpn == nil {
 		return gatewayKind(gateway).Missing(gateway)
 	}
 	if !reach.Attached(w.view, w.key, gateway) {
@@ -201,7 +216,13 @@ func (w *vpcWrite) attached(table, gateway string) error {
 func editRoutes[Q interface {
 	proto.Message
 	destinationRequest
-}, A proto.Message](ctx context.Context, s *server, req Q, table string, edit func(w *vpcWrite, t, shown *ec2v1.RouteTable, d destination) (A, error)) (A, error) {
+}, A proto.Message](
+	ctx context.Context,
+	s *server,
+	req Q,
+	table string,
+	edit func(w *vpcWrite, t, shown *ec2v1.RouteTable, d destination) (A, error),
+) (A, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[A], error) {
 		d, err := destinationOf(req)
 		if err != nil {
@@ -223,7 +244,9 @@ func editRoutes[Q interface {
 }
 
 func (s *server) CreateRoute(ctx context.Context, req *ec2v1.CreateRouteRequest) (*ec2v1.CreateRouteResponse, error) {
-	return editRoutes(ctx, s, req, req.GetRouteTableId(), func(w *vpcWrite, t, shown *ec2v1.RouteTable, d destination) (*ec2v1.CreateRouteResponse, error) {
+	return editRoutes(ctx, s, req, req.GetRouteTableId(), func(
+		w *vpcWrite, t, shown *ec2v1.RouteTable, d destination,
+	) (*ec2v1.CreateRouteResponse, error) {
 		if d.in(shown) != nil {
 			return nil, apierr.New(apierr.KindConflict, "RouteAlreadyExists", "The route identified by %s already exists.", d.value)
 		}
@@ -248,13 +271,17 @@ func (s *server) CreateRoute(ctx context.Context, req *ec2v1.CreateRouteRequest)
 // VPC.
 func targetInside(r *ec2v1.Route, shown *ec2v1.RouteTable, d destination) error {
 	if r.GetNetworkInterfaceId() == "" && r.GetNatGatewayId() == "" && d.within(shown) {
-		return invalidValue("The destination CIDR block %s is equal to or more specific than one of this VPC's CIDR blocks. This route can target only an interface or an instance.", d.value)
+		return invalidValue(
+			"The destination CIDR block %s is equal to or more specific than one of this VPC's CIDR blocks. This route can target only an interface or an instance.",
+			d.value)
 	}
 	return nil
 }
 
 func (s *server) ReplaceRoute(ctx context.Context, req *ec2v1.ReplaceRouteRequest) (*ec2v1.ReplaceRouteResponse, error) {
-	return editRoutes(ctx, s, req, req.GetRouteTableId(), func(w *vpcWrite, t, shown *ec2v1.RouteTable, d destination) (*ec2v1.ReplaceRouteResponse, error) {
+	return editRoutes(ctx, s, req, req.GetRouteTableId(), func(
+		w *vpcWrite, t, shown *ec2v1.RouteTable, d destination,
+	) (*ec2v1.ReplaceRouteResponse, error) {
 		known := d.in(shown)
 		switch {
 		case known == nil || strings.HasPrefix(known.GetGatewayId(), ec2kind.VPCEndpoint.Prefix):
@@ -284,10 +311,13 @@ func (s *server) ReplaceRoute(ctx context.Context, req *ec2v1.ReplaceRouteReques
 }
 
 func (s *server) DeleteRoute(ctx context.Context, req *ec2v1.DeleteRouteRequest) (*ec2v1.DeleteRouteResponse, error) {
-	return editRoutes(ctx, s, req, req.GetRouteTableId(), func(_ *vpcWrite, t, shown *ec2v1.RouteTable, d destination) (*ec2v1.DeleteRouteResponse, error) {
+	return editRoutes(ctx, s, req, req.GetRouteTableId(), func(
+		_ *vpcWrite, t, shown *ec2v1.RouteTable, d destination,
+	) (*ec2v1.DeleteRouteResponse, error) {
 		switch known := d.in(shown); {
 		case known == nil:
-			return nil, apierr.New(apierr.KindNotFound, "InvalidRoute.NotFound", "no route with %s %s in route table %s", d.member, d.value, t.GetRouteTableId())
+			return nil, apierr.New(apierr.KindNotFound, "InvalidRoute.NotFound",
+				"no route with %s %s in route table %s", d.member, d.value, t.GetRouteTableId())
 		case known.GetOrigin() == "CreateRouteTable":
 			return nil, invalidValue("cannot remove local route %s in route table %s", d.value, t.GetRouteTableId())
 		case strings.HasPrefix(known.GetGatewayId(), ec2kind.VPCEndpoint.Prefix):

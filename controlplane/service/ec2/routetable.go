@@ -20,7 +20,9 @@ import (
 // table.
 
 func (s *server) CreateRouteTable(ctx context.Context, req *ec2v1.CreateRouteTableRequest) (*ec2v1.CreateRouteTableResponse, error) {
-	return create(ctx, s, req, ec2kind.RouteTable, func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateRouteTableResponse], error) {
+	return create(ctx, s, req, ec2kind.RouteTable, func(
+		v *state.View, c service.Caller, tags []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.CreateRouteTableResponse], error) {
 		answer := &ec2v1.CreateRouteTableResponse{}
 		w, err := openVPC(s.cfg, v, c, req.GetVpcId())
 		if err != nil {
@@ -129,7 +131,9 @@ func addEndpointRoutes(v *state.View, c service.Caller, t *ec2v1.RouteTable) {
 	}
 }
 
-func (s *server) DescribeRouteTables(ctx context.Context, req *ec2v1.DescribeRouteTablesRequest) (*ec2v1.DescribeRouteTablesResponse, error) {
+func (s *server) DescribeRouteTables(
+	ctx context.Context, req *ec2v1.DescribeRouteTablesRequest,
+) (*ec2v1.DescribeRouteTablesResponse, error) {
 	found, next, err := describe(ctx, s, routeTableListing, req, req.GetRouteTableIds())
 	return &ec2v1.DescribeRouteTablesResponse{RouteTables: found, NextToken: next}, err
 }
@@ -151,7 +155,9 @@ func findAssociation(v *state.View, c service.Caller, id string) (*ec2v1.RouteTa
 	return nil, idTableAssociation.Missing(id)
 }
 
-func (s *server) AssociateRouteTable(ctx context.Context, req *ec2v1.AssociateRouteTableRequest) (*ec2v1.AssociateRouteTableResponse, error) {
+func (s *server) AssociateRouteTable(
+	ctx context.Context, req *ec2v1.AssociateRouteTableRequest,
+) (*ec2v1.AssociateRouteTableResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.AssociateRouteTableResponse], error) {
 		switch {
 		case req.GetPublicIpv4Pool() != "":
@@ -170,7 +176,8 @@ func (s *server) AssociateRouteTable(ctx context.Context, req *ec2v1.AssociateRo
 				return nil, err
 			}
 			if r.GetSubnet().GetVpcId() != w.id() {
-				return nil, invalidValue("route table %s and subnet %s belong to different networks", table.GetRouteTableId(), req.GetSubnetId())
+				return nil, invalidValue("route table %s and subnet %s belong to different networks",
+					table.GetRouteTableId(), req.GetSubnetId())
 			}
 		} else if err := w.attached(table.GetRouteTableId(), req.GetGatewayId()); err != nil {
 			return nil, err
@@ -179,11 +186,17 @@ func (s *server) AssociateRouteTable(ctx context.Context, req *ec2v1.AssociateRo
 			if slices.ContainsFunc(t.GetAssociations(), func(a *ec2v1.RouteTableAssociation) bool {
 				return !a.GetMain() && a.GetSubnetId() == req.GetSubnetId() && a.GetGatewayId() == req.GetGatewayId()
 			}) {
-				return nil, alreadyAssociated("the specified association for route table %s conflicts with an existing association", table.GetRouteTableId())
+				return nil, alreadyAssociated(
+					"the specified association for route table %s conflicts with an existing association",
+					table.GetRouteTableId())
 			}
 		}
 		table.Associations = append(table.Associations, &ec2v1.RouteTableAssociation{
-			Main: new(false), RouteTableAssociationId: &id, RouteTableId: table.RouteTableId, SubnetId: req.SubnetId, GatewayId: req.GatewayId,
+			Main:                    new(false),
+			RouteTableAssociationId: &id,
+			RouteTableId:            table.RouteTableId,
+			SubnetId:                req.SubnetId,
+			GatewayId:               req.GatewayId,
 		})
 		return service.Decided(w.done(), &ec2v1.AssociateRouteTableResponse{
 			AssociationId: &id, AssociationState: &ec2v1.AssociationState{State: new("associated")},
@@ -191,7 +204,9 @@ func (s *server) AssociateRouteTable(ctx context.Context, req *ec2v1.AssociateRo
 	})
 }
 
-func (s *server) DisassociateRouteTable(ctx context.Context, req *ec2v1.DisassociateRouteTableRequest) (*ec2v1.DisassociateRouteTableResponse, error) {
+func (s *server) DisassociateRouteTable(
+	ctx context.Context, req *ec2v1.DisassociateRouteTableRequest,
+) (*ec2v1.DisassociateRouteTableResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.DisassociateRouteTableResponse], error) {
 		a, err := findAssociation(v, c, req.GetAssociationId())
 		if err != nil {
@@ -217,8 +232,12 @@ func dropAssociation(t *ec2v1.RouteTable, id string) {
 
 // ReplaceRouteTableAssociation associates a subnet with another table. Replacing the main association makes
 // that table the VPC's main table.
-func (s *server) ReplaceRouteTableAssociation(ctx context.Context, req *ec2v1.ReplaceRouteTableAssociationRequest) (*ec2v1.ReplaceRouteTableAssociationResponse, error) {
-	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.ReplaceRouteTableAssociationResponse], error) {
+func (s *server) ReplaceRouteTableAssociation(
+	ctx context.Context, req *ec2v1.ReplaceRouteTableAssociationRequest,
+) (*ec2v1.ReplaceRouteTableAssociationResponse, error) {
+	return write(ctx, s, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*ec2v1.ReplaceRouteTableAssociationResponse], error) {
 		a, err := findAssociation(v, c, req.GetAssociationId())
 		if err != nil {
 			return nil, err
@@ -227,8 +246,11 @@ func (s *server) ReplaceRouteTableAssociation(ctx context.Context, req *ec2v1.Re
 		if err != nil {
 			return nil, err
 		}
-		if !slices.ContainsFunc(reach.RouteTables(v, v.Get(w.key)), func(t *ec2v1.RouteTable) bool { return t.GetRouteTableId() == a.GetRouteTableId() }) {
-			return nil, invalidValue("route table %s and association %s belong to different networks", table.GetRouteTableId(), req.GetAssociationId())
+		if !slices.ContainsFunc(reach.RouteTables(v, v.Get(w.key)), func(t *ec2v1.RouteTable) bool {
+			return t.GetRouteTableId() == a.GetRouteTableId()
+		}) {
+			return nil, invalidValue("route table %s and association %s belong to different networks",
+				table.GetRouteTableId(), req.GetAssociationId())
 		}
 		before := w.routeTable(a.GetRouteTableId())
 		id := reach.MainAssociation(table.GetRouteTableId())

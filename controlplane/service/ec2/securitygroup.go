@@ -82,8 +82,12 @@ func noDefaultVPC() error {
 // groupText takes milliseconds to compile, so it is compiled when first needed.
 var groupText = pattern.Lazy(`^[a-zA-Z0-9 ._\-:/()#,@\[\]+=&;{}!$*]{1,255}$`)
 
-func (s *server) CreateSecurityGroup(ctx context.Context, req *ec2v1.CreateSecurityGroupRequest) (*ec2v1.CreateSecurityGroupResponse, error) {
-	return create(ctx, s, req, ec2kind.SecurityGroup, func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateSecurityGroupResponse], error) {
+func (s *server) CreateSecurityGroup(
+	ctx context.Context, req *ec2v1.CreateSecurityGroupRequest,
+) (*ec2v1.CreateSecurityGroupResponse, error) {
+	return create(ctx, s, req, ec2kind.SecurityGroup, func(
+		v *state.View, c service.Caller, tags []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.CreateSecurityGroupResponse], error) {
 		switch name := req.GetGroupName(); {
 		case strings.EqualFold(name, defaultGroupName):
 			return nil, apierr.New(apierr.KindInvalid, "InvalidGroup.Reserved", "Cannot use reserved security group name: %s", name)
@@ -92,7 +96,9 @@ func (s *server) CreateSecurityGroup(ctx context.Context, req *ec2v1.CreateSecur
 		case !groupText().MatchString(name):
 			return nil, invalidValue("Value (%s) for parameter GroupName is invalid. Character sets beyond ASCII are not supported.", name)
 		case !groupText().MatchString(req.GetGroupDescription()):
-			return nil, invalidValue("Value (%s) for parameter GroupDescription is invalid. Character sets beyond ASCII are not supported.", req.GetGroupDescription())
+			return nil, invalidValue(
+				"Value (%s) for parameter GroupDescription is invalid. Character sets beyond ASCII are not supported.",
+				req.GetGroupDescription())
 		}
 		answer := &ec2v1.CreateSecurityGroupResponse{}
 		vpc := req.GetVpcId()
@@ -114,13 +120,17 @@ func (s *server) CreateSecurityGroup(ctx context.Context, req *ec2v1.CreateSecur
 		group := newGroup(s.cfg, c, s.cfg.EC2ID("sg"), vpc, req.GetGroupName(), req.GetGroupDescription())
 		group.Group.Tags = tags
 		made := group.Group
-		answer.GroupId, answer.Tags, answer.SecurityGroupArn = made.GroupId, made.Tags, made.SecurityGroupArn
+		answer.GroupId = made.GroupId
+		answer.Tags = made.Tags
+		answer.SecurityGroupArn = made.SecurityGroupArn
 		w.put(w.child(statev1.Type_TYPE_SECURITY_GROUP, made.GetGroupId()), group)
 		return service.Decided(w.done(), answer), nil
 	})
 }
 
-func (s *server) DeleteSecurityGroup(ctx context.Context, req *ec2v1.DeleteSecurityGroupRequest) (*ec2v1.DeleteSecurityGroupResponse, error) {
+func (s *server) DeleteSecurityGroup(
+	ctx context.Context, req *ec2v1.DeleteSecurityGroupRequest,
+) (*ec2v1.DeleteSecurityGroupResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.DeleteSecurityGroupResponse], error) {
 		r, err := findGroup(v, c, req.GetGroupId(), req.GetGroupName())
 		if err != nil {
@@ -156,7 +166,8 @@ func groupInUse(v *state.View, c service.Caller, group *ec2v1.SecurityGroup) boo
 	id := group.GetGroupId()
 	for r := range v.List(statev1.Type_TYPE_VPC_ENDPOINT, c.Account, c.Region, "") {
 		e := r.GetVpcEndpoint()
-		if dnschange.EndpointLives(e) && slices.ContainsFunc(e.GetEndpoint().GetGroups(), func(g *ec2v1.GroupIdentifier) bool { return g.GetGroupId() == id }) {
+		if dnschange.EndpointLives(e) &&
+			slices.ContainsFunc(e.GetEndpoint().GetGroups(), func(g *ec2v1.GroupIdentifier) bool { return g.GetGroupId() == id }) {
 			return true
 		}
 	}
@@ -184,7 +195,8 @@ var groupFilters = members[*ec2v1.SecurityGroup](
 	"ip-permission.to-port", "egress.ip-permission.to-port=ip_permissions_egress.to_port",
 	"ip-permission.protocol=ip_permissions.ip_protocol", "egress.ip-permission.protocol=ip_permissions_egress.ip_protocol",
 	"ip-permission.cidr=ip_permissions.ip_ranges.cidr_ip", "egress.ip-permission.cidr=ip_permissions_egress.ip_ranges.cidr_ip",
-	"ip-permission.ipv6-cidr=ip_permissions.ipv6_ranges.cidr_ipv6", "egress.ip-permission.ipv6-cidr=ip_permissions_egress.ipv6_ranges.cidr_ipv6",
+	"ip-permission.ipv6-cidr=ip_permissions.ipv6_ranges.cidr_ipv6",
+	"egress.ip-permission.ipv6-cidr=ip_permissions_egress.ipv6_ranges.cidr_ipv6",
 	"ip-permission.prefix-list-id=ip_permissions.prefix_list_ids.prefix_list_id",
 	"egress.ip-permission.prefix-list-id=ip_permissions_egress.prefix_list_ids.prefix_list_id",
 	"ip-permission.group-id=ip_permissions.user_id_group_pairs.group_id",
@@ -202,10 +214,14 @@ var groupListing = listing[*ec2v1.SecurityGroup]{
 		r, err := findGroup(v, c, "", name)
 		return r.GetSecurityGroup().GetGroup().GetGroupId(), err
 	},
-	all: stored(statev1.Type_TYPE_SECURITY_GROUP, "", func(r *statev1.Record) *ec2v1.SecurityGroup { return describeGroup(r.GetSecurityGroup()) }),
+	all: stored(statev1.Type_TYPE_SECURITY_GROUP, "", func(r *statev1.Record) *ec2v1.SecurityGroup {
+		return describeGroup(r.GetSecurityGroup())
+	}),
 }
 
-func (s *server) DescribeSecurityGroups(ctx context.Context, req *ec2v1.DescribeSecurityGroupsRequest) (*ec2v1.DescribeSecurityGroupsResponse, error) {
+func (s *server) DescribeSecurityGroups(
+	ctx context.Context, req *ec2v1.DescribeSecurityGroupsRequest,
+) (*ec2v1.DescribeSecurityGroupsResponse, error) {
 	given, err := s.byGroupID(ctx, req.GetFilters())
 	if err != nil {
 		return nil, err
@@ -274,7 +290,9 @@ var ruleListing = listing[*ec2v1.SecurityGroupRule]{
 	},
 }
 
-func (s *server) DescribeSecurityGroupRules(ctx context.Context, req *ec2v1.DescribeSecurityGroupRulesRequest) (*ec2v1.DescribeSecurityGroupRulesResponse, error) {
+func (s *server) DescribeSecurityGroupRules(
+	ctx context.Context, req *ec2v1.DescribeSecurityGroupRulesRequest,
+) (*ec2v1.DescribeSecurityGroupRulesResponse, error) {
 	found, next, err := describe(ctx, s, ruleListing, req, req.GetSecurityGroupRuleIds())
 	return &ec2v1.DescribeSecurityGroupRulesResponse{SecurityGroupRules: found, NextToken: next}, err
 }

@@ -141,7 +141,9 @@ func (s *server) openGroup(
 }
 
 // authorize adds rules to a group.
-func (s *server) authorize(v *state.View, c service.Caller, req ruleRequest) (txn *statev1.Txn, made []*ec2v1.SecurityGroupRule, err error) {
+func (s *server) authorize(
+	v *state.View, c service.Caller, req ruleRequest,
+) (txn *statev1.Txn, made []*ec2v1.SecurityGroupRule, err error) {
 	perms, err := req.permissions()
 	if err != nil {
 		return nil, nil, err
@@ -191,7 +193,8 @@ func checkRuleCount(v *state.View, c service.Caller, group *statev1.SecurityGrou
 		}
 	}
 	if count > maxRules {
-		return apierr.New(apierr.KindLimit, "RulesPerSecurityGroupLimitExceeded", "The maximum number of rules per security group has been reached.")
+		return apierr.New(apierr.KindLimit, "RulesPerSecurityGroupLimitExceeded",
+			"The maximum number of rules per security group has been reached.")
 	}
 	return nil
 }
@@ -248,7 +251,8 @@ func (s *server) revoke(v *state.View, c service.Caller, req ruleRequest) (txn *
 		case w.vpc.GetVpc().GetIsDefault():
 			unknown = mergeRule(unknown, newRule(s.cfg, group, req.egress, spec))
 		default:
-			return nil, nil, apierr.New(apierr.KindNotFound, "InvalidPermission.NotFound", "The specified rule does not exist in this security group.")
+			return nil, nil, apierr.New(apierr.KindNotFound, "InvalidPermission.NotFound",
+				"The specified rule does not exist in this security group.")
 		}
 	}
 	for _, id := range req.ruleIDs {
@@ -264,8 +268,12 @@ func (s *server) revoke(v *state.View, c service.Caller, req ruleRequest) (txn *
 	return w.done(), unknown, nil
 }
 
-func (s *server) AuthorizeSecurityGroupIngress(ctx context.Context, req *ec2v1.AuthorizeSecurityGroupIngressRequest) (*ec2v1.AuthorizeSecurityGroupIngressResponse, error) {
-	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.AuthorizeSecurityGroupIngressResponse], error) {
+func (s *server) AuthorizeSecurityGroupIngress(
+	ctx context.Context, req *ec2v1.AuthorizeSecurityGroupIngressRequest,
+) (*ec2v1.AuthorizeSecurityGroupIngressResponse, error) {
+	return write(ctx, s, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*ec2v1.AuthorizeSecurityGroupIngressResponse], error) {
 		txn, rules, err := s.authorize(v, c, ruleRequest{
 			groupID: req.GetGroupId(), groupName: req.GetGroupName(), perms: req.GetIpPermissions(),
 			protocol: req.GetIpProtocol(), cidr: req.GetCidrIp(), from: req.FromPort, to: req.ToPort,
@@ -275,12 +283,19 @@ func (s *server) AuthorizeSecurityGroupIngress(ctx context.Context, req *ec2v1.A
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &ec2v1.AuthorizeSecurityGroupIngressResponse{Return: new(true), SecurityGroupRules: rules}, ruleGaps(rules)...), nil
+		return service.Decided(txn, &ec2v1.AuthorizeSecurityGroupIngressResponse{
+			Return:             new(true),
+			SecurityGroupRules: rules,
+		}, ruleGaps(rules)...), nil
 	})
 }
 
-func (s *server) AuthorizeSecurityGroupEgress(ctx context.Context, req *ec2v1.AuthorizeSecurityGroupEgressRequest) (*ec2v1.AuthorizeSecurityGroupEgressResponse, error) {
-	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.AuthorizeSecurityGroupEgressResponse], error) {
+func (s *server) AuthorizeSecurityGroupEgress(
+	ctx context.Context, req *ec2v1.AuthorizeSecurityGroupEgressRequest,
+) (*ec2v1.AuthorizeSecurityGroupEgressResponse, error) {
+	return write(ctx, s, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*ec2v1.AuthorizeSecurityGroupEgressResponse], error) {
 		txn, rules, err := s.authorize(v, c, ruleRequest{
 			egress: true, groupID: req.GetGroupId(), perms: req.GetIpPermissions(),
 			protocol: req.GetIpProtocol(), cidr: req.GetCidrIp(), from: req.FromPort, to: req.ToPort,
@@ -290,11 +305,16 @@ func (s *server) AuthorizeSecurityGroupEgress(ctx context.Context, req *ec2v1.Au
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &ec2v1.AuthorizeSecurityGroupEgressResponse{Return: new(true), SecurityGroupRules: rules}, ruleGaps(rules)...), nil
+		return service.Decided(txn, &ec2v1.AuthorizeSecurityGroupEgressResponse{
+			Return:             new(true),
+			SecurityGroupRules: rules,
+		}, ruleGaps(rules)...), nil
 	})
 }
 
-func (s *server) RevokeSecurityGroupIngress(ctx context.Context, req *ec2v1.RevokeSecurityGroupIngressRequest) (*ec2v1.RevokeSecurityGroupIngressResponse, error) {
+func (s *server) RevokeSecurityGroupIngress(
+	ctx context.Context, req *ec2v1.RevokeSecurityGroupIngressRequest,
+) (*ec2v1.RevokeSecurityGroupIngressResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.RevokeSecurityGroupIngressResponse], error) {
 		txn, unknown, err := s.revoke(v, c, ruleRequest{
 			groupID: req.GetGroupId(), groupName: req.GetGroupName(), perms: req.GetIpPermissions(),
@@ -309,7 +329,9 @@ func (s *server) RevokeSecurityGroupIngress(ctx context.Context, req *ec2v1.Revo
 	})
 }
 
-func (s *server) RevokeSecurityGroupEgress(ctx context.Context, req *ec2v1.RevokeSecurityGroupEgressRequest) (*ec2v1.RevokeSecurityGroupEgressResponse, error) {
+func (s *server) RevokeSecurityGroupEgress(
+	ctx context.Context, req *ec2v1.RevokeSecurityGroupEgressRequest,
+) (*ec2v1.RevokeSecurityGroupEgressResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.RevokeSecurityGroupEgressResponse], error) {
 		txn, unknown, err := s.revoke(v, c, ruleRequest{
 			egress: true, groupID: req.GetGroupId(), perms: req.GetIpPermissions(),
@@ -321,6 +343,9 @@ func (s *server) RevokeSecurityGroupEgress(ctx context.Context, req *ec2v1.Revok
 			return nil, err
 		}
 		// Warn here too, because removing an egress rule blocks traffic on AWS but not in Postern.
-		return service.Decided(txn, &ec2v1.RevokeSecurityGroupEgressResponse{Return: new(true), UnknownIpPermissions: unknown}, egressGap), nil
+		return service.Decided(txn, &ec2v1.RevokeSecurityGroupEgressResponse{
+			Return:               new(true),
+			UnknownIpPermissions: unknown,
+		}, egressGap), nil
 	})
 }

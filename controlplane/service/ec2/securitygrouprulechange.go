@@ -13,7 +13,12 @@ import (
 
 // editRules returns the Txn that changes rules of a group in place. edit returns the changed rules, and the
 // warnings describe the parts of those rules that Postern does not enforce.
-func (s *server) editRules(v *state.View, c service.Caller, id, name string, edit func(*statev1.SecurityGroup) ([]*ec2v1.SecurityGroupRule, error)) (txn *statev1.Txn, warnings []string, err error) {
+func (s *server) editRules(
+	v *state.View,
+	c service.Caller,
+	id, name string,
+	edit func(*statev1.SecurityGroup) ([]*ec2v1.SecurityGroupRule, error),
+) (txn *statev1.Txn, warnings []string, err error) {
 	r, err := findGroup(v, c, id, name)
 	if err != nil {
 		return nil, nil, err
@@ -32,9 +37,13 @@ func (s *server) editRules(v *state.View, c service.Caller, id, name string, edi
 
 // ModifySecurityGroupRules replaces the content of rules and keeps their IDs, tags and direction. Fields
 // that the request omits, such as the description, are cleared.
-func (s *server) ModifySecurityGroupRules(ctx context.Context, req *ec2v1.ModifySecurityGroupRulesRequest) (*ec2v1.ModifySecurityGroupRulesResponse, error) {
+func (s *server) ModifySecurityGroupRules(
+	ctx context.Context, req *ec2v1.ModifySecurityGroupRulesRequest,
+) (*ec2v1.ModifySecurityGroupRulesResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.ModifySecurityGroupRulesResponse], error) {
-		txn, warnings, err := s.editRules(v, c, req.GetGroupId(), "", func(group *statev1.SecurityGroup) ([]*ec2v1.SecurityGroupRule, error) {
+		txn, warnings, err := s.editRules(v, c, req.GetGroupId(), "", func(
+			group *statev1.SecurityGroup,
+		) ([]*ec2v1.SecurityGroupRule, error) {
 			var changed []*ec2v1.SecurityGroupRule
 			for _, update := range req.GetSecurityGroupRules() {
 				i, err := ruleNamed(group, update.GetSecurityGroupRuleId())
@@ -96,14 +105,17 @@ func permissionOf(r *ec2v1.SecurityGroupRuleRequest) (*ec2v1.IpPermission, error
 		p.UserIdGroupPairs = []*ec2v1.UserIdGroupPair{{GroupId: r.ReferencedGroupId, Description: r.Description}}
 	}
 	if sources != 1 {
-		return nil, invalidCombination("Exactly one of cidrIpv4, cidrIpv6, prefixListId and referencedGroupId must be specified for a security group rule")
+		return nil, invalidCombination(
+			"Exactly one of cidrIpv4, cidrIpv6, prefixListId and referencedGroupId must be specified for a security group rule")
 	}
 	return p, nil
 }
 
 // describeRules changes the descriptions of rules, which a request selects by content or by ID. Omitting a
 // description removes the existing description.
-func (s *server) describeRules(v *state.View, c service.Caller, req ruleRequest, byID []*ec2v1.SecurityGroupRuleDescription) (*statev1.Txn, error) {
+func (s *server) describeRules(
+	v *state.View, c service.Caller, req ruleRequest, byID []*ec2v1.SecurityGroupRuleDescription,
+) (*statev1.Txn, error) {
 	switch {
 	case len(req.perms) == 0 && len(byID) == 0:
 		return nil, missingParameter("ipPermissions")
@@ -124,7 +136,8 @@ func (s *server) describeRules(v *state.View, c service.Caller, req ruleRequest,
 		for _, spec := range wanted {
 			i := ruleIndex(group, req.egress, spec)
 			if i < 0 {
-				return nil, apierr.New(apierr.KindNotFound, "InvalidPermission.NotFound", "The specified rule does not exist in this security group.")
+				return nil, apierr.New(apierr.KindNotFound, "InvalidPermission.NotFound",
+					"The specified rule does not exist in this security group.")
 			}
 			set(i, spec.description)
 		}
@@ -147,16 +160,24 @@ func (s *server) describeRules(v *state.View, c service.Caller, req ruleRequest,
 	return txn, err
 }
 
-func (s *server) UpdateSecurityGroupRuleDescriptionsIngress(ctx context.Context, req *ec2v1.UpdateSecurityGroupRuleDescriptionsIngressRequest) (*ec2v1.UpdateSecurityGroupRuleDescriptionsIngressResponse, error) {
-	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.UpdateSecurityGroupRuleDescriptionsIngressResponse], error) {
+func (s *server) UpdateSecurityGroupRuleDescriptionsIngress(
+	ctx context.Context, req *ec2v1.UpdateSecurityGroupRuleDescriptionsIngressRequest,
+) (*ec2v1.UpdateSecurityGroupRuleDescriptionsIngressResponse, error) {
+	return write(ctx, s, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*ec2v1.UpdateSecurityGroupRuleDescriptionsIngressResponse], error) {
 		rules := ruleRequest{groupID: req.GetGroupId(), groupName: req.GetGroupName(), perms: req.GetIpPermissions()}
 		txn, err := s.describeRules(v, c, rules, req.GetSecurityGroupRuleDescriptions())
 		return service.Decided(txn, &ec2v1.UpdateSecurityGroupRuleDescriptionsIngressResponse{Return: new(true)}), err
 	})
 }
 
-func (s *server) UpdateSecurityGroupRuleDescriptionsEgress(ctx context.Context, req *ec2v1.UpdateSecurityGroupRuleDescriptionsEgressRequest) (*ec2v1.UpdateSecurityGroupRuleDescriptionsEgressResponse, error) {
-	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.UpdateSecurityGroupRuleDescriptionsEgressResponse], error) {
+func (s *server) UpdateSecurityGroupRuleDescriptionsEgress(
+	ctx context.Context, req *ec2v1.UpdateSecurityGroupRuleDescriptionsEgressRequest,
+) (*ec2v1.UpdateSecurityGroupRuleDescriptionsEgressResponse, error) {
+	return write(ctx, s, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*ec2v1.UpdateSecurityGroupRuleDescriptionsEgressResponse], error) {
 		rules := ruleRequest{egress: true, groupID: req.GetGroupId(), groupName: req.GetGroupName(), perms: req.GetIpPermissions()}
 		txn, err := s.describeRules(v, c, rules, req.GetSecurityGroupRuleDescriptions())
 		return service.Decided(txn, &ec2v1.UpdateSecurityGroupRuleDescriptionsEgressResponse{Return: new(true)}), err

@@ -14,14 +14,17 @@ import (
 // Txn that creates it. The subnet and groups have the same defaults as in ClientInterface. Unlike a
 // client's interface, a server's interface belongs to one program, so it blocks the deletion of its subnet
 // and groups as an instance's interface does.
-func ServerInterface(cfg service.Config, v *state.View, c service.Caller, vpc, subnet string, groups []string, name string) (*ec2v1.NetworkInterface, *statev1.Txn, error) {
+func ServerInterface(
+	cfg service.Config, v *state.View, c service.Caller, vpc, subnet string, groups []string, name string,
+) (*ec2v1.NetworkInterface, *statev1.Txn, error) {
 	w, err := openVPC(cfg, v, c, vpc)
 	if err != nil {
 		return nil, nil, err
 	}
 	if !w.vpc.GetEnableDnsSupport() || !w.vpc.GetEnableDnsHostnames() {
 		return nil, nil, apierr.New(apierr.KindInvalid, "InvalidParameterCombination",
-			"The vpc '%s' has no private names: run `aws ec2 modify-vpc-attribute --vpc-id %s --enable-dns-hostnames`, and the same with --enable-dns-support", vpc, vpc)
+			"The vpc '%s' has no private names: run `aws ec2 modify-vpc-attribute --vpc-id %s --enable-dns-hostnames`, and the same with --enable-dns-support",
+			vpc, vpc)
 	}
 	in, err := w.clientSubnet(subnet)
 	if err != nil {

@@ -23,7 +23,9 @@ import (
 const reservedAddresses = 5
 
 func (s *server) CreateSubnet(ctx context.Context, req *ec2v1.CreateSubnetRequest) (*ec2v1.CreateSubnetResponse, error) {
-	return create(ctx, s, req, ec2kind.Subnet, func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateSubnetResponse], error) {
+	return create(ctx, s, req, ec2kind.Subnet, func(
+		v *state.View, c service.Caller, tags []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.CreateSubnetResponse], error) {
 		cidr, err := subnetRange(req)
 		if err != nil {
 			return nil, err
@@ -32,14 +34,17 @@ func (s *server) CreateSubnet(ctx context.Context, req *ec2v1.CreateSubnetReques
 		if err != nil {
 			return nil, err
 		}
-		if cidr.IsValid() && !slices.ContainsFunc(reach.Ranges(w.vpc.GetVpc()), func(own netip.Prefix) bool { return own.Contains(cidr.Addr()) && own.Bits() <= cidr.Bits() }) {
+		if cidr.IsValid() && !slices.ContainsFunc(reach.Ranges(w.vpc.GetVpc()), func(own netip.Prefix) bool {
+			return own.Contains(cidr.Addr()) && own.Bits() <= cidr.Bits()
+		}) {
 			return nil, invalidRange("InvalidSubnet.Range", req.GetCidrBlock())
 		}
 		inZone := map[string]int{}
 		for r := range v.List(statev1.Type_TYPE_SUBNET, c.Account, c.Region, w.id()+"/") {
 			inZone[r.GetSubnet().GetAvailabilityZone()]++
 			if known, err := netip.ParsePrefix(r.GetSubnet().GetCidrBlock()); err == nil && known.Overlaps(cidr) {
-				return nil, apierr.New(apierr.KindInvalid, "InvalidSubnet.Conflict", "The CIDR '%s' conflicts with another subnet", req.GetCidrBlock())
+				return nil, apierr.New(apierr.KindInvalid, "InvalidSubnet.Conflict",
+					"The CIDR '%s' conflicts with another subnet", req.GetCidrBlock())
 			}
 		}
 		z, err := subnetZone(c.Region, req.GetAvailabilityZone(), req.GetAvailabilityZoneId(), inZone)
@@ -66,7 +71,8 @@ func subnetRange(req *ec2v1.CreateSubnetRequest) (netip.Prefix, error) {
 	case req.Ipv4NetmaskLength != nil:
 		return netip.Prefix{}, apierr.Unsupported("IPAM pools are not available: name the IPv4 range of the subnet with cidrBlock.")
 	case !req.GetIpv6Native() && req.GetCidrBlock() == "":
-		return netip.Prefix{}, apierr.New(apierr.KindInvalid, "MissingParameter", "Either 'cidrBlock' or 'ipv4IpamPoolId' should be provided.")
+		return netip.Prefix{}, apierr.New(apierr.KindInvalid, "MissingParameter",
+			"Either 'cidrBlock' or 'ipv4IpamPoolId' should be provided.")
 	case !req.GetIpv6Native():
 		return parseCIDR(req.GetCidrBlock(), "InvalidSubnet.Range")
 	case req.GetCidrBlock() != "":
@@ -91,7 +97,8 @@ func subnetZone(region, name, id string, inZone map[string]int) (zone, error) {
 			for _, z := range zones {
 				names = append(names, z.name)
 			}
-			return zone{}, invalidValue("Value (%s) for parameter availabilityZone is invalid. Subnets can currently only be created in the following availability zones: %s.",
+			return zone{}, invalidValue(
+				"Value (%s) for parameter availabilityZone is invalid. Subnets can currently only be created in the following availability zones: %s.",
 				name, strings.Join(names, ", "))
 		}
 		return z, nil
@@ -102,7 +109,8 @@ func subnetZone(region, name, id string, inZone map[string]int) (zone, error) {
 			for _, z := range zones {
 				ids = append(ids, z.id)
 			}
-			return zone{}, invalidValue("Value (%s) for parameter availabilityZoneId is invalid. Subnets can currently only be created in the following availability zones: %s.",
+			return zone{}, invalidValue(
+				"Value (%s) for parameter availabilityZoneId is invalid. Subnets can currently only be created in the following availability zones: %s.",
 				id, strings.Join(ids, ", "))
 		}
 		return z, nil
@@ -198,7 +206,9 @@ func (s *server) DescribeSubnets(ctx context.Context, req *ec2v1.DescribeSubnets
 
 // ModifySubnetAttribute changes one attribute. The attributes only affect instances launched in the subnet,
 // so Postern stores and returns them without effect.
-func (s *server) ModifySubnetAttribute(ctx context.Context, req *ec2v1.ModifySubnetAttributeRequest) (*ec2v1.ModifySubnetAttributeResponse, error) {
+func (s *server) ModifySubnetAttribute(
+	ctx context.Context, req *ec2v1.ModifySubnetAttributeRequest,
+) (*ec2v1.ModifySubnetAttributeResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.ModifySubnetAttributeResponse], error) {
 		edit, err := subnetEdit(req)
 		if err != nil {
@@ -236,17 +246,24 @@ func subnetEdit(req *ec2v1.ModifySubnetAttributeRequest) (func(*ec2v1.Subnet), e
 	})
 	if kind := req.PrivateDnsHostnameTypeOnLaunch; kind != nil {
 		if *kind != "ip-name" && *kind != "resource-name" {
-			return nil, invalidValue("Value (%s) for parameter privateDnsHostnameTypeOnLaunch is invalid. Valid values are ip-name and resource-name.", *kind)
+			return nil, invalidValue(
+				"Value (%s) for parameter privateDnsHostnameTypeOnLaunch is invalid. Valid values are ip-name and resource-name.",
+				*kind)
 		}
 		edits = append(edits, func(s *ec2v1.Subnet) { s.PrivateDnsNameOptionsOnLaunch.HostnameType = kind })
 	}
 	switch {
-	case req.MapCustomerOwnedIpOnLaunch != nil || req.CustomerOwnedIpv4Pool != nil || req.EnableLniAtDeviceIndex != nil || req.DisableLniAtDeviceIndex != nil:
-		return nil, apierr.Unsupported("Postern has no Outposts: customer-owned addresses and local network interfaces of a subnet are not available.")
+	case req.MapCustomerOwnedIpOnLaunch != nil ||
+		req.CustomerOwnedIpv4Pool != nil ||
+		req.EnableLniAtDeviceIndex != nil ||
+		req.DisableLniAtDeviceIndex != nil:
+		return nil, apierr.Unsupported(
+			"Postern has no Outposts: customer-owned addresses and local network interfaces of a subnet are not available.")
 	case len(edits) == 0:
 		return nil, missingParameter("attribute")
 	case len(edits) > 1:
-		return nil, invalidCombination("Fields for multiple attribute types specified: exactly one attribute of a subnet may be changed at a time")
+		return nil, invalidCombination(
+			"Fields for multiple attribute types specified: exactly one attribute of a subnet may be changed at a time")
 	}
 	return edits[0], nil
 }

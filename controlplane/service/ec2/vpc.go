@@ -41,7 +41,9 @@ func invalidRange(code, cidr string) error {
 }
 
 func (s *server) CreateVpc(ctx context.Context, req *ec2v1.CreateVpcRequest) (*ec2v1.CreateVpcResponse, error) {
-	return create(ctx, s, req, ec2kind.VPC, func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateVpcResponse], error) {
+	return create(ctx, s, req, ec2kind.VPC, func(
+		v *state.View, c service.Caller, tags []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.CreateVpcResponse], error) {
 		if req.GetCidrBlock() == "" {
 			return nil, apierr.New(apierr.KindInvalid, "MissingParameter", "Either 'cidrBlock' or 'ipv4IpamPoolId' should be provided.")
 		}
@@ -148,7 +150,12 @@ func (s *server) DeleteVpc(ctx context.Context, req *ec2v1.DeleteVpcRequest) (*e
 			return nil, dependencyViolation("The vpc '%s' has dependencies and cannot be deleted.", w.id())
 		}
 		w.drop(w.key.Proto())
-		for _, t := range []statev1.Type{statev1.Type_TYPE_SECURITY_GROUP, statev1.Type_TYPE_NETWORK_ACL, statev1.Type_TYPE_NETWORK_INTERFACE, statev1.Type_TYPE_RESOLVER_RULE_ASSOCIATION} {
+		for _, t := range []statev1.Type{
+			statev1.Type_TYPE_SECURITY_GROUP,
+			statev1.Type_TYPE_NETWORK_ACL,
+			statev1.Type_TYPE_NETWORK_INTERFACE,
+			statev1.Type_TYPE_RESOLVER_RULE_ASSOCIATION,
+		} {
 			for r := range v.List(t, c.Account, c.Region, w.id()+"/") {
 				w.drop(r.GetKey())
 			}
@@ -191,7 +198,9 @@ func vpcInUse(cfg service.Config, v *state.View, c service.Caller, vpc *statev1.
 func (s *server) ModifyVpcAttribute(ctx context.Context, req *ec2v1.ModifyVpcAttributeRequest) (*ec2v1.ModifyVpcAttributeResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.ModifyVpcAttributeResponse], error) {
 		given := 0
-		for _, a := range []*ec2v1.AttributeBooleanValue{req.EnableDnsHostnames, req.EnableDnsSupport, req.EnableNetworkAddressUsageMetrics} {
+		for _, a := range []*ec2v1.AttributeBooleanValue{
+			req.EnableDnsHostnames, req.EnableDnsSupport, req.EnableNetworkAddressUsageMetrics,
+		} {
 			if a != nil {
 				given++
 			}
@@ -201,7 +210,8 @@ func (s *server) ModifyVpcAttribute(ctx context.Context, req *ec2v1.ModifyVpcAtt
 			return nil, missingParameter("attribute")
 		case 1:
 		default:
-			return nil, invalidCombination("Fields for multiple attribute types specified: exactly one of enableDnsSupport, enableDnsHostnames and enableNetworkAddressUsageMetrics may be given")
+			return nil, invalidCombination(
+				"Fields for multiple attribute types specified: exactly one of enableDnsSupport, enableDnsHostnames and enableNetworkAddressUsageMetrics may be given")
 		}
 		w, err := openVPC(s.cfg, v, c, req.GetVpcId())
 		if err != nil {
@@ -220,7 +230,9 @@ func (s *server) ModifyVpcAttribute(ctx context.Context, req *ec2v1.ModifyVpcAtt
 	})
 }
 
-func (s *server) DescribeVpcAttribute(ctx context.Context, req *ec2v1.DescribeVpcAttributeRequest) (*ec2v1.DescribeVpcAttributeResponse, error) {
+func (s *server) DescribeVpcAttribute(
+	ctx context.Context, req *ec2v1.DescribeVpcAttributeRequest,
+) (*ec2v1.DescribeVpcAttributeResponse, error) {
 	v, c, err := s.read(ctx, req.DryRun)
 	if err != nil {
 		return nil, err

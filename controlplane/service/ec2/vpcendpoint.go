@@ -56,7 +56,9 @@ func findEndpoint(cfg service.Config, v *state.View, c service.Caller, id string
 }
 
 func (s *server) CreateVpcEndpoint(ctx context.Context, req *ec2v1.CreateVpcEndpointRequest) (*ec2v1.CreateVpcEndpointResponse, error) {
-	return create(ctx, s, req, ec2kind.VPCEndpoint, func(v *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateVpcEndpointResponse], error) {
+	return create(ctx, s, req, ec2kind.VPCEndpoint, func(
+		v *state.View, c service.Caller, tags []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.CreateVpcEndpointResponse], error) {
 		if err := idEndpointVPC.Check(req.GetVpcId()); err != nil {
 			return nil, err
 		}
@@ -95,7 +97,8 @@ func (s *server) newEndpoint(w *vpcWrite, c service.Caller, req *ec2v1.CreateVpc
 	}
 	kind := cmp.Or(req.GetVpcEndpointType(), typeGateway)
 	if !slices.Contains(offered.types(), kind) {
-		return nil, invalidParameter("The endpoint type (%s) does not match available service types ([%s]).", kind, strings.Join(offered.types(), ", "))
+		return nil, invalidParameter("The endpoint type (%s) does not match available service types ([%s]).",
+			kind, strings.Join(offered.types(), ", "))
 	}
 	live := 0
 	for _, other := range w.endpoints() {
@@ -171,7 +174,9 @@ func (w *vpcWrite) endpoints() []*statev1.VpcEndpoint {
 // and reused for later endpoints.
 func (w *vpcWrite) enablePrivateDNS(e *statev1.VpcEndpoint) error {
 	if !w.vpc.GetEnableDnsSupport() || !w.vpc.GetEnableDnsHostnames() {
-		return invalidParameter("Enabling private DNS requires both enableDnsSupport and enableDnsHostnames VPC attributes set to true for %s", w.id())
+		return invalidParameter(
+			"Enabling private DNS requires both enableDnsSupport and enableDnsHostnames VPC attributes set to true for %s",
+			w.id())
 	}
 	offered, err := serviceNamed(w.key.Region, e.GetEndpoint().GetServiceName())
 	if err != nil {
@@ -181,9 +186,13 @@ func (w *vpcWrite) enablePrivateDNS(e *statev1.VpcEndpoint) error {
 	if domain == "" {
 		return invalidParameter("Private DNS can't be enabled because the service %s does not provide a private DNS name.", offered.name)
 	}
-	conflict := invalidParameter("private-dns-enabled cannot be set because there is already a conflicting DNS domain for %s in the VPC %s", domain, w.id())
+	conflict := invalidParameter(
+		"private-dns-enabled cannot be set because there is already a conflicting DNS domain for %s in the VPC %s",
+		domain, w.id())
 	for _, other := range w.endpoints() {
-		if other := other.GetEndpoint(); other.GetPrivateDnsEnabled() && other.GetServiceName() == offered.name && other.GetVpcEndpointId() != e.GetEndpoint().GetVpcEndpointId() {
+		if other := other.GetEndpoint(); other.GetPrivateDnsEnabled() &&
+			other.GetServiceName() == offered.name &&
+			other.GetVpcEndpointId() != e.GetEndpoint().GetVpcEndpointId() {
 			return conflict
 		}
 	}
@@ -200,7 +209,9 @@ func (w *vpcWrite) enablePrivateDNS(e *statev1.VpcEndpoint) error {
 // checkAddressing refuses options that need IPv6, which endpoints do not support.
 func checkAddressing(ipAddressType string, options *ec2v1.DnsOptions) error {
 	if ipAddressType != "" && ipAddressType != "ipv4" {
-		return invalidParameter("The IP address type %s is not supported: the endpoints of Postern have IPv4 addresses only.", ipAddressType)
+		return invalidParameter(
+			"The IP address type %s is not supported: the endpoints of Postern have IPv4 addresses only.",
+			ipAddressType)
 	}
 	if t := options.GetDnsRecordIpType(); t != "" && t != "ipv4" {
 		return invalidParameter("The DNS record IP type %s is not supported for the IP address type ipv4.", t)
@@ -289,7 +300,9 @@ func (d *endpointEdit) addSubnets(ids []string, configs []*ec2v1.SubnetConfigura
 		subnet := r.GetSubnet()
 		z := subnet.GetAvailabilityZone()
 		if !slices.Contains(offered.zones(d.w.key.Region), z) {
-			return invalidParameter("The VPC endpoint service %s does not support the availability zone of the subnet: %s.", offered.name, id)
+			return invalidParameter(
+				"The VPC endpoint service %s does not support the availability zone of the subnet: %s.",
+				offered.name, id)
 		}
 		if zones[z] {
 			return apierr.New(apierr.KindConflict, "DuplicateSubnetsInSameZone",

@@ -31,7 +31,9 @@ func (s *server) ModifyVpcEndpoint(ctx context.Context, req *ec2v1.ModifyVpcEndp
 		if err != nil {
 			return nil, err
 		}
-		warnings, err := checkEndpointPolicy(req.GetPolicyDocument(), r.GetVpcEndpoint().GetEndpoint().GetServiceName() == serviceName(c.Region))
+		warnings, err := checkEndpointPolicy(
+			req.GetPolicyDocument(), r.GetVpcEndpoint().GetEndpoint().GetServiceName() == serviceName(c.Region),
+		)
 		if err != nil {
 			return nil, err
 		}
@@ -165,7 +167,9 @@ func (s *server) DeleteVpcEndpoints(ctx context.Context, req *ec2v1.DeleteVpcEnd
 	answer := &ec2v1.DeleteVpcEndpointsResponse{}
 	last := uint64(0)
 	for _, id := range req.GetVpcEndpointIds() {
-		index, err := service.Commit(ctx, s.cfg, func(v *state.View) (*statev1.Txn, error) { return s.deleteEndpoint(v, service.CallerOf(ctx), id) })
+		index, err := service.Commit(ctx, s.cfg, func(v *state.View) (*statev1.Txn, error) {
+			return s.deleteEndpoint(v, service.CallerOf(ctx), id)
+		})
 		var refused *apierr.Error
 		switch {
 		case err == nil:
@@ -260,7 +264,9 @@ var endpointListing = listing[*ec2v1.VpcEndpoint]{
 	},
 }
 
-func (s *server) DescribeVpcEndpoints(ctx context.Context, req *ec2v1.DescribeVpcEndpointsRequest) (*ec2v1.DescribeVpcEndpointsResponse, error) {
+func (s *server) DescribeVpcEndpoints(
+	ctx context.Context, req *ec2v1.DescribeVpcEndpointsRequest,
+) (*ec2v1.DescribeVpcEndpointsResponse, error) {
 	found, next, err := describe(ctx, s, endpointListing, req, req.GetVpcEndpointIds())
 	return &ec2v1.DescribeVpcEndpointsResponse{VpcEndpoints: found, NextToken: next}, err
 }

@@ -60,7 +60,9 @@ func serviceNamed(region, name string) (endpointService, error) {
 		return endpointService{name, apiService}, nil
 	}
 	// Some services use the name of the "aws" partition in every partition.
-	for _, prefix := range []string{partition.EndpointService(region, ""), "com.amazonaws." + region + ".", "aws.sagemaker." + region + "."} {
+	for _, prefix := range []string{
+		partition.EndpointService(region, ""), "com.amazonaws." + region + ".", "aws.sagemaker." + region + ".",
+	} {
 		short, ok := strings.CutPrefix(name, prefix)
 		if !ok || short == "" || short == apiService {
 			continue
@@ -151,7 +153,9 @@ var serviceFilters = members[*ec2v1.ServiceDetail](
 
 // DescribeVpcEndpointServices lists the services that AWS offers in most regions, with one entry per
 // endpoint type.
-func (s *server) DescribeVpcEndpointServices(ctx context.Context, req *ec2v1.DescribeVpcEndpointServicesRequest) (*ec2v1.DescribeVpcEndpointServicesResponse, error) {
+func (s *server) DescribeVpcEndpointServices(
+	ctx context.Context, req *ec2v1.DescribeVpcEndpointServicesRequest,
+) (*ec2v1.DescribeVpcEndpointServicesResponse, error) {
 	region := service.CallerOf(ctx).Region
 	var services []endpointService
 	for _, name := range req.GetServiceNames() {

@@ -31,7 +31,9 @@ func checkVPNType(t string) error {
 }
 
 func (s *server) CreateVpnGateway(ctx context.Context, req *ec2v1.CreateVpnGatewayRequest) (*ec2v1.CreateVpnGatewayResponse, error) {
-	return create(ctx, s, req, ec2kind.VPNGateway, func(_ *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateVpnGatewayResponse], error) {
+	return create(ctx, s, req, ec2kind.VPNGateway, func(
+		_ *state.View, c service.Caller, tags []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.CreateVpnGatewayResponse], error) {
 		if err := checkVPNType(req.GetType()); err != nil {
 			return nil, err
 		}
@@ -56,9 +58,11 @@ func (s *server) AttachVpnGateway(ctx context.Context, req *ec2v1.AttachVpnGatew
 			// The gateway is already attached.
 			return service.Decided(w.txn, answer), nil
 		case other != "":
-			return nil, apierr.New(apierr.KindLimit, "VpnGatewayAttachmentLimitExceeded", "The network %s has the VPN gateway %s attached already.", w.id(), other)
+			return nil, apierr.New(apierr.KindLimit, "VpnGatewayAttachmentLimitExceeded",
+				"The network %s has the VPN gateway %s attached already.", w.id(), other)
 		case len(r.GetVpnGateway().GetVpcAttachments()) > 0:
-			return nil, apierr.New(apierr.KindLimit, "VpnGatewayAttachmentLimitExceeded", "The vgw '%s' is attached to the network %s already.",
+			return nil, apierr.New(apierr.KindLimit, "VpnGatewayAttachmentLimitExceeded",
+				"The vgw '%s' is attached to the network %s already.",
 				req.GetVpnGatewayId(), r.GetVpnGateway().GetVpcAttachments()[0].GetVpcId())
 		}
 		w.guarded(r).GetVpnGateway().VpcAttachments = []*ec2v1.VpcAttachment{{VpcId: new(w.id()), State: new("attached")}}
@@ -73,7 +77,9 @@ func (s *server) DetachVpnGateway(ctx context.Context, req *ec2v1.DetachVpnGatew
 			return nil, err
 		}
 		if reach.VPNGateway(v, w.key) != req.GetVpnGatewayId() {
-			return nil, apierr.New(apierr.KindNotFound, "InvalidVpnGatewayAttachment.NotFound", "The attachment with vpn gateway ID '%s' and vpc ID '%s' does not exist", req.GetVpnGatewayId(), w.id())
+			return nil, apierr.New(apierr.KindNotFound, "InvalidVpnGatewayAttachment.NotFound",
+				"The attachment with vpn gateway ID '%s' and vpc ID '%s' does not exist",
+				req.GetVpnGatewayId(), w.id())
 		}
 		w.guarded(r).GetVpnGateway().VpcAttachments = nil
 		for _, t := range reach.RouteTables(v, v.Get(w.key)) {
@@ -92,7 +98,8 @@ func (s *server) DeleteVpnGateway(ctx context.Context, req *ec2v1.DeleteVpnGatew
 			return nil, err
 		}
 		if len(r.GetVpnGateway().GetVpcAttachments()) > 0 {
-			return nil, apierr.New(apierr.KindConflict, "IncorrectState", "The vpnGateway '%s' is in use: detach it from its VPC first.", req.GetVpnGatewayId())
+			return nil, apierr.New(apierr.KindConflict, "IncorrectState",
+				"The vpnGateway '%s' is in use: detach it from its VPC first.", req.GetVpnGatewayId())
 		}
 		return service.Decided(service.Removed(r), &ec2v1.DeleteVpnGatewayResponse{Return: new(true)}), nil
 	})
@@ -107,7 +114,9 @@ var vpnGatewayListing = listing[*ec2v1.VpnGateway]{
 	all: stored(statev1.Type_TYPE_VPN_GATEWAY, "", (*statev1.Record).GetVpnGateway),
 }
 
-func (s *server) DescribeVpnGateways(ctx context.Context, req *ec2v1.DescribeVpnGatewaysRequest) (*ec2v1.DescribeVpnGatewaysResponse, error) {
+func (s *server) DescribeVpnGateways(
+	ctx context.Context, req *ec2v1.DescribeVpnGatewaysRequest,
+) (*ec2v1.DescribeVpnGatewaysResponse, error) {
 	found, _, err := describe(ctx, s, vpnGatewayListing, req, req.GetVpnGatewayIds())
 	return &ec2v1.DescribeVpnGatewaysResponse{VpnGateways: found}, err
 }
@@ -122,7 +131,9 @@ func stopPropagation(t *ec2v1.RouteTable, gateway string) {
 
 // EnableVgwRoutePropagation records that a table accepts routes from a gateway. No routes are actually
 // propagated.
-func (s *server) EnableVgwRoutePropagation(ctx context.Context, req *ec2v1.EnableVgwRoutePropagationRequest) (*ec2v1.EnableVgwRoutePropagationResponse, error) {
+func (s *server) EnableVgwRoutePropagation(
+	ctx context.Context, req *ec2v1.EnableVgwRoutePropagationRequest,
+) (*ec2v1.EnableVgwRoutePropagationResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.EnableVgwRoutePropagationResponse], error) {
 		gateway := req.GetGatewayId()
 		w, t, err := openTable(s.cfg, v, c, req.GetRouteTableId())
@@ -142,7 +153,9 @@ func (s *server) EnableVgwRoutePropagation(ctx context.Context, req *ec2v1.Enabl
 	})
 }
 
-func (s *server) DisableVgwRoutePropagation(ctx context.Context, req *ec2v1.DisableVgwRoutePropagationRequest) (*ec2v1.DisableVgwRoutePropagationResponse, error) {
+func (s *server) DisableVgwRoutePropagation(
+	ctx context.Context, req *ec2v1.DisableVgwRoutePropagationRequest,
+) (*ec2v1.DisableVgwRoutePropagationResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.DisableVgwRoutePropagationResponse], error) {
 		w, t, err := openTable(s.cfg, v, c, req.GetRouteTableId())
 		if err != nil {
@@ -156,8 +169,12 @@ func (s *server) DisableVgwRoutePropagation(ctx context.Context, req *ec2v1.Disa
 	})
 }
 
-func (s *server) CreateCustomerGateway(ctx context.Context, req *ec2v1.CreateCustomerGatewayRequest) (*ec2v1.CreateCustomerGatewayResponse, error) {
-	return create(ctx, s, req, ec2kind.CustomerGateway, func(_ *state.View, c service.Caller, tags []*ec2v1.Tag) (*service.Decision[*ec2v1.CreateCustomerGatewayResponse], error) {
+func (s *server) CreateCustomerGateway(
+	ctx context.Context, req *ec2v1.CreateCustomerGatewayRequest,
+) (*ec2v1.CreateCustomerGatewayResponse, error) {
+	return create(ctx, s, req, ec2kind.CustomerGateway, func(
+		_ *state.View, c service.Caller, tags []*ec2v1.Tag,
+	) (*service.Decision[*ec2v1.CreateCustomerGatewayResponse], error) {
 		if err := checkVPNType(req.GetType()); err != nil {
 			return nil, err
 		}
@@ -181,7 +198,9 @@ func (s *server) CreateCustomerGateway(ctx context.Context, req *ec2v1.CreateCus
 	})
 }
 
-func (s *server) DeleteCustomerGateway(ctx context.Context, req *ec2v1.DeleteCustomerGatewayRequest) (*ec2v1.DeleteCustomerGatewayResponse, error) {
+func (s *server) DeleteCustomerGateway(
+	ctx context.Context, req *ec2v1.DeleteCustomerGatewayRequest,
+) (*ec2v1.DeleteCustomerGatewayResponse, error) {
 	return write(ctx, s, req, func(v *state.View, c service.Caller) (*service.Decision[*ec2v1.DeleteCustomerGatewayResponse], error) {
 		r, err := find(v, c, ec2kind.CustomerGateway, req.GetCustomerGatewayId())
 		if err != nil {
@@ -199,7 +218,9 @@ var customerGatewayListing = listing[*ec2v1.CustomerGateway]{
 	all: stored(statev1.Type_TYPE_CUSTOMER_GATEWAY, "", (*statev1.Record).GetCustomerGateway),
 }
 
-func (s *server) DescribeCustomerGateways(ctx context.Context, req *ec2v1.DescribeCustomerGatewaysRequest) (*ec2v1.DescribeCustomerGatewaysResponse, error) {
+func (s *server) DescribeCustomerGateways(
+	ctx context.Context, req *ec2v1.DescribeCustomerGatewaysRequest,
+) (*ec2v1.DescribeCustomerGatewaysResponse, error) {
 	found, _, err := describe(ctx, s, customerGatewayListing, req, req.GetCustomerGatewayIds())
 	return &ec2v1.DescribeCustomerGatewaysResponse{CustomerGateways: found}, err
 }

@@ -24,12 +24,16 @@ func (s *server) ListSSHPublicKeys(ctx context.Context, req *iamv1.ListSSHPublic
 	return &iamv1.ListSSHPublicKeysResponse{IsTruncated: new(false)}, err
 }
 
-func (s *server) ListSigningCertificates(ctx context.Context, req *iamv1.ListSigningCertificatesRequest) (*iamv1.ListSigningCertificatesResponse, error) {
+func (s *server) ListSigningCertificates(
+	ctx context.Context, req *iamv1.ListSigningCertificatesRequest,
+) (*iamv1.ListSigningCertificatesResponse, error) {
 	_, err := s.existing(ctx, req.UserName)
 	return &iamv1.ListSigningCertificatesResponse{IsTruncated: new(false)}, err
 }
 
-func (s *server) ListServiceSpecificCredentials(ctx context.Context, req *iamv1.ListServiceSpecificCredentialsRequest) (*iamv1.ListServiceSpecificCredentialsResponse, error) {
+func (s *server) ListServiceSpecificCredentials(
+	ctx context.Context, req *iamv1.ListServiceSpecificCredentialsRequest,
+) (*iamv1.ListServiceSpecificCredentialsResponse, error) {
 	_, err := s.existing(ctx, req.UserName)
 	return &iamv1.ListServiceSpecificCredentialsResponse{}, err
 }

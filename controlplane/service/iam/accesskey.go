@@ -112,7 +112,9 @@ func (o *keyOwner) key(v *state.View, id string) (*statev1.Record, error) {
 }
 
 func (s *server) CreateAccessKey(ctx context.Context, req *iamv1.CreateAccessKeyRequest) (*iamv1.CreateAccessKeyResponse, error) {
-	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*iamv1.CreateAccessKeyResponse], error) {
+	return service.Change(ctx, s.cfg, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*iamv1.CreateAccessKeyResponse], error) {
 		owner, err := s.keyOwner(v, c, req.UserName)
 		if err != nil {
 			return nil, err
@@ -126,7 +128,11 @@ func (s *server) CreateAccessKey(ctx context.Context, req *iamv1.CreateAccessKey
 		}
 		*owner.ids() = append(*owner.ids(), k.GetId())
 		answer := &iamv1.CreateAccessKeyResponse{AccessKey: &iamv1.AccessKey{
-			UserName: owner.shownName(), AccessKeyId: new(k.GetId()), Status: new(keyStatus(k)), SecretAccessKey: new(secret), CreateDate: date(k.GetCreatedAt()),
+			UserName:        owner.shownName(),
+			AccessKeyId:     new(k.GetId()),
+			Status:          new(keyStatus(k)),
+			SecretAccessKey: new(secret),
+			CreateDate:      date(k.GetCreatedAt()),
 		}}
 		txn := &statev1.Txn{
 			Guards: []*statev1.Guard{owner.guard, service.Absent(identity.AccessKeyKey(k.GetId()))},
@@ -179,7 +185,13 @@ func (s *server) DeleteAccessKey(ctx context.Context, req *iamv1.DeleteAccessKey
 }
 
 // changeKey commits the changes that do makes to one of an owner's access keys.
-func (s *server) changeKey(ctx context.Context, req proto.Message, user *string, id string, do func(txn *statev1.Txn, owner *keyOwner, r *statev1.Record)) (*iamv1.EmptyResponse, error) {
+func (s *server) changeKey(
+	ctx context.Context,
+	req proto.Message,
+	user *string,
+	id string,
+	do func(txn *statev1.Txn, owner *keyOwner, r *statev1.Record),
+) (*iamv1.EmptyResponse, error) {
 	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*iamv1.EmptyResponse], error) {
 		owner, err := s.keyOwner(v, c, user)
 		if err != nil {

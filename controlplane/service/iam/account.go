@@ -12,14 +12,17 @@ import (
 // NewAccount returns the Txn that creates an account's record and the first access
 // key of its root user, and sets its alias unless that is empty. The secret is
 // returned only here.
-func NewAccount(cfg service.Config, v *state.View, id, alias string) (account *statev1.IamAccount, secret string, txn *statev1.Txn, err error) {
+func NewAccount(
+	cfg service.Config, v *state.View, id, alias string,
+) (account *statev1.IamAccount, secret string, txn *statev1.Txn, err error) {
 	account, unchanged := openAccount(cfg, v, id)
 	if len(account.GetAccessKeyIds()) > 0 {
 		lost := ""
 		if id == identity.Operator(v) {
 			lost = " If all keys of the account are lost, restart one node with `postern server --new-root-key`, which replaces the root keys and prints a new one."
 		}
-		return nil, "", nil, entityExists("Account %s already has a root access key, %s. To create another access key, call `aws iam create-access-key` with a key of this account.%s",
+		return nil, "", nil, entityExists(
+			"Account %s already has a root access key, %s. To create another access key, call `aws iam create-access-key` with a key of this account.%s",
 			id, account.GetAccessKeyIds()[0], lost)
 	}
 	k, secret, err := newAccessKey(cfg, v, id, "")

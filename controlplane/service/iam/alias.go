@@ -46,7 +46,9 @@ func (s *server) DeleteAccountAlias(ctx context.Context, req *iamv1.DeleteAccoun
 	})
 }
 
-func (s *server) changeAlias(ctx context.Context, req proto.Message, next func(a *statev1.IamAccount) (string, error)) (*iamv1.EmptyResponse, error) {
+func (s *server) changeAlias(
+	ctx context.Context, req proto.Message, next func(a *statev1.IamAccount) (string, error),
+) (*iamv1.EmptyResponse, error) {
 	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*iamv1.EmptyResponse], error) {
 		a, unchanged := openAccount(s.cfg, v, c.Account)
 		alias, err := next(a)

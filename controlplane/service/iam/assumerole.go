@@ -98,7 +98,9 @@ func (a *assumption) find(v *state.View) error {
 }
 
 func (a *assumption) denied(action, why string) error {
-	return apierr.New(apierr.KindAccessDenied, "AccessDenied", "User: %s is not authorized to perform: %s on resource: %s%s", a.caller.ARN(), action, a.caller.Partition.Local(a.req.GetRoleArn()), why)
+	return apierr.New(apierr.KindAccessDenied, "AccessDenied",
+		"User: %s is not authorized to perform: %s on resource: %s%s",
+		a.caller.ARN(), action, a.caller.Partition.Local(a.req.GetRoleArn()), why)
 }
 
 func (a *assumption) seconds() (int32, error) {
@@ -163,7 +165,8 @@ func (a *assumption) tag() error {
 		case at >= inherited:
 			return invalidParameter("Duplicate tag keys found. Please note that Tag keys are case insensitive.")
 		case at >= 0:
-			return invalidParameter("One of the specified transitive tag keys can't be set because it conflicts with a transitive tag key from the calling session.")
+			return invalidParameter(
+				"One of the specified transitive tag keys can't be set because it conflicts with a transitive tag key from the calling session.")
 		case strings.HasPrefix(strings.ToLower(t.GetKey()), "aws:"):
 			return invalidParameter("System tag keys: '%s' cannot be set", t.GetKey())
 		}
@@ -220,7 +223,9 @@ func (s *sts) authorize(ctx context.Context, a *assumption, v *state.View) error
 	for _, action := range actions {
 		r := a.request(ctx, s.cfg, action)
 		all := held.Ask(r)
-		all.SameAccount, all.Named, all.Resource = a.caller.Account == a.account, named.Eval(r).Effect == policy.Allow, trust.Verdict(r)
+		all.SameAccount = a.caller.Account == a.account
+		all.Named = named.Eval(r).Effect == policy.Allow
+		all.Resource = trust.Verdict(r)
 		outcome := all.Outcome()
 		switch {
 		case all.Resource.Effect == policy.ExplicitDeny:

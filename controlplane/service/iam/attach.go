@@ -77,19 +77,27 @@ func (s *server) setBoundary(ctx context.Context, req proto.Message, k *entityKi
 	})
 }
 
-func (s *server) PutUserPermissionsBoundary(ctx context.Context, req *iamv1.PutUserPermissionsBoundaryRequest) (*iamv1.EmptyResponse, error) {
+func (s *server) PutUserPermissionsBoundary(
+	ctx context.Context, req *iamv1.PutUserPermissionsBoundaryRequest,
+) (*iamv1.EmptyResponse, error) {
 	return s.setBoundary(ctx, req, users, req.GetUserName(), req.GetPermissionsBoundary())
 }
 
-func (s *server) PutRolePermissionsBoundary(ctx context.Context, req *iamv1.PutRolePermissionsBoundaryRequest) (*iamv1.EmptyResponse, error) {
+func (s *server) PutRolePermissionsBoundary(
+	ctx context.Context, req *iamv1.PutRolePermissionsBoundaryRequest,
+) (*iamv1.EmptyResponse, error) {
 	return s.setBoundary(ctx, req, roles, req.GetRoleName(), req.GetPermissionsBoundary())
 }
 
-func (s *server) DeleteUserPermissionsBoundary(ctx context.Context, req *iamv1.DeleteUserPermissionsBoundaryRequest) (*iamv1.EmptyResponse, error) {
+func (s *server) DeleteUserPermissionsBoundary(
+	ctx context.Context, req *iamv1.DeleteUserPermissionsBoundaryRequest,
+) (*iamv1.EmptyResponse, error) {
 	return s.setBoundary(ctx, req, users, req.GetUserName(), "")
 }
 
-func (s *server) DeleteRolePermissionsBoundary(ctx context.Context, req *iamv1.DeleteRolePermissionsBoundaryRequest) (*iamv1.EmptyResponse, error) {
+func (s *server) DeleteRolePermissionsBoundary(
+	ctx context.Context, req *iamv1.DeleteRolePermissionsBoundaryRequest,
+) (*iamv1.EmptyResponse, error) {
 	return s.setBoundary(ctx, req, roles, req.GetRoleName(), "")
 }
 
@@ -150,7 +158,9 @@ func (s *server) DetachGroupPolicy(ctx context.Context, req *iamv1.DetachGroupPo
 
 // attachedPolicies returns one page of the managed policies that are attached to a
 // user, role or group and have the path prefix.
-func (s *server) attachedPolicies(ctx context.Context, k *entityKind, name, pathPrefix string, marker *string, maxItems *int32) (part []*iamv1.AttachedPolicy, truncated *bool, next *string, err error) {
+func (s *server) attachedPolicies(
+	ctx context.Context, k *entityKind, name, pathPrefix string, marker *string, maxItems *int32,
+) (part []*iamv1.AttachedPolicy, truncated *bool, next *string, err error) {
 	_, e, err := s.read(ctx, k, name)
 	if err != nil {
 		return nil, nil, nil, err
@@ -165,24 +175,32 @@ func (s *server) attachedPolicies(ctx context.Context, k *entityKind, name, path
 	return part, truncated, next, nil
 }
 
-func (s *server) ListAttachedUserPolicies(ctx context.Context, req *iamv1.ListAttachedUserPoliciesRequest) (*iamv1.ListAttachedUserPoliciesResponse, error) {
+func (s *server) ListAttachedUserPolicies(
+	ctx context.Context, req *iamv1.ListAttachedUserPoliciesRequest,
+) (*iamv1.ListAttachedUserPoliciesResponse, error) {
 	part, truncated, next, err := s.attachedPolicies(ctx, users, req.GetUserName(), req.GetPathPrefix(), req.Marker, req.MaxItems)
 	return &iamv1.ListAttachedUserPoliciesResponse{AttachedPolicies: part, IsTruncated: truncated, Marker: next}, err
 }
 
-func (s *server) ListAttachedRolePolicies(ctx context.Context, req *iamv1.ListAttachedRolePoliciesRequest) (*iamv1.ListAttachedRolePoliciesResponse, error) {
+func (s *server) ListAttachedRolePolicies(
+	ctx context.Context, req *iamv1.ListAttachedRolePoliciesRequest,
+) (*iamv1.ListAttachedRolePoliciesResponse, error) {
 	part, truncated, next, err := s.attachedPolicies(ctx, roles, req.GetRoleName(), req.GetPathPrefix(), req.Marker, req.MaxItems)
 	return &iamv1.ListAttachedRolePoliciesResponse{AttachedPolicies: part, IsTruncated: truncated, Marker: next}, err
 }
 
-func (s *server) ListAttachedGroupPolicies(ctx context.Context, req *iamv1.ListAttachedGroupPoliciesRequest) (*iamv1.ListAttachedGroupPoliciesResponse, error) {
+func (s *server) ListAttachedGroupPolicies(
+	ctx context.Context, req *iamv1.ListAttachedGroupPoliciesRequest,
+) (*iamv1.ListAttachedGroupPoliciesResponse, error) {
 	part, truncated, next, err := s.attachedPolicies(ctx, groups, req.GetGroupName(), req.GetPathPrefix(), req.Marker, req.MaxItems)
 	return &iamv1.ListAttachedGroupPoliciesResponse{AttachedPolicies: part, IsTruncated: truncated, Marker: next}, err
 }
 
 // ListEntitiesForPolicy lists the account's users, roles and groups that use a
 // policy.
-func (s *server) ListEntitiesForPolicy(ctx context.Context, req *iamv1.ListEntitiesForPolicyRequest) (*iamv1.ListEntitiesForPolicyResponse, error) {
+func (s *server) ListEntitiesForPolicy(
+	ctx context.Context, req *iamv1.ListEntitiesForPolicyRequest,
+) (*iamv1.ListEntitiesForPolicyResponse, error) {
 	v, _, err := s.readPolicy(ctx, req.GetPolicyArn())
 	if err != nil {
 		return nil, err

@@ -29,9 +29,33 @@ type entityKind struct {
 }
 
 var (
-	users  = &entityKind{word: "user", title: "User", table: statev1.Type_TYPE_USER, most: 5000, mostQuota: "UsersPerAccount", inline: maxUserInline, attached: "PoliciesPerUser"}
-	roles  = &entityKind{word: "role", title: "Role", table: statev1.Type_TYPE_ROLE, most: 1000, mostQuota: "RolesPerAccount", inline: maxRoleInline, attached: "PoliciesPerRole"}
-	groups = &entityKind{word: "group", title: "Group", table: statev1.Type_TYPE_GROUP, most: 300, mostQuota: "GroupsPerAccount", inline: maxGroupInline, attached: "PoliciesPerGroup"}
+	users = &entityKind{
+		word:      "user",
+		title:     "User",
+		table:     statev1.Type_TYPE_USER,
+		most:      5000,
+		mostQuota: "UsersPerAccount",
+		inline:    maxUserInline,
+		attached:  "PoliciesPerUser",
+	}
+	roles = &entityKind{
+		word:      "role",
+		title:     "Role",
+		table:     statev1.Type_TYPE_ROLE,
+		most:      1000,
+		mostQuota: "RolesPerAccount",
+		inline:    maxRoleInline,
+		attached:  "PoliciesPerRole",
+	}
+	groups = &entityKind{
+		word:      "group",
+		title:     "Group",
+		table:     statev1.Type_TYPE_GROUP,
+		most:      300,
+		mostQuota: "GroupsPerAccount",
+		inline:    maxGroupInline,
+		attached:  "PoliciesPerGroup",
+	}
 
 	kinds = []*entityKind{users, roles, groups}
 )
@@ -185,7 +209,14 @@ func (s *server) read(ctx context.Context, k *entityKind, name string) (*state.V
 
 // change commits the changes that do makes to a user, role or group. do may run
 // several times, and may add other records to the Txn.
-func (s *server) change(ctx context.Context, req proto.Message, k *entityKind, name string, do func(v *state.View, txn *statev1.Txn, e *entity) error, warnings ...string) (*iamv1.EmptyResponse, error) {
+func (s *server) change(
+	ctx context.Context,
+	req proto.Message,
+	k *entityKind,
+	name string,
+	do func(v *state.View, txn *statev1.Txn, e *entity) error,
+	warnings ...string,
+) (*iamv1.EmptyResponse, error) {
 	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*iamv1.EmptyResponse], error) {
 		e, err := k.find(v, c.Account, name)
 		if err != nil {
@@ -202,7 +233,14 @@ func (s *server) change(ctx context.Context, req proto.Message, k *entityKind, n
 
 // move renames an entity or changes its path. If the name changes, follow adds to
 // the Txn the records that refer to the old name.
-func (s *server) move(ctx context.Context, req proto.Message, k *entityKind, name string, newName, newPath *string, follow func(v *state.View, txn *statev1.Txn, e *entity)) (*iamv1.EmptyResponse, error) {
+func (s *server) move(
+	ctx context.Context,
+	req proto.Message,
+	k *entityKind,
+	name string,
+	newName, newPath *string,
+	follow func(v *state.View, txn *statev1.Txn, e *entity),
+) (*iamv1.EmptyResponse, error) {
 	return s.change(ctx, req, k, name, func(v *state.View, txn *statev1.Txn, e *entity) error {
 		old := e.key()
 		if newPath != nil {

@@ -60,7 +60,9 @@ func (s *server) ListGroups(ctx context.Context, req *iamv1.ListGroupsRequest) (
 	if err != nil {
 		return nil, err
 	}
-	part, truncated, next := pageAfter(groups.all(v, service.CallerOf(ctx).Account, req.GetPathPrefix()), (*entity).name, req.Marker, req.MaxItems)
+	part, truncated, next := pageAfter(
+		groups.all(v, service.CallerOf(ctx).Account, req.GetPathPrefix()), (*entity).name, req.Marker, req.MaxItems,
+	)
 	return &iamv1.ListGroupsResponse{Groups: listedGroups(part), IsTruncated: truncated, Marker: next}, nil
 }
 

@@ -16,14 +16,18 @@ import (
 // Inline policies work in the same way for users, roles and groups.
 
 func inlineIndex(e *entity, name string) (int, bool) {
-	return slices.BinarySearchFunc(e.permissions().GetInline(), name, func(p *statev1.InlinePolicy, name string) int { return cmp.Compare(p.GetName(), name) })
+	return slices.BinarySearchFunc(e.permissions().GetInline(), name, func(p *statev1.InlinePolicy, name string) int {
+		return cmp.Compare(p.GetName(), name)
+	})
 }
 
 func (e *entity) missingInline(name string) error {
 	return noSuchEntity("The %s policy with name %s cannot be found.", e.kind.word, name)
 }
 
-func (s *server) putInline(ctx context.Context, req proto.Message, k *entityKind, entityName, name, document string) (*iamv1.EmptyResponse, error) {
+func (s *server) putInline(
+	ctx context.Context, req proto.Message, k *entityKind, entityName, name, document string,
+) (*iamv1.EmptyResponse, error) {
 	size, warnings, err := checkDocument(document)
 	if err != nil {
 		return nil, err
@@ -54,7 +58,9 @@ func (s *server) putInline(ctx context.Context, req proto.Message, k *entityKind
 	}, warnings...)
 }
 
-func (s *server) deleteInline(ctx context.Context, req proto.Message, k *entityKind, entityName, name string) (*iamv1.EmptyResponse, error) {
+func (s *server) deleteInline(
+	ctx context.Context, req proto.Message, k *entityKind, entityName, name string,
+) (*iamv1.EmptyResponse, error) {
 	return s.change(ctx, req, k, entityName, func(_ *state.View, _ *statev1.Txn, e *entity) error {
 		at, found := inlineIndex(e, name)
 		if !found {
@@ -78,7 +84,9 @@ func (s *server) inline(ctx context.Context, k *entityKind, entityName, name str
 	return encoded(e.permissions().Inline[at].GetDocument()), nil
 }
 
-func (s *server) inlineNames(ctx context.Context, k *entityKind, entityName string, marker *string, maxItems *int32) (part []string, truncated *bool, next *string, err error) {
+func (s *server) inlineNames(
+	ctx context.Context, k *entityKind, entityName string, marker *string, maxItems *int32,
+) (part []string, truncated *bool, next *string, err error) {
 	_, e, err := s.read(ctx, k, entityName)
 	if err != nil {
 		return nil, nil, nil, err

@@ -25,17 +25,26 @@ func findProfile(v *state.View, c service.Caller, name string) (*statev1.Record,
 	return r, nil
 }
 
-func (s *server) CreateInstanceProfile(ctx context.Context, req *iamv1.CreateInstanceProfileRequest) (*iamv1.CreateInstanceProfileResponse, error) {
-	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*iamv1.CreateInstanceProfileResponse], error) {
+func (s *server) CreateInstanceProfile(
+	ctx context.Context, req *iamv1.CreateInstanceProfileRequest,
+) (*iamv1.CreateInstanceProfileResponse, error) {
+	return service.Change(ctx, s.cfg, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*iamv1.CreateInstanceProfileResponse], error) {
 		tags, err := setTags(nil, req.GetTags())
 		if err != nil {
 			return nil, err
 		}
 		p := &statev1.InstanceProfile{
-			Name: req.GetInstanceProfileName(), Path: cmp.Or(req.GetPath(), "/"), Id: uniqueID(s.cfg, "AIPA"), CreatedAt: s.cfg.Now().Unix(), Tags: tags,
+			Name:      req.GetInstanceProfileName(),
+			Path:      cmp.Or(req.GetPath(), "/"),
+			Id:        uniqueID(s.cfg, "AIPA"),
+			CreatedAt: s.cfg.Now().Unix(),
+			Tags:      tags,
 		}
 		r := state.NewRecord(identity.NamedKey(statev1.Type_TYPE_INSTANCE_PROFILE, c.Account, p.GetName()), p)
-		txn, err := addition(v, r, entityExists("Instance Profile %s already exists.", p.GetName()), maxInstanceProfiles, "InstanceProfilesPerAccount")
+		txn, err := addition(v, r, entityExists("Instance Profile %s already exists.",
+			p.GetName()), maxInstanceProfiles, "InstanceProfilesPerAccount")
 		if err != nil {
 			return nil, err
 		}
@@ -45,8 +54,12 @@ func (s *server) CreateInstanceProfile(ctx context.Context, req *iamv1.CreateIns
 
 func shownProfile(v *state.View, account string, p *statev1.InstanceProfile) *iamv1.InstanceProfile {
 	shown := &iamv1.InstanceProfile{
-		InstanceProfileName: new(p.GetName()), Path: new(p.GetPath()), InstanceProfileId: new(p.GetId()), CreateDate: date(p.GetCreatedAt()),
-		Arn: new(identity.InstanceProfileARN(account, p.GetPath(), p.GetName())), Tags: shownTags(p.GetTags()),
+		InstanceProfileName: new(p.GetName()),
+		Path:                new(p.GetPath()),
+		InstanceProfileId:   new(p.GetId()),
+		CreateDate:          date(p.GetCreatedAt()),
+		Arn:                 new(identity.InstanceProfileARN(account, p.GetPath(), p.GetName())),
+		Tags:                shownTags(p.GetTags()),
 	}
 	if e, err := roles.find(v, account, p.GetRole()); err == nil {
 		shown.Roles = append(shown.Roles, shownRole(e))
@@ -81,7 +94,9 @@ func (s *server) profiles(ctx context.Context, want func(*statev1.InstanceProfil
 	return all, nil
 }
 
-func (s *server) ListInstanceProfiles(ctx context.Context, req *iamv1.ListInstanceProfilesRequest) (*iamv1.ListInstanceProfilesResponse, error) {
+func (s *server) ListInstanceProfiles(
+	ctx context.Context, req *iamv1.ListInstanceProfilesRequest,
+) (*iamv1.ListInstanceProfilesResponse, error) {
 	all, err := s.profiles(ctx, func(p *statev1.InstanceProfile) bool { return strings.HasPrefix(p.GetPath(), req.GetPathPrefix()) })
 	if err != nil {
 		return nil, err
@@ -90,7 +105,9 @@ func (s *server) ListInstanceProfiles(ctx context.Context, req *iamv1.ListInstan
 	return &iamv1.ListInstanceProfilesResponse{InstanceProfiles: part, IsTruncated: truncated, Marker: next}, nil
 }
 
-func (s *server) ListInstanceProfilesForRole(ctx context.Context, req *iamv1.ListInstanceProfilesForRoleRequest) (*iamv1.ListInstanceProfilesForRoleResponse, error) {
+func (s *server) ListInstanceProfilesForRole(
+	ctx context.Context, req *iamv1.ListInstanceProfilesForRoleRequest,
+) (*iamv1.ListInstanceProfilesForRoleResponse, error) {
 	if _, _, err := s.read(ctx, roles, req.GetRoleName()); err != nil {
 		return nil, err
 	}
@@ -103,7 +120,9 @@ func (s *server) ListInstanceProfilesForRole(ctx context.Context, req *iamv1.Lis
 }
 
 func (s *server) AddRoleToInstanceProfile(ctx context.Context, req *iamv1.AddRoleToInstanceProfileRequest) (*iamv1.EmptyResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findProfile, req.GetInstanceProfileName(), func(v *state.View, c service.Caller, r *statev1.Record) (*service.Decision[*iamv1.EmptyResponse], error) {
+	return service.Change(ctx, s.cfg, req, service.On(findProfile, req.GetInstanceProfileName(), func(
+		v *state.View, c service.Caller, r *statev1.Record,
+	) (*service.Decision[*iamv1.EmptyResponse], error) {
 		e, err := roles.find(v, c.Account, req.GetRoleName())
 		if err != nil {
 			return nil, err
@@ -120,8 +139,12 @@ func (s *server) AddRoleToInstanceProfile(ctx context.Context, req *iamv1.AddRol
 	}))
 }
 
-func (s *server) RemoveRoleFromInstanceProfile(ctx context.Context, req *iamv1.RemoveRoleFromInstanceProfileRequest) (*iamv1.EmptyResponse, error) {
-	return service.Edit(ctx, s.cfg, req, findProfile, req.GetInstanceProfileName(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*iamv1.EmptyResponse, error) {
+func (s *server) RemoveRoleFromInstanceProfile(
+	ctx context.Context, req *iamv1.RemoveRoleFromInstanceProfileRequest,
+) (*iamv1.EmptyResponse, error) {
+	return service.Edit(ctx, s.cfg, req, findProfile, req.GetInstanceProfileName(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*iamv1.EmptyResponse, error) {
 		p := r.GetInstanceProfile()
 		if p.GetRole() != req.GetRoleName() {
 			return nil, noSuchEntity("Role %s in instance profile %s cannot be found.", req.GetRoleName(), p.GetName())
@@ -132,7 +155,9 @@ func (s *server) RemoveRoleFromInstanceProfile(ctx context.Context, req *iamv1.R
 }
 
 func (s *server) DeleteInstanceProfile(ctx context.Context, req *iamv1.DeleteInstanceProfileRequest) (*iamv1.EmptyResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findProfile, req.GetInstanceProfileName(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*iamv1.EmptyResponse], error) {
+	return service.Change(ctx, s.cfg, req, service.On(findProfile, req.GetInstanceProfileName(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*service.Decision[*iamv1.EmptyResponse], error) {
 		if r.GetInstanceProfile().GetRole() != "" {
 			return nil, deleteConflict("Cannot delete entity, must remove roles from instance profile first.")
 		}
@@ -148,7 +173,9 @@ func (s *server) UntagInstanceProfile(ctx context.Context, req *iamv1.UntagInsta
 	return s.untag(ctx, req, findProfile, req.GetInstanceProfileName(), req.GetTagKeys())
 }
 
-func (s *server) ListInstanceProfileTags(ctx context.Context, req *iamv1.ListInstanceProfileTagsRequest) (*iamv1.ListInstanceProfileTagsResponse, error) {
+func (s *server) ListInstanceProfileTags(
+	ctx context.Context, req *iamv1.ListInstanceProfileTagsRequest,
+) (*iamv1.ListInstanceProfileTagsResponse, error) {
 	tags, truncated, next, err := s.tags(ctx, findProfile, req.GetInstanceProfileName(), req.Marker, req.MaxItems)
 	return &iamv1.ListInstanceProfileTagsResponse{Tags: tags, IsTruncated: truncated, Marker: next}, err
 }

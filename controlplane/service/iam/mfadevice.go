@@ -119,8 +119,12 @@ func (d *device) set(cfg service.Config, first, second string) error {
 	return apierr.New(apierr.KindAccessDenied, "InvalidAuthenticationCode", "Authentication code for device is not valid.")
 }
 
-func (s *server) CreateVirtualMFADevice(ctx context.Context, req *iamv1.CreateVirtualMFADeviceRequest) (*iamv1.CreateVirtualMFADeviceResponse, error) {
-	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*iamv1.CreateVirtualMFADeviceResponse], error) {
+func (s *server) CreateVirtualMFADevice(
+	ctx context.Context, req *iamv1.CreateVirtualMFADeviceRequest,
+) (*iamv1.CreateVirtualMFADeviceResponse, error) {
+	return service.Change(ctx, s.cfg, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*iamv1.CreateVirtualMFADeviceResponse], error) {
 		tags, err := setTags(nil, req.GetTags())
 		if err != nil {
 			return nil, err
@@ -131,7 +135,8 @@ func (s *server) CreateVirtualMFADevice(ctx context.Context, req *iamv1.CreateVi
 			return nil, err
 		}
 		d.Seed = identity.SealSeed(s.cfg.Keyring, d.serial(), seed)
-		txn, err := addition(v, d.put(), entityExists("MFADevice entity at the same path and name already exists."), users.most, "VirtualMFADevicesPerAccount")
+		txn, err := addition(v, d.put(), entityExists(
+			"MFADevice entity at the same path and name already exists."), users.most, "VirtualMFADevicesPerAccount")
 		if err != nil {
 			return nil, err
 		}
@@ -142,7 +147,9 @@ func (s *server) CreateVirtualMFADevice(ctx context.Context, req *iamv1.CreateVi
 }
 
 func (s *server) DeleteVirtualMFADevice(ctx context.Context, req *iamv1.DeleteVirtualMFADeviceRequest) (*iamv1.EmptyResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(findDevice, req.GetSerialNumber(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*iamv1.EmptyResponse], error) {
+	return service.Change(ctx, s.cfg, req, service.On(findDevice, req.GetSerialNumber(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*service.Decision[*iamv1.EmptyResponse], error) {
 		if r.GetMfaDevice().GetUserId() != "" {
 			return nil, deleteConflict("MFA VirtualDevice in use. Must deactivate first.")
 		}
@@ -150,7 +157,9 @@ func (s *server) DeleteVirtualMFADevice(ctx context.Context, req *iamv1.DeleteVi
 	}))
 }
 
-func (s *server) ListVirtualMFADevices(ctx context.Context, req *iamv1.ListVirtualMFADevicesRequest) (*iamv1.ListVirtualMFADevicesResponse, error) {
+func (s *server) ListVirtualMFADevices(
+	ctx context.Context, req *iamv1.ListVirtualMFADevicesRequest,
+) (*iamv1.ListVirtualMFADevicesResponse, error) {
 	v, err := service.View(ctx, s.cfg)
 	if err != nil {
 		return nil, err
@@ -179,7 +188,9 @@ func (s *server) ListVirtualMFADevices(ctx context.Context, req *iamv1.ListVirtu
 // changeDevice commits the changes that do makes to a device of a user. It also
 // puts the unchanged record of the user. This makes a concurrent deletion of the
 // user fail its guard and look for devices again.
-func (s *server) changeDevice(ctx context.Context, req proto.Message, user, serial string, do func(v *state.View, u *entity, d *device) error) (*iamv1.EmptyResponse, error) {
+func (s *server) changeDevice(
+	ctx context.Context, req proto.Message, user, serial string, do func(v *state.View, u *entity, d *device) error,
+) (*iamv1.EmptyResponse, error) {
 	return s.change(ctx, req, users, user, func(v *state.View, txn *statev1.Txn, u *entity) error {
 		r, err := findDevice(v, service.Caller{Account: u.account}, serial)
 		if err != nil {
@@ -255,7 +266,11 @@ func (s *server) ListMFADevices(ctx context.Context, req *iamv1.ListMFADevicesRe
 	part, truncated, next := pageAfter(devicesOf(v, u), (*device).serial, req.Marker, req.MaxItems)
 	answer := &iamv1.ListMFADevicesResponse{IsTruncated: truncated, Marker: next}
 	for _, d := range part {
-		answer.MfaDevices = append(answer.MfaDevices, &iamv1.MFADevice{UserName: &name, SerialNumber: new(d.serial()), EnableDate: date(d.GetEnabledAt())})
+		answer.MfaDevices = append(answer.MfaDevices, &iamv1.MFADevice{
+			UserName:     &name,
+			SerialNumber: new(d.serial()),
+			EnableDate:   date(d.GetEnabledAt()),
+		})
 	}
 	return answer, nil
 }
@@ -270,7 +285,11 @@ func (s *server) GetMFADevice(ctx context.Context, req *iamv1.GetMFADeviceReques
 	d := deviceOf(r)
 	for _, u := range users.all(v, d.account, "") {
 		if u.id() == d.GetUserId() && (req.UserName == nil || u.name() == req.GetUserName()) {
-			return &iamv1.GetMFADeviceResponse{UserName: new(u.name()), SerialNumber: new(d.serial()), EnableDate: date(d.GetEnabledAt())}, nil
+			return &iamv1.GetMFADeviceResponse{
+				UserName:     new(u.name()),
+				SerialNumber: new(d.serial()),
+				EnableDate:   date(d.GetEnabledAt()),
+			}, nil
 		}
 	}
 	return nil, noDevice(req.GetSerialNumber())

@@ -56,8 +56,12 @@ func checkThumbprints(list []string) error {
 
 // CreateOpenIDConnectProvider stores a provider. If the request has no thumbprints, AWS fetches one from
 // the issuer's certificate. Postern never contacts the issuer and leaves the list empty.
-func (s *server) CreateOpenIDConnectProvider(ctx context.Context, req *iamv1.CreateOpenIDConnectProviderRequest) (*iamv1.CreateOpenIDConnectProviderResponse, error) {
-	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*iamv1.CreateOpenIDConnectProviderResponse], error) {
+func (s *server) CreateOpenIDConnectProvider(
+	ctx context.Context, req *iamv1.CreateOpenIDConnectProviderRequest,
+) (*iamv1.CreateOpenIDConnectProviderResponse, error) {
+	return service.Change(ctx, s.cfg, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*iamv1.CreateOpenIDConnectProviderResponse], error) {
 		u, err := url.Parse(req.GetUrl())
 		if err != nil || u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.Fragment != "" || u.User != nil {
 			return nil, invalidInput("Invalid Open ID Connect Provider URL: %s must begin with https:// and have no query.", req.GetUrl())
@@ -77,7 +81,8 @@ func (s *server) CreateOpenIDConnectProvider(ctx context.Context, req *iamv1.Cre
 			return nil, limitExceeded("Cannot exceed quota for ClientIdsPerOpenIdConnectProvider: %d", maxClientIDs)
 		}
 		r := state.NewRecord(providerKey(c.Account, p.GetUrl()), p)
-		txn, err := addition(v, r, entityExists("Provider with url https://%s already exists.", p.GetUrl()), maxProviders, "OpenIdConnectProvidersPerAccount")
+		txn, err := addition(v, r, entityExists("Provider with url https://%s already exists.",
+			p.GetUrl()), maxProviders, "OpenIdConnectProvidersPerAccount")
 		if err != nil {
 			return nil, err
 		}
@@ -87,18 +92,26 @@ func (s *server) CreateOpenIDConnectProvider(ctx context.Context, req *iamv1.Cre
 	})
 }
 
-func (s *server) GetOpenIDConnectProvider(ctx context.Context, req *iamv1.GetOpenIDConnectProviderRequest) (*iamv1.GetOpenIDConnectProviderResponse, error) {
+func (s *server) GetOpenIDConnectProvider(
+	ctx context.Context, req *iamv1.GetOpenIDConnectProviderRequest,
+) (*iamv1.GetOpenIDConnectProviderResponse, error) {
 	_, _, r, err := service.Read(ctx, s.cfg, findProvider, req.GetOpenIdConnectProviderArn())
 	if err != nil {
 		return nil, err
 	}
 	p := r.GetOidcProvider()
 	return &iamv1.GetOpenIDConnectProviderResponse{
-		Url: new(p.GetUrl()), ClientIdList: p.GetClientIds(), ThumbprintList: p.GetThumbprints(), CreateDate: date(p.GetCreatedAt()), Tags: shownTags(p.GetTags()),
+		Url:            new(p.GetUrl()),
+		ClientIdList:   p.GetClientIds(),
+		ThumbprintList: p.GetThumbprints(),
+		CreateDate:     date(p.GetCreatedAt()),
+		Tags:           shownTags(p.GetTags()),
 	}, nil
 }
 
-func (s *server) ListOpenIDConnectProviders(ctx context.Context, _ *iamv1.ListOpenIDConnectProvidersRequest) (*iamv1.ListOpenIDConnectProvidersResponse, error) {
+func (s *server) ListOpenIDConnectProviders(
+	ctx context.Context, _ *iamv1.ListOpenIDConnectProvidersRequest,
+) (*iamv1.ListOpenIDConnectProvidersResponse, error) {
 	v, err := service.View(ctx, s.cfg)
 	if err != nil {
 		return nil, err
@@ -113,20 +126,28 @@ func (s *server) ListOpenIDConnectProviders(ctx context.Context, _ *iamv1.ListOp
 }
 
 // changeProvider commits the changes that do makes to an identity provider.
-func (s *server) changeProvider(ctx context.Context, req proto.Message, arn string, do func(p *statev1.OidcProvider) error) (*iamv1.EmptyResponse, error) {
-	return service.Edit(ctx, s.cfg, req, findProvider, arn, func(_ *state.View, _ service.Caller, r *statev1.Record) (*iamv1.EmptyResponse, error) {
+func (s *server) changeProvider(
+	ctx context.Context, req proto.Message, arn string, do func(p *statev1.OidcProvider) error,
+) (*iamv1.EmptyResponse, error) {
+	return service.Edit(ctx, s.cfg, req, findProvider, arn, func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*iamv1.EmptyResponse, error) {
 		return &iamv1.EmptyResponse{}, do(r.GetOidcProvider())
 	})
 }
 
-func (s *server) UpdateOpenIDConnectProviderThumbprint(ctx context.Context, req *iamv1.UpdateOpenIDConnectProviderThumbprintRequest) (*iamv1.EmptyResponse, error) {
+func (s *server) UpdateOpenIDConnectProviderThumbprint(
+	ctx context.Context, req *iamv1.UpdateOpenIDConnectProviderThumbprintRequest,
+) (*iamv1.EmptyResponse, error) {
 	return s.changeProvider(ctx, req, req.GetOpenIdConnectProviderArn(), func(p *statev1.OidcProvider) error {
 		p.Thumbprints = req.GetThumbprintList()
 		return checkThumbprints(p.Thumbprints)
 	})
 }
 
-func (s *server) AddClientIDToOpenIDConnectProvider(ctx context.Context, req *iamv1.AddClientIDToOpenIDConnectProviderRequest) (*iamv1.EmptyResponse, error) {
+func (s *server) AddClientIDToOpenIDConnectProvider(
+	ctx context.Context, req *iamv1.AddClientIDToOpenIDConnectProviderRequest,
+) (*iamv1.EmptyResponse, error) {
 	return s.changeProvider(ctx, req, req.GetOpenIdConnectProviderArn(), func(p *statev1.OidcProvider) error {
 		if slices.Contains(p.ClientIds, req.GetClientId()) {
 			// As on AWS, adding an existing client ID succeeds.
@@ -140,7 +161,9 @@ func (s *server) AddClientIDToOpenIDConnectProvider(ctx context.Context, req *ia
 	})
 }
 
-func (s *server) RemoveClientIDFromOpenIDConnectProvider(ctx context.Context, req *iamv1.RemoveClientIDFromOpenIDConnectProviderRequest) (*iamv1.EmptyResponse, error) {
+func (s *server) RemoveClientIDFromOpenIDConnectProvider(
+	ctx context.Context, req *iamv1.RemoveClientIDFromOpenIDConnectProviderRequest,
+) (*iamv1.EmptyResponse, error) {
 	return s.changeProvider(ctx, req, req.GetOpenIdConnectProviderArn(), func(p *statev1.OidcProvider) error {
 		p.ClientIds = slices.DeleteFunc(p.ClientIds, func(id string) bool { return id == req.GetClientId() })
 		return nil
@@ -148,7 +171,9 @@ func (s *server) RemoveClientIDFromOpenIDConnectProvider(ctx context.Context, re
 }
 
 // DeleteOpenIDConnectProvider deletes a provider. As on AWS, it succeeds if the provider does not exist.
-func (s *server) DeleteOpenIDConnectProvider(ctx context.Context, req *iamv1.DeleteOpenIDConnectProviderRequest) (*iamv1.EmptyResponse, error) {
+func (s *server) DeleteOpenIDConnectProvider(
+	ctx context.Context, req *iamv1.DeleteOpenIDConnectProviderRequest,
+) (*iamv1.EmptyResponse, error) {
 	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*iamv1.EmptyResponse], error) {
 		r, err := findProvider(v, c, req.GetOpenIdConnectProviderArn())
 		if err != nil {
@@ -162,11 +187,15 @@ func (s *server) TagOpenIDConnectProvider(ctx context.Context, req *iamv1.TagOpe
 	return s.tag(ctx, req, findProvider, req.GetOpenIdConnectProviderArn(), req.GetTags())
 }
 
-func (s *server) UntagOpenIDConnectProvider(ctx context.Context, req *iamv1.UntagOpenIDConnectProviderRequest) (*iamv1.EmptyResponse, error) {
+func (s *server) UntagOpenIDConnectProvider(
+	ctx context.Context, req *iamv1.UntagOpenIDConnectProviderRequest,
+) (*iamv1.EmptyResponse, error) {
 	return s.untag(ctx, req, findProvider, req.GetOpenIdConnectProviderArn(), req.GetTagKeys())
 }
 
-func (s *server) ListOpenIDConnectProviderTags(ctx context.Context, req *iamv1.ListOpenIDConnectProviderTagsRequest) (*iamv1.ListOpenIDConnectProviderTagsResponse, error) {
+func (s *server) ListOpenIDConnectProviderTags(
+	ctx context.Context, req *iamv1.ListOpenIDConnectProviderTagsRequest,
+) (*iamv1.ListOpenIDConnectProviderTagsResponse, error) {
 	tags, truncated, next, err := s.tags(ctx, findProvider, req.GetOpenIdConnectProviderArn(), req.Marker, req.MaxItems)
 	return &iamv1.ListOpenIDConnectProviderTagsResponse{Tags: tags, IsTruncated: truncated, Marker: next}, err
 }

@@ -14,7 +14,9 @@ const minPasswordLength = 6
 
 // UpdateAccountPasswordPolicy replaces the whole policy. Fields that the request omits are reset to their
 // defaults.
-func (s *server) UpdateAccountPasswordPolicy(ctx context.Context, req *iamv1.UpdateAccountPasswordPolicyRequest) (*iamv1.EmptyResponse, error) {
+func (s *server) UpdateAccountPasswordPolicy(
+	ctx context.Context, req *iamv1.UpdateAccountPasswordPolicyRequest,
+) (*iamv1.EmptyResponse, error) {
 	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*iamv1.EmptyResponse], error) {
 		a, unchanged := openAccount(s.cfg, v, c.Account)
 		a.PasswordPolicy = &statev1.PasswordPolicy{
@@ -24,11 +26,16 @@ func (s *server) UpdateAccountPasswordPolicy(ctx context.Context, req *iamv1.Upd
 			AllowChange: req.GetAllowUsersToChangePassword(), MaxAgeDays: req.GetMaxPasswordAge(),
 			ReusePrevention: req.GetPasswordReusePrevention(), HardExpiry: req.GetHardExpiry(),
 		}
-		return service.Decided(&statev1.Txn{Guards: []*statev1.Guard{unchanged}, Puts: []*statev1.Record{accountRecord(a)}}, &iamv1.EmptyResponse{}), nil
+		return service.Decided(&statev1.Txn{
+			Guards: []*statev1.Guard{unchanged},
+			Puts:   []*statev1.Record{accountRecord(a)},
+		}, &iamv1.EmptyResponse{}), nil
 	})
 }
 
-func (s *server) GetAccountPasswordPolicy(ctx context.Context, _ *iamv1.GetAccountPasswordPolicyRequest) (*iamv1.GetAccountPasswordPolicyResponse, error) {
+func (s *server) GetAccountPasswordPolicy(
+	ctx context.Context, _ *iamv1.GetAccountPasswordPolicyRequest,
+) (*iamv1.GetAccountPasswordPolicyResponse, error) {
 	v, err := service.View(ctx, s.cfg)
 	if err != nil {
 		return nil, err
@@ -52,14 +59,19 @@ func (s *server) GetAccountPasswordPolicy(ctx context.Context, _ *iamv1.GetAccou
 	return &iamv1.GetAccountPasswordPolicyResponse{PasswordPolicy: answer}, nil
 }
 
-func (s *server) DeleteAccountPasswordPolicy(ctx context.Context, req *iamv1.DeleteAccountPasswordPolicyRequest) (*iamv1.EmptyResponse, error) {
+func (s *server) DeleteAccountPasswordPolicy(
+	ctx context.Context, req *iamv1.DeleteAccountPasswordPolicyRequest,
+) (*iamv1.EmptyResponse, error) {
 	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*iamv1.EmptyResponse], error) {
 		a, unchanged := openAccount(s.cfg, v, c.Account)
 		if a.GetPasswordPolicy() == nil {
 			return nil, noPasswordPolicy(c.Account)
 		}
 		a.PasswordPolicy = nil
-		return service.Decided(&statev1.Txn{Guards: []*statev1.Guard{unchanged}, Puts: []*statev1.Record{accountRecord(a)}}, &iamv1.EmptyResponse{}), nil
+		return service.Decided(&statev1.Txn{
+			Guards: []*statev1.Guard{unchanged},
+			Puts:   []*statev1.Record{accountRecord(a)},
+		}, &iamv1.EmptyResponse{}), nil
 	})
 }
 

@@ -34,7 +34,8 @@ func visiblePolicy(v *state.View, account, arn string) *statev1.ManagedPolicy {
 func ownPolicy(v *state.View, c service.Caller, arn string) (*statev1.Record, error) {
 	owner, _, name, _ := identity.SplitARN(arn, "policy")
 	if owner == "aws" && identity.ManagedPolicy(v, arn) != nil {
-		return nil, apierr.New(apierr.KindAccessDenied, "AccessDenied", "Policy is outside your own account: %s is the same for everyone and can't be changed", arn)
+		return nil, apierr.New(apierr.KindAccessDenied, "AccessDenied",
+			"Policy is outside your own account: %s is the same for everyone and can't be changed", arn)
 	}
 	if visiblePolicy(v, c.Account, arn) == nil {
 		return nil, noSuchEntity("Policy %s was not found.", arn)
@@ -69,7 +70,8 @@ func (s *server) CreatePolicy(ctx context.Context, req *iamv1.CreatePolicyReques
 			Versions: []*statev1.PolicyVersion{{Number: 1, Document: req.GetPolicyDocument(), CreatedAt: now}},
 		}
 		r := state.NewRecord(identity.NamedKey(statev1.Type_TYPE_MANAGED_POLICY, account, m.GetName()), m)
-		txn, err := addition(v, r, entityExists("A policy called %s already exists. Duplicate names are not allowed.", m.GetName()), maxPolicies, "PoliciesPerAccount")
+		txn, err := addition(v, r, entityExists("A policy called %s already exists. Duplicate names are not allowed.",
+			m.GetName()), maxPolicies, "PoliciesPerAccount")
 		if err != nil {
 			return nil, err
 		}
@@ -81,10 +83,17 @@ func versionID(number int32) string { return fmt.Sprintf("v%d", number) }
 
 func shownPolicy(account string, m *statev1.ManagedPolicy) *iamv1.Policy {
 	p := &iamv1.Policy{
-		PolicyName: new(m.GetName()), PolicyId: new(m.GetId()), Arn: new(identity.PolicyARN(account, m.GetPath(), m.GetName())), Path: new(m.GetPath()),
-		DefaultVersionId: new(versionID(m.GetDefaultVersion())), AttachmentCount: new(int32(m.GetAttachments())),
-		PermissionsBoundaryUsageCount: new(int32(m.GetBoundaries())), IsAttachable: new(true),
-		CreateDate: date(m.GetCreatedAt()), UpdateDate: date(m.GetUpdatedAt()), Tags: shownTags(m.GetTags()),
+		PolicyName:                    new(m.GetName()),
+		PolicyId:                      new(m.GetId()),
+		Arn:                           new(identity.PolicyARN(account, m.GetPath(), m.GetName())),
+		Path:                          new(m.GetPath()),
+		DefaultVersionId:              new(versionID(m.GetDefaultVersion())),
+		AttachmentCount:               new(int32(m.GetAttachments())),
+		PermissionsBoundaryUsageCount: new(int32(m.GetBoundaries())),
+		IsAttachable:                  new(true),
+		CreateDate:                    date(m.GetCreatedAt()),
+		UpdateDate:                    date(m.GetUpdatedAt()),
+		Tags:                          shownTags(m.GetTags()),
 	}
 	if m.GetDescription() != "" {
 		p.Description = new(m.GetDescription())
@@ -192,12 +201,15 @@ func (s *server) ListPolicies(ctx context.Context, req *iamv1.ListPoliciesReques
 }
 
 func (s *server) DeletePolicy(ctx context.Context, req *iamv1.DeletePolicyRequest) (*iamv1.EmptyResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(ownPolicy, req.GetPolicyArn(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*iamv1.EmptyResponse], error) {
+	return service.Change(ctx, s.cfg, req, service.On(ownPolicy, req.GetPolicyArn(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*service.Decision[*iamv1.EmptyResponse], error) {
 		switch m := r.GetManagedPolicy(); {
 		case m.GetAttachments() > 0 || m.GetBoundaries() > 0:
 			return nil, deleteConflict("Cannot delete a policy attached to entities.")
 		case len(m.GetVersions()) > 1:
-			return nil, deleteConflict("This policy has more than one version. Before you delete a policy, you must delete the policy's versions. The default version is deleted with the policy.")
+			return nil, deleteConflict(
+				"This policy has more than one version. Before you delete a policy, you must delete the policy's versions. The default version is deleted with the policy.")
 		}
 		return service.Decided(service.Removed(r), &iamv1.EmptyResponse{}), nil
 	}))

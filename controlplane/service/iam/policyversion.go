@@ -16,8 +16,12 @@ import (
 
 // changePolicy commits the changes that do makes to one of the account's managed
 // policies.
-func (s *server) changePolicy(ctx context.Context, req proto.Message, arn string, do func(m *statev1.ManagedPolicy) error) (*iamv1.EmptyResponse, error) {
-	return service.Edit(ctx, s.cfg, req, ownPolicy, arn, func(_ *state.View, _ service.Caller, r *statev1.Record) (*iamv1.EmptyResponse, error) {
+func (s *server) changePolicy(
+	ctx context.Context, req proto.Message, arn string, do func(m *statev1.ManagedPolicy) error,
+) (*iamv1.EmptyResponse, error) {
+	return service.Edit(ctx, s.cfg, req, ownPolicy, arn, func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*iamv1.EmptyResponse, error) {
 		return &iamv1.EmptyResponse{}, do(r.GetManagedPolicy())
 	})
 }
@@ -32,19 +36,27 @@ func versionIndex(m *statev1.ManagedPolicy, arn, id string) (int, error) {
 
 func shownVersion(m *statev1.ManagedPolicy, v *statev1.PolicyVersion) *iamv1.PolicyVersion {
 	return &iamv1.PolicyVersion{
-		VersionId: new(versionID(v.GetNumber())), IsDefaultVersion: new(v.GetNumber() == m.GetDefaultVersion()), CreateDate: date(v.GetCreatedAt()),
+		VersionId:        new(versionID(v.GetNumber())),
+		IsDefaultVersion: new(v.GetNumber() == m.GetDefaultVersion()),
+		CreateDate:       date(v.GetCreatedAt()),
 	}
 }
 
-func (s *server) CreatePolicyVersion(ctx context.Context, req *iamv1.CreatePolicyVersionRequest) (*iamv1.CreatePolicyVersionResponse, error) {
+func (s *server) CreatePolicyVersion(
+	ctx context.Context, req *iamv1.CreatePolicyVersionRequest,
+) (*iamv1.CreatePolicyVersionResponse, error) {
 	warnings, err := checkManaged(req.GetPolicyDocument())
 	if err != nil {
 		return nil, err
 	}
-	return service.Change(ctx, s.cfg, req, service.On(ownPolicy, req.GetPolicyArn(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*iamv1.CreatePolicyVersionResponse], error) {
+	return service.Change(ctx, s.cfg, req, service.On(ownPolicy, req.GetPolicyArn(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*service.Decision[*iamv1.CreatePolicyVersionResponse], error) {
 		m := proto.CloneOf(r.GetManagedPolicy())
 		if len(m.GetVersions()) >= maxPolicyVersions {
-			return nil, limitExceeded("A managed policy can have up to %d versions. Before you create a new version, you must delete an existing version.", maxPolicyVersions)
+			return nil, limitExceeded(
+				"A managed policy can have up to %d versions. Before you create a new version, you must delete an existing version.",
+				maxPolicyVersions)
 		}
 		m.LastVersion++
 		made := &statev1.PolicyVersion{Number: m.GetLastVersion(), Document: req.GetPolicyDocument(), CreatedAt: s.cfg.Now().Unix()}
@@ -53,7 +65,9 @@ func (s *server) CreatePolicyVersion(ctx context.Context, req *iamv1.CreatePolic
 		if req.GetSetAsDefault() {
 			m.DefaultVersion = made.GetNumber()
 		}
-		return service.Decided(service.Replaced(r, m), &iamv1.CreatePolicyVersionResponse{PolicyVersion: shownVersion(m, made)}, warnings...), nil
+		return service.Decided(service.Replaced(r, m), &iamv1.CreatePolicyVersionResponse{
+			PolicyVersion: shownVersion(m, made),
+		}, warnings...), nil
 	}))
 }
 

@@ -72,7 +72,9 @@ func (s *server) ListRoles(ctx context.Context, req *iamv1.ListRolesRequest) (*i
 	if err != nil {
 		return nil, err
 	}
-	part, truncated, next := pageAfter(roles.all(v, service.CallerOf(ctx).Account, req.GetPathPrefix()), (*entity).name, req.Marker, req.MaxItems)
+	part, truncated, next := pageAfter(
+		roles.all(v, service.CallerOf(ctx).Account, req.GetPathPrefix()), (*entity).name, req.Marker, req.MaxItems,
+	)
 	answer := &iamv1.ListRolesResponse{IsTruncated: truncated, Marker: next}
 	for _, e := range part {
 		r := shownRole(e)

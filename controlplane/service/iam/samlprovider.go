@@ -38,7 +38,9 @@ func checkMetadata(document string) error {
 }
 
 func (s *server) CreateSAMLProvider(ctx context.Context, req *iamv1.CreateSAMLProviderRequest) (*iamv1.CreateSAMLProviderResponse, error) {
-	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*iamv1.CreateSAMLProviderResponse], error) {
+	return service.Change(ctx, s.cfg, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*iamv1.CreateSAMLProviderResponse], error) {
 		if err := checkMetadata(req.GetSamlMetadataDocument()); err != nil {
 			return nil, err
 		}
@@ -46,18 +48,29 @@ func (s *server) CreateSAMLProvider(ctx context.Context, req *iamv1.CreateSAMLPr
 		if err != nil {
 			return nil, err
 		}
-		p := &statev1.SamlProvider{Name: req.GetName(), Metadata: req.GetSamlMetadataDocument(), Id: s.cfg.Pick("0123456789abcdef", 32), CreatedAt: s.cfg.Now().Unix(), Tags: tags}
+		p := &statev1.SamlProvider{
+			Name:      req.GetName(),
+			Metadata:  req.GetSamlMetadataDocument(),
+			Id:        s.cfg.Pick("0123456789abcdef", 32),
+			CreatedAt: s.cfg.Now().Unix(),
+			Tags:      tags,
+		}
 		txn, err := addition(v, state.NewRecord(samlProviderKey(c.Account, p.GetName()), p),
 			entityExists("A provider with name %s already exists.", p.GetName()), maxProviders, "SAMLProvidersPerAccount")
 		if err != nil {
 			return nil, err
 		}
-		return service.Decided(txn, &iamv1.CreateSAMLProviderResponse{SamlProviderArn: new(identity.SAMLProviderARN(c.Account, p.GetName())), Tags: shownTags(tags)}), nil
+		return service.Decided(txn, &iamv1.CreateSAMLProviderResponse{
+			SamlProviderArn: new(identity.SAMLProviderARN(c.Account, p.GetName())),
+			Tags:            shownTags(tags),
+		}), nil
 	})
 }
 
 func (s *server) UpdateSAMLProvider(ctx context.Context, req *iamv1.UpdateSAMLProviderRequest) (*iamv1.UpdateSAMLProviderResponse, error) {
-	return service.Edit(ctx, s.cfg, req, findSAMLProvider, req.GetSamlProviderArn(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*iamv1.UpdateSAMLProviderResponse, error) {
+	return service.Edit(ctx, s.cfg, req, findSAMLProvider, req.GetSamlProviderArn(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*iamv1.UpdateSAMLProviderResponse, error) {
 		answer := &iamv1.UpdateSAMLProviderResponse{SamlProviderArn: req.SamlProviderArn}
 		if req.SamlMetadataDocument == nil {
 			return answer, nil
@@ -84,7 +97,10 @@ func (s *server) GetSAMLProvider(ctx context.Context, req *iamv1.GetSAMLProvider
 	}
 	p := r.GetSamlProvider()
 	return &iamv1.GetSAMLProviderResponse{
-		SamlProviderUuid: new(p.GetId()), SamlMetadataDocument: new(p.GetMetadata()), CreateDate: date(p.GetCreatedAt()), Tags: shownTags(p.GetTags()),
+		SamlProviderUuid:     new(p.GetId()),
+		SamlMetadataDocument: new(p.GetMetadata()),
+		CreateDate:           date(p.GetCreatedAt()),
+		Tags:                 shownTags(p.GetTags()),
 	}, nil
 }
 
@@ -97,7 +113,10 @@ func (s *server) ListSAMLProviders(ctx context.Context, _ *iamv1.ListSAMLProvide
 	answer := &iamv1.ListSAMLProvidersResponse{}
 	for r := range v.List(statev1.Type_TYPE_SAML_PROVIDER, account, "", "") {
 		p := r.GetSamlProvider()
-		answer.SamlProviderList = append(answer.SamlProviderList, &iamv1.SAMLProviderListEntry{Arn: new(identity.SAMLProviderARN(account, p.GetName())), CreateDate: date(p.GetCreatedAt())})
+		answer.SamlProviderList = append(answer.SamlProviderList, &iamv1.SAMLProviderListEntry{
+			Arn:        new(identity.SAMLProviderARN(account, p.GetName())),
+			CreateDate: date(p.GetCreatedAt()),
+		})
 	}
 	return answer, nil
 }
@@ -110,7 +129,9 @@ func (s *server) UntagSAMLProvider(ctx context.Context, req *iamv1.UntagSAMLProv
 	return s.untag(ctx, req, findSAMLProvider, req.GetSamlProviderArn(), req.GetTagKeys())
 }
 
-func (s *server) ListSAMLProviderTags(ctx context.Context, req *iamv1.ListSAMLProviderTagsRequest) (*iamv1.ListSAMLProviderTagsResponse, error) {
+func (s *server) ListSAMLProviderTags(
+	ctx context.Context, req *iamv1.ListSAMLProviderTagsRequest,
+) (*iamv1.ListSAMLProviderTagsResponse, error) {
 	tags, truncated, next, err := s.tags(ctx, findSAMLProvider, req.GetSamlProviderArn(), req.Marker, req.MaxItems)
 	return &iamv1.ListSAMLProviderTagsResponse{Tags: tags, IsTruncated: truncated, Marker: next}, err
 }

@@ -30,7 +30,8 @@ func (s *sts) secondFactor(v *state.View, txn *statev1.Txn, h *identity.Holder, 
 	}
 	r, err := findDevice(v, service.Caller{Account: h.Account}, *serial)
 	if err != nil || h.User == nil || r.GetMfaDevice().GetUserId() != h.User.GetId() {
-		return false, noSecondFactor(", unable to validate MFA code.  Please verify your MFA serial number is valid and associated with this user.")
+		return false, noSecondFactor(
+			", unable to validate MFA code.  Please verify your MFA serial number is valid and associated with this user.")
 	}
 	now := s.cfg.Now()
 	guess := s.guesses.one(*serial, now)

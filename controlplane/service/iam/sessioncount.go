@@ -32,7 +32,10 @@ func countSession(v *state.View, txn *statev1.Txn, by *identity.Holder, s *state
 		return rateExceeded()
 	}
 	txn.Guards = slices.Insert(txn.Guards, 0, &statev1.Guard{Key: key, ModifyIndex: r.GetModifyIndex()})
-	txn.Puts = append(txn.Puts, &statev1.Record{Key: key, Value: &statev1.Record_SessionCount{SessionCount: &statev1.SessionCount{Ends: live}}})
+	txn.Puts = append(txn.Puts, &statev1.Record{
+		Key:   key,
+		Value: &statev1.Record_SessionCount{SessionCount: &statev1.SessionCount{Ends: live}},
+	})
 	return nil
 }
 

@@ -45,7 +45,9 @@ const (
 
 // GetSessionToken issues temporary credentials for the caller itself.
 func (s *sts) GetSessionToken(ctx context.Context, req *stsv1.GetSessionTokenRequest) (*stsv1.GetSessionTokenResponse, error) {
-	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*stsv1.GetSessionTokenResponse], error) {
+	return service.Change(ctx, s.cfg, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*stsv1.GetSessionTokenResponse], error) {
 		h := holder(s.cfg, v, c)
 		if h.Session != nil {
 			return nil, apierr.New(apierr.KindAccessDenied, "AccessDenied", "Cannot call GetSessionToken with session credentials")
@@ -82,7 +84,9 @@ const (
 
 // begin completes a session that a principal requests, adds it to the Txn, and
 // returns its credentials.
-func begin(cfg service.Config, v *state.View, txn *statev1.Txn, by *identity.Holder, s *statev1.Session, seconds int32) (*stsv1.Credentials, error) {
+func begin(
+	cfg service.Config, v *state.View, txn *statev1.Txn, by *identity.Holder, s *statev1.Session, seconds int32,
+) (*stsv1.Credentials, error) {
 	s.CreatedAt = cfg.Now().Unix()
 	s.ExpiresAt = s.CreatedAt + int64(seconds)
 	s.Id = "ASIA" + timeText(s.ExpiresAt) + cfg.Pick(idAlphabet, 9)

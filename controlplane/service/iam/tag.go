@@ -71,21 +71,31 @@ func shownTags(tags []*statev1.IamTag) []*iamv1.Tag {
 	return out
 }
 
-func (s *server) tag(ctx context.Context, req proto.Message, find service.Finder, name string, tags []*iamv1.Tag) (*iamv1.EmptyResponse, error) {
-	return service.Edit(ctx, s.cfg, req, find, name, func(_ *state.View, _ service.Caller, r *statev1.Record) (_ *iamv1.EmptyResponse, err error) {
+func (s *server) tag(
+	ctx context.Context, req proto.Message, find service.Finder, name string, tags []*iamv1.Tag,
+) (*iamv1.EmptyResponse, error) {
+	return service.Edit(ctx, s.cfg, req, find, name, func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (_ *iamv1.EmptyResponse, err error) {
 		*tagsOf(r), err = setTags(*tagsOf(r), tags)
 		return &iamv1.EmptyResponse{}, err
 	})
 }
 
-func (s *server) untag(ctx context.Context, req proto.Message, find service.Finder, name string, keys []string) (*iamv1.EmptyResponse, error) {
-	return service.Edit(ctx, s.cfg, req, find, name, func(_ *state.View, _ service.Caller, r *statev1.Record) (*iamv1.EmptyResponse, error) {
+func (s *server) untag(
+	ctx context.Context, req proto.Message, find service.Finder, name string, keys []string,
+) (*iamv1.EmptyResponse, error) {
+	return service.Edit(ctx, s.cfg, req, find, name, func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*iamv1.EmptyResponse, error) {
 		*tagsOf(r) = slices.DeleteFunc(*tagsOf(r), func(t *statev1.IamTag) bool { return containsFold(keys, t.GetKey()) })
 		return &iamv1.EmptyResponse{}, nil
 	})
 }
 
-func (s *server) tags(ctx context.Context, find service.Finder, name string, marker *string, maxItems *int32) (part []*iamv1.Tag, truncated *bool, next *string, err error) {
+func (s *server) tags(
+	ctx context.Context, find service.Finder, name string, marker *string, maxItems *int32,
+) (part []*iamv1.Tag, truncated *bool, next *string, err error) {
 	_, _, r, err := service.Read(ctx, s.cfg, find, name)
 	if err != nil {
 		return nil, nil, nil, err

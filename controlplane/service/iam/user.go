@@ -76,8 +76,9 @@ func (s *server) GetUser(ctx context.Context, req *iamv1.GetUserRequest) (*iamv1
 	return &iamv1.GetUserResponse{User: shownUser(e)}, nil
 }
 
-// ownName returns the caller's user name, for a request that names no user: "" for
-// the root user, and for identity.Anyone, who has no record that could hold access keys. It returns an error for a role session, which is no user.
+// ownName returns the caller's user name, for a request that names no user. The name is "" for the root
+// user, and for identity.Anyone, which has no record that could hold access keys. A role session is not a
+// user and causes an error.
 func ownName(h *identity.Holder) (string, error) {
 	if h.Role != nil {
 		return "", apierr.New(apierr.KindInvalid, "ValidationError", "Must specify userName when calling with non-User credentials")
@@ -106,7 +107,9 @@ func (s *server) ListUsers(ctx context.Context, req *iamv1.ListUsersRequest) (*i
 	if err != nil {
 		return nil, err
 	}
-	part, truncated, next := pageAfter(users.all(v, service.CallerOf(ctx).Account, req.GetPathPrefix()), (*entity).name, req.Marker, req.MaxItems)
+	part, truncated, next := pageAfter(
+		users.all(v, service.CallerOf(ctx).Account, req.GetPathPrefix()), (*entity).name, req.Marker, req.MaxItems,
+	)
 	return &iamv1.ListUsersResponse{Users: listedUsers(part), IsTruncated: truncated, Marker: next}, nil
 }
 

@@ -28,8 +28,12 @@ func (s *server) shownAssociation(v *state.View, a *statev1.ResolverRuleAssociat
 	return creating
 }
 
-func (s *server) AssociateResolverRule(ctx context.Context, req *resolverv1.AssociateResolverRuleRequest) (*resolverv1.AssociateResolverRuleResponse, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(findRule, req.GetResolverRuleId(), func(v *state.View, c service.Caller, rule *statev1.Record) (*service.Decision[*resolverv1.AssociateResolverRuleResponse], error) {
+func (s *server) AssociateResolverRule(
+	ctx context.Context, req *resolverv1.AssociateResolverRuleRequest,
+) (*resolverv1.AssociateResolverRuleResponse, error) {
+	return service.Change(ctx, s.cfg.Config, req, service.On(findRule, req.GetResolverRuleId(), func(
+		v *state.View, c service.Caller, rule *statev1.Record,
+	) (*service.Decision[*resolverv1.AssociateResolverRuleResponse], error) {
 		vpc := v.Get(c.Key(statev1.Type_TYPE_VPC, req.GetVpcId()))
 		if vpc == nil {
 			return nil, notFound("VPC", req.GetVpcId())
@@ -37,10 +41,14 @@ func (s *server) AssociateResolverRule(ctx context.Context, req *resolverv1.Asso
 		for r := range v.List(statev1.Type_TYPE_RESOLVER_RULE_ASSOCIATION, c.Account, c.Region, req.GetVpcId()+"/") {
 			id := r.GetResolverRuleAssociation().GetAssociation().GetResolverRuleId()
 			if id == req.GetResolverRuleId() {
-				return nil, apierr.New(apierr.KindExists, "ResourceExistsException", "Resolver rule '%s' is already associated with VPC '%s'", id, req.GetVpcId())
+				return nil, apierr.New(apierr.KindExists, "ResourceExistsException",
+					"Resolver rule '%s' is already associated with VPC '%s'", id, req.GetVpcId())
 			}
-			if other, _ := findRule(v, c, id); other.GetResolverRule().GetRule().GetDomainName() == rule.GetResolverRule().GetRule().GetDomainName() {
-				return nil, invalidRequest("Cannot associate rules with same domain name with same VPC. Conflict with resolver rule '%s'", id)
+			other, _ := findRule(v, c, id)
+			if other.GetResolverRule().GetRule().GetDomainName() == rule.GetResolverRule().GetRule().GetDomainName() {
+				return nil, invalidRequest(
+					"Cannot associate rules with same domain name with same VPC. Conflict with resolver rule '%s'",
+					id)
 			}
 		}
 		id := s.cfg.EC2ID("rslvr-rrassoc")
@@ -49,7 +57,12 @@ func (s *server) AssociateResolverRule(ctx context.Context, req *resolverv1.Asso
 			return nil, err
 		}
 		a := &statev1.ResolverRuleAssociation{ReadyAt: ready, Association: &resolverv1.ResolverRuleAssociation{
-			Id: new(id), ResolverRuleId: req.ResolverRuleId, Name: req.Name, VpcId: req.VpcId, Status: new("COMPLETE"), StatusMessage: new(""),
+			Id:             new(id),
+			ResolverRuleId: req.ResolverRuleId,
+			Name:           req.Name,
+			VpcId:          req.VpcId,
+			Status:         new("COMPLETE"),
+			StatusMessage:  new(""),
 		}}
 		// Rewrite the records of the VPC and the rule, so that concurrent associations and deletions
 		// conflict with this write.
@@ -65,8 +78,12 @@ func (s *server) AssociateResolverRule(ctx context.Context, req *resolverv1.Asso
 	}))
 }
 
-func (s *server) DisassociateResolverRule(ctx context.Context, req *resolverv1.DisassociateResolverRuleRequest) (*resolverv1.DisassociateResolverRuleResponse, error) {
-	return service.Change(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[*resolverv1.DisassociateResolverRuleResponse], error) {
+func (s *server) DisassociateResolverRule(
+	ctx context.Context, req *resolverv1.DisassociateResolverRuleRequest,
+) (*resolverv1.DisassociateResolverRuleResponse, error) {
+	return service.Change(ctx, s.cfg.Config, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*resolverv1.DisassociateResolverRuleResponse], error) {
 		if _, err := findRule(v, c, req.GetResolverRuleId()); err != nil {
 			return nil, err
 		}
@@ -77,11 +94,15 @@ func (s *server) DisassociateResolverRule(ctx context.Context, req *resolverv1.D
 				return service.Decided(service.Removed(r), &resolverv1.DisassociateResolverRuleResponse{ResolverRuleAssociation: a}), nil
 			}
 		}
-		return nil, apierr.New(apierr.KindNotFound, "ResourceNotFoundException", "Resolver rule association between resolver rule '%s' and VPC '%s' does not exist", req.GetResolverRuleId(), req.GetVpcId())
+		return nil, apierr.New(apierr.KindNotFound, "ResourceNotFoundException",
+			"Resolver rule association between resolver rule '%s' and VPC '%s' does not exist",
+			req.GetResolverRuleId(), req.GetVpcId())
 	})
 }
 
-func (s *server) GetResolverRuleAssociation(ctx context.Context, req *resolverv1.GetResolverRuleAssociationRequest) (*resolverv1.GetResolverRuleAssociationResponse, error) {
+func (s *server) GetResolverRuleAssociation(
+	ctx context.Context, req *resolverv1.GetResolverRuleAssociationRequest,
+) (*resolverv1.GetResolverRuleAssociationResponse, error) {
 	v, err := service.View(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
@@ -101,7 +122,9 @@ var associationFilters = map[string]func(*resolverv1.ResolverRuleAssociation) st
 	"vpcid":          (*resolverv1.ResolverRuleAssociation).GetVpcId,
 }
 
-func (s *server) ListResolverRuleAssociations(ctx context.Context, req *resolverv1.ListResolverRuleAssociationsRequest) (*resolverv1.ListResolverRuleAssociationsResponse, error) {
+func (s *server) ListResolverRuleAssociations(
+	ctx context.Context, req *resolverv1.ListResolverRuleAssociationsRequest,
+) (*resolverv1.ListResolverRuleAssociationsResponse, error) {
 	v, err := service.View(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
@@ -114,5 +137,9 @@ func (s *server) ListResolverRuleAssociations(ctx context.Context, req *resolver
 		return nil, err
 	}
 	some, next, err := page(all, (*resolverv1.ResolverRuleAssociation).GetId, req.MaxResults, req.GetNextToken())
-	return &resolverv1.ListResolverRuleAssociationsResponse{ResolverRuleAssociations: some, NextToken: next, MaxResults: req.MaxResults}, err
+	return &resolverv1.ListResolverRuleAssociationsResponse{
+		ResolverRuleAssociations: some,
+		NextToken:                next,
+		MaxResults:               req.MaxResults,
+	}, err
 }

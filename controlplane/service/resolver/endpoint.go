@@ -41,8 +41,12 @@ func (s *server) shown(v *state.View, e *statev1.ResolverEndpoint) *resolverv1.R
 	return creating
 }
 
-func (s *server) CreateResolverEndpoint(ctx context.Context, req *resolverv1.CreateResolverEndpointRequest) (*resolverv1.CreateResolverEndpointResponse, error) {
-	return service.Change(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[*resolverv1.CreateResolverEndpointResponse], error) {
+func (s *server) CreateResolverEndpoint(
+	ctx context.Context, req *resolverv1.CreateResolverEndpointRequest,
+) (*resolverv1.CreateResolverEndpointResponse, error) {
+	return service.Change(ctx, s.cfg.Config, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*resolverv1.CreateResolverEndpointResponse], error) {
 		switch {
 		case req.GetDirection() == "INBOUND_DELEGATION":
 			return nil, apierr.Unsupported("Postern has no endpoints with direction INBOUND_DELEGATION")
@@ -60,7 +64,8 @@ func (s *server) CreateResolverEndpoint(ctx context.Context, req *resolverv1.Cre
 		}
 		for r := range v.List(statev1.Type_TYPE_RESOLVER_ENDPOINT, c.Account, c.Region, "") {
 			if r.GetResolverEndpoint().GetEndpoint().GetCreatorRequestId() == req.GetCreatorRequestId() {
-				return nil, apierr.New(apierr.KindExists, "ResourceExistsException", "Resolver endpoint with creator request ID '%s' already exists", req.GetCreatorRequestId())
+				return nil, apierr.New(apierr.KindExists, "ResourceExistsException",
+					"Resolver endpoint with creator request ID '%s' already exists", req.GetCreatorRequestId())
 			}
 		}
 		id := s.cfg.EC2ID(map[string]string{"INBOUND": "rslvr-in", "OUTBOUND": "rslvr-out"}[req.GetDirection()])
@@ -69,9 +74,18 @@ func (s *server) CreateResolverEndpoint(ctx context.Context, req *resolverv1.Cre
 			return nil, err
 		}
 		e := &statev1.ResolverEndpoint{ReadyAt: ready, Tags: tags, Endpoint: &resolverv1.ResolverEndpoint{
-			Id: new(id), CreatorRequestId: req.CreatorRequestId, Arn: new(arnOf(c, kindEndpoint, id)), Name: req.Name,
-			SecurityGroupIds: req.GetSecurityGroupIds(), Direction: req.Direction, Status: new("OPERATIONAL"), StatusMessage: new("This Resolver Endpoint is operational."),
-			CreationTime: s.now(), ModificationTime: s.now(), ResolverEndpointType: new("IPV4"), Protocols: []string{"Do53"},
+			Id:                   new(id),
+			CreatorRequestId:     req.CreatorRequestId,
+			Arn:                  new(arnOf(c, kindEndpoint, id)),
+			Name:                 req.Name,
+			SecurityGroupIds:     req.GetSecurityGroupIds(),
+			Direction:            req.Direction,
+			Status:               new("OPERATIONAL"),
+			StatusMessage:        new("This Resolver Endpoint is operational."),
+			CreationTime:         s.now(),
+			ModificationTime:     s.now(),
+			ResolverEndpointType: new("IPV4"),
+			Protocols:            []string{"Do53"},
 		}}
 		txn, err := s.place(v, c, e, req.GetIpAddresses(), nil)
 		if err != nil {
@@ -98,7 +112,9 @@ func checkTransport(kind string, protocols []string) error {
 }
 
 // place adds and removes addresses of an endpoint. It returns the Txn for their interfaces.
-func (s *server) place(v *state.View, c service.Caller, e *statev1.ResolverEndpoint, in []*resolverv1.IpAddressRequest, removed []string) (*statev1.Txn, error) {
+func (s *server) place(
+	v *state.View, c service.Caller, e *statev1.ResolverEndpoint, in []*resolverv1.IpAddressRequest, removed []string,
+) (*statev1.Txn, error) {
 	endpoint := e.GetEndpoint()
 	var wanted []service.SubnetAddress
 	for _, a := range in {
@@ -109,7 +125,9 @@ func (s *server) place(v *state.View, c service.Caller, e *statev1.ResolverEndpo
 		case endpoint.HostVpcId == nil:
 			endpoint.HostVpcId = new(vpc)
 		case endpoint.GetHostVpcId() != vpc:
-			return nil, invalidParameter("All subnets of a Resolver endpoint must be in the same VPC: %s is in %s, not in %s", a.GetSubnetId(), vpc, endpoint.GetHostVpcId())
+			return nil, invalidParameter(
+				"All subnets of a Resolver endpoint must be in the same VPC: %s is in %s, not in %s",
+				a.GetSubnetId(), vpc, endpoint.GetHostVpcId())
 		}
 		at := service.SubnetAddress{Subnet: a.GetSubnetId()}
 		if a.GetIpv6() != "" {
@@ -123,14 +141,25 @@ func (s *server) place(v *state.View, c service.Caller, e *statev1.ResolverEndpo
 		}
 		wanted = append(wanted, at)
 	}
-	made, txn, err := s.cfg.Interfaces(s.cfg.Config, v, c, endpoint.GetHostVpcId(), wanted, removed, endpoint.GetSecurityGroupIds(), endpoint.GetId())
+	made, txn, err := s.cfg.Interfaces(
+		s.cfg.Config,
+		v,
+		c,
+		endpoint.GetHostVpcId(),
+		wanted,
+		removed,
+		endpoint.GetSecurityGroupIds(),
+		endpoint.GetId(),
+	)
 	if err != nil {
 		return nil, ofEC2(err)
 	}
 	for _, eni := range made {
 		e.Addresses = append(e.Addresses, s.address(eni))
 	}
-	e.Addresses = slices.DeleteFunc(e.Addresses, func(a *resolverv1.IpAddressResponse) bool { return slices.Contains(removed, interfaceOf(a.GetIpId())) })
+	e.Addresses = slices.DeleteFunc(e.Addresses, func(a *resolverv1.IpAddressResponse) bool {
+		return slices.Contains(removed, interfaceOf(a.GetIpId()))
+	})
 	return txn, nil
 }
 
@@ -153,7 +182,9 @@ func (s *server) address(eni *ec2v1.NetworkInterface) *resolverv1.IpAddressRespo
 // interfaceOf returns the ID of the network interface behind one of an endpoint's IP address IDs.
 func interfaceOf(ipID string) string { return "eni-" + strings.TrimPrefix(ipID, "rni-") }
 
-func (s *server) GetResolverEndpoint(ctx context.Context, req *resolverv1.GetResolverEndpointRequest) (*resolverv1.GetResolverEndpointResponse, error) {
+func (s *server) GetResolverEndpoint(
+	ctx context.Context, req *resolverv1.GetResolverEndpointRequest,
+) (*resolverv1.GetResolverEndpointResponse, error) {
 	v, _, r, err := service.Read(ctx, s.cfg.Config, findEndpoint, req.GetResolverEndpointId())
 	if err != nil {
 		return nil, err
@@ -169,7 +200,9 @@ var endpointFilters = map[string]func(*resolverv1.ResolverEndpoint) string{
 	"status":           (*resolverv1.ResolverEndpoint).GetStatus,
 }
 
-func (s *server) ListResolverEndpoints(ctx context.Context, req *resolverv1.ListResolverEndpointsRequest) (*resolverv1.ListResolverEndpointsResponse, error) {
+func (s *server) ListResolverEndpoints(
+	ctx context.Context, req *resolverv1.ListResolverEndpointsRequest,
+) (*resolverv1.ListResolverEndpointsResponse, error) {
 	v, err := service.View(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
@@ -186,18 +219,27 @@ func (s *server) ListResolverEndpoints(ctx context.Context, req *resolverv1.List
 	return &resolverv1.ListResolverEndpointsResponse{ResolverEndpoints: some, NextToken: next, MaxResults: req.MaxResults}, err
 }
 
-func (s *server) ListResolverEndpointIpAddresses(ctx context.Context, req *resolverv1.ListResolverEndpointIpAddressesRequest) (*resolverv1.ListResolverEndpointIpAddressesResponse, error) {
+func (s *server) ListResolverEndpointIpAddresses(
+	ctx context.Context, req *resolverv1.ListResolverEndpointIpAddressesRequest,
+) (*resolverv1.ListResolverEndpointIpAddressesResponse, error) {
 	_, _, r, err := service.Read(ctx, s.cfg.Config, findEndpoint, req.GetResolverEndpointId())
 	if err != nil {
 		return nil, err
 	}
-	some, next, err := page(slices.Clone(r.GetResolverEndpoint().GetAddresses()), (*resolverv1.IpAddressResponse).GetIpId, req.MaxResults, req.GetNextToken())
+	some, next, err := page(
+		slices.Clone(r.GetResolverEndpoint().GetAddresses()),
+		(*resolverv1.IpAddressResponse).GetIpId,
+		req.MaxResults,
+		req.GetNextToken(),
+	)
 	return &resolverv1.ListResolverEndpointIpAddressesResponse{IpAddresses: some, NextToken: next, MaxResults: req.MaxResults}, err
 }
 
 // change returns the Txn that applies edit to an endpoint, and the endpoint in the form used in responses.
 // edit may return a Txn with other changes, or nil, and change adds the endpoint's record to it.
-func (s *server) change(v *state.View, c service.Caller, id string, edit func(*statev1.ResolverEndpoint) (*statev1.Txn, error)) (*statev1.Txn, *resolverv1.ResolverEndpoint, error) {
+func (s *server) change(
+	v *state.View, c service.Caller, id string, edit func(*statev1.ResolverEndpoint) (*statev1.Txn, error),
+) (*statev1.Txn, *resolverv1.ResolverEndpoint, error) {
 	r, err := findEndpoint(v, c, id)
 	if err != nil {
 		return nil, nil, err
@@ -216,8 +258,12 @@ func (s *server) change(v *state.View, c service.Caller, id string, edit func(*s
 	return txn, s.shown(v, e), nil
 }
 
-func (s *server) UpdateResolverEndpoint(ctx context.Context, req *resolverv1.UpdateResolverEndpointRequest) (*resolverv1.UpdateResolverEndpointResponse, error) {
-	return service.Change(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[*resolverv1.UpdateResolverEndpointResponse], error) {
+func (s *server) UpdateResolverEndpoint(
+	ctx context.Context, req *resolverv1.UpdateResolverEndpointRequest,
+) (*resolverv1.UpdateResolverEndpointResponse, error) {
+	return service.Change(ctx, s.cfg.Config, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*resolverv1.UpdateResolverEndpointResponse], error) {
 		if err := checkTransport(req.GetResolverEndpointType(), req.GetProtocols()); err != nil {
 			return nil, err
 		}
@@ -231,8 +277,12 @@ func (s *server) UpdateResolverEndpoint(ctx context.Context, req *resolverv1.Upd
 	})
 }
 
-func (s *server) AssociateResolverEndpointIpAddress(ctx context.Context, req *resolverv1.AssociateResolverEndpointIpAddressRequest) (*resolverv1.AssociateResolverEndpointIpAddressResponse, error) {
-	return service.Change(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[*resolverv1.AssociateResolverEndpointIpAddressResponse], error) {
+func (s *server) AssociateResolverEndpointIpAddress(
+	ctx context.Context, req *resolverv1.AssociateResolverEndpointIpAddressRequest,
+) (*resolverv1.AssociateResolverEndpointIpAddressResponse, error) {
+	return service.Change(ctx, s.cfg.Config, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*resolverv1.AssociateResolverEndpointIpAddressResponse], error) {
 		txn, e, err := s.change(v, c, req.GetResolverEndpointId(), func(e *statev1.ResolverEndpoint) (*statev1.Txn, error) {
 			a := req.GetIpAddress()
 			return s.place(v, c, e, []*resolverv1.IpAddressRequest{{SubnetId: a.SubnetId, Ip: a.Ip, Ipv6: a.Ipv6}}, nil)
@@ -241,12 +291,17 @@ func (s *server) AssociateResolverEndpointIpAddress(ctx context.Context, req *re
 	})
 }
 
-func (s *server) DisassociateResolverEndpointIpAddress(ctx context.Context, req *resolverv1.DisassociateResolverEndpointIpAddressRequest) (*resolverv1.DisassociateResolverEndpointIpAddressResponse, error) {
-	return service.Change(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[*resolverv1.DisassociateResolverEndpointIpAddressResponse], error) {
+func (s *server) DisassociateResolverEndpointIpAddress(
+	ctx context.Context, req *resolverv1.DisassociateResolverEndpointIpAddressRequest,
+) (*resolverv1.DisassociateResolverEndpointIpAddressResponse, error) {
+	return service.Change(ctx, s.cfg.Config, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*resolverv1.DisassociateResolverEndpointIpAddressResponse], error) {
 		txn, e, err := s.change(v, c, req.GetResolverEndpointId(), func(e *statev1.ResolverEndpoint) (*statev1.Txn, error) {
 			wanted := req.GetIpAddress()
 			i := slices.IndexFunc(e.GetAddresses(), func(a *resolverv1.IpAddressResponse) bool {
-				return a.GetIpId() == wanted.GetIpId() || wanted.GetIpId() == "" && a.GetSubnetId() == wanted.GetSubnetId() && a.GetIp() == wanted.GetIp()
+				return a.GetIpId() == wanted.GetIpId() ||
+					wanted.GetIpId() == "" && a.GetSubnetId() == wanted.GetSubnetId() && a.GetIp() == wanted.GetIp()
 			})
 			switch {
 			case i < 0:
@@ -260,8 +315,12 @@ func (s *server) DisassociateResolverEndpointIpAddress(ctx context.Context, req 
 	})
 }
 
-func (s *server) DeleteResolverEndpoint(ctx context.Context, req *resolverv1.DeleteResolverEndpointRequest) (*resolverv1.DeleteResolverEndpointResponse, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(findEndpoint, req.GetResolverEndpointId(), func(v *state.View, c service.Caller, r *statev1.Record) (*service.Decision[*resolverv1.DeleteResolverEndpointResponse], error) {
+func (s *server) DeleteResolverEndpoint(
+	ctx context.Context, req *resolverv1.DeleteResolverEndpointRequest,
+) (*resolverv1.DeleteResolverEndpointResponse, error) {
+	return service.Change(ctx, s.cfg.Config, req, service.On(findEndpoint, req.GetResolverEndpointId(), func(
+		v *state.View, c service.Caller, r *statev1.Record,
+	) (*service.Decision[*resolverv1.DeleteResolverEndpointResponse], error) {
 		var users []string
 		for rule := range v.List(statev1.Type_TYPE_RESOLVER_RULE, c.Account, c.Region, "") {
 			if rule.GetResolverRule().GetRule().GetResolverEndpointId() == req.GetResolverEndpointId() {
@@ -269,7 +328,9 @@ func (s *server) DeleteResolverEndpoint(ctx context.Context, req *resolverv1.Del
 			}
 		}
 		if len(users) > 0 {
-			return nil, invalidRequest("Cannot delete resolver endpoint unless its related resolver rules are deleted. The following rules still exist for this resolver endpoint: %s", strings.Join(users, ", "))
+			return nil, invalidRequest(
+				"Cannot delete resolver endpoint unless its related resolver rules are deleted. The following rules still exist for this resolver endpoint: %s",
+				strings.Join(users, ", "))
 		}
 		e := proto.CloneOf(r.GetResolverEndpoint())
 		var interfaces []string

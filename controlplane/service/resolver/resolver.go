@@ -30,7 +30,15 @@ import (
 type Config struct {
 	service.Config
 	// Interfaces creates and deletes the network interfaces of an endpoint in one VPC.
-	Interfaces func(cfg service.Config, v *state.View, c service.Caller, vpc string, in []service.SubnetAddress, removed, groups []string, endpoint string) ([]*ec2v1.NetworkInterface, *statev1.Txn, error)
+	Interfaces func(
+		cfg service.Config,
+		v *state.View,
+		c service.Caller,
+		vpc string,
+		in []service.SubnetAddress,
+		removed, groups []string,
+		endpoint string,
+	) ([]*ec2v1.NetworkInterface, *statev1.Txn, error)
 }
 
 type server struct {
@@ -94,7 +102,8 @@ func ofEC2(err error) error {
 // which a page begins.
 func page[T any](all []T, id func(T) string, max *int32, token string) (some []T, next *string, err error) {
 	if token != "" && !strings.HasPrefix(token, "r") {
-		return nil, nil, apierr.New(apierr.KindInvalid, "InvalidNextTokenException", "The value that you specified for NextToken isn't valid.")
+		return nil, nil, apierr.New(apierr.KindInvalid, "InvalidNextTokenException",
+			"The value that you specified for NextToken isn't valid.")
 	}
 	some, next = service.Page(all, id, token, int(cmp.Or(deref(max), 100)))
 	return some, next, nil
@@ -127,7 +136,8 @@ const maxTags = 200
 func withTags(tags, more []*resolverv1.Tag) ([]*resolverv1.Tag, error) {
 	for _, t := range more {
 		if strings.HasPrefix(strings.ToLower(t.GetKey()), "aws:") || !utf8.ValidString(t.GetKey()) {
-			return nil, apierr.New(apierr.KindInvalid, "InvalidTagException", "The tag key '%s' is invalid: the prefix aws: is reserved", t.GetKey())
+			return nil, apierr.New(apierr.KindInvalid, "InvalidTagException",
+				"The tag key '%s' is invalid: the prefix aws: is reserved", t.GetKey())
 		}
 	}
 	tags = service.WithTags(tags, more)

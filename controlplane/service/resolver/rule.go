@@ -25,8 +25,12 @@ func findRule(v *state.View, c service.Caller, id string) (*statev1.Record, erro
 	return nil, notFound("Resolver rule", id)
 }
 
-func (s *server) CreateResolverRule(ctx context.Context, req *resolverv1.CreateResolverRuleRequest) (*resolverv1.CreateResolverRuleResponse, error) {
-	return service.Change(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[*resolverv1.CreateResolverRuleResponse], error) {
+func (s *server) CreateResolverRule(
+	ctx context.Context, req *resolverv1.CreateResolverRuleRequest,
+) (*resolverv1.CreateResolverRuleResponse, error) {
+	return service.Change(ctx, s.cfg.Config, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*resolverv1.CreateResolverRuleResponse], error) {
 		switch req.GetRuleType() {
 		case "RECURSIVE":
 			return nil, invalidRequest("[RSLVR-00718] Cannot create a rule with type RECURSIVE")
@@ -43,14 +47,24 @@ func (s *server) CreateResolverRule(ctx context.Context, req *resolverv1.CreateR
 		}
 		for r := range v.List(statev1.Type_TYPE_RESOLVER_RULE, c.Account, c.Region, "") {
 			if r.GetResolverRule().GetRule().GetCreatorRequestId() == req.GetCreatorRequestId() {
-				return nil, apierr.New(apierr.KindExists, "ResourceExistsException", "Resolver rule with creator request ID '%s' already exists", req.GetCreatorRequestId())
+				return nil, apierr.New(apierr.KindExists, "ResourceExistsException",
+					"Resolver rule with creator request ID '%s' already exists", req.GetCreatorRequestId())
 			}
 		}
 		id := s.cfg.EC2ID("rslvr-rr")
 		rule := &resolverv1.ResolverRule{
-			Id: new(id), CreatorRequestId: req.CreatorRequestId, Arn: new(arnOf(c, kindRule, id)), DomainName: new(domain),
-			Status: new("COMPLETE"), StatusMessage: new("[Trace id: " + c.RequestID + "] Successfully created Resolver Rule."),
-			RuleType: req.RuleType, Name: req.Name, OwnerId: new(c.Account), ShareStatus: new("NOT_SHARED"), CreationTime: s.now(), ModificationTime: s.now(),
+			Id:               new(id),
+			CreatorRequestId: req.CreatorRequestId,
+			Arn:              new(arnOf(c, kindRule, id)),
+			DomainName:       new(domain),
+			Status:           new("COMPLETE"),
+			StatusMessage:    new("[Trace id: " + c.RequestID + "] Successfully created Resolver Rule."),
+			RuleType:         req.RuleType,
+			Name:             req.Name,
+			OwnerId:          new(c.Account),
+			ShareStatus:      new("NOT_SHARED"),
+			CreationTime:     s.now(),
+			ModificationTime: s.now(),
 		}
 		txn := &statev1.Txn{}
 		if err := s.aim(v, c, txn, rule, req.GetTargetIps(), req.ResolverEndpointId); err != nil {
@@ -65,7 +79,14 @@ func (s *server) CreateResolverRule(ctx context.Context, req *resolverv1.CreateR
 
 // aim sets the targets and the endpoint of a rule. It makes txn conflict with a concurrent deletion of the
 // endpoint.
-func (s *server) aim(v *state.View, c service.Caller, txn *statev1.Txn, rule *resolverv1.ResolverRule, targets []*resolverv1.TargetAddress, endpoint *string) error {
+func (s *server) aim(
+	v *state.View,
+	c service.Caller,
+	txn *statev1.Txn,
+	rule *resolverv1.ResolverRule,
+	targets []*resolverv1.TargetAddress,
+	endpoint *string,
+) error {
 	if rule.GetRuleType() == "SYSTEM" {
 		if len(targets) > 0 || endpoint != nil {
 			return invalidRequest("A rule with type SYSTEM can't have TargetIps or a ResolverEndpointId")
@@ -116,7 +137,9 @@ var ruleFilters = map[string]func(*resolverv1.ResolverRule) string{
 	"type":               (*resolverv1.ResolverRule).GetRuleType,
 }
 
-func (s *server) ListResolverRules(ctx context.Context, req *resolverv1.ListResolverRulesRequest) (*resolverv1.ListResolverRulesResponse, error) {
+func (s *server) ListResolverRules(
+	ctx context.Context, req *resolverv1.ListResolverRulesRequest,
+) (*resolverv1.ListResolverRulesResponse, error) {
 	v, err := service.View(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
@@ -133,8 +156,12 @@ func (s *server) ListResolverRules(ctx context.Context, req *resolverv1.ListReso
 	return &resolverv1.ListResolverRulesResponse{ResolverRules: some, NextToken: next, MaxResults: req.MaxResults}, err
 }
 
-func (s *server) UpdateResolverRule(ctx context.Context, req *resolverv1.UpdateResolverRuleRequest) (*resolverv1.UpdateResolverRuleResponse, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(findRule, req.GetResolverRuleId(), func(v *state.View, c service.Caller, r *statev1.Record) (*service.Decision[*resolverv1.UpdateResolverRuleResponse], error) {
+func (s *server) UpdateResolverRule(
+	ctx context.Context, req *resolverv1.UpdateResolverRuleRequest,
+) (*resolverv1.UpdateResolverRuleResponse, error) {
+	return service.Change(ctx, s.cfg.Config, req, service.On(findRule, req.GetResolverRuleId(), func(
+		v *state.View, c service.Caller, r *statev1.Record,
+	) (*service.Decision[*resolverv1.UpdateResolverRuleResponse], error) {
 		stored := proto.CloneOf(r.GetResolverRule())
 		rule, to := stored.GetRule(), req.GetConfig()
 		txn := &statev1.Txn{Guards: []*statev1.Guard{service.Guard(r)}}
@@ -159,11 +186,16 @@ func (s *server) UpdateResolverRule(ctx context.Context, req *resolverv1.UpdateR
 	}))
 }
 
-func (s *server) DeleteResolverRule(ctx context.Context, req *resolverv1.DeleteResolverRuleRequest) (*resolverv1.DeleteResolverRuleResponse, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(findRule, req.GetResolverRuleId(), func(v *state.View, c service.Caller, r *statev1.Record) (*service.Decision[*resolverv1.DeleteResolverRuleResponse], error) {
+func (s *server) DeleteResolverRule(
+	ctx context.Context, req *resolverv1.DeleteResolverRuleRequest,
+) (*resolverv1.DeleteResolverRuleResponse, error) {
+	return service.Change(ctx, s.cfg.Config, req, service.On(findRule, req.GetResolverRuleId(), func(
+		v *state.View, c service.Caller, r *statev1.Record,
+	) (*service.Decision[*resolverv1.DeleteResolverRuleResponse], error) {
 		for a := range associations(v, c) {
 			if a.GetResolverRuleAssociation().GetAssociation().GetResolverRuleId() == req.GetResolverRuleId() {
-				return nil, apierr.New(apierr.KindConflict, "ResourceInUseException", "Please disassociate this resolver rule from VPC first before deleting")
+				return nil, apierr.New(apierr.KindConflict, "ResourceInUseException",
+					"Please disassociate this resolver rule from VPC first before deleting")
 			}
 		}
 		rule := proto.CloneOf(r.GetResolverRule().GetRule())

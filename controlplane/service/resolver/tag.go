@@ -31,21 +31,27 @@ func tagsOf(r *statev1.Record) *[]*resolverv1.Tag {
 }
 
 func (s *server) TagResource(ctx context.Context, req *resolverv1.TagResourceRequest) (*resolverv1.TagResourceResponse, error) {
-	return service.Edit(ctx, s.cfg.Config, req, findTagged, req.GetResourceArn(), func(_ *state.View, _ service.Caller, r *statev1.Record) (_ *resolverv1.TagResourceResponse, err error) {
+	return service.Edit(ctx, s.cfg.Config, req, findTagged, req.GetResourceArn(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (_ *resolverv1.TagResourceResponse, err error) {
 		*tagsOf(r), err = withTags(*tagsOf(r), req.GetTags())
 		return &resolverv1.TagResourceResponse{}, err
 	})
 }
 
 func (s *server) UntagResource(ctx context.Context, req *resolverv1.UntagResourceRequest) (*resolverv1.UntagResourceResponse, error) {
-	return service.Edit(ctx, s.cfg.Config, req, findTagged, req.GetResourceArn(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*resolverv1.UntagResourceResponse, error) {
+	return service.Edit(ctx, s.cfg.Config, req, findTagged, req.GetResourceArn(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*resolverv1.UntagResourceResponse, error) {
 		*tagsOf(r) = service.WithoutTags(*tagsOf(r), req.GetTagKeys()...)
 		return &resolverv1.UntagResourceResponse{}, nil
 	})
 }
 
 // ListTagsForResource returns all tags of a resource in one page, because there are only a few.
-func (s *server) ListTagsForResource(ctx context.Context, req *resolverv1.ListTagsForResourceRequest) (*resolverv1.ListTagsForResourceResponse, error) {
+func (s *server) ListTagsForResource(
+	ctx context.Context, req *resolverv1.ListTagsForResourceRequest,
+) (*resolverv1.ListTagsForResourceResponse, error) {
 	_, _, r, err := service.Read(ctx, s.cfg.Config, findTagged, req.GetResourceArn())
 	if err != nil {
 		return nil, err

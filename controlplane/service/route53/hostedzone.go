@@ -66,22 +66,28 @@ func zoneByID(v *state.View, c service.Caller, id string) (*statev1.Record, erro
 }
 
 // CreateHostedZone creates a public zone or, if the request has a VPC, a private one.
-func (s *server) CreateHostedZone(ctx context.Context, req *route53v1.CreateHostedZoneRequest) (*route53v1.CreateHostedZoneResponse, error) {
+func (s *server) CreateHostedZone(
+	ctx context.Context, req *route53v1.CreateHostedZoneRequest,
+) (*route53v1.CreateHostedZoneResponse, error) {
 	return service.Write(ctx, s.cfg, req, s.createHostedZone)
 }
 
-func (s *server) createHostedZone(v *state.View, c service.Caller, req *route53v1.CreateHostedZoneRequest) (*service.Decision[*route53v1.CreateHostedZoneResponse], error) {
+func (s *server) createHostedZone(
+	v *state.View, c service.Caller, req *route53v1.CreateHostedZoneRequest,
+) (*service.Decision[*route53v1.CreateHostedZoneResponse], error) {
 	name, err := newZoneName(req)
 	if err != nil {
 		return nil, err
 	}
 	reference := zoneReferenceClaim(c, req.GetCallerReference())
 	if v.Get(reference) != nil {
-		return nil, apierr.New(apierr.KindExists, "HostedZoneAlreadyExists", "A hosted zone has already been created with the specified caller reference.")
+		return nil, apierr.New(apierr.KindExists, "HostedZoneAlreadyExists",
+			"A hosted zone has already been created with the specified caller reference.")
 	}
 	count := len(slices.Collect(v.List(statev1.Type_TYPE_HOSTED_ZONE, c.Account, "", "")))
 	if count >= maxZones {
-		return nil, apierr.New(apierr.KindLimit, "TooManyHostedZones", "Limits Exceeded: MAX_HOSTED_ZONES_BY_OWNER - Cannot create more than %d hosted zones.", maxZones)
+		return nil, apierr.New(apierr.KindLimit, "TooManyHostedZones",
+			"Limits Exceeded: MAX_HOSTED_ZONES_BY_OWNER - Cannot create more than %d hosted zones.", maxZones)
 	}
 	z := &statev1.HostedZone{
 		Id:              dnschange.NewZoneID(s.cfg),
@@ -95,7 +101,8 @@ func (s *server) createHostedZone(v *state.View, c service.Caller, req *route53v
 	if !z.GetPrivate() {
 		claims = append(claims, zoneNameClaim(name))
 		if v.Get(zoneNameClaim(name)) != nil {
-			return nil, apierr.New(apierr.KindInvalid, "DelegationSetNotAvailable", "There is a hosted zone of the name %s, and the name servers here serve one of each name.", name)
+			return nil, apierr.New(apierr.KindInvalid, "DelegationSetNotAvailable",
+				"There is a hosted zone of the name %s, and the name servers here serve one of each name.", name)
 		}
 	}
 	txn := &statev1.Txn{}
@@ -138,7 +145,8 @@ func newZoneName(req *route53v1.CreateHostedZoneRequest) (string, error) {
 	case len(req.GetHostedZoneConfig().GetComment()) > maxZoneComment:
 		return "", invalidInput("The comment is longer than %d characters", maxZoneComment)
 	case req.GetHostedZoneConfig().GetPrivateZone() && req.Vpc == nil:
-		return "", invalidInput("When you're creating a private hosted zone (when you specify true for PrivateZone), you must also specify values for VPCId and VPCRegion.")
+		return "", invalidInput(
+			"When you're creating a private hosted zone (when you specify true for PrivateZone), you must also specify values for VPCId and VPCRegion.")
 	case req.GetDelegationSetId() != "":
 		return "", apierr.Unsupported("Postern does not implement reusable delegation sets")
 	}
@@ -223,11 +231,15 @@ func (s *server) GetDNSSEC(ctx context.Context, req *route53v1.GetDNSSECRequest)
 }
 
 // UpdateHostedZoneComment changes a zone's comment. An empty comment clears it.
-func (s *server) UpdateHostedZoneComment(ctx context.Context, req *route53v1.UpdateHostedZoneCommentRequest) (*route53v1.UpdateHostedZoneCommentResponse, error) {
+func (s *server) UpdateHostedZoneComment(
+	ctx context.Context, req *route53v1.UpdateHostedZoneCommentRequest,
+) (*route53v1.UpdateHostedZoneCommentResponse, error) {
 	if len(req.GetComment()) > maxZoneComment {
 		return nil, invalidInput("The comment is longer than %d characters", maxZoneComment)
 	}
-	return service.Edit(ctx, s.cfg, req, findZone, req.GetId(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*route53v1.UpdateHostedZoneCommentResponse, error) {
+	return service.Edit(ctx, s.cfg, req, findZone, req.GetId(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*route53v1.UpdateHostedZoneCommentResponse, error) {
 		r.GetHostedZone().Comment = req.GetComment()
 		return &route53v1.UpdateHostedZoneCommentResponse{HostedZone: shownZone(r.GetHostedZone())}, nil
 	})
@@ -236,18 +248,23 @@ func (s *server) UpdateHostedZoneComment(ctx context.Context, req *route53v1.Upd
 // DeleteHostedZone deletes a zone that has only the required record sets. The
 // authorities stop serving it on their schedules. The resolvers of associated
 // VPCs stop using a private zone at once.
-func (s *server) DeleteHostedZone(ctx context.Context, req *route53v1.DeleteHostedZoneRequest) (*route53v1.DeleteHostedZoneResponse, error) {
+func (s *server) DeleteHostedZone(
+	ctx context.Context, req *route53v1.DeleteHostedZoneRequest,
+) (*route53v1.DeleteHostedZoneResponse, error) {
 	return service.Write(ctx, s.cfg, req, s.deleteHostedZone)
 }
 
-func (s *server) deleteHostedZone(v *state.View, c service.Caller, req *route53v1.DeleteHostedZoneRequest) (*service.Decision[*route53v1.DeleteHostedZoneResponse], error) {
+func (s *server) deleteHostedZone(
+	v *state.View, c service.Caller, req *route53v1.DeleteHostedZoneRequest,
+) (*service.Decision[*route53v1.DeleteHostedZoneResponse], error) {
 	r, err := findZone(v, c, req.GetId())
 	if err != nil {
 		return nil, err
 	}
 	for set := range setsOf(v, c, r.GetHostedZone()) {
 		if !requiredSet(r.GetHostedZone(), set.GetRrset()) {
-			return nil, apierr.New(apierr.KindInvalid, "HostedZoneNotEmpty", "The specified hosted zone contains non-required resource record sets and so cannot be deleted.")
+			return nil, apierr.New(apierr.KindInvalid, "HostedZoneNotEmpty",
+				"The specified hosted zone contains non-required resource record sets and so cannot be deleted.")
 		}
 	}
 	txn := &statev1.Txn{}

@@ -25,7 +25,9 @@ func zonesOfAccount(v *state.View, c service.Caller) []*statev1.HostedZone {
 
 // zonePage returns a page of sorted zones, starting at the first one for which
 // from returns true. next is the first zone of the following page.
-func zonePage(all []*statev1.HostedZone, n int, from func(*statev1.HostedZone) bool) (page []*statev1.HostedZone, next *statev1.HostedZone) {
+func zonePage(
+	all []*statev1.HostedZone, n int, from func(*statev1.HostedZone) bool,
+) (page []*statev1.HostedZone, next *statev1.HostedZone) {
 	i := slices.IndexFunc(all, from)
 	if i < 0 {
 		return nil, nil
@@ -76,7 +78,9 @@ func (s *server) ListHostedZones(ctx context.Context, req *route53v1.ListHostedZ
 }
 
 // ListHostedZonesByName lists the account's zones by name with reversed labels.
-func (s *server) ListHostedZonesByName(ctx context.Context, req *route53v1.ListHostedZonesByNameRequest) (*route53v1.ListHostedZonesByNameResponse, error) {
+func (s *server) ListHostedZonesByName(
+	ctx context.Context, req *route53v1.ListHostedZonesByNameRequest,
+) (*route53v1.ListHostedZonesByNameResponse, error) {
 	n, err := maxItems(req.Maxitems, maxListedZones)
 	if err != nil {
 		return nil, err
@@ -105,7 +109,11 @@ func (s *server) ListHostedZonesByName(ctx context.Context, req *route53v1.ListH
 		return order(z, start, bareID(req.GetHostedzoneid(), "hostedzone")) >= 0
 	})
 	answer := &route53v1.ListHostedZonesByNameResponse{
-		HostedZones: shownZones(page), DnsName: req.Dnsname, HostedZoneId: req.Hostedzoneid, IsTruncated: new(next != nil), MaxItems: new(strconv.Itoa(n)),
+		HostedZones:  shownZones(page),
+		DnsName:      req.Dnsname,
+		HostedZoneId: req.Hostedzoneid,
+		IsTruncated:  new(next != nil),
+		MaxItems:     new(strconv.Itoa(n)),
 	}
 	if next != nil {
 		answer.NextDnsName, answer.NextHostedZoneId = new(next.GetName()), new(next.GetId())
@@ -114,7 +122,9 @@ func (s *server) ListHostedZonesByName(ctx context.Context, req *route53v1.ListH
 }
 
 // ListHostedZonesByVPC lists the private zones that a VPC is associated with.
-func (s *server) ListHostedZonesByVPC(ctx context.Context, req *route53v1.ListHostedZonesByVPCRequest) (*route53v1.ListHostedZonesByVPCResponse, error) {
+func (s *server) ListHostedZonesByVPC(
+	ctx context.Context, req *route53v1.ListHostedZonesByVPCRequest,
+) (*route53v1.ListHostedZonesByVPCResponse, error) {
 	n, err := maxItems(req.Maxitems, maxListedZones)
 	if err != nil {
 		return nil, err
@@ -135,7 +145,9 @@ func (s *server) ListHostedZonesByVPC(ctx context.Context, req *route53v1.ListHo
 	answer := &route53v1.ListHostedZonesByVPCResponse{MaxItems: new(strconv.Itoa(n))}
 	for _, z := range page {
 		answer.HostedZoneSummaries = append(answer.HostedZoneSummaries, &route53v1.HostedZoneSummary{
-			HostedZoneId: new(z.GetId()), Name: new(rdata.Shown(z.GetName())), Owner: &route53v1.HostedZoneOwner{OwningAccount: new(c.Account)},
+			HostedZoneId: new(z.GetId()),
+			Name:         new(rdata.Shown(z.GetName())),
+			Owner:        &route53v1.HostedZoneOwner{OwningAccount: new(c.Account)},
 		})
 	}
 	if next != nil {
@@ -145,7 +157,9 @@ func (s *server) ListHostedZonesByVPC(ctx context.Context, req *route53v1.ListHo
 }
 
 // GetHostedZoneCount counts the account's zones.
-func (s *server) GetHostedZoneCount(ctx context.Context, _ *route53v1.GetHostedZoneCountRequest) (*route53v1.GetHostedZoneCountResponse, error) {
+func (s *server) GetHostedZoneCount(
+	ctx context.Context, _ *route53v1.GetHostedZoneCountRequest,
+) (*route53v1.GetHostedZoneCountResponse, error) {
 	v, err := service.View(ctx, s.cfg)
 	if err != nil {
 		return nil, err

@@ -20,11 +20,20 @@ const maxZoneVPCs = 300
 // associate associates a VPC with a private zone. The association takes effect together with the DNS
 // change. It rewrites the VPC's record, so that it conflicts with other writes to the VPC's private names,
 // including the names of endpoints.
-func associate(v *state.View, c service.Caller, txn *statev1.Txn, z *statev1.HostedZone, vpc *route53v1.VPC, change *statev1.DnsChange) error {
+func associate(
+	v *state.View,
+	c service.Caller,
+	txn *statev1.Txn,
+	z *statev1.HostedZone,
+	vpc *route53v1.VPC,
+	change *statev1.DnsChange,
+) error {
 	key := state.Key{Type: statev1.Type_TYPE_VPC, Account: c.Account, Region: vpc.GetVpcRegion(), ID: vpc.GetVpcId()}
 	r := v.Get(key)
 	if vpc.GetVpcId() == "" || vpc.GetVpcRegion() == "" || r == nil {
-		return apierr.New(apierr.KindInvalid, "InvalidVPCId", "The VPC: %s in the region %s that you provided is not authorized to make the association.", vpc.GetVpcId(), vpc.GetVpcRegion())
+		return apierr.New(apierr.KindInvalid, "InvalidVPCId",
+			"The VPC: %s in the region %s that you provided is not authorized to make the association.",
+			vpc.GetVpcId(), vpc.GetVpcRegion())
 	}
 	if i := vpcOfZone(z, vpc.GetVpcId()); i >= 0 && z.GetVpcs()[i].GetFrom() == never {
 		// The change that first associated the VPC was lost, so use the new change.
@@ -32,20 +41,23 @@ func associate(v *state.View, c service.Caller, txn *statev1.Txn, z *statev1.Hos
 		return nil
 	}
 	if dnschange.PrivateZone(v, c.Account, z.GetName(), vpc.GetVpcId()) != "" {
-		return apierr.New(apierr.KindInvalid, "ConflictingDomainExists", "The VPC %s in region %s has already been associated with the hosted zone %s with the same domain name.",
+		return apierr.New(apierr.KindInvalid, "ConflictingDomainExists",
+			"The VPC %s in region %s has already been associated with the hosted zone %s with the same domain name.",
 			vpc.GetVpcId(), vpc.GetVpcRegion(), dnschange.PrivateZone(v, c.Account, z.GetName(), vpc.GetVpcId()))
 	}
 	if z.GetName() == dnschange.APIDomain(vpc.GetVpcRegion())+"." {
 		for e := range v.List(statev1.Type_TYPE_VPC_ENDPOINT, c.Account, vpc.GetVpcRegion(), "") {
 			end := e.GetVpcEndpoint()
 			if dnschange.ServesAPIs(end) && end.GetEndpoint().GetVpcId() == vpc.GetVpcId() && end.GetEndpoint().GetPrivateDnsEnabled() {
-				return apierr.New(apierr.KindInvalid, "ConflictingDomainExists", "The VPC %s in region %s has already been associated with the hosted zone %s with the same domain name.",
+				return apierr.New(apierr.KindInvalid, "ConflictingDomainExists",
+					"The VPC %s in region %s has already been associated with the hosted zone %s with the same domain name.",
 					vpc.GetVpcId(), vpc.GetVpcRegion(), r.GetVpc().GetPrivateZoneId())
 			}
 		}
 	}
 	if len(z.GetVpcs()) >= maxZoneVPCs {
-		return apierr.New(apierr.KindLimit, "LimitsExceeded", "Limits Exceeded: a private hosted zone has no more than %d VPCs.", maxZoneVPCs)
+		return apierr.New(apierr.KindLimit, "LimitsExceeded",
+			"Limits Exceeded: a private hosted zone has no more than %d VPCs.", maxZoneVPCs)
 	}
 	txn.Guards = append(txn.Guards, service.Guard(r))
 	txn.Puts = append(txn.Puts, &statev1.Record{Key: r.GetKey(), Value: r.GetValue()})
@@ -60,11 +72,18 @@ func vpcOfZone(z *statev1.HostedZone, vpc string) int {
 
 // AssociateVPCWithHostedZone associates a VPC with a private zone. The VPC's
 // resolvers answer from the zone once a change made now would have reached all authorities.
-func (s *server) AssociateVPCWithHostedZone(ctx context.Context, req *route53v1.AssociateVPCWithHostedZoneRequest) (*route53v1.AssociateVPCWithHostedZoneResponse, error) {
-	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*route53v1.AssociateVPCWithHostedZoneResponse], error) {
-		txn, info, err := s.changeVPCs(v, c, req.GetId(), req.GetComment(), func(txn *statev1.Txn, z *statev1.HostedZone, change *statev1.DnsChange) error {
+func (s *server) AssociateVPCWithHostedZone(
+	ctx context.Context, req *route53v1.AssociateVPCWithHostedZoneRequest,
+) (*route53v1.AssociateVPCWithHostedZoneResponse, error) {
+	return service.Change(ctx, s.cfg, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*route53v1.AssociateVPCWithHostedZoneResponse], error) {
+		txn, info, err := s.changeVPCs(v, c, req.GetId(), req.GetComment(), func(
+			txn *statev1.Txn, z *statev1.HostedZone, change *statev1.DnsChange,
+		) error {
 			if !z.GetPrivate() {
-				return apierr.New(apierr.KindInvalid, "PublicZoneVPCAssociation", "You're trying to associate a VPC with a public hosted zone. Amazon Route 53 doesn't support associating a VPC with a public hosted zone.")
+				return apierr.New(apierr.KindInvalid, "PublicZoneVPCAssociation",
+					"You're trying to associate a VPC with a public hosted zone. Amazon Route 53 doesn't support associating a VPC with a public hosted zone.")
 			}
 			return associate(v, c, txn, z, req.GetVpc(), change)
 		})
@@ -76,16 +95,25 @@ func (s *server) AssociateVPCWithHostedZone(ctx context.Context, req *route53v1.
 }
 
 // DisassociateVPCFromHostedZone removes an association, with immediate effect.
-func (s *server) DisassociateVPCFromHostedZone(ctx context.Context, req *route53v1.DisassociateVPCFromHostedZoneRequest) (*route53v1.DisassociateVPCFromHostedZoneResponse, error) {
-	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*route53v1.DisassociateVPCFromHostedZoneResponse], error) {
+func (s *server) DisassociateVPCFromHostedZone(
+	ctx context.Context, req *route53v1.DisassociateVPCFromHostedZoneRequest,
+) (*route53v1.DisassociateVPCFromHostedZoneResponse, error) {
+	return service.Change(ctx, s.cfg, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*route53v1.DisassociateVPCFromHostedZoneResponse], error) {
 		id := req.GetVpc().GetVpcId()
-		txn, info, err := s.changeVPCs(v, c, req.GetId(), req.GetComment(), func(_ *statev1.Txn, z *statev1.HostedZone, _ *statev1.DnsChange) error {
+		txn, info, err := s.changeVPCs(v, c, req.GetId(), req.GetComment(), func(
+			_ *statev1.Txn, z *statev1.HostedZone, _ *statev1.DnsChange,
+		) error {
 			i := vpcOfZone(z, id)
 			switch {
 			case i < 0 || z.GetVpcs()[i].GetRegion() != req.GetVpc().GetVpcRegion():
-				return apierr.New(apierr.KindNotFound, "VPCAssociationNotFound", "The VPC: %s and hosted zone: %s are not associated.", id, z.GetId())
+				return apierr.New(apierr.KindNotFound, "VPCAssociationNotFound",
+					"The VPC: %s and hosted zone: %s are not associated.", id, z.GetId())
 			case len(z.GetVpcs()) == 1:
-				return apierr.New(apierr.KindInvalid, "LastVPCAssociation", "The VPC: %s is the last VPC associated with hosted zone: %s, and cannot be disassociated.", id, z.GetId())
+				return apierr.New(apierr.KindInvalid, "LastVPCAssociation",
+					"The VPC: %s is the last VPC associated with hosted zone: %s, and cannot be disassociated.",
+					id, z.GetId())
 			}
 			z.Vpcs = slices.Delete(z.Vpcs, i, i+1)
 			return nil
@@ -98,7 +126,12 @@ func (s *server) DisassociateVPCFromHostedZone(ctx context.Context, req *route53
 }
 
 // changeVPCs returns the Txn of an edit of a zone's associations. The edit may add to it.
-func (s *server) changeVPCs(v *state.View, c service.Caller, id, comment string, edit func(*statev1.Txn, *statev1.HostedZone, *statev1.DnsChange) error) (*statev1.Txn, *route53v1.ChangeInfo, error) {
+func (s *server) changeVPCs(
+	v *state.View,
+	c service.Caller,
+	id, comment string,
+	edit func(*statev1.Txn, *statev1.HostedZone, *statev1.DnsChange) error,
+) (*statev1.Txn, *route53v1.ChangeInfo, error) {
 	if len(comment) > maxZoneComment {
 		return nil, nil, invalidInput("The comment is longer than %d characters", maxZoneComment)
 	}

@@ -80,7 +80,9 @@ func changeInfo(cfg service.Config, v *state.View, change *statev1.DnsChange) *r
 }
 
 // zoneChange returns the DNS change that a write to a user's zone causes.
-func (s *server) zoneChange(v *state.View, c service.Caller, z *statev1.HostedZone, comment string, records []*statev1.RecordChange) *statev1.DnsChange {
+func (s *server) zoneChange(
+	v *state.View, c service.Caller, z *statev1.HostedZone, comment string, records []*statev1.RecordChange,
+) *statev1.DnsChange {
 	change := s.changes.OfRecords(v, records)
 	change.Zone = &statev1.ZoneRef{Id: z.GetId(), Name: z.GetName(), Private: z.GetPrivate()}
 	change.Comment = comment

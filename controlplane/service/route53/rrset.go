@@ -75,8 +75,12 @@ func plainSet(set *statev1.ResourceRecordSet) *statev1.RRset {
 }
 
 // ChangeResourceRecordSets applies a batch of changes to a zone atomically.
-func (s *server) ChangeResourceRecordSets(ctx context.Context, req *route53v1.ChangeResourceRecordSetsRequest) (*route53v1.ChangeResourceRecordSetsResponse, error) {
-	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*route53v1.ChangeResourceRecordSetsResponse], error) {
+func (s *server) ChangeResourceRecordSets(
+	ctx context.Context, req *route53v1.ChangeResourceRecordSetsRequest,
+) (*route53v1.ChangeResourceRecordSetsResponse, error) {
+	return service.Change(ctx, s.cfg, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*route53v1.ChangeResourceRecordSetsResponse], error) {
 		changes, err := readBatch(req.GetChangeBatch())
 		if err != nil {
 			return nil, err
@@ -181,12 +185,16 @@ func readChange(in *route53v1.Change) (setChange, error) {
 	half := set.Ttl != nil || set.ResourceRecords != nil
 	switch {
 	case set.AliasTarget != nil && half:
-		return c, invalidInput("Invalid request: Expected exactly one of [AliasTarget, all of [TTL, and ResourceRecords], or TrafficPolicyInstanceId], but found more than one in Change with %v", c)
+		return c, invalidInput(
+			"Invalid request: Expected exactly one of [AliasTarget, all of [TTL, and ResourceRecords], or TrafficPolicyInstanceId], but found more than one in Change with %v",
+			c)
 	case set.AliasTarget != nil:
 		c.set.Alias, err = readAlias(set.GetAliasTarget())
 		return c, err
 	case !plain:
-		return c, invalidInput("Invalid request: Expected exactly one of [AliasTarget, all of [TTL, and ResourceRecords], or TrafficPolicyInstanceId], but found none in Change with %v", c)
+		return c, invalidInput(
+			"Invalid request: Expected exactly one of [AliasTarget, all of [TTL, and ResourceRecords], or TrafficPolicyInstanceId], but found none in Change with %v",
+			c)
 	case set.GetTtl() < 0 || set.GetTtl() > maxTTL:
 		return c, invalidInput("Invalid XML ; the TTL %d is not from 0 to %d", set.GetTtl(), maxTTL)
 	}
@@ -199,7 +207,8 @@ func readChange(in *route53v1.Change) (setChange, error) {
 		return c, nil
 	}
 	if _, err := rdata.ParseSet(c.set.GetType(), c.set.GetValues()); err != nil {
-		return c, invalidBatch([]string{fmt.Sprintf("Invalid Resource Record: 'FATAL problem: %v' in the set of %s %s", err, name, c.set.GetType())})
+		return c, invalidBatch([]string{fmt.Sprintf("Invalid Resource Record: 'FATAL problem: %v' in the set of %s %s",
+			err, name, c.set.GetType())})
 	}
 	return c, nil
 }
@@ -236,7 +245,8 @@ func (b *batch) apply(changes []setChange) error {
 	for _, c := range changes {
 		key := b.key(c.set.GetName(), c.set.GetType())
 		if touched[key] && c.action != "DELETE" && b.sets[key] != nil {
-			b.refuse("The request contains an invalid set of changes for a resource record set '%s %s'", c.set.GetType(), rdata.Shown(c.set.GetName()))
+			b.refuse("The request contains an invalid set of changes for a resource record set '%s %s'",
+				c.set.GetType(), rdata.Shown(c.set.GetName()))
 			continue
 		}
 		touched[key] = true
@@ -298,7 +308,9 @@ func (b *batch) check(changes []setChange) {
 		case rtype == "CNAME" && name == apex:
 			b.refuse("RRSet of type CNAME with DNS name %s is not permitted at apex in zone %s", name, apex)
 		case b.get(name, "CNAME") != nil && b.others(name):
-			b.refuse("RRSet of type %s with DNS name %s is not permitted as it conflicts with other records with the same DNS name in zone %s", rtype, rdata.Shown(name), apex)
+			b.refuse(
+				"RRSet of type %s with DNS name %s is not permitted as it conflicts with other records with the same DNS name in zone %s",
+				rtype, rdata.Shown(name), apex)
 		case set.GetAlias() != nil:
 			b.checkAlias(set)
 		}

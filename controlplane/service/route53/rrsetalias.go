@@ -29,7 +29,8 @@ func readAlias(in *route53v1.AliasTarget) (*statev1.ZoneAlias, error) {
 // name, which may be created later.
 func (b *batch) checkAlias(set *statev1.ResourceRecordSet) {
 	target := set.GetAlias()
-	what := "Tried to create an alias that targets " + rdata.Shown(target.GetDnsName()) + ", type " + set.GetType() + " in zone " + target.GetHostedZoneId()
+	what := "Tried to create an alias that targets " + rdata.Shown(target.GetDnsName()) + ", type " + set.GetType() +
+		" in zone " + target.GetHostedZoneId()
 	apex, known := b.aliasZone(target)
 	switch {
 	case !known || !rdata.Within(target.GetDnsName(), apex):

@@ -29,7 +29,9 @@ func maxItems(text *string, most int) (int, error) {
 }
 
 // ListResourceRecordSets lists a zone's sets by name with reversed labels, then by type.
-func (s *server) ListResourceRecordSets(ctx context.Context, req *route53v1.ListResourceRecordSetsRequest) (*route53v1.ListResourceRecordSetsResponse, error) {
+func (s *server) ListResourceRecordSets(
+	ctx context.Context, req *route53v1.ListResourceRecordSetsRequest,
+) (*route53v1.ListResourceRecordSetsResponse, error) {
 	v, c, r, err := service.Read(ctx, s.cfg, findZone, req.GetId())
 	if err != nil {
 		return nil, err
@@ -70,7 +72,9 @@ func shownSet(set *statev1.ResourceRecordSet) *route53v1.ResourceRecordSet {
 	shown := &route53v1.ResourceRecordSet{Name: new(rdata.Shown(set.GetName())), Type: new(set.GetType())}
 	if a := set.GetAlias(); a != nil {
 		shown.AliasTarget = &route53v1.AliasTarget{
-			HostedZoneId: new(a.GetHostedZoneId()), DnsName: new(rdata.Shown(a.GetDnsName())), EvaluateTargetHealth: new(a.GetEvaluateTargetHealth()),
+			HostedZoneId:         new(a.GetHostedZoneId()),
+			DnsName:              new(rdata.Shown(a.GetDnsName())),
+			EvaluateTargetHealth: new(a.GetEvaluateTargetHealth()),
 		}
 		return shown
 	}

@@ -53,7 +53,8 @@ func (n *Names) Add(v *state.View, c service.Caller, txn *statev1.Txn, vpc, name
 	taken := v.Get(global(c, statev1.Type_TYPE_RRSET, setID(z, name, "CNAME"))) != nil || before.GetAlias() != nil ||
 		slices.ContainsFunc(before.GetValues(), func(a string) bool { return !ours(a) })
 	if taken {
-		return apierr.New(apierr.KindConflict, "InvalidChangeBatch", "The hosted zone %s (%s) has a record %s that is not of a server: delete it, or choose another name",
+		return apierr.New(apierr.KindConflict, "InvalidChangeBatch",
+			"The hosted zone %s (%s) has a record %s that is not of a server: delete it, or choose another name",
 			z.GetId(), z.GetName(), rdata.Shown(name))
 	}
 	after := serverSet(name, append(slices.Clone(before.GetValues()), address))
@@ -100,7 +101,14 @@ func serverSet(name string, addresses []string) *statev1.ResourceRecordSet {
 }
 
 // write adds the change of one record of a zone to a Txn.
-func (n *Names) write(v *state.View, c service.Caller, txn *statev1.Txn, r *statev1.Record, z *statev1.HostedZone, before, after *statev1.ResourceRecordSet) error {
+func (n *Names) write(
+	v *state.View,
+	c service.Caller,
+	txn *statev1.Txn,
+	r *statev1.Record,
+	z *statev1.HostedZone,
+	before, after *statev1.ResourceRecordSet,
+) error {
 	txn.Guards = append(txn.Guards, service.Guard(r))
 	if after == nil {
 		txn.Deletes = append(txn.Deletes, global(c, statev1.Type_TYPE_RRSET, setID(z, before.GetName(), "A")).Proto())

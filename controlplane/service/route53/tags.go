@@ -74,14 +74,18 @@ func shownTags(r *statev1.Record) *route53v1.ResourceTagSet {
 }
 
 // ChangeTagsForResource removes tags from a zone, and then adds or replaces others.
-func (s *server) ChangeTagsForResource(ctx context.Context, req *route53v1.ChangeTagsForResourceRequest) (*route53v1.ChangeTagsForResourceResponse, error) {
+func (s *server) ChangeTagsForResource(
+	ctx context.Context, req *route53v1.ChangeTagsForResourceRequest,
+) (*route53v1.ChangeTagsForResourceResponse, error) {
 	if len(req.GetAddTags())+len(req.GetRemoveTagKeys()) == 0 {
 		return nil, invalidInput("The request must contain tags to add or tag keys to remove")
 	}
 	if err := checkTags(req.GetAddTags()); err != nil {
 		return nil, err
 	}
-	return service.Edit(ctx, s.cfg, req, tagged(req.GetResourceType()), req.GetResourceId(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*route53v1.ChangeTagsForResourceResponse, error) {
+	return service.Edit(ctx, s.cfg, req, tagged(req.GetResourceType()), req.GetResourceId(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*route53v1.ChangeTagsForResourceResponse, error) {
 		z := r.GetHostedZone()
 		tags := map[string]string{}
 		maps.Copy(tags, z.GetTags())
@@ -100,19 +104,25 @@ func (s *server) ChangeTagsForResource(ctx context.Context, req *route53v1.Chang
 }
 
 // ListTagsForResource returns the tags of a zone, ordered by key.
-func (s *server) ListTagsForResource(ctx context.Context, req *route53v1.ListTagsForResourceRequest) (*route53v1.ListTagsForResourceResponse, error) {
+func (s *server) ListTagsForResource(
+	ctx context.Context, req *route53v1.ListTagsForResourceRequest,
+) (*route53v1.ListTagsForResourceResponse, error) {
 	_, _, r, err := service.Read(ctx, s.cfg, tagged(req.GetResourceType()), req.GetResourceId())
 	return &route53v1.ListTagsForResourceResponse{ResourceTagSet: shownTags(r)}, err
 }
 
 // ListTagsForResources returns the tags of up to 10 zones. It fails if one of them
 // does not exist.
-func (s *server) ListTagsForResources(ctx context.Context, req *route53v1.ListTagsForResourcesRequest) (*route53v1.ListTagsForResourcesResponse, error) {
+func (s *server) ListTagsForResources(
+	ctx context.Context, req *route53v1.ListTagsForResourcesRequest,
+) (*route53v1.ListTagsForResourcesResponse, error) {
 	switch n := len(req.GetResourceIds()); {
 	case n == 0:
 		return nil, invalidInput("The request must contain at least one resource id")
 	case n > maxTaggedResources:
-		return nil, invalidInput("Invalid XML ; cvc-complex-type.2.4.f: 'ResourceId' can occur a maximum of '%d' times in the current sequence. This limit was exceeded. No child element is expected at this point.", maxTaggedResources)
+		return nil, invalidInput(
+			"Invalid XML ; cvc-complex-type.2.4.f: 'ResourceId' can occur a maximum of '%d' times in the current sequence. This limit was exceeded. No child element is expected at this point.",
+			maxTaggedResources)
 	}
 	v, err := service.View(ctx, s.cfg)
 	if err != nil {

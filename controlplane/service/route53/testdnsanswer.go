@@ -107,7 +107,10 @@ func zonesFor(v *state.View, c service.Caller, z *statev1.HostedZone) (*dnszone.
 		return nil, err
 	}
 	base := &dnszone.Set{
-		Clock: propagation.ClockOf(settings.GetDnsClock()), PositiveTTL: profile.PositiveTTL, NegativeTTL: profile.NegativeTTL, Faults: dnschange.Faults(v),
+		Clock:       propagation.ClockOf(settings.GetDnsClock()),
+		PositiveTTL: profile.PositiveTTL,
+		NegativeTTL: profile.NegativeTTL,
+		Faults:      dnschange.Faults(v),
 	}
 	var changes []*dnszone.Change
 	var regions []string

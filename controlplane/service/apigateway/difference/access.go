@@ -71,7 +71,8 @@ func (c collector) add(effect Effect, who, method string) {
 
 func access(before, after *statev1.Deployment, old, changed map[string]*apigatewayv1.Method) []Access {
 	all := collector{}
-	was, is := byName(before.GetAuthorizers(), (*apigatewayv1.Authorizer).GetName), byName(after.GetAuthorizers(), (*apigatewayv1.Authorizer).GetName)
+	was := byName(before.GetAuthorizers(), (*apigatewayv1.Authorizer).GetName)
+	is := byName(after.GetAuthorizers(), (*apigatewayv1.Authorizer).GetName)
 	otherKeys := before.GetRestApi().GetApiKeySource() != after.GetRestApi().GetApiKeySource()
 	for _, name := range slices.SortedFunc(maps.Keys(union(old, changed)), byPath) {
 		a, b := old[name], changed[name]
@@ -152,7 +153,10 @@ func (c collector) authorizer(name string, a, b *apigatewayv1.Authorizer) {
 	}
 	decides := func(m *apigatewayv1.Authorizer) proto.Message {
 		return &apigatewayv1.Authorizer{
-			Type: m.Type, AuthorizerUri: m.AuthorizerUri, IdentitySource: m.IdentitySource, IdentityValidationExpression: m.IdentityValidationExpression,
+			Type:                         m.Type,
+			AuthorizerUri:                m.AuthorizerUri,
+			IdentitySource:               m.IdentitySource,
+			IdentityValidationExpression: m.IdentityValidationExpression,
 		}
 	}
 	if !proto.Equal(decides(a), decides(b)) {

@@ -51,9 +51,27 @@ func Of(before, after *statev1.Deployment, at Stage) (*Difference, error) {
 		d.Changes = append(d.Changes, changeOfMethod(name, old[name], changed[name])...)
 	}
 	d.Changes = append(d.Changes, named("model", before.GetModels(), after.GetModels(), (*apigatewayv1.Model).GetName, plainModel)...)
-	d.Changes = append(d.Changes, named("authorizer", before.GetAuthorizers(), after.GetAuthorizers(), (*apigatewayv1.Authorizer).GetName, plainAuthorizer)...)
-	d.Changes = append(d.Changes, named("request validator", before.GetRequestValidators(), after.GetRequestValidators(), (*apigatewayv1.RequestValidator).GetName, same)...)
-	d.Changes = append(d.Changes, named("gateway response", before.GetGatewayResponses(), after.GetGatewayResponses(), (*apigatewayv1.GatewayResponse).GetResponseType, same)...)
+	d.Changes = append(d.Changes, named(
+		"authorizer",
+		before.GetAuthorizers(),
+		after.GetAuthorizers(),
+		(*apigatewayv1.Authorizer).GetName,
+		plainAuthorizer,
+	)...)
+	d.Changes = append(d.Changes, named(
+		"request validator",
+		before.GetRequestValidators(),
+		after.GetRequestValidators(),
+		(*apigatewayv1.RequestValidator).GetName,
+		same,
+	)...)
+	d.Changes = append(d.Changes, named(
+		"gateway response",
+		before.GetGatewayResponses(),
+		after.GetGatewayResponses(),
+		(*apigatewayv1.GatewayResponse).GetResponseType,
+		same,
+	)...)
 	d.Changes = append(d.Changes, settings(before.GetRestApi(), after.GetRestApi())...)
 	d.Access = append(d.Access, access(before, after, old, changed)...)
 	var err error
@@ -207,7 +225,10 @@ func settings(before, after *apigatewayv1.RestApi) (out []string) {
 		{"default endpoint", before.GetDisableExecuteApiEndpoint() == after.GetDisableExecuteApiEndpoint()},
 		{"security policy", before.GetSecurityPolicy() == after.GetSecurityPolicy()},
 		{"endpoint access mode", before.GetEndpointAccessMode() == after.GetEndpointAccessMode()},
-		{"VPC endpoints", slices.Equal(before.GetEndpointConfiguration().GetVpcEndpointIds(), after.GetEndpointConfiguration().GetVpcEndpointIds())},
+		{
+			"VPC endpoints",
+			slices.Equal(before.GetEndpointConfiguration().GetVpcEndpointIds(), after.GetEndpointConfiguration().GetVpcEndpointIds()),
+		},
 	} {
 		if !s.same {
 			out = append(out, "other "+s.name)

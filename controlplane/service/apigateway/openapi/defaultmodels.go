@@ -9,7 +9,9 @@ import (
 // DefaultModels returns the models that a new API starts with, without IDs.
 func DefaultModels() []*apigatewayv1.Model {
 	schema := func(name, more string) string {
-		return fmt.Sprintf("{\n  \"$schema\" : \"http://json-schema.org/draft-04/schema#\",\n  \"title\" : \"%s Schema\",\n  \"type\" : \"object\"%s\n}", name, more)
+		return fmt.Sprintf(
+			"{\n  \"$schema\" : \"http://json-schema.org/draft-04/schema#\",\n  \"title\" : \"%s Schema\",\n  \"type\" : \"object\"%s\n}",
+			name, more)
 	}
 	return []*apigatewayv1.Model{
 		{

@@ -151,7 +151,10 @@ func (w *writer) documentationParts() *document.Value {
 		if err != nil {
 			properties = text(m.GetProperties())
 		}
-		list.Items = append(list.Items, object(field("location", locationMembers.write(w, m.GetLocation())), field("properties", properties)))
+		list.Items = append(
+			list.Items,
+			object(field("location", locationMembers.write(w, m.GetLocation())), field("properties", properties)),
+		)
 	}
 	return object(
 		field("version", text(version.GetVersion())),

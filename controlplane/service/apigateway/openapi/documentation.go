@@ -49,7 +49,8 @@ var parameterPlaces = map[string]string{"path": "PATH_PARAMETER", "querystring":
 func Located(given *location) (*location, error) {
 	p, ok := places[given.GetType()]
 	if !ok {
-		return nil, fmt.Errorf("Invalid documentation part type specified: %q. It must be one of %s", given.GetType(), strings.Join(slices.Sorted(maps.Keys(places)), ", "))
+		return nil, fmt.Errorf("Invalid documentation part type specified: %q. It must be one of %s",
+			given.GetType(), strings.Join(slices.Sorted(maps.Keys(places)), ", "))
 	}
 	l := &location{Type: given.Type}
 	for _, f := range []struct {
@@ -80,7 +81,9 @@ func Located(given *location) (*location, error) {
 	case p.method && l.GetMethod() != everything && !slices.Contains(slices.Collect(maps.Values(verbs)), l.GetMethod()):
 		return nil, fmt.Errorf("Invalid location specified for a documentation part: the method %q must be a verb or *", l.GetMethod())
 	case p.status && l.GetStatusCode() != everything && !isStatus(l.GetStatusCode()):
-		return nil, fmt.Errorf("Invalid location specified for a documentation part: the statusCode %q must be from 100 to 599 or *", l.GetStatusCode())
+		return nil, fmt.Errorf(
+			"Invalid location specified for a documentation part: the statusCode %q must be from 100 to 599 or *",
+			l.GetStatusCode())
 	}
 	return l, nil
 }
@@ -128,7 +131,9 @@ func (d documentation) about(l *location) *apigatewayv1.DocumentationPart {
 	for _, m := range d[l.GetType()+" "+l.GetName()] {
 		at := m.GetLocation()
 		below := places[l.GetType()].inherited && strings.HasPrefix(l.GetPath(), strings.TrimSuffix(at.GetPath(), "/")+"/")
-		if (at.GetPath() == l.GetPath() || below) && covers(at.GetMethod(), l.GetMethod()) && covers(at.GetStatusCode(), l.GetStatusCode()) &&
+		if (at.GetPath() == l.GetPath() || below) &&
+			covers(at.GetMethod(), l.GetMethod()) &&
+			covers(at.GetStatusCode(), l.GetStatusCode()) &&
 			(best == nil || slices.Compare(specific(at), specific(best.GetLocation())) > 0) {
 			best = m
 		}

@@ -22,7 +22,8 @@ func members(both, old, new string) expected {
 
 var (
 	expectedRoot = members("info paths security tags externalDocs",
-		"swagger host basePath schemes consumes produces definitions parameters responses securityDefinitions", "openapi servers components")
+		"swagger host basePath schemes consumes produces definitions parameters responses securityDefinitions",
+		"openapi servers components")
 	expectedInfo       = members("title description termsOfService contact license version", "", "")
 	expectedComponents = members("", "", "schemas responses parameters examples requestBodies headers securitySchemes links callbacks")
 	expectedPath       = members("$ref get put post delete options head patch trace parameters", "", "summary description servers")
@@ -34,7 +35,8 @@ var (
 	expectedBody     = members("", "", "$ref description content required")
 	expectedMedia    = members("", "", "schema example examples encoding")
 	expectedResponse = members("$ref description headers", "schema examples", "content links")
-	expectedScheme   = members("$ref type description name in", "flow authorizationUrl tokenUrl scopes", "scheme bearerFormat flows openIdConnectUrl")
+	expectedScheme   = members("$ref type description name in",
+		"flow authorizationUrl tokenUrl scopes", "scheme bearerFormat flows openIdConnectUrl")
 )
 
 // extensions is the set of API Gateway's OpenAPI extensions, including the extensions for API Gateway V2.
@@ -77,8 +79,15 @@ func (r *reader) unexpected(place, key string) {
 }
 
 // ofVersion2 is the set of extension fields that apply only to API Gateway V2.
-var ofVersion2 = map[string]bool{"payloadFormatVersion": true, "integrationSubtype": true, "ipAddressType": true, "identitySource": true, "jwtConfiguration": true,
-	"authorizerPayloadFormatVersion": true, "enableSimpleResponses": true}
+var ofVersion2 = map[string]bool{
+	"payloadFormatVersion":           true,
+	"integrationSubtype":             true,
+	"ipAddressType":                  true,
+	"identitySource":                 true,
+	"jwtConfiguration":               true,
+	"authorizerPayloadFormatVersion": true,
+	"enableSimpleResponses":          true,
+}
 
 // own adds a note for each unknown field in an extension. AWS ignores such fields silently.
 func (t table[M]) own(r *reader, v *document.Value, what string) {

@@ -37,14 +37,20 @@ const (
 )
 
 var integrationMembers = table[*apigatewayv1.Integration]{
-	wordRow("type", func(in *apigatewayv1.Integration) **string { return &in.Type }, true, "", "HTTP", "HTTP_PROXY", "AWS", "AWS_PROXY", "MOCK"),
+	wordRow("type", func(in *apigatewayv1.Integration) **string {
+		return &in.Type
+	}, true, "", "HTTP", "HTTP_PROXY", "AWS", "AWS_PROXY", "MOCK"),
 	textRow("credentials", func(in *apigatewayv1.Integration) **string { return &in.Credentials }),
-	wordRow("httpMethod", func(in *apigatewayv1.Integration) **string { return &in.HttpMethod }, false, "", "GET", "PUT", "POST", "DELETE", "PATCH", "OPTIONS", "HEAD", "ANY"),
+	wordRow("httpMethod", func(in *apigatewayv1.Integration) **string {
+		return &in.HttpMethod
+	}, false, "", "GET", "PUT", "POST", "DELETE", "PATCH", "OPTIONS", "HEAD", "ANY"),
 	textRow("uri", func(in *apigatewayv1.Integration) **string { return &in.Uri }),
 	{name: "responses", read: readResponses, write: writeResponses},
 	mapRow("requestParameters", func(in *apigatewayv1.Integration) **awsv1.StringMap { return &in.RequestParameters }),
 	templateRow("requestTemplates", func(in *apigatewayv1.Integration) **awsv1.NullableStringMap { return &in.RequestTemplates }),
-	wordRow("passthroughBehavior", func(in *apigatewayv1.Integration) **string { return &in.PassthroughBehavior }, true, "", defaultPassthrough, "WHEN_NO_TEMPLATES", "NEVER"),
+	wordRow("passthroughBehavior", func(in *apigatewayv1.Integration) **string {
+		return &in.PassthroughBehavior
+	}, true, "", defaultPassthrough, "WHEN_NO_TEMPLATES", "NEVER"),
 	contentHandling(func(in *apigatewayv1.Integration) **string { return &in.ContentHandling }),
 	numberRow("timeoutInMillis", func(in *apigatewayv1.Integration) **int32 { return &in.TimeoutInMillis }, defaultTimeout),
 	wordRow("connectionType", func(in *apigatewayv1.Integration) **string { return &in.ConnectionType }, false, "INTERNET", "VPC_LINK"),
@@ -55,7 +61,9 @@ var integrationMembers = table[*apigatewayv1.Integration]{
 		func(in *apigatewayv1.Integration, list []string) {
 			in.CacheKeyParameters = &awsv1.StringList{Values: list}
 		}),
-	wordRow("responseTransferMode", func(in *apigatewayv1.Integration) **string { return &in.ResponseTransferMode }, false, "", "BUFFERED", "STREAM"),
+	wordRow("responseTransferMode", func(in *apigatewayv1.Integration) **string {
+		return &in.ResponseTransferMode
+	}, false, "", "BUFFERED", "STREAM"),
 	{
 		name: "integrationTarget",
 		read: func(r *reader, v *document.Value, _ *apigatewayv1.Integration) {

@@ -113,7 +113,8 @@ func (d *Definition) API(options Options) *API {
 	}
 	r.readPaths()
 	if len(r.left) > 0 {
-		r.out.Notes = append(r.out.Notes, "models: draft 4 of JSON schema has no "+strings.Join(slices.Sorted(maps.Keys(r.left)), ", ")+": left out")
+		r.out.Notes = append(r.out.Notes,
+			"models: draft 4 of JSON schema has no "+strings.Join(slices.Sorted(maps.Keys(r.left)), ", ")+": left out")
 	}
 	if r.out.undocumented {
 		r.out.Notes = append(r.out.Notes, fmt.Sprintf("documentation: an API has at most %d parts: the rest is left out", MaxDocumentation))
@@ -130,7 +131,9 @@ func (r *reader) done() *API {
 	// Remove duplicates, because an alias or a reference reports the same error again.
 	r.out.Errors = slices.CompactFunc(r.out.Errors, func(a, b *document.Error) bool { return *a == *b })
 	if r.steps > maxSteps {
-		r.out.Errors = []*document.Error{r.d.root.Errorf("the definition stands for more than %d values after its aliases and references are replaced", maxSteps)}
+		r.out.Errors = []*document.Error{r.d.root.Errorf(
+			"the definition stands for more than %d values after its aliases and references are replaced",
+			maxSteps)}
 	}
 	return r.out
 }
@@ -401,7 +404,14 @@ func (r *reader) serverPath() string {
 
 // verbs maps the operation keys of a path item to API Gateway's HTTP methods.
 var verbs = map[string]string{
-	"get": "GET", "put": "PUT", "post": "POST", "delete": "DELETE", "patch": "PATCH", "options": "OPTIONS", "head": "HEAD", extAnyMethod: "ANY",
+	"get":        "GET",
+	"put":        "PUT",
+	"post":       "POST",
+	"delete":     "DELETE",
+	"patch":      "PATCH",
+	"options":    "OPTIONS",
+	"head":       "HEAD",
+	extAnyMethod: "ANY",
 }
 
 func (r *reader) readPath(resource *apigatewayv1.Resource, item *document.Value) {

@@ -27,7 +27,9 @@ func (r *reader) readSchemes() {
 	}
 	for f := range r.fields(schemes) {
 		v := r.part(f.Value)
-		kind, name, authType := r.text(v.Get("type")), r.text(v.Get("name")), r.text(v.Get(extAuthType))
+		kind := r.text(v.Get("type"))
+		name := r.text(v.Get("name"))
+		authType := r.text(v.Get(extAuthType))
 		r.expect(v, expectedScheme, place+f.Key)
 		s := &scheme{}
 		switch {
@@ -93,7 +95,10 @@ func (r *reader) authorize(m *apigatewayv1.Method, op *document.Value) {
 	if v := op.Get(extAuth).Get("type"); v != nil {
 		switch kind := strings.ToUpper(r.text(v)); kind {
 		case "NONE", "AWS_IAM":
-			m.AuthorizationType, m.AuthorizerId, m.AuthorizationScopes, usable = &kind, nil, nil, true
+			m.AuthorizationType = &kind
+			m.AuthorizerId = nil
+			m.AuthorizationScopes = nil
+			usable = true
 		default:
 			r.wrong(v, "%s.type is %q: it must be NONE or AWS_IAM", extAuth, v.Text)
 		}

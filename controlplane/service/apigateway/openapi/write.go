@@ -56,11 +56,21 @@ type writer struct {
 
 // ErrLongDocumentation is returned if repeating shared documentation in each method would make the
 // definition too large.
-var ErrLongDocumentation = fmt.Errorf("the documentation would take more than %d bytes, because parts about many methods are repeated at each", maxDescribed)
+var ErrLongDocumentation = fmt.Errorf(
+	"the documentation would take more than %d bytes, because parts about many methods are repeated at each",
+	maxDescribed)
 
 // Write returns the definition of an API. Its only error is ErrLongDocumentation.
 func Write(c *content, e Export) (*document.Value, error) {
-	w := &writer{Export: e, old: e.Swagger, c: c, schemas: components, names: map[string]string{}, used: map[string]bool{}, documentation: newDocumentation(e.Documentation.GetParts())}
+	w := &writer{
+		Export:        e,
+		old:           e.Swagger,
+		c:             c,
+		schemas:       components,
+		names:         map[string]string{},
+		used:          map[string]bool{},
+		documentation: newDocumentation(e.Documentation.GetParts()),
+	}
 	if w.old {
 		w.schemas = definitions
 	}
@@ -86,7 +96,10 @@ func Write(c *content, e Export) (*document.Value, error) {
 		if e.Integrations {
 			add(server, field(extEndpoint, writeEndpoint(w, c)))
 		}
-		add(root, field("openapi", text("3.0.1")), field("info", info), field("servers", &document.Value{Kind: document.List, Items: []*document.Value{server}}))
+		add(root, field("openapi", text("3.0.1")), field("info", info), field("servers", &document.Value{
+			Kind:  document.List,
+			Items: []*document.Value{server},
+		}))
 	}
 	add(root, field("paths", w.paths()))
 	w.describeAPI(root, info)
@@ -173,7 +186,8 @@ func (w *writer) operation(m *apigatewayv1.Method) *document.Value {
 		if models := m.GetRequestModels().GetEntries(); len(models) > 0 {
 			name := commonModel(models)
 			body := object(
-				field("in", text("body")), field("name", text(name)), field("required", boolean(true)), field("schema", w.modelReference(name)))
+				field("in", text("body")), field("name", text(name)), field("required", boolean(true)),
+				field("schema", w.modelReference(name)))
 			w.describe(body, w.inMethod("REQUEST_BODY", "", ""), "description")
 			parameters.Items = append(parameters.Items, body)
 		}
@@ -215,7 +229,8 @@ func (w *writer) parameters(m *apigatewayv1.Method) *document.Value {
 	list := &document.Value{Kind: document.List}
 	for _, key := range hashed(declared) {
 		place, name, _ := strings.Cut(strings.TrimPrefix(key, "method.request."), ".")
-		in, required := map[string]string{"querystring": "query", "header": "header", "path": "path"}[place], declared[key] || place == "path"
+		in := map[string]string{"querystring": "query", "header": "header", "path": "path"}[place]
+		required := declared[key] || place == "path"
 		p := object(field("name", text(name)), field("in", text(in)))
 		switch {
 		case w.old:
