@@ -24,7 +24,7 @@ func Salvage(dir string) (*state.View, error) {
 	if started, err := HasData(dir); err != nil {
 		return nil, err
 	} else if !started {
-		return nil, fmt.Errorf("folder %s has no data of a node", dir)
+		return nil, fmt.Errorf("folder %s contains no node data", dir)
 	}
 	log, err := openStopped(dir)
 	if errors.Is(err, lockfile.ErrLocked) {
@@ -117,7 +117,7 @@ func Restore(dir, id string, voters []Server, v *state.View, seen uint64, fill f
 	if started, err := HasData(dir); err != nil {
 		return 0, err
 	} else if started {
-		return 0, fmt.Errorf("folder %s has the data of a node already: choose another data folder, or move this one away", dir)
+		return 0, fmt.Errorf("folder %s already contains a node's data: choose another data folder, or move this one away", dir)
 	}
 	building := dir + ".restoring"
 	// Remove the remains of an interrupted attempt.

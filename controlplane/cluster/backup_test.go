@@ -70,7 +70,7 @@ func TestRestoredFolder(t *testing.T) {
 	if _, err := Salvage(dir); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), filepath.Dir(files[0])) {
 		t.Errorf("a damaged folder gave %v", err)
 	}
-	if _, err := Salvage(t.TempDir()); err == nil || !strings.Contains(err.Error(), "no data") {
+	if _, err := Salvage(t.TempDir()); err == nil || !strings.Contains(err.Error(), "no node data") {
 		t.Errorf("an empty folder gave %v", err)
 	}
 }

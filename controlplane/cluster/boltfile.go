@@ -151,7 +151,7 @@ func (b *boltFile) readMeta() error {
 		}
 	}
 	if !found {
-		return errors.New("it is not a database of bbolt, or its first pages are damaged")
+		return errors.New("it is not a bbolt database, or its first pages are damaged")
 	}
 	if invalid != nil && !olderMeta(invalid, newest) {
 		// bbolt would fall back to the other meta page and so undo the last write, which may have been
@@ -203,7 +203,7 @@ func (b *boltFile) tree(id uint64, within keyRange) error {
 	}
 	overflow := uint64(native.Uint32(page[12:]))
 	if native.Uint64(page) != id || overflow >= b.pages-id {
-		return fmt.Errorf("page %d has the header of another", id)
+		return fmt.Errorf("page %d has the header of another page", id)
 	}
 	for i := id; i <= id+overflow; i++ {
 		if b.seen[i] {
@@ -213,7 +213,7 @@ func (b *boltFile) tree(id uint64, within keyRange) error {
 	}
 	size := int64(overflow+1) * b.pageSize
 	if table := boltHeader + boltElement*int64(native.Uint16(page[10:])); table > size {
-		return fmt.Errorf("page %d has more elements than room", id)
+		return fmt.Errorf("page %d has more elements than fit into it", id)
 	} else if table > b.pageSize {
 		page = make([]byte, table)
 		if _, err := b.f.ReadAt(page, at); err != nil {
@@ -286,7 +286,7 @@ func readElements(page []byte, size int64, within keyRange, read readFunc) ([]el
 func (b *boltFile) elements(id uint64, page []byte, size int64, within keyRange, read readFunc) error {
 	flags := native.Uint16(page[8:])
 	if flags != boltBranch && flags != boltLeaf || flags == boltBranch && native.Uint16(page[10:]) == 0 {
-		return fmt.Errorf("page %d is of no known kind", id)
+		return fmt.Errorf("page %d has an unknown type", id)
 	}
 	all, err := readElements(page, size, within, read)
 	if err != nil {
@@ -317,7 +317,7 @@ func (b *boltFile) leaf(id uint64, e element, bucket string, read readFunc) erro
 	}
 	if bucket == entriesBucket {
 		if len(e.key) != 8 {
-			return fmt.Errorf("page %d has a key that is no index", id)
+			return fmt.Errorf("page %d has a key that is not a log index", id)
 		}
 		return nil
 	}

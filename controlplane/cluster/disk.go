@@ -339,7 +339,7 @@ func (n *Node) reportDisk(look func()) {
 	err := n.disk.err()
 	switch was := n.diskFailed.Swap(err != nil); {
 	case err != nil && !was:
-		n.cfg.Logger.Error("this node accepts no writes until its disk does", "error", err)
+		n.cfg.Logger.Error("this node accepts no writes until its disk recovers", "error", err)
 	case err == nil && was:
 		n.cfg.Logger.Info("the disk accepts writes again")
 	}

@@ -99,7 +99,7 @@ func convertEarlier(dir string, disk *fault.Set) error {
 	if err := errors.Join(
 		os.RemoveAll(converting), os.RemoveAll(converted), os.RemoveAll(filepath.Join(dir, "log.converting")),
 	); err != nil {
-		return fmt.Errorf("remove what a conversion has left: %w", err)
+		return fmt.Errorf("remove the files left by a log conversion: %w", err)
 	}
 	earlier := filepath.Join(dir, earlierName)
 	if !exists(earlier) {
@@ -114,7 +114,7 @@ func convertEarlier(dir string, disk *fault.Set) error {
 		}
 		if err := errors.Join(copyEarlier(to, dir), to.Close()); err != nil {
 			err = errors.Join(err, os.RemoveAll(converting))
-			return fmt.Errorf("convert the raft log %s, which needs as much room again: %w", earlier, err)
+			return fmt.Errorf("convert the raft log %s, which needs free space equal to its size: %w", earlier, err)
 		}
 		if err := os.Rename(converting, filepath.Join(dir, logName)); err != nil {
 			return fmt.Errorf("convert the raft log: %w", err)

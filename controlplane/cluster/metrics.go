@@ -56,14 +56,14 @@ func newMetrics(reg prometheus.Registerer, n *Node) (*metrics, error) {
 	collectors := []prometheus.Collector{
 		m.commit, m.syncs, m.txns, m.entries, m.stalls, n.disk.errors,
 		gauge("postern_cluster_disk_full_state",
-			"1 while this node accepts no writes because its disk doesn't, otherwise 0.",
+			"1 while this node refuses writes because its disk is full or failing, otherwise 0.",
 			func() float64 {
 				if n.disk.err() != nil {
 					return 1
 				}
 				return 0
 			}),
-		gauge("postern_cluster_disk_free_bytes", "Room left for this node's folder, 0 if the system can't tell.", n.disk.freeBytes),
+		gauge("postern_cluster_disk_free_bytes", "Free space on the file system of this node's folder, or 0 if unknown.", n.disk.freeBytes),
 		gauge("postern_cluster_leader_state", "1 while this node is the leader, otherwise 0.", func() float64 {
 			if n.IsLeader() {
 				return 1
@@ -85,7 +85,7 @@ func newMetrics(reg prometheus.Registerer, n *Node) (*metrics, error) {
 			return 0
 		}),
 		gauge("postern_cluster_log_write_seconds",
-			"For how much longer than its size explains the write to this node's raft log that is in flight has taken, 0 if there is none.",
+			"Time by which the raft log write in flight exceeds the duration expected for its size, or 0 if there is none.",
 			func() float64 {
 				if log := n.writing.Load(); log != nil {
 					return log.stalled().Seconds()

@@ -139,6 +139,6 @@ func (n *Node) snapshotAtEnd(r *raft.Raft, log *boundedLog) {
 		return
 	}
 	if err := r.Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
-		n.cfg.Logger.Info("no raft snapshot at the end; the next start takes longer", "error", err)
+		n.cfg.Logger.Info("could not take a raft snapshot at shutdown; the next start will take longer", "error", err)
 	}
 }

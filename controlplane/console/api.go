@@ -180,7 +180,7 @@ func (p *apiPage) forms(here, function string) {
 			{
 				Name:     "stage_name",
 				Label:    "Stage",
-				Hint:     "One that exists, or the name of a [New Stage]",
+				Hint:     "An existing stage, or the name of a [New Stage]",
 				Value:    cmp.Or(p.Stage, "test"),
 				Options:  options(stages...),
 				Required: true,
@@ -205,7 +205,7 @@ func (p *apiPage) forms(here, function string) {
 				Label:   "VPC endpoint",
 				Kind:    "choice",
 				Options: p.Policy.Endpoints,
-				Hint:    "It gets a name of its own for the API, which works without private DNS",
+				Hint:    "The endpoint gets a dedicated DNS name for the API, which works without private DNS",
 			},
 		},
 	}

@@ -48,7 +48,7 @@ func (v *visit) apis() error {
 			},
 			{
 				Name:    "endpoint_configuration.vpc_endpoint_ids",
-				Label:   "VPC endpoints that get names of their own for the API",
+				Label:   "VPC endpoints that get a dedicated DNS name for the API",
 				Kind:    "choices",
 				Options: endpointOptions(endpoints),
 			},

@@ -123,7 +123,7 @@ func (v *visit) try() error {
 	request.Host = cmp.Or(request.Header.Get("Host"), request.Host)
 	o.Command = curl(from, request, r.PostFormValue("body"))
 	if v.proxy() == "" {
-		return apierr.Unsupported("This node has no way into VPCs. The command has: %s", o.Command)
+		return apierr.Unsupported("This node cannot connect into VPCs. Run this command instead: %s", o.Command)
 	}
 	if id := v.send(&o, request); id != "" {
 		if refused, err := v.decisionOf(id); err == nil {

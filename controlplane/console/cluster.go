@@ -100,11 +100,11 @@ var (
 	processOffers = []offer{
 		{"The leader dies", "cluster kill leader"},
 		{"The leader is cut off from all others", "cluster partition leader"},
-		{"What is cut off is reached again", "cluster heal"},
+		{"All network partitions are healed", "cluster heal"},
 		{"The leader's links are slow", "fault add links leader followers delay 200ms --for 1m"},
 		{"The leader's disk hangs", "fault add disk leader hang --for 10s"},
 		{"The clock of a node is an hour ahead", "fault add clock n1 jump +1h --for 1m"},
-		{"An edge gets snapshots that nobody has signed", "fault add snapshots edge1 unsigned --for 1m"},
+		{"An edge gets unsigned snapshots", "fault add snapshots edge1 unsigned --for 1m"},
 	}
 )
 
@@ -201,7 +201,7 @@ func (o overview) Sentence() string {
 			}
 		}
 		return fmt.Sprintf(
-			"No node leads: %d of %d voters can be reached, and an election needs %d. Until then nothing can be changed, and edges answer by what they have.",
+			"No node leads: %d of %d voters can be reached, and an election needs %d. Until a leader is elected nothing can be changed, and edges serve their last configuration.",
 			reachable, voters, voters/2+1)
 	}
 	edges, _ := split(o.GetPlaces())
@@ -231,7 +231,7 @@ type loggedLine struct {
 // logs shows what the processes have logged.
 func (v *visit) logs() error {
 	if v.cfg.Supervisor == nil {
-		return apierr.NotFound("There are no logs here: each process of this cluster writes its own to standard error")
+		return apierr.NotFound("There are no logs here: each process of this cluster logs to its standard error")
 	}
 	query := v.r.URL.Query()
 	page := struct {

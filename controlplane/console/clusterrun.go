@@ -115,7 +115,7 @@ func (v *visit) addFault(words []string, said *done) error {
 	case err != nil:
 		return apierr.BadRequest("%v", err)
 	case lasts == 0:
-		return apierr.BadRequest("--for is missing: a fault from here needs an end")
+		return apierr.BadRequest("--for is missing: a fault added from the console needs a duration")
 	case v.cfg.Supervisor == nil && wanted.Recorded():
 		request := fault.Record(wanted)
 		request.DurationMs = lasts.Milliseconds()

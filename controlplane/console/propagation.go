@@ -129,7 +129,7 @@ func (v *visit) change() error {
 		return err
 	}
 	if status.GetLeader() == "" {
-		return apierr.New(apierr.KindUnavailable, "", "No node leads the cluster, so nobody knows how far its changes are")
+		return apierr.New(apierr.KindUnavailable, "", "The cluster has no leader, so the progress of its changes is unknown")
 	}
 	if version > status.GetIndex() {
 		return apierr.NotFound("There is no version %d yet: the newest is %d", version, status.GetIndex())

@@ -102,7 +102,7 @@ func TestOverview(t *testing.T) {
 		return overview{StatusResponse: s, Edges: lookAt(edges, s.GetIndex())}
 	}
 	o := of(&adminv1.StatusResponse{Index: 42, Nodes: nodes, Places: edges(200, 41)})
-	if got := o.Sentence(); len(o.Troubled()) == 0 || got != "No node leads: 1 of 3 voters can be reached, and an election needs 2. Until then nothing can be changed, and edges answer by what they have." {
+	if got := o.Sentence(); len(o.Troubled()) == 0 || got != "No node leads: 1 of 3 voters can be reached, and an election needs 2. Until a leader is elected nothing can be changed, and edges serve their last configuration." {
 		t.Error(got)
 	}
 	for _, n := range nodes {

@@ -44,7 +44,7 @@ func (s *subscription) mend(changed <-chan struct{}) {
 			return
 		}
 	}
-	s.stop(status.Error(codes.Unavailable, "the snapshots of this client were spoiled until now"))
+	s.stop(status.Error(codes.Unavailable, "the fault that corrupted this client's snapshots has ended"))
 }
 
 // uncompilable is the name of an injected resource whose type edges and DNS servers know, but whose content

@@ -17,7 +17,7 @@ var (
 	errStopping = status.Error(codes.Unavailable, "this node is stopping")
 	// errCutOff ends a stream that cannot start without the leader. Established streams continue, and their
 	// clients decide whether to move (Current.cut_off).
-	errCutOff = status.Error(codes.Unavailable, "this node has lost the contact with the leader")
+	errCutOff = status.Error(codes.Unavailable, "this node has lost contact with the leader")
 )
 
 // subscription is one stream. The handler's goroutine sends and a second one

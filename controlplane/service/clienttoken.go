@@ -43,7 +43,7 @@ func WithClientToken[A proto.Message](cfg Config, req proto.Message, decide Deci
 		if first := v.Get(key).GetToken(); first != nil {
 			if !bytes.Equal(first.GetFingerprint(), parameters) {
 				return nil, apierr.New(apierr.KindConflict, "IdempotentParameterMismatch",
-					"The client token has been used for a request with other parameters")
+					"The client token was already used for a request with different parameters")
 			}
 			var none A
 			answer := none.ProtoReflect().New().Interface().(A)

@@ -41,7 +41,7 @@ func (b *Builder) domain(v *state.View, k state.Key, r *statev1.Record) {
 	if c := r.GetDomainName().GetCertificate(); c != nil && b.cfg.Keyring != nil {
 		key, err := identity.CertificateKey.Open(b.cfg.Keyring, k.Account, k.Region, k.ID, c.GetPrivateKey())
 		if err != nil {
-			b.cfg.Logger.Warn("can't open the key of a domain name's certificate; edges use one of the cluster's CA",
+			b.cfg.Logger.Warn("can't decrypt the key of a domain name's certificate; edges will use a certificate from the cluster's CA",
 				"domain", d.GetDomainName(), "error", err)
 		} else {
 			m.Certificate, m.PrivateKey = c.GetChain(), key

@@ -96,7 +96,7 @@ func checkType(t statev1.Type, hasID bool) error {
 		return fmt.Errorf("%w: unknown record type %d", ErrMalformed, t)
 	}
 	if t == statev1.Type_TYPE_AUDIT_EVENT {
-		return fmt.Errorf("%w: an audit event is no record of its own", ErrMalformed)
+		return fmt.Errorf("%w: an audit event cannot be written as a separate record", ErrMalformed)
 	}
 	if !hasID {
 		return fmt.Errorf("%w: a %s without an id", ErrMalformed, t)

@@ -220,7 +220,7 @@ func (t *Invoker) Authorizer(ctx context.Context, invocation service.TestInvocat
 	identity, ok := plan.Identify(&invocation.Input)
 	out := service.TestAuthorization{Identity: strings.Join(identity, ", ")}
 	if !ok {
-		out.Status, out.Failure = 401, "Unauthorized request: it lacks what the authorizer needs"
+		out.Status, out.Failure = 401, "Unauthorized request: it lacks the authorizer's identity source"
 		return out
 	}
 	var answer *authorizer.Answer

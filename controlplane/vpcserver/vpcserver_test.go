@@ -108,7 +108,7 @@ func TestZones(t *testing.T) {
 	if !slices.Equal(zones, []string{"pay.example.com.", "shop.example."}) {
 		t.Errorf("zones = %v", zones)
 	}
-	if _, err := l.KeepServer(l.Ctx(), &adminv1.KeepServerRequest{Vpc: l.vpc, Name: "db.shop.example"}); err == nil || !strings.Contains(err.Error(), "not of a server") {
+	if _, err := l.KeepServer(l.Ctx(), &adminv1.KeepServerRequest{Vpc: l.vpc, Name: "db.shop.example"}); err == nil || !strings.Contains(err.Error(), "does not belong to a server") {
 		t.Errorf("a server took over the record of something else: %v", err)
 	}
 	if got := l.records("db.shop.example."); !slices.Equal(got, []string{"10.7.1.99"}) {

@@ -108,7 +108,7 @@ func CheckPlaces(ctx context.Context, domain syncv1.Domain, carrier string) erro
 		want = pki.RoleDNS
 	}
 	if role, id, ok := RoleOf(ctx); !ok || role != want || id != carrier {
-		return status.Errorf(codes.PermissionDenied, "the certificate is not that of %s %q", want, carrier)
+		return status.Errorf(codes.PermissionDenied, "the certificate does not belong to %s %q", want, carrier)
 	}
 	return nil
 }

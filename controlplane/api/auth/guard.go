@@ -221,7 +221,7 @@ func (g *Guard) verify(view *state.View, r Request, v *sigv4.Verifier, claim *si
 	}
 	if r.Service == "" && !r.Stored && !sigv4.NeedsBody(r.Request) {
 		return nil, r.refuse(wrongSignature,
-			"The payload of a call of the control plane must be signed: X-Amz-Content-Sha256 can't be "+sigv4.Unsigned+".")
+			"The payload of a control-plane request must be signed: X-Amz-Content-Sha256 can't be "+sigv4.Unsigned+".")
 	}
 	var body []byte
 	if r.Body != nil {

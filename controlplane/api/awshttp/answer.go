@@ -50,7 +50,7 @@ func (g *Gateway) fail(w http.ResponseWriter, r *http.Request, c *call, protocol
 	if e.Kind == apierr.KindInternal {
 		g.logger.ErrorContext(r.Context(), "request failed inside", "request_id", c.requestID, "code", code, "error", e.Message,
 			"method", r.Method, "path", r.URL.Path)
-		message = "An internal error has occurred; the log has it under request id " + c.requestID
+		message = "An internal error has occurred; see the node's log for request id " + c.requestID
 	}
 	if e.Kind == apierr.KindTooMany || e.Kind == apierr.KindUnavailable {
 		w.Header().Set("Retry-After", strconv.Itoa(max(1, int(e.RetryAfter/time.Second))))

@@ -34,7 +34,7 @@ func newRoute(m protoreflect.MethodDescriptor, op *operation) (*route, error) {
 	for _, s := range r.Path {
 		placed[s.Field] = true
 		if strings.HasPrefix(s.Text, "{") && (s.Field == nil || s.Field.Kind() != protoreflect.StringKind || s.Field.IsList()) {
-			return nil, fmt.Errorf("%s: %s in its path is no string of the request", m.FullName(), s.Text)
+			return nil, fmt.Errorf("%s: %s in its path is not a string field of the request", m.FullName(), s.Text)
 		}
 	}
 	in := shapeOf(m.Input())
@@ -42,7 +42,7 @@ func newRoute(m protoreflect.MethodDescriptor, op *operation) (*route, error) {
 	if r.Body != "*" {
 		if r.Body != "" {
 			if r.file = m.Input().Fields().ByName(protoreflect.Name(r.Body)); r.file == nil || r.file.Kind() != protoreflect.BytesKind {
-				return nil, fmt.Errorf("%s: its body %q is no bytes of the request", m.FullName(), r.Body)
+				return nil, fmt.Errorf("%s: its body %q is not a bytes field of the request", m.FullName(), r.Body)
 			}
 			placed[r.file] = true
 		}

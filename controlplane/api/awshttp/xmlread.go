@@ -90,7 +90,7 @@ func (r *xmlReader) enter(t xml.StartElement, depth int) error {
 		return invalidXML("Elements are nested deeper than %d", maxXMLDepth)
 	}
 	if t.Name.Space != "" && t.Name.Space != r.namespace {
-		return invalidXML("Element '%s' is of another namespace: '%s'", t.Name.Local, t.Name.Space)
+		return invalidXML("Element '%s' belongs to another namespace: '%s'", t.Name.Local, t.Name.Space)
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func (r *xmlReader) structure(start xml.StartElement, into protoreflect.Message,
 			return invalidXML("Invalid content was found starting with element '%s' in '%s'", t.Name.Local, start.Name.Local)
 		}
 		if seen[m] && !m.flat {
-			return invalidXML("Element '%s' is there more than once in '%s'", t.Name.Local, start.Name.Local)
+			return invalidXML("Element '%s' occurs more than once in '%s'", t.Name.Local, start.Name.Local)
 		}
 		seen[m] = true
 		switch {

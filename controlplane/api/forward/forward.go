@@ -84,7 +84,7 @@ func New(cfg Config) *Forwarder {
 			Help: "Requests passed on to the servers of other services, by service and HTTP status.",
 		}, []string{"service", "status"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "postern_elsewhere_request_seconds", Help: "Time until such a request was answered completely.",
+			Name: "postern_elsewhere_request_seconds", Help: "Time until a request passed on to another service's server was answered completely.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 2, 16),
 		}, []string{"service"}),
 	}
@@ -176,7 +176,7 @@ func (f *Forwarder) observe(r *http.Request, service string, p *passed, code int
 	level, message := slog.LevelDebug, "passed a request on"
 	switch {
 	case r.Context().Err() != nil && p.failed != nil:
-		message = "a client left before its request was answered elsewhere"
+		message = "a client disconnected before its forwarded request was answered"
 	case p.failed != nil:
 		code, message = http.StatusServiceUnavailable, "the server of other services gave no answer"
 		if _, known := f.broken.LoadOrStore(p.target.Host, true); !known {

@@ -288,10 +288,10 @@ func TestTargets(t *testing.T) {
 		"":                                  "must be the URL of a server",
 		"127.0.0.1:5000":                    "must be the URL of a server",
 		"http://":                           "must be the URL of a server",
-		"http://127.0.0.1:5000/moto":        "must have no more than scheme, host and port",
-		"http://127.0.0.1:5000?a":           "must have no more than scheme, host and port",
-		"http://u:p@127.0.0.1:5000":         "must have no more than scheme, host and port",
-		"minio=http://127.0.0.1:5000":       `"minio" is none`,
+		"http://127.0.0.1:5000/moto":        "must contain only a scheme, host and port",
+		"http://127.0.0.1:5000?a":           "must contain only a scheme, host and port",
+		"http://u:p@127.0.0.1:5000":         "must contain only a scheme, host and port",
+		"minio=http://127.0.0.1:5000":       `"minio" is not one`,
 		"http://127.0.0.1:1,http://[::1]:2": "already go to http://127.0.0.1:1",
 	} {
 		if err := new(Targets).UnmarshalText([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {

@@ -33,14 +33,14 @@ func (t Targets) add(word string) error {
 		service, address = "", word
 	}
 	if named && len(awsmodel.Signed(service)) == 0 {
-		return fmt.Errorf("%q: requests to services of AWS are signed for names such as s3, dynamodb or sqs, and %q is none", word, service)
+		return fmt.Errorf("%q: the service must be an AWS signing name such as s3, dynamodb or sqs, and %q is not one", word, service)
 	}
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
 		return fmt.Errorf("%q: must be the URL of a server, such as http://127.0.0.1:5000, or SERVICE=URL", word)
 	}
 	if *u != (url.URL{Scheme: u.Scheme, Host: u.Host}) && *u != (url.URL{Scheme: u.Scheme, Host: u.Host, Path: "/"}) {
-		return fmt.Errorf("%q: must have no more than scheme, host and port, because clients have signed the rest", word)
+		return fmt.Errorf("%q: must contain only a scheme, host and port, because clients sign the rest of the URL", word)
 	}
 	if known := t[service]; known != nil {
 		return fmt.Errorf("%q: the same requests already go to %s", word, known)

@@ -94,7 +94,7 @@ func foreignKeyring(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("this node's sealing key is not that of the cluster; copy pki/sealing.key from another node: %w", err)
+	return fmt.Errorf("this node's sealing key differs from the cluster's; copy pki/sealing.key from another node: %w", err)
 }
 
 func seal(k *pki.Keyring, place, secret string) *statev1.Sealed {

@@ -33,7 +33,7 @@ func (a *server) CreateAccount(ctx context.Context, req *adminv1.CreateAccountRe
 		return nil, apierr.BadRequest("Invalid account id %.20q: must have 12 digits", req.GetId())
 	case alias != "" && (!aliasText().MatchString(alias) || len(alias) < minAlias || len(alias) > maxAlias):
 		return nil, apierr.BadRequest(
-			"Invalid account name %.70q: must have 3 to 63 lower-case letters and digits, which single hyphens may separate",
+			"Invalid account name %.70q: must have 3 to 63 lower-case letters and digits, optionally separated by single hyphens",
 			alias)
 	}
 	return service.Change(ctx, a.cfg.Config, req, func(

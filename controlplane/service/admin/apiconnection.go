@@ -63,7 +63,7 @@ func (a *server) pathsToAPI(
 	for _, o := range explained.GetServers()[0].GetExplanation().GetPlaces()[0].GetOutcomes() {
 		if o.GetResult() == nil {
 			return nil, apierr.New(apierr.KindInvalid, "InvalidParameterValue",
-				"The resolver of %s forwards %s to another server: give the address that it answers as the target",
+				"The resolver of %s forwards %s to another server: use the address that this server returns as the target",
 				from.VPC().GetId(), host)
 		}
 		addresses := addressesIn(o.GetResult().GetRecords())

@@ -80,7 +80,7 @@ func (a *server) ListDnsFaults(ctx context.Context, _ *adminv1.ListDnsFaultsRequ
 // error and clears nothing, so that a typing error does not pass for success.
 func (a *server) ClearDnsFaults(ctx context.Context, req *adminv1.ClearDnsFaultsRequest) (*adminv1.ClearDnsFaultsResponse, error) {
 	if req.GetAll() == (len(req.GetIds()) > 0) {
-		return nil, apierr.BadRequest("either ids of faults or all must be given")
+		return nil, apierr.BadRequest("specify either fault ids or all")
 	}
 	var cleared []*adminv1.DnsFault
 	index, err := a.commit(ctx, func(v *state.View) (*statev1.Txn, error) {

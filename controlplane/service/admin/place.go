@@ -140,7 +140,7 @@ func (a *server) checkIdle(ctx context.Context, id string) error {
 				}
 			}
 			return apierr.BadRequest(
-				"%s %s serves, and would stop at once: %d of %d places of this kind would be left. Stop its process first, or repeat the command with --force",
+				"%s %s is serving, and would stop at once: %d of %d places of this kind would be left. Stop its process first, or repeat the command with --force",
 				found.GetKind(), found.GetId(), serving, all)
 		}
 		select {

@@ -104,7 +104,7 @@ func (s *server) CreateDomainNameAccessAssociation(
 		d, err := domainByARN(v, who.Region, req.GetDomainNameArn())
 		if err != nil || !d.admits(who) {
 			return nil, apierr.NotFound(
-				"Invalid domain name ARN specified: %s is no PRIVATE domain name of account %s, and none whose managementPolicy allows it %s",
+				"Invalid domain name ARN specified: %s is neither a PRIVATE domain name of account %s nor one whose managementPolicy allows the account %s",
 				req.GetDomainNameArn(), who.Account, associateAction)
 		}
 		endpoint := req.GetAccessAssociationSource()

@@ -18,9 +18,9 @@ import (
 const (
 	noLogs = "nothing is sent to CloudWatch"
 
-	anyTLS = "edges accept TLS 1.2 and later, whatever it says"
+	anyTLS = "edges accept TLS 1.2 and later, regardless of this setting"
 
-	ownCertificate = "certificates of ACM are not known here: edges get one from the cluster's CA"
+	ownCertificate = "ACM certificates are not available: edges get a certificate from the cluster's CA"
 )
 
 // gaps lists the settings that an API can store but edges do not implement. Saving or deploying such a
@@ -56,7 +56,7 @@ var gaps = service.NewGaps(service.GapRows{
 		return ""
 	}),
 	"postern.apigateway.v1.Integration.credentials": service.GapAlways(
-		"credentials are used only for functions of other accounts: those of this account need no permission"),
+		"credentials are used only for functions of other accounts: functions of this account need no permission"),
 
 	"postern.apigateway.v1.Stage.tracing_enabled": service.GapIf((*apigatewayv1.Stage).GetTracingEnabled,
 		"tracingEnabled: no traces are sent to X-Ray"),
@@ -66,11 +66,11 @@ var gaps = service.NewGaps(service.GapRows{
 	"postern.apigateway.v1.GatewayResponse.response_type": service.GapIf(func(m *apigatewayv1.GatewayResponse) bool {
 		return m.GetResponseType() == "REQUEST_TOO_LARGE"
 	},
-		"REQUEST_TOO_LARGE: API Gateway gives its own response nevertheless, and so do edges"),
+		"REQUEST_TOO_LARGE: API Gateway ignores this customization and sends its own response, and so do edges"),
 	"postern.apigateway.v1.GatewayResponse.response_templates": service.GapIf(func(m *apigatewayv1.GatewayResponse) bool {
 		return usesLanguage(m.GetResponseTemplates().GetEntries())
 	},
-		"responseTemplates: those of gateway responses only replace $context.NAME, $stageVariables.NAME and $method.request.PLACE.NAME; directives, $input and $util stay as text"),
+		"responseTemplates: gateway response templates only replace $context.NAME, $stageVariables.NAME and $method.request.PLACE.NAME; directives, $input and $util stay as text"),
 
 	"postern.apigateway.v1.DomainName.certificate_arn":          service.GapAlways("certificateArn: " + ownCertificate),
 	"postern.apigateway.v1.DomainName.regional_certificate_arn": service.GapAlways("regionalCertificateArn: " + ownCertificate),

@@ -94,7 +94,7 @@ func TestGapsAreNamedWhenSavedAndWhenDeployed(t *testing.T) {
 	const queue = "arn:aws:apigateway:us-west-2:sqs:path/123456789012/orders"
 	const (
 		other = "integration type AWS: only Lambda functions can be called: calls get 500"
-		role  = "credentials are used only for functions of other accounts: those of this account need no permission"
+		role  = "credentials are used only for functions of other accounts: functions of this account need no permission"
 		trace = "tracingEnabled: no traces are sent to X-Ray"
 	)
 	for _, verb := range []string{"DELETE", "GET", "PATCH", "POST", "PUT"} {

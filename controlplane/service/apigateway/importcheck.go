@@ -118,7 +118,7 @@ func (i *imported) check(before *apigatewayv1.RestApi) {
 			} else if by := a.child(statev1.Type_TYPE_AUTHORIZER, m.GetAuthorizerId()).GetAuthorizer(); usesAuthorizer(m) &&
 				!authorizes(by, m) {
 				i.fail(by,
-					"Unable to change authorizer '%s': %s %s, which stays, needs one for %s",
+					"Unable to change authorizer '%s': %s %s, which the import keeps, needs an authorizer for %s",
 					by.GetName(), verb, r.GetPath(), m.GetAuthorizationType())
 			}
 		}

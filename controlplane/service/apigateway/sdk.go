@@ -32,7 +32,7 @@ func (s *server) GetSdk(ctx context.Context, req *apigatewayv1.GetSdkRequest) (*
 		return nil, errNoStage()
 	case foreignSDKTypes[req.GetSdkType()]:
 		return nil, apierr.Unsupported(
-			"Postern writes no SDK of type %s: use javascript, or give the stage's definition (GetExport) to a generator",
+			"Postern does not generate SDKs of type %s: use javascript, or give the stage's definition (GetExport) to a generator",
 			req.GetSdkType())
 	case req.GetSdkType() != sdkTypes[0].GetId():
 		return nil, errNoSDKType(req.GetSdkType())

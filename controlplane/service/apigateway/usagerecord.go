@@ -39,7 +39,7 @@ func RecordUsage(ctx context.Context, cfg service.Config, reports []*clusterv1.E
 			return err
 		}
 	}
-	return apierr.New(apierr.KindUnavailable, "", "The usage of API keys is being written by others")
+	return apierr.New(apierr.KindUnavailable, "", "The usage of API keys is being modified concurrently")
 }
 
 // usageTxn returns the Txn that records the reports that are not yet recorded in v.

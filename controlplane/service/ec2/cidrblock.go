@@ -128,7 +128,7 @@ func (s *server) AssociateVpcCidrBlock(
 
 func errNoPools() error {
 	return apierr.Unsupported(
-		"IPAM and own IPv6 pools are not available: name the IPv4 range in cidrBlock, and let Amazon provide the IPv6 range (amazonProvidedIpv6CidrBlock).")
+		"IPAM and customer-owned IPv6 pools are not available: name the IPv4 range in cidrBlock, and let Amazon provide the IPv6 range (amazonProvidedIpv6CidrBlock).")
 }
 
 func rangeLimit(vpc string, most int) error {

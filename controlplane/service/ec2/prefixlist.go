@@ -325,7 +325,7 @@ func (s *server) GetManagedPrefixListEntries(
 	switch wanted := req.GetTargetVersion(); {
 	case req.TargetVersion == nil || wanted == latest:
 	case wanted > 0 && wanted < latest:
-		return nil, apierr.Unsupported("Postern keeps the latest version of a prefix list only, %d.", latest)
+		return nil, apierr.Unsupported("Postern stores only the latest version of a prefix list, which is %d.", latest)
 	default:
 		return nil, invalidValue("Value (%d) for parameter targetVersion is invalid. The latest version is %d.", wanted, latest)
 	}

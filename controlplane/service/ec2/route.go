@@ -287,7 +287,7 @@ func (s *server) ReplaceRoute(ctx context.Context, req *ec2v1.ReplaceRouteReques
 		case known == nil || strings.HasPrefix(known.GetGatewayId(), ec2kind.VPCEndpoint.Prefix):
 			return nil, invalidValue("There is no route defined for '%s' in the route table. Use CreateRoute instead.", d.value)
 		case req.GetLocalTarget() && known.GetOrigin() != "CreateRouteTable":
-			return nil, invalidValue("The route for '%s' is no local route, so localTarget can't be its target.", d.value)
+			return nil, invalidValue("The route for '%s' is not a local route, so localTarget can't be set.", d.value)
 		}
 		stored := d.in(t)
 		if req.GetLocalTarget() {

@@ -137,7 +137,7 @@ func (a *assumption) limit(v *state.View) error {
 	for _, d := range a.req.GetPolicyArns() {
 		m := visiblePolicy(v, a.account, d.GetArn())
 		if m == nil {
-			return validationError("Policy %s does not exist or is not of the account of the role", d.GetArn())
+			return validationError("Policy %s does not exist or does not belong to the role's account", d.GetArn())
 		}
 		a.session.PolicyArns = append(a.session.PolicyArns, d.GetArn())
 		a.session.Policies = append(a.session.Policies, identity.Document(m))

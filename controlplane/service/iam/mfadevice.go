@@ -220,7 +220,7 @@ func (s *server) EnableMFADevice(ctx context.Context, req *iamv1.EnableMFADevice
 // assignedTo returns an error if the device is not assigned to the user.
 func (d *device) assignedTo(u *entity) error {
 	if d.GetUserId() != u.id() {
-		return noSuchEntity("MFA Device with serial number %s is not that of user %s.", d.serial(), u.name())
+		return noSuchEntity("MFA Device with serial number %s does not belong to user %s.", d.serial(), u.name())
 	}
 	return nil
 }

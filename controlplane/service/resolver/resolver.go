@@ -142,7 +142,7 @@ func withTags(tags, more []*resolverv1.Tag) ([]*resolverv1.Tag, error) {
 	}
 	tags = service.WithTags(tags, more)
 	if len(tags) > maxTags {
-		return nil, apierr.New(apierr.KindLimit, "LimitExceededException", "A resource has no more than %d tags", maxTags)
+		return nil, apierr.New(apierr.KindLimit, "LimitExceededException", "A resource can have at most %d tags", maxTags)
 	}
 	return tags, nil
 }

@@ -101,7 +101,7 @@ func (s *server) aim(
 		return err
 	}
 	if d := r.GetResolverEndpoint().GetEndpoint().GetDirection(); d != "OUTBOUND" {
-		return invalidRequest("A rule needs an endpoint with direction OUTBOUND: that of '%s' is %s", *endpoint, d)
+		return invalidRequest("A rule needs an endpoint with direction OUTBOUND, but the direction of '%s' is %s", *endpoint, d)
 	}
 	txn.Guards = append(txn.Guards, service.Guard(r))
 	txn.Puts = append(txn.Puts, endpointRecord(r.GetKey(), proto.CloneOf(r.GetResolverEndpoint())))
@@ -112,7 +112,7 @@ func (s *server) aim(
 			return invalidParameter("The target '%s' is not an IP address", text)
 		}
 		if t.GetProtocol() != "" && t.GetProtocol() != "Do53" || t.GetServerNameIndication() != "" {
-			return apierr.Unsupported("Postern asks the targets of Resolver rules with protocol Do53 only")
+			return apierr.Unsupported("Postern supports only the protocol Do53 for the targets of Resolver rules")
 		}
 		t = proto.CloneOf(t)
 		if t.Protocol = new("Do53"); t.GetPort() == 0 {

@@ -102,7 +102,7 @@ func (s *server) createHostedZone(
 		claims = append(claims, zoneNameClaim(name))
 		if v.Get(zoneNameClaim(name)) != nil {
 			return nil, apierr.New(apierr.KindInvalid, "DelegationSetNotAvailable",
-				"There is a hosted zone of the name %s, and the name servers here serve one of each name.", name)
+				"A hosted zone named %s already exists, and Postern's name servers serve only one zone per name.", name)
 		}
 	}
 	txn := &statev1.Txn{}

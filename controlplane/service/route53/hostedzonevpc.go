@@ -57,7 +57,7 @@ func associate(
 	}
 	if len(z.GetVpcs()) >= maxZoneVPCs {
 		return apierr.New(apierr.KindLimit, "LimitsExceeded",
-			"Limits Exceeded: a private hosted zone has no more than %d VPCs.", maxZoneVPCs)
+			"Limits Exceeded: a private hosted zone can have at most %d VPCs.", maxZoneVPCs)
 	}
 	txn.Guards = append(txn.Guards, service.Guard(r))
 	txn.Puts = append(txn.Puts, &statev1.Record{Key: r.GetKey(), Value: r.GetValue()})

@@ -23,7 +23,7 @@ func maxItems(text *string, most int) (int, error) {
 	}
 	n, err := strconv.Atoi(*text)
 	if err != nil || n < 1 {
-		return 0, invalidInput("The value '%s' of maxitems is not a number from 1 on", *text)
+		return 0, invalidInput("The value '%s' of maxitems is not a positive integer", *text)
 	}
 	return min(n, most), nil
 }

@@ -54,7 +54,7 @@ func (n *Names) Add(v *state.View, c service.Caller, txn *statev1.Txn, vpc, name
 		slices.ContainsFunc(before.GetValues(), func(a string) bool { return !ours(a) })
 	if taken {
 		return apierr.New(apierr.KindConflict, "InvalidChangeBatch",
-			"The hosted zone %s (%s) has a record %s that is not of a server: delete it, or choose another name",
+			"The hosted zone %s (%s) has a record %s that does not belong to a server: delete it, or choose another name",
 			z.GetId(), z.GetName(), rdata.Shown(name))
 	}
 	after := serverSet(name, append(slices.Clone(before.GetValues()), address))

@@ -96,7 +96,7 @@ func (s *server) ChangeTagsForResource(
 			tags[t.GetKey()] = t.GetValue()
 		}
 		if len(tags) > maxTags {
-			return nil, invalidInput("A hosted zone has no more than %d tags", maxTags)
+			return nil, invalidInput("A hosted zone can have at most %d tags", maxTags)
 		}
 		z.Tags = tags
 		return &route53v1.ChangeTagsForResourceResponse{}, nil

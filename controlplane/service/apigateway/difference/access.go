@@ -94,7 +94,7 @@ func access(before, after *statev1.Deployment, old, changed map[string]*apigatew
 		case b.GetApiKeyRequired() && !a.GetApiKeyRequired():
 			all.add(Lose, "callers without an API key", name)
 		case b.GetApiKeyRequired() && otherKeys:
-			all.add(Lose, "callers whose API key comes from where it came from before", name)
+			all.add(Lose, "callers who send their API key through the previous key source", name)
 		}
 	}
 	if after.GetRestApi().GetDisableExecuteApiEndpoint() && !before.GetRestApi().GetDisableExecuteApiEndpoint() {

@@ -15,7 +15,7 @@ const MaxBytes = 6 << 20
 
 // ErrNoDefinition is returned for input that is not an OpenAPI definition at all, so that no error position
 // can be given.
-var ErrNoDefinition = errors.New("this is no OpenAPI definition, which begins with openapi: 3.0.1 or swagger: \"2.0\"")
+var ErrNoDefinition = errors.New("this is not an OpenAPI definition, which begins with openapi: 3.0.1 or swagger: \"2.0\"")
 
 // Definition is an OpenAPI document.
 type Definition struct {

@@ -66,7 +66,7 @@ func (r *reader) expect(v *document.Value, what expected, place string) {
 		case !strings.HasPrefix(f.Key, "x-"):
 			r.unexpected(place, f.Key)
 		case strings.HasPrefix(f.Key, ext) && !extensions[f.Key]:
-			r.note("%s is no extension of API Gateway: ignored (line %d)", f.Key, f.At.Line)
+			r.note("%s is not an API Gateway extension: ignored (line %d)", f.Key, f.At.Line)
 		}
 	}
 }

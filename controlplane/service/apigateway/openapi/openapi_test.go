@@ -185,7 +185,7 @@ func TestWorkIsBounded(t *testing.T) {
 		return b.String()
 	}
 	got := read(t, []byte(paths("{$ref: '#/x-all'}")))
-	if len(got.Errors) != 1 || !strings.Contains(got.Errors[0].Message, "stands for more than 1048576 values") {
+	if len(got.Errors) != 1 || !strings.Contains(got.Errors[0].Message, "expands to more than 1048576 values") {
 		t.Errorf("references: %v", got.Errors)
 	}
 	if _, err := Parse([]byte(paths("{get: {parameters: *all}}")), account, region); err == nil || !strings.Contains(err.Error(), "aliases repeat more than") {
@@ -197,7 +197,7 @@ func TestWorkIsBounded(t *testing.T) {
 		large += fmt.Sprintf("x%d: 1\n  ", i)
 	}
 	large += "in: query\npaths: {/a: {get: {parameters: [" + strings.Repeat("{$ref: '#/x-a'}, ", 5000) + "]}}}\n"
-	if got := read(t, []byte(large)); len(got.Errors) != 1 || !strings.Contains(got.Errors[0].Message, "stands for more than 1048576 values") {
+	if got := read(t, []byte(large)); len(got.Errors) != 1 || !strings.Contains(got.Errors[0].Message, "expands to more than 1048576 values") {
 		t.Errorf("references to a large value: %v", got.Errors)
 	}
 	loop := "swagger: '2.0'\nparameters: {a: {$ref: '#/parameters/b'}, b: {$ref: '#/parameters/a'}}\npaths: {/a: {get: {parameters: [{$ref: '#/parameters/a'}]}}}\n"

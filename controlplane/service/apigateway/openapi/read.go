@@ -132,7 +132,7 @@ func (r *reader) done() *API {
 	r.out.Errors = slices.CompactFunc(r.out.Errors, func(a, b *document.Error) bool { return *a == *b })
 	if r.steps > maxSteps {
 		r.out.Errors = []*document.Error{r.d.root.Errorf(
-			"the definition stands for more than %d values after its aliases and references are replaced",
+			"the definition expands to more than %d values after its aliases and references are replaced",
 			maxSteps)}
 	}
 	return r.out
@@ -203,7 +203,7 @@ func (r *reader) fields(v *document.Value) iter.Seq[document.Field] {
 			return
 		}
 		if v.Kind != document.Map {
-			r.wrong(v, "keys with values must be here, not %s", v.Kind)
+			r.wrong(v, "expected a map of keys and values, not %s", v.Kind)
 			return
 		}
 		for _, f := range v.Fields {

@@ -57,7 +57,7 @@ type writer struct {
 // ErrLongDocumentation is returned if repeating shared documentation in each method would make the
 // definition too large.
 var ErrLongDocumentation = fmt.Errorf(
-	"the documentation would take more than %d bytes, because parts about many methods are repeated at each",
+	"the documentation would take more than %d bytes, because a part that applies to many methods is repeated in each method",
 	maxDescribed)
 
 // Write returns the definition of an API. Its only error is ErrLongDocumentation.
