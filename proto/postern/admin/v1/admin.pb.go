@@ -581,8 +581,8 @@ type WaitResponse struct {
 	Total uint32 `protobuf:"varint,5,opt,name=total,proto3" json:"total,omitempty"`
 	// Last message of the stream.
 	Done bool `protobuf:"varint,6,opt,name=done,proto3" json:"done,omitempty"`
-	// Places that show the index, but can't do all that they should, such as bind the
-	// address of an endpoint. Only if reached.
+	// The places that show the index but are degraded, for example because they cannot bind the address of
+	// an endpoint. It is set only if the index was reached.
 	Degraded      []*Place `protobuf:"bytes,7,rep,name=degraded,proto3" json:"degraded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -846,7 +846,7 @@ func (*AddPeerResponse) Descriptor() ([]byte, []int) {
 type RemovePeerRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Remove it even if too few of the other nodes answer for a majority.
+	// Remove the node even if too few of the other nodes respond to form a majority.
 	Force         bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1213,7 +1213,7 @@ func (x *RegisterPlacesResponse) GetIndex() uint64 {
 type RemovePlaceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Remove it even if it serves.
+	// Remove the place even if it is serving.
 	Force         bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1492,13 +1492,14 @@ func (x *ListCertificatesResponse) GetHolders() []*HeldCertificates {
 	return nil
 }
 
-// HeldCertificates are those of one process.
+// HeldCertificates lists the certificates of one process.
 type HeldCertificates struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Role          string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"` // server, edge, dns
-	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	Certificates  []*v1.Certificate      `protobuf:"bytes,3,rep,name=certificates,proto3" json:"certificates,omitempty"`
-	Unanswered    string                 `protobuf:"bytes,4,opt,name=unanswered,proto3" json:"unanswered,omitempty"` // why there are none
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Role         string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"` // server, edge, dns
+	Id           string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	Certificates []*v1.Certificate      `protobuf:"bytes,3,rep,name=certificates,proto3" json:"certificates,omitempty"`
+	// The reason why the process could not be asked, if it could not.
+	Unanswered    string `protobuf:"bytes,4,opt,name=unanswered,proto3" json:"unanswered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1571,30 +1572,30 @@ type Settings struct {
 	DenyDetail        *string                `protobuf:"bytes,6,opt,name=deny_detail,json=denyDetail,proto3,oneof" json:"deny_detail,omitempty"`
 	SourceIpOnPrivate *string                `protobuf:"bytes,7,opt,name=source_ip_on_private,json=sourceIpOnPrivate,proto3,oneof" json:"source_ip_on_private,omitempty"`
 	Addresses         *string                `protobuf:"bytes,8,opt,name=addresses,proto3,oneof" json:"addresses,omitempty"`
-	// The content of dns_profile, unless that is a built-in one. An update ignores
-	// it without dns_profile.
+	// The content of the profile named in dns_profile, unless that profile is built in. An update ignores
+	// this field unless it also sets dns_profile.
 	CustomDnsProfile *v11.DnsProfile `protobuf:"bytes,9,opt,name=custom_dns_profile,json=customDnsProfile,proto3" json:"custom_dns_profile,omitempty"`
-	// Where functions are invoked: base URLs of Lambda's Invoke API, by the function's
-	// name, ARN or a pattern of it. An update changes those given; an empty URL removes one.
+	// Maps a function's name, ARN or a pattern of them to the base URL of the Lambda Invoke API that
+	// serves it. An update changes only the given entries, and an empty URL removes an entry.
 	Functions map[string]string `protobuf:"bytes,10,rep,name=functions,proto3" json:"functions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Who issues the tokens of user pools, by the pool's id, ARN or a pattern of it: the URL
-	// of the issuer, and after a space that of its keys if they are elsewhere. An update
-	// changes those given; an empty URL removes one.
+	// Maps a user pool's id, ARN or a pattern of them to the URL of its token issuer. If the issuer's keys
+	// are elsewhere, their URL follows after a space. An update changes only the given entries, and an
+	// empty URL removes an entry.
 	Issuers map[string]string `protobuf:"bytes,11,rep,name=issuers,proto3" json:"issuers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// How many calls the APIs of an account may get in a region: RATE:BURST, or none.
+	// The rate limit for all APIs of an account in a region: RATE:BURST, or none.
 	AccountLimit *string `protobuf:"bytes,12,opt,name=account_limit,json=accountLimit,proto3,oneof" json:"account_limit,omitempty"`
-	// Where the network load balancers of VPC links are: addresses HOST:PORT with commas
-	// between them, by the balancer's name, ARN or a pattern of it. An update changes those
-	// given; an empty list removes one.
+	// Maps the name, ARN or a pattern of a VPC link's network load balancer to a comma-separated list of
+	// HOST:PORT addresses. An update changes only the given entries, and an empty list removes an entry.
 	LoadBalancers map[string]string `protobuf:"bytes,13,rep,name=load_balancers,json=loadBalancers,proto3" json:"load_balancers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Whether there are private custom domain names, and others can lead to private APIs:
+	// Whether private custom domain names exist, and whether other domain names can map to private APIs:
 	// on or off.
 	PrivateDomainNames *string `protobuf:"bytes,48,opt,name=private_domain_names,json=privateDomainNames,proto3,oneof" json:"private_domain_names,omitempty"`
 	// How many resources an API can have.
 	ResourcesPerApi *uint32 `protobuf:"varint,49,opt,name=resources_per_api,json=resourcesPerApi,proto3,oneof" json:"resources_per_api,omitempty"`
-	// The base URL of who runs the functions that are deployed to the cluster; empty: nobody does.
+	// The base URL of the server that runs the functions deployed to the cluster, or empty if there is
+	// none.
 	DeployedFunctions *string `protobuf:"bytes,50,opt,name=deployed_functions,json=deployedFunctions,proto3,oneof" json:"deployed_functions,omitempty"`
-	// Whether stacks do without the resources that Postern lacks, instead of being refused.
+	// Whether stacks skip the resources that Postern lacks, instead of being refused.
 	SkipUnknown   *bool `protobuf:"varint,51,opt,name=skip_unknown,json=skipUnknown,proto3,oneof" json:"skip_unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2312,9 +2313,9 @@ func (x *AuthorityInstant) GetOvertaken() bool {
 type ListDnsChangesResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Changes []*DnsChangeStatus     `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"` // oldest first
-	// Where the older changes begin; empty if there are none.
+	// The position at which the older changes start, or empty if there are none.
 	NextBefore string `protobuf:"bytes,2,opt,name=next_before,json=nextBefore,proto3" json:"next_before,omitempty"`
-	// What name servers and resolvers could not use, changes ("change/ID") and other resources.
+	// The changes ("change/ID") and other resources that name servers and resolvers rejected.
 	Rejections    []*Rejection `protobuf:"bytes,10,rep,name=rejections,proto3" json:"rejections,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2899,9 +2900,9 @@ type EnsureClientResponse struct {
 	EdgePort uint32 `protobuf:"varint,8,opt,name=edge_port,json=edgePort,proto3" json:"edge_port,omitempty"`
 	// The id of the client's VPC; empty if it is in none.
 	Vpc string `protobuf:"bytes,9,opt,name=vpc,proto3" json:"vpc,omitempty"`
-	// Names the network stack in which the addresses of VPCs are bound to loopback (see
-	// netx.StackID); empty if they are addresses of a real network. Clients elsewhere
-	// must go through a proxy there.
+	// Identifies the network stack in which the addresses of VPCs are bound to loopback (see
+	// netx.StackID). Clients in another stack must use a proxy in that stack. It is empty if the addresses
+	// belong to a real network.
 	Stack string `protobuf:"bytes,10,opt,name=stack,proto3" json:"stack,omitempty"`
 	// Programs of this host that are servers in the VPCs of the mappings.
 	Servers []*v11.Server `protobuf:"bytes,11,rep,name=servers,proto3" json:"servers,omitempty"`
@@ -3235,9 +3236,9 @@ type KeepServerRequest struct {
 	Vpc            string                 `protobuf:"bytes,1,opt,name=vpc,proto3" json:"vpc,omitempty"`
 	Subnet         string                 `protobuf:"bytes,2,opt,name=subnet,proto3" json:"subnet,omitempty"`
 	SecurityGroups []string               `protobuf:"bytes,3,rep,name=security_groups,json=securityGroups,proto3" json:"security_groups,omitempty"`
-	// The private name. One without a dot gets a domain that exists only in the VPC.
+	// The private name. A name without a dot gets a domain that exists only in the VPC.
 	Name string `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
-	// From the response of the first call; empty before.
+	// The id from the response to the first call. It is empty in the first call.
 	NetworkInterfaceId string            `protobuf:"bytes,5,opt,name=network_interface_id,json=networkInterfaceId,proto3" json:"network_interface_id,omitempty"`
 	Ports              []*v11.ServerPort `protobuf:"bytes,6,rep,name=ports,proto3" json:"ports,omitempty"`
 	unknownFields      protoimpl.UnknownFields
@@ -3319,14 +3320,14 @@ func (x *KeepServerRequest) GetPorts() []*v11.ServerPort {
 type KeepServerResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Server *v11.Server            `protobuf:"bytes,1,opt,name=server,proto3" json:"server,omitempty"`
-	// The address that represents the server's on this host.
+	// The address on this host that represents the server's address.
 	BindAddress string `protobuf:"bytes,2,opt,name=bind_address,json=bindAddress,proto3" json:"bind_address,omitempty"`
 	Index       uint64 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
-	// How long the server stays without another call.
+	// How long the server exists without another call.
 	LifeMs int64 `protobuf:"varint,4,opt,name=life_ms,json=lifeMs,proto3" json:"life_ms,omitempty"`
-	// Who may connect, by the rules of the server's security groups.
+	// The sources that the rules of the server's security groups allow to connect.
 	Ingress []*Ingress `protobuf:"bytes,5,rep,name=ingress,proto3" json:"ingress,omitempty"`
-	// The ids of these groups.
+	// The ids of the server's security groups.
 	SecurityGroups []string `protobuf:"bytes,6,rep,name=security_groups,json=securityGroups,proto3" json:"security_groups,omitempty"`
 	// The VPC's range, and where it is bound on this host.
 	Mapping *AddressMapping `protobuf:"bytes,7,opt,name=mapping,proto3" json:"mapping,omitempty"`
@@ -3427,7 +3428,7 @@ type Ingress struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	FromPort uint32                 `protobuf:"varint,1,opt,name=from_port,json=fromPort,proto3" json:"from_port,omitempty"`
 	ToPort   uint32                 `protobuf:"varint,2,opt,name=to_port,json=toPort,proto3" json:"to_port,omitempty"`
-	// In CIDR notation. The members of a group have their addresses.
+	// The sources in CIDR notation. A security group is expanded to the addresses of its members.
 	Sources       []string `protobuf:"bytes,3,rep,name=sources,proto3" json:"sources,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3804,8 +3805,9 @@ func (x *ListDecisionsRequest) GetQuery() *v12.DecisionQuery {
 }
 
 type ListDecisionsResponse struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Decisions []*v12.Decision        `protobuf:"bytes,1,rep,name=decisions,proto3" json:"decisions,omitempty"` // without policies
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The decisions, without their policies.
+	Decisions []*v12.Decision `protobuf:"bytes,1,rep,name=decisions,proto3" json:"decisions,omitempty"`
 	// Edges and nodes that could not be asked, with the reason.
 	Unreached     map[string]string `protobuf:"bytes,2,rep,name=unreached,proto3" json:"unreached,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
@@ -4001,7 +4003,7 @@ func (x *ReadLogsRequest) GetQuery() *v12.LogQuery {
 
 type ReadLogsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By edge.
+	// The page of each edge, keyed by the edge's id.
 	Pages map[string]*v12.LogPage `protobuf:"bytes,1,rep,name=pages,proto3" json:"pages,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Edges and nodes that could not be queried, with the reason.
 	Unreached map[string]string `protobuf:"bytes,2,rep,name=unreached,proto3" json:"unreached,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -4294,7 +4296,7 @@ func (x *ExplainConnectionRequest) GetPort() uint32 {
 
 type ExplainConnectionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// To each address of the target.
+	// One path for each address of the target.
 	Paths []*ConnectionPath `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
 	// For a VPC endpoint as target: the ids of the caller's public APIs that clients in the
 	// endpoint's VPC can't call by their usual names, because its private DNS answers for them.
@@ -4348,11 +4350,12 @@ func (x *ExplainConnectionResponse) GetCapturedApis() []string {
 }
 
 type ConnectionPath struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Source  string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
-	Address string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"` // the target's name if it has no address
-	Reached bool                   `protobuf:"varint,3,opt,name=reached,proto3" json:"reached,omitempty"`
-	// Up to the hop that stops the connection.
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Source string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	// The target's address, or its name if it has no address.
+	Address string `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	Reached bool   `protobuf:"varint,3,opt,name=reached,proto3" json:"reached,omitempty"`
+	// The hops, up to and including the hop that blocks the connection.
 	Hops          []*Hop `protobuf:"bytes,4,rep,name=hops,proto3" json:"hops,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4757,7 +4760,7 @@ type ListAuditEventsRequest struct {
 	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	// How long to wait for the first event, at most 30 s; 0 means not at all.
 	WaitMs int64 `protobuf:"varint,4,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
-	// Only the newest events, as many as the limit says. They are still oldest first.
+	// If set, return only the newest events, up to the limit. They are still sorted oldest first.
 	Newest        bool `protobuf:"varint,5,opt,name=newest,proto3" json:"newest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5434,8 +5437,9 @@ func (*ListAccountsRequest) Descriptor() ([]byte, []int) {
 }
 
 type ListAccountsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Accounts      []*Account             `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"` // by id
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The accounts, sorted by id.
+	Accounts      []*Account `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

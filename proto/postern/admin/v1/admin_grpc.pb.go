@@ -65,9 +65,9 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type AdminClient interface {
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
-	// Wait streams progress until every place of the given kinds shows the index.
-	// The last message says whether the index was reached. Callers of other accounts
-	// than the first don't get the addresses of places and the reasons why they block.
+	// Wait streams progress until every place of the given kinds shows the index. The last message says
+	// whether the index was reached. Only callers in the operator's account (the first account) get the
+	// addresses of places and the reasons why they block.
 	Wait(ctx context.Context, in *WaitRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WaitResponse], error)
 	ListPeers(ctx context.Context, in *ListPeersRequest, opts ...grpc.CallOption) (*ListPeersResponse, error)
 	AddPeer(ctx context.Context, in *AddPeerRequest, opts ...grpc.CallOption) (*AddPeerResponse, error)
@@ -75,8 +75,8 @@ type AdminClient interface {
 	TransferLeader(ctx context.Context, in *TransferLeaderRequest, opts ...grpc.CallOption) (*TransferLeaderResponse, error)
 	RegisterPlaces(ctx context.Context, in *RegisterPlacesRequest, opts ...grpc.CallOption) (*RegisterPlacesResponse, error)
 	RemovePlace(ctx context.Context, in *RemovePlaceRequest, opts ...grpc.CallOption) (*RemovePlaceResponse, error)
-	// RevokeCertificate shuts out an edge or a DNS server: its places are removed, its
-	// streams end, and every certificate that it has got until now is refused.
+	// RevokeCertificate locks out an edge or a DNS server. Its places are removed, its streams end, and
+	// every certificate issued to it so far is refused.
 	RevokeCertificate(ctx context.Context, in *RevokeCertificateRequest, opts ...grpc.CallOption) (*RevokeCertificateResponse, error)
 	// ListCertificates asks all nodes, edges and DNS servers for their certificates.
 	ListCertificates(ctx context.Context, in *ListCertificatesRequest, opts ...grpc.CallOption) (*ListCertificatesResponse, error)
@@ -97,10 +97,9 @@ type AdminClient interface {
 	// EnsureFunctionSession returns session credentials for the execution role of a function in
 	// the caller's account. It is for the programs that run deployed functions.
 	EnsureFunctionSession(ctx context.Context, in *EnsureFunctionSessionRequest, opts ...grpc.CallOption) (*EnsureFunctionSessionResponse, error)
-	// KeepServer makes a program of this host a server in a VPC, with an address in a
-	// subnet and a private name, or changes its ports. A server that is not kept again
-	// within the time in the response is removed. With authentication, the VPC must be
-	// the caller's.
+	// KeepServer makes a program on this host a server in a VPC, with an address in a subnet and a private
+	// name, or renews its lease and updates its ports. A server whose lease is not renewed within the time
+	// in the response is removed. With authentication, the VPC must be the caller's.
 	KeepServer(ctx context.Context, in *KeepServerRequest, opts ...grpc.CallOption) (*KeepServerResponse, error)
 	// RemoveServer removes a server with its name and address.
 	RemoveServer(ctx context.Context, in *RemoveServerRequest, opts ...grpc.CallOption) (*RemoveServerResponse, error)
@@ -133,14 +132,14 @@ type AdminClient interface {
 	// creates the first access key of its root user. Only this response contains the secret.
 	CreateAccount(ctx context.Context, in *CreateAccountRequest, opts ...grpc.CallOption) (*CreateAccountResponse, error)
 	ListAccounts(ctx context.Context, in *ListAccountsRequest, opts ...grpc.CallOption) (*ListAccountsResponse, error)
-	// CreateConsoleLink returns a token with which a browser can sign in to the console once, and
-	// soon, as the caller.
+	// CreateConsoleLink returns a short-lived, single-use token with which a browser can sign in to the
+	// console as the caller.
 	CreateConsoleLink(ctx context.Context, in *CreateConsoleLinkRequest, opts ...grpc.CallOption) (*CreateConsoleLinkResponse, error)
-	// UseConsoleLink ends the token of a link of the same caller, or refuses it if it has ended. The
+	// UseConsoleLink redeems the token of the caller's link. It fails if the token is no longer valid. The
 	// console calls it.
 	UseConsoleLink(ctx context.Context, in *UseConsoleLinkRequest, opts ...grpc.CallOption) (*UseConsoleLinkResponse, error)
-	// SaveSnapshot streams a backup of the whole state, as `postern admin snapshot` keeps
-	// it in a file. Secrets in it are sealed.
+	// SaveSnapshot streams a backup of the whole state, in the format that `postern admin snapshot` writes
+	// to a file. Secrets in the backup are encrypted.
 	SaveSnapshot(ctx context.Context, in *SaveSnapshotRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SaveSnapshotResponse], error)
 	// HashState returns a hash of the whole state of this node. Nodes with the same index
 	// have the same hash.
@@ -550,9 +549,9 @@ func (c *adminClient) Reset(ctx context.Context, in *ResetRequest, opts ...grpc.
 // for forward compatibility.
 type AdminServer interface {
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)
-	// Wait streams progress until every place of the given kinds shows the index.
-	// The last message says whether the index was reached. Callers of other accounts
-	// than the first don't get the addresses of places and the reasons why they block.
+	// Wait streams progress until every place of the given kinds shows the index. The last message says
+	// whether the index was reached. Only callers in the operator's account (the first account) get the
+	// addresses of places and the reasons why they block.
 	Wait(*WaitRequest, grpc.ServerStreamingServer[WaitResponse]) error
 	ListPeers(context.Context, *ListPeersRequest) (*ListPeersResponse, error)
 	AddPeer(context.Context, *AddPeerRequest) (*AddPeerResponse, error)
@@ -560,8 +559,8 @@ type AdminServer interface {
 	TransferLeader(context.Context, *TransferLeaderRequest) (*TransferLeaderResponse, error)
 	RegisterPlaces(context.Context, *RegisterPlacesRequest) (*RegisterPlacesResponse, error)
 	RemovePlace(context.Context, *RemovePlaceRequest) (*RemovePlaceResponse, error)
-	// RevokeCertificate shuts out an edge or a DNS server: its places are removed, its
-	// streams end, and every certificate that it has got until now is refused.
+	// RevokeCertificate locks out an edge or a DNS server. Its places are removed, its streams end, and
+	// every certificate issued to it so far is refused.
 	RevokeCertificate(context.Context, *RevokeCertificateRequest) (*RevokeCertificateResponse, error)
 	// ListCertificates asks all nodes, edges and DNS servers for their certificates.
 	ListCertificates(context.Context, *ListCertificatesRequest) (*ListCertificatesResponse, error)
@@ -582,10 +581,9 @@ type AdminServer interface {
 	// EnsureFunctionSession returns session credentials for the execution role of a function in
 	// the caller's account. It is for the programs that run deployed functions.
 	EnsureFunctionSession(context.Context, *EnsureFunctionSessionRequest) (*EnsureFunctionSessionResponse, error)
-	// KeepServer makes a program of this host a server in a VPC, with an address in a
-	// subnet and a private name, or changes its ports. A server that is not kept again
-	// within the time in the response is removed. With authentication, the VPC must be
-	// the caller's.
+	// KeepServer makes a program on this host a server in a VPC, with an address in a subnet and a private
+	// name, or renews its lease and updates its ports. A server whose lease is not renewed within the time
+	// in the response is removed. With authentication, the VPC must be the caller's.
 	KeepServer(context.Context, *KeepServerRequest) (*KeepServerResponse, error)
 	// RemoveServer removes a server with its name and address.
 	RemoveServer(context.Context, *RemoveServerRequest) (*RemoveServerResponse, error)
@@ -618,14 +616,14 @@ type AdminServer interface {
 	// creates the first access key of its root user. Only this response contains the secret.
 	CreateAccount(context.Context, *CreateAccountRequest) (*CreateAccountResponse, error)
 	ListAccounts(context.Context, *ListAccountsRequest) (*ListAccountsResponse, error)
-	// CreateConsoleLink returns a token with which a browser can sign in to the console once, and
-	// soon, as the caller.
+	// CreateConsoleLink returns a short-lived, single-use token with which a browser can sign in to the
+	// console as the caller.
 	CreateConsoleLink(context.Context, *CreateConsoleLinkRequest) (*CreateConsoleLinkResponse, error)
-	// UseConsoleLink ends the token of a link of the same caller, or refuses it if it has ended. The
+	// UseConsoleLink redeems the token of the caller's link. It fails if the token is no longer valid. The
 	// console calls it.
 	UseConsoleLink(context.Context, *UseConsoleLinkRequest) (*UseConsoleLinkResponse, error)
-	// SaveSnapshot streams a backup of the whole state, as `postern admin snapshot` keeps
-	// it in a file. Secrets in it are sealed.
+	// SaveSnapshot streams a backup of the whole state, in the format that `postern admin snapshot` writes
+	// to a file. Secrets in the backup are encrypted.
 	SaveSnapshot(*SaveSnapshotRequest, grpc.ServerStreamingServer[SaveSnapshotResponse]) error
 	// HashState returns a hash of the whole state of this node. Nodes with the same index
 	// have the same hash.

@@ -412,7 +412,7 @@ type ForwardRequest struct {
 	Session string           `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
 	Term    uint64           `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
 	Calls   []*ForwardedCall `protobuf:"bytes,3,rep,name=calls,proto3" json:"calls,omitempty"`
-	// Calls whose clients have gone.
+	// The ids of calls whose clients have disconnected.
 	Cancelled     []uint64 `protobuf:"varint,4,rep,packed,name=cancelled,proto3" json:"cancelled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -641,11 +641,12 @@ func (x *ForwardResponse) GetAnswers() []*ForwardedAnswer {
 }
 
 type ForwardedAnswer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // of the call
-	Response      []byte                 `protobuf:"bytes,2,opt,name=response,proto3" json:"response,omitempty"`
-	Error         []byte                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"` // a google.rpc.Status; empty on success
-	Metadata      []*Header              `protobuf:"bytes,4,rep,name=metadata,proto3" json:"metadata,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the call.
+	Id            uint64    `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Response      []byte    `protobuf:"bytes,2,opt,name=response,proto3" json:"response,omitempty"`
+	Error         []byte    `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"` // a google.rpc.Status; empty on success
+	Metadata      []*Header `protobuf:"bytes,4,rep,name=metadata,proto3" json:"metadata,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -932,7 +933,7 @@ type PlaceReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Place string                 `protobuf:"bytes,1,opt,name=place,proto3" json:"place,omitempty"`
 	Index uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
-	// Milliseconds since the last message from the place; connected or not.
+	// Milliseconds since the last message from the place, whether or not it is connected.
 	SilentMs   int64           `protobuf:"varint,3,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"`
 	Connected  bool            `protobuf:"varint,4,opt,name=connected,proto3" json:"connected,omitempty"`
 	Rejections []*v1.Rejection `protobuf:"bytes,5,rep,name=rejections,proto3" json:"rejections,omitempty"`
@@ -1382,7 +1383,7 @@ type JoinRequest struct {
 	Voter   bool                   `protobuf:"varint,3,opt,name=voter,proto3" json:"voter,omitempty"`
 	// Instance number of the node's data folder.
 	Instance string `protobuf:"bytes,4,opt,name=instance,proto3" json:"instance,omitempty"`
-	// Set by a node that asks the leader. Nobody forwards the request again.
+	// Set by a node that forwards the request to the leader. Such a request is not forwarded again.
 	Forwarded     bool `protobuf:"varint,5,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1493,7 +1494,7 @@ type IntroduceRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Id       string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Instance string                 `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
-	// Where the node is reached now, whatever the membership says.
+	// The node's current address, which may differ from its address in the membership.
 	Address       string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1554,7 +1555,7 @@ type IntroduceResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Id       string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Instance string                 `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
-	// Where the node is reached now, whatever the membership says.
+	// The node's current address, which may differ from its address in the membership.
 	Address string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
 	// The ids in the membership that the node knows; none if it has no data.
 	Members       []string `protobuf:"bytes,4,rep,name=members,proto3" json:"members,omitempty"`
@@ -1709,8 +1710,9 @@ func (x *IsMemberResponse) GetMember() bool {
 }
 
 type WitnessRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Leader        string                 `protobuf:"bytes,1,opt,name=leader,proto3" json:"leader,omitempty"` // id
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the leader in question.
+	Leader        string `protobuf:"bytes,1,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

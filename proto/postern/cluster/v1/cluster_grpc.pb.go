@@ -54,15 +54,15 @@ type PeerClient interface {
 	Ask(ctx context.Context, in *AskRequest, opts ...grpc.CallOption) (*AskResponse, error)
 	// Join adds a node. A node that does not lead asks the leader.
 	Join(ctx context.Context, in *JoinRequest, opts ...grpc.CallOption) (*JoinResponse, error)
-	// Introduce tells a node the caller's id and instance, and returns those of the
-	// node. It fails with FAILED_PRECONDITION if another instance holds the
-	// caller's id: a node that lost its disk must not vote under its old id.
+	// Introduce sends the caller's id and instance to a node, and returns the node's own id and instance.
+	// It fails with FAILED_PRECONDITION if another instance holds the caller's id: a node that lost its
+	// disk must not vote under its old id.
 	Introduce(ctx context.Context, in *IntroduceRequest, opts ...grpc.CallOption) (*IntroduceResponse, error)
-	// IsMember tells whether a node belongs to the cluster. Leader only: no other node is
-	// certain that a removal is committed.
+	// IsMember reports whether a node belongs to the cluster. Only the leader responds, because no other
+	// node can be certain that a removal is committed.
 	IsMember(ctx context.Context, in *IsMemberRequest, opts ...grpc.CallOption) (*IsMemberResponse, error)
-	// Witness tells whether the leader's process has ended, or has given up the
-	// leadership, as far as this node can tell.
+	// Witness reports whether, as far as this node can tell, the leader's process has exited or has given
+	// up the leadership.
 	Witness(ctx context.Context, in *WitnessRequest, opts ...grpc.CallOption) (*WitnessResponse, error)
 	// Forward carries the writes of a node's clients to the leader of one term, many in a
 	// message. Answers come in any order.
@@ -70,8 +70,8 @@ type PeerClient interface {
 	// Settle ends a Forward session, if it has not ended, and returns the index by which
 	// each of its writes is committed or never will be. Leader only.
 	Settle(ctx context.Context, in *SettleRequest, opts ...grpc.CallOption) (*SettleResponse, error)
-	// RecordUsage commits what edges have counted, and ignores what it has committed
-	// before. Leader only.
+	// RecordUsage commits the usage reports of edges, and ignores reports that are already committed.
+	// Leader only.
 	RecordUsage(ctx context.Context, in *RecordUsageRequest, opts ...grpc.CallOption) (*RecordUsageResponse, error)
 	// SaveContent stores the content of an S3 object on this node's disk.
 	SaveContent(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[SaveContentRequest, SaveContentResponse], error)
@@ -276,15 +276,15 @@ type PeerServer interface {
 	Ask(context.Context, *AskRequest) (*AskResponse, error)
 	// Join adds a node. A node that does not lead asks the leader.
 	Join(context.Context, *JoinRequest) (*JoinResponse, error)
-	// Introduce tells a node the caller's id and instance, and returns those of the
-	// node. It fails with FAILED_PRECONDITION if another instance holds the
-	// caller's id: a node that lost its disk must not vote under its old id.
+	// Introduce sends the caller's id and instance to a node, and returns the node's own id and instance.
+	// It fails with FAILED_PRECONDITION if another instance holds the caller's id: a node that lost its
+	// disk must not vote under its old id.
 	Introduce(context.Context, *IntroduceRequest) (*IntroduceResponse, error)
-	// IsMember tells whether a node belongs to the cluster. Leader only: no other node is
-	// certain that a removal is committed.
+	// IsMember reports whether a node belongs to the cluster. Only the leader responds, because no other
+	// node can be certain that a removal is committed.
 	IsMember(context.Context, *IsMemberRequest) (*IsMemberResponse, error)
-	// Witness tells whether the leader's process has ended, or has given up the
-	// leadership, as far as this node can tell.
+	// Witness reports whether, as far as this node can tell, the leader's process has exited or has given
+	// up the leadership.
 	Witness(context.Context, *WitnessRequest) (*WitnessResponse, error)
 	// Forward carries the writes of a node's clients to the leader of one term, many in a
 	// message. Answers come in any order.
@@ -292,8 +292,8 @@ type PeerServer interface {
 	// Settle ends a Forward session, if it has not ended, and returns the index by which
 	// each of its writes is committed or never will be. Leader only.
 	Settle(context.Context, *SettleRequest) (*SettleResponse, error)
-	// RecordUsage commits what edges have counted, and ignores what it has committed
-	// before. Leader only.
+	// RecordUsage commits the usage reports of edges, and ignores reports that are already committed.
+	// Leader only.
 	RecordUsage(context.Context, *RecordUsageRequest) (*RecordUsageResponse, error)
 	// SaveContent stores the content of an S3 object on this node's disk.
 	SaveContent(grpc.ClientStreamingServer[SaveContentRequest, SaveContentResponse]) error

@@ -58,7 +58,7 @@ type Decision struct {
 	Policies []*PolicyEvidence `protobuf:"bytes,20,rep,name=policies,proto3" json:"policies,omitempty"`
 	// The id of the access key that the request was signed with, or claims to be signed with.
 	AccessKey string `protobuf:"bytes,21,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"`
-	// What to do about a refusal that no policy explains; otherwise empty.
+	// Advice for a refusal that no policy explains. It is empty for other refusals.
 	Advice        string `protobuf:"bytes,22,opt,name=advice,proto3" json:"advice,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -264,7 +264,7 @@ type PolicyEvidence struct {
 	Explanation []byte `protobuf:"bytes,6,opt,name=explanation,proto3" json:"explanation,omitempty"`
 	Text        string `protobuf:"bytes,8,opt,name=text,proto3" json:"text,omitempty"`
 	Unexplained string `protobuf:"bytes,7,opt,name=unexplained,proto3" json:"unexplained,omitempty"`
-	// The policy, in the lines that the explanation names.
+	// The text of the policy, which the line numbers in the explanation refer to.
 	Document      string `protobuf:"bytes,10,opt,name=document,proto3" json:"document,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -373,11 +373,11 @@ func (x *PolicyEvidence) GetDocument() string {
 // DecisionQuery selects refusals, newest first.
 type DecisionQuery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only refusals of this account's APIs, of an API, and of a stage; empty: all.
+	// Select the refusals of an account's APIs, of one API, or of one stage. An empty field matches all.
 	Account string `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
 	ApiId   string `protobuf:"bytes,2,opt,name=api_id,json=apiId,proto3" json:"api_id,omitempty"`
 	Stage   string `protobuf:"bytes,3,opt,name=stage,proto3" json:"stage,omitempty"`
-	// Only refusals before this one, the last of an earlier answer; 0: all.
+	// Select the refusals before the last refusal of an earlier response. 0 selects all.
 	BeforeUnixNano int64  `protobuf:"varint,4,opt,name=before_unix_nano,json=beforeUnixNano,proto3" json:"before_unix_nano,omitempty"`
 	BeforeId       string `protobuf:"bytes,5,opt,name=before_id,json=beforeId,proto3" json:"before_id,omitempty"`
 	Limit          uint32 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
@@ -502,13 +502,14 @@ func (x *DecisionList) GetDecisions() []*Decision {
 	return nil
 }
 
-// PolicyTrial asks what a resource policy would decide about the latest requests of a
-// stage. Edges remember some of them, with what other policies decided.
+// PolicyTrial asks how a resource policy would decide the latest requests to a stage. Edges retain
+// some of these requests, together with the decisions of the other policies.
 type PolicyTrial struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ApiId         string                 `protobuf:"bytes,1,opt,name=api_id,json=apiId,proto3" json:"api_id,omitempty"`
-	Stage         string                 `protobuf:"bytes,2,opt,name=stage,proto3" json:"stage,omitempty"`
-	Policy        string                 `protobuf:"bytes,3,opt,name=policy,proto3" json:"policy,omitempty"` // empty: none
+	state protoimpl.MessageState `protogen:"open.v1"`
+	ApiId string                 `protobuf:"bytes,1,opt,name=api_id,json=apiId,proto3" json:"api_id,omitempty"`
+	Stage string                 `protobuf:"bytes,2,opt,name=stage,proto3" json:"stage,omitempty"`
+	// The policy to try. Empty means no policy.
+	Policy        string `protobuf:"bytes,3,opt,name=policy,proto3" json:"policy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -571,8 +572,8 @@ type TrialResult struct {
 	Requests     uint32 `protobuf:"varint,1,opt,name=requests,proto3" json:"requests,omitempty"`
 	NewlyAllowed uint32 `protobuf:"varint,2,opt,name=newly_allowed,json=newlyAllowed,proto3" json:"newly_allowed,omitempty"`
 	NewlyRefused uint32 `protobuf:"varint,3,opt,name=newly_refused,json=newlyRefused,proto3" json:"newly_refused,omitempty"`
-	// Requests that one of the two policies refuses, and that the other leaves to what was
-	// never asked about them: the caller's own policies, or the method's authorizer.
+	// The requests that one of the two policies refuses and the other leaves to a check that was never run
+	// for them: the caller's own policies, or the method's authorizer.
 	Undecided uint32 `protobuf:"varint,4,opt,name=undecided,proto3" json:"undecided,omitempty"`
 	// The latest request of each kind.
 	AllowedExample   *Call `protobuf:"bytes,5,opt,name=allowed_example,json=allowedExample,proto3" json:"allowed_example,omitempty"`
@@ -661,12 +662,13 @@ func (x *TrialResult) GetUndecidedExample() *Call {
 	return nil
 }
 
-// Call is a request as an example of others.
+// Call is an example request.
 type Call struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	TimeUnixNano int64                  `protobuf:"varint,1,opt,name=time_unix_nano,json=timeUnixNano,proto3" json:"time_unix_nano,omitempty"`
 	Method       string                 `protobuf:"bytes,2,opt,name=method,proto3" json:"method,omitempty"`
-	Path         string                 `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"` // with the stage
+	// The path, including the stage.
+	Path string `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
 	// As in Decision.
 	Endpoint      string `protobuf:"bytes,4,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
 	Vpc           string `protobuf:"bytes,5,opt,name=vpc,proto3" json:"vpc,omitempty"`

@@ -98,6 +98,7 @@ func (x *Api) GetEndpointType() string {
 }
 
 // Stage (api/{id}/stage/{name}) is a deployment as one stage serves it.
+// It has no endpoint type, because the API's current type applies (see Api).
 type Stage struct {
 	state                     protoimpl.MessageState `protogen:"open.v1"`
 	ApiId                     string                 `protobuf:"bytes,1,opt,name=api_id,json=apiId,proto3" json:"api_id,omitempty"`
@@ -116,10 +117,10 @@ type Stage struct {
 	RequestValidators      []*v11.RequestValidator       `protobuf:"bytes,12,rep,name=request_validators,json=requestValidators,proto3" json:"request_validators,omitempty"`
 	Models                 []*v11.Model                  `protobuf:"bytes,13,rep,name=models,proto3" json:"models,omitempty"`
 	MethodSettings         map[string]*v11.MethodSetting `protobuf:"bytes,14,rep,name=method_settings,json=methodSettings,proto3" json:"method_settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// API's endpoint type at deployment time is irrelevant: see Api.
+	// The stage's canary, if it has one.
 	Canary      *Canary           `protobuf:"bytes,15,opt,name=canary,proto3" json:"canary,omitempty"`
 	Authorizers []*v11.Authorizer `protobuf:"bytes,16,rep,name=authorizers,proto3" json:"authorizers,omitempty"`
-	// The customized ones.
+	// The gateway responses that the API has customized.
 	GatewayResponses  []*v11.GatewayResponse `protobuf:"bytes,17,rep,name=gateway_responses,json=gatewayResponses,proto3" json:"gateway_responses,omitempty"`
 	AccessLogSettings *v11.AccessLogSettings `protobuf:"bytes,18,opt,name=access_log_settings,json=accessLogSettings,proto3" json:"access_log_settings,omitempty"`
 	// The size of the stage's cache, as cacheClusterSize; empty if it has none.
@@ -128,9 +129,9 @@ type Stage struct {
 	CacheFlushes uint64 `protobuf:"varint,20,opt,name=cache_flushes,json=cacheFlushes,proto3" json:"cache_flushes,omitempty"`
 	// Changes when the answers of authorizers are flushed.
 	AuthorizerFlushes uint64 `protobuf:"varint,21,opt,name=authorizer_flushes,json=authorizerFlushes,proto3" json:"authorizer_flushes,omitempty"`
-	// API keys come from authorizers, as usageIdentifierKey, and not from x-api-key.
+	// If set, API keys come from an authorizer's usageIdentifierKey instead of the x-api-key header.
 	KeysFromAuthorizers bool `protobuf:"varint,22,opt,name=keys_from_authorizers,json=keysFromAuthorizers,proto3" json:"keys_from_authorizers,omitempty"`
-	// What backends that ask for a client certificate get.
+	// The certificate for backends that request a client certificate.
 	ClientCertificate *ClientCertificate `protobuf:"bytes,23,opt,name=client_certificate,json=clientCertificate,proto3" json:"client_certificate,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -384,7 +385,7 @@ func (x *ClientCertificate) GetPrivateKey() []byte {
 type Canary struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	PercentTraffic float64                `protobuf:"fixed64,1,opt,name=percent_traffic,json=percentTraffic,proto3" json:"percent_traffic,omitempty"`
-	// It has a cache_cluster_size if it uses the stage's cache.
+	// The canary's stage. Its cache_cluster_size is set if the canary uses the stage's cache.
 	Stage         *Stage `protobuf:"bytes,2,opt,name=stage,proto3" json:"stage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -631,10 +632,10 @@ type Eni struct {
 	// The address in the VPC, and the address to bind on this host.
 	Address     string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
 	BindAddress string `protobuf:"bytes,4,opt,name=bind_address,json=bindAddress,proto3" json:"bind_address,omitempty"`
-	// Wall-clock instant, in Unix nanoseconds, from which the interface accepts
-	// clients. 0 means always. The maximum int64 means not while the DNS clock is frozen.
+	// The wall-clock instant, in Unix nanoseconds, from which the interface accepts clients. 0 means
+	// always. The maximum int64 means that it accepts none while the DNS clock is frozen.
 	AcceptsAt int64 `protobuf:"varint,5,opt,name=accepts_at,json=acceptsAt,proto3" json:"accepts_at,omitempty"`
-	// What network ACLs say about clients. Each of them must let a client pass.
+	// The filters that network ACLs impose. A client must pass all of them.
 	Filters       []*PacketFilter `protobuf:"bytes,6,rep,name=filters,proto3" json:"filters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -712,8 +713,8 @@ func (x *Eni) GetFilters() []*PacketFilter {
 	return nil
 }
 
-// PacketFilter is a list of rules. The first one with a client's address decides about the
-// client. Without any it passes.
+// PacketFilter is a list of rules. The first rule that matches a client's address decides. A client
+// that matches no rule passes.
 type PacketFilter struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Rules         []*PacketRule          `protobuf:"bytes,1,rep,name=rules,proto3" json:"rules,omitempty"`
@@ -817,7 +818,7 @@ type Vpc struct {
 	Account string                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`
 	Region  string                 `protobuf:"bytes,3,opt,name=region,proto3" json:"region,omitempty"`
 	Cidrs   []string               `protobuf:"bytes,4,rep,name=cidrs,proto3" json:"cidrs,omitempty"`
-	// x of 127.x.0.0/16; 0 if addresses are not translated.
+	// The x in 127.x.0.0/16, or 0 if addresses are not translated.
 	LoopbackOctet uint32 `protobuf:"varint,5,opt,name=loopback_octet,json=loopbackOctet,proto3" json:"loopback_octet,omitempty"`
 	// Clients outside the VPC that have a route into it (on-premises).
 	RoutedClients []*Client `protobuf:"bytes,6,rep,name=routed_clients,json=routedClients,proto3" json:"routed_clients,omitempty"`
@@ -1027,8 +1028,8 @@ type Client struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Address     string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
 	BindAddress string                 `protobuf:"bytes,2,opt,name=bind_address,json=bindAddress,proto3" json:"bind_address,omitempty"`
-	// The addresses of endpoints that it reaches, if not all: a client of a peered VPC has
-	// the routes of its subnet.
+	// The endpoint addresses that the client can reach, if it cannot reach all. A client in a peered VPC
+	// is limited by the routes of its subnet.
 	Reaches       []string `protobuf:"bytes,3,rep,name=reaches,proto3" json:"reaches,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1153,12 +1154,12 @@ type Settings struct {
 	TlsMax            string                 `protobuf:"bytes,1,opt,name=tls_max,json=tlsMax,proto3" json:"tls_max,omitempty"`
 	DenyDetail        string                 `protobuf:"bytes,2,opt,name=deny_detail,json=denyDetail,proto3" json:"deny_detail,omitempty"`
 	SourceIpOnPrivate string                 `protobuf:"bytes,3,opt,name=source_ip_on_private,json=sourceIpOnPrivate,proto3" json:"source_ip_on_private,omitempty"`
-	// Where functions are invoked: URLs, by the function's name, ARN or a pattern of it.
+	// Maps a function's name, ARN or a pattern of them to the URL at which the function is invoked.
 	Functions map[string]string `protobuf:"bytes,4,rep,name=functions,proto3" json:"functions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Who issues the tokens of user pools: URLs, by the pool's id, ARN or a pattern of it.
+	// Maps a user pool's id, ARN or a pattern of them to the URL of the pool's token issuer.
 	Issuers      map[string]string `protobuf:"bytes,5,rep,name=issuers,proto3" json:"issuers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	AccountLimit string            `protobuf:"bytes,6,opt,name=account_limit,json=accountLimit,proto3" json:"account_limit,omitempty"` // RATE:BURST, none
-	// Where load balancers are: addresses, by the balancer's name, ARN or a pattern of it.
+	// Maps a load balancer's name, ARN or a pattern of them to the balancer's addresses.
 	LoadBalancers map[string]string `protobuf:"bytes,7,rep,name=load_balancers,json=loadBalancers,proto3" json:"load_balancers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The addresses that the cluster has assigned. Edges never connect to them on a real network.
 	AssignedAddresses []string `protobuf:"bytes,8,rep,name=assigned_addresses,json=assignedAddresses,proto3" json:"assigned_addresses,omitempty"`
@@ -1269,7 +1270,8 @@ type AccessKey struct {
 	// The caller's own ARN, and that of the role behind a session.
 	Arn     string `protobuf:"bytes,7,opt,name=arn,proto3" json:"arn,omitempty"`
 	RoleArn string `protobuf:"bytes,8,opt,name=role_arn,json=roleArn,proto3" json:"role_arn,omitempty"`
-	// By lower-case key. Session tags take precedence over the tags of the role.
+	// The principal's tags, keyed by their lower-case keys. Session tags take precedence over the tags of
+	// the role.
 	Tags map[string]string `protobuf:"bytes,9,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Set for temporary credentials.
 	Session *AccessSession `protobuf:"bytes,10,opt,name=session,proto3" json:"session,omitempty"`
@@ -1650,7 +1652,7 @@ func (x *NamedPolicy) GetDocument() string {
 	return ""
 }
 
-// VpcLink (vpclink/{id}) leads the integrations of an account to load balancers.
+// VpcLink (vpclink/{id}) connects the integrations of an account to load balancers.
 type VpcLink struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1719,7 +1721,7 @@ func (x *VpcLink) GetTargetArns() []string {
 	return nil
 }
 
-// UsagePlan (usageplan/{id}) has the limits of the stages that its API keys open.
+// UsagePlan (usageplan/{id}) holds the limits for the stages that its API keys give access to.
 type UsagePlan struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1804,8 +1806,8 @@ func (x *UsagePlan) GetQuota() *v11.QuotaSettings {
 	return nil
 }
 
-// UsagePlanKey (usageplan/{id}/key/{id}) is an enabled API key of a usage plan. The
-// plan's own resource may arrive later, and its keys open nothing until then.
+// UsagePlanKey (usageplan/{id}/key/{id}) is an enabled API key of a usage plan. The plan's own
+// resource may arrive later, and until then its keys grant no access.
 type UsagePlanKey struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	UsagePlanId string                 `protobuf:"bytes,1,opt,name=usage_plan_id,json=usagePlanId,proto3" json:"usage_plan_id,omitempty"`
@@ -1813,7 +1815,7 @@ type UsagePlanKey struct {
 	Account     string                 `protobuf:"bytes,3,opt,name=account,proto3" json:"account,omitempty"`
 	Region      string                 `protobuf:"bytes,4,opt,name=region,proto3" json:"region,omitempty"`
 	ValueHash   []byte                 `protobuf:"bytes,5,opt,name=value_hash,json=valueHash,proto3" json:"value_hash,omitempty"` // see internal/aws/apikey
-	// Not set if the quota of the plan holds, and less than a quarter of it is used.
+	// Unset if the plan's own quota applies and less than a quarter of it is used.
 	QuotaUse      *QuotaUse `protobuf:"bytes,6,opt,name=quota_use,json=quotaUse,proto3" json:"quota_use,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1891,13 +1893,14 @@ func (x *UsagePlanKey) GetQuotaUse() *QuotaUse {
 	return nil
 }
 
-// QuotaUse is how an API key's quota stands in one period.
+// QuotaUse is the state of an API key's quota in one period.
 type QuotaUse struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	FirstDay int32                  `protobuf:"varint,1,opt,name=first_day,json=firstDay,proto3" json:"first_day,omitempty"` // of the period, since 1970-01-01, UTC
-	Allowed  int64                  `protobuf:"varint,2,opt,name=allowed,proto3" json:"allowed,omitempty"`
-	// What is used at least. It is exact at the end, and changes a few times before (see
-	// internal/aws/quota).
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The first day of the period, counted from 1970-01-01, UTC.
+	FirstDay int32 `protobuf:"varint,1,opt,name=first_day,json=firstDay,proto3" json:"first_day,omitempty"`
+	Allowed  int64 `protobuf:"varint,2,opt,name=allowed,proto3" json:"allowed,omitempty"`
+	// A lower bound on the used quota. It is updated a few times per period, and is exact when the quota
+	// runs out (see internal/aws/quota).
 	Used          int64 `protobuf:"varint,3,opt,name=used,proto3" json:"used,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1956,14 +1959,16 @@ func (x *QuotaUse) GetUsed() int64 {
 
 // Domain (domain/{id}) is a custom domain name with its base path mappings.
 type Domain struct {
-	state        protoimpl.MessageState `protogen:"open.v1"`
-	Id           string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // region ":" name, and of a private one "+" and its id
-	Name         string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Account      string                 `protobuf:"bytes,3,opt,name=account,proto3" json:"account,omitempty"`
-	Region       string                 `protobuf:"bytes,4,opt,name=region,proto3" json:"region,omitempty"`
-	EndpointType string                 `protobuf:"bytes,5,opt,name=endpoint_type,json=endpointType,proto3" json:"endpoint_type,omitempty"`
-	Mappings     []*v11.BasePathMapping `protobuf:"bytes,6,rep,name=mappings,proto3" json:"mappings,omitempty"` // by base path
-	// Only of a private name: its policy, and the endpoints that may call it.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id is region ":" name, followed for a private name by "+" and its id.
+	Id           string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name         string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Account      string `protobuf:"bytes,3,opt,name=account,proto3" json:"account,omitempty"`
+	Region       string `protobuf:"bytes,4,opt,name=region,proto3" json:"region,omitempty"`
+	EndpointType string `protobuf:"bytes,5,opt,name=endpoint_type,json=endpointType,proto3" json:"endpoint_type,omitempty"`
+	// The mappings, sorted by base path.
+	Mappings []*v11.BasePathMapping `protobuf:"bytes,6,rep,name=mappings,proto3" json:"mappings,omitempty"`
+	// The policy of a private name, and the endpoints that may call it. Both are empty for a public name.
 	Policy         string   `protobuf:"bytes,7,opt,name=policy,proto3" json:"policy,omitempty"`
 	VpcEndpointIds []string `protobuf:"bytes,8,rep,name=vpc_endpoint_ids,json=vpcEndpointIds,proto3" json:"vpc_endpoint_ids,omitempty"`
 	// An imported certificate, DER, leaf first, and its key in PEM. Without it, edges get

@@ -28,13 +28,13 @@ type LogQuery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	ApiId string                 `protobuf:"bytes,1,opt,name=api_id,json=apiId,proto3" json:"api_id,omitempty"`
 	Stage string                 `protobuf:"bytes,2,opt,name=stage,proto3" json:"stage,omitempty"`
-	// Only requests after these positions, by edge. An edge without one begins with the
-	// oldest that it has.
+	// Maps an edge to the position after which to return its requests. An edge without a position starts
+	// at its oldest request.
 	After map[string]uint64 `protobuf:"bytes,3,rep,name=after,proto3" json:"after,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	// The caller asks again soon, so the edges keep more requests of the stage.
+	// If set, the caller will ask again soon, so the edges retain more requests of the stage.
 	Follow bool `protobuf:"varint,4,opt,name=follow,proto3" json:"follow,omitempty"`
-	// The filters of a request: its id, its status, as in 403 or 5xx, and a part of its
-	// path. An empty one matches all.
+	// Filters on the request's id, its status (such as 403 or 5xx), and a substring of its path. An empty
+	// filter matches all.
 	RequestId     string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	Status        string `protobuf:"bytes,6,opt,name=status,proto3" json:"status,omitempty"`
 	Path          string `protobuf:"bytes,7,opt,name=path,proto3" json:"path,omitempty"`
@@ -121,7 +121,7 @@ func (x *LogQuery) GetPath() string {
 	return ""
 }
 
-// LogPage is what one edge has, oldest first.
+// LogPage is a page of one edge's logged requests, oldest first.
 type LogPage struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Requests []*LoggedRequest       `protobuf:"bytes,1,rep,name=requests,proto3" json:"requests,omitempty"`
@@ -284,7 +284,7 @@ type LogLine struct {
 	TimeUnixNano int64                  `protobuf:"varint,1,opt,name=time_unix_nano,json=timeUnixNano,proto3" json:"time_unix_nano,omitempty"`
 	// The name of the log, such as API-Gateway-Execution-Logs_abcde12345/prod.
 	Log string `protobuf:"bytes,2,opt,name=log,proto3" json:"log,omitempty"`
-	// The line is of the access log, not of the execution log.
+	// True for a line of the access log, and false for a line of the execution log.
 	Access        bool   `protobuf:"varint,3,opt,name=access,proto3" json:"access,omitempty"`
 	Text          string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
 	unknownFields protoimpl.UnknownFields

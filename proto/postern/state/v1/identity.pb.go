@@ -26,8 +26,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// IamAccount is an account with an alias, a password policy or a root access key.
-// Accounts without any also exist, but have no record.
+// IamAccount is the record of an account that has an alias, a password policy or a root access key.
+// Other accounts also exist, but have no record.
 type IamAccount struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Id        string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // 12 digits
@@ -105,8 +105,8 @@ func (x *IamAccount) GetPasswordPolicy() *PasswordPolicy {
 	return nil
 }
 
-// PasswordPolicy says what passwords must be like. Nobody has one here, but
-// configurations have the policy.
+// PasswordPolicy holds the requirements for passwords. Postern has no passwords, and stores the policy
+// only because configurations set it.
 type PasswordPolicy struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	MinimumLength    int32                  `protobuf:"varint,1,opt,name=minimum_length,json=minimumLength,proto3" json:"minimum_length,omitempty"`
@@ -270,7 +270,8 @@ type User struct {
 	Tags         []*IamTag              `protobuf:"bytes,5,rep,name=tags,proto3" json:"tags,omitempty"`
 	Permissions  *Permissions           `protobuf:"bytes,6,opt,name=permissions,proto3" json:"permissions,omitempty"`
 	AccessKeyIds []string               `protobuf:"bytes,7,rep,name=access_key_ids,json=accessKeyIds,proto3" json:"access_key_ids,omitempty"`
-	Groups       []string               `protobuf:"bytes,8,rep,name=groups,proto3" json:"groups,omitempty"` // names, in the order in which the user was added
+	// The names of the user's groups, in the order in which the user was added.
+	Groups []string `protobuf:"bytes,8,rep,name=groups,proto3" json:"groups,omitempty"`
 	// The DNS-clock instant, in Unix nanoseconds, from which policies may name the user.
 	KnownAt       int64 `protobuf:"varint,9,opt,name=known_at,json=knownAt,proto3" json:"known_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -373,12 +374,13 @@ func (x *User) GetKnownAt() int64 {
 // Group is a group of users. The membership is stored in the users' records.
 // Adding a user also writes this record.
 type Group struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"` // AGPA...
-	CreatedAt     int64                  `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	Permissions   *Permissions           `protobuf:"bytes,5,opt,name=permissions,proto3" json:"permissions,omitempty"` // without a boundary
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Name      string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Path      string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Id        string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"` // AGPA...
+	CreatedAt int64                  `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	// The group's policies. A group has no permissions boundary.
+	Permissions   *Permissions `protobuf:"bytes,5,opt,name=permissions,proto3" json:"permissions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -566,16 +568,17 @@ func (x *Role) GetKnownAt() int64 {
 	return 0
 }
 
-// InstanceProfile hands a role to instances. There are none here, but configurations
-// have profiles.
+// InstanceProfile passes a role to instances. Postern has no instances, and stores profiles only
+// because configurations create them.
 type InstanceProfile struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"` // AIPA...
-	CreatedAt     int64                  `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	Tags          []*IamTag              `protobuf:"bytes,5,rep,name=tags,proto3" json:"tags,omitempty"`
-	Role          string                 `protobuf:"bytes,6,opt,name=role,proto3" json:"role,omitempty"` // name; empty if there is none
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Name      string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Path      string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Id        string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"` // AIPA...
+	CreatedAt int64                  `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	Tags      []*IamTag              `protobuf:"bytes,5,rep,name=tags,proto3" json:"tags,omitempty"`
+	// The name of the profile's role, or empty if there is none.
+	Role          string `protobuf:"bytes,6,opt,name=role,proto3" json:"role,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -654,12 +657,13 @@ func (x *InstanceProfile) GetRole() string {
 
 // OidcProvider is an identity provider whose tokens trust policies may name.
 type OidcProvider struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Url           string                 `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"` // without https://
-	ClientIds     []string               `protobuf:"bytes,2,rep,name=client_ids,json=clientIds,proto3" json:"client_ids,omitempty"`
-	Thumbprints   []string               `protobuf:"bytes,3,rep,name=thumbprints,proto3" json:"thumbprints,omitempty"`
-	CreatedAt     int64                  `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	Tags          []*IamTag              `protobuf:"bytes,5,rep,name=tags,proto3" json:"tags,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The issuer's URL without https://.
+	Url           string    `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"`
+	ClientIds     []string  `protobuf:"bytes,2,rep,name=client_ids,json=clientIds,proto3" json:"client_ids,omitempty"`
+	Thumbprints   []string  `protobuf:"bytes,3,rep,name=thumbprints,proto3" json:"thumbprints,omitempty"`
+	CreatedAt     int64     `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	Tags          []*IamTag `protobuf:"bytes,5,rep,name=tags,proto3" json:"tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -731,12 +735,13 @@ func (x *OidcProvider) GetTags() []*IamTag {
 
 // SamlProvider is an identity provider whose assertions trust policies may name.
 type SamlProvider struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Metadata      string                 `protobuf:"bytes,2,opt,name=metadata,proto3" json:"metadata,omitempty"` // as given
-	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`             // 32 hexadecimal digits
-	CreatedAt     int64                  `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	Tags          []*IamTag              `protobuf:"bytes,5,rep,name=tags,proto3" json:"tags,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The metadata document as the user sent it.
+	Metadata      string    `protobuf:"bytes,2,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	Id            string    `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"` // 32 hexadecimal digits
+	CreatedAt     int64     `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	Tags          []*IamTag `protobuf:"bytes,5,rep,name=tags,proto3" json:"tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -862,8 +867,9 @@ func (x *IamTag) GetValue() string {
 type Permissions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// ARN of the managed policy that is the permissions boundary; empty if there is none.
-	Boundary string          `protobuf:"bytes,1,opt,name=boundary,proto3" json:"boundary,omitempty"`
-	Inline   []*InlinePolicy `protobuf:"bytes,2,rep,name=inline,proto3" json:"inline,omitempty"` // by name
+	Boundary string `protobuf:"bytes,1,opt,name=boundary,proto3" json:"boundary,omitempty"`
+	// The inline policies, sorted by name.
+	Inline []*InlinePolicy `protobuf:"bytes,2,rep,name=inline,proto3" json:"inline,omitempty"`
 	// ARNs of managed policies, in the order in which they were attached.
 	Attached      []string `protobuf:"bytes,3,rep,name=attached,proto3" json:"attached,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -922,9 +928,10 @@ func (x *Permissions) GetAttached() []string {
 }
 
 type InlinePolicy struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Document      string                 `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"` // as given
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The document as the user sent it.
+	Document      string `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -976,17 +983,20 @@ func (x *InlinePolicy) GetDocument() string {
 // ManagedPolicy is a policy that is attached by its ARN. Attaching or detaching
 // it also writes this record.
 type ManagedPolicy struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Path           string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	Id             string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"` // ANPA...
-	CreatedAt      int64                  `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt      int64                  `protobuf:"varint,5,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Description    string                 `protobuf:"bytes,6,opt,name=description,proto3" json:"description,omitempty"`
-	Tags           []*IamTag              `protobuf:"bytes,7,rep,name=tags,proto3" json:"tags,omitempty"`
-	Versions       []*PolicyVersion       `protobuf:"bytes,8,rep,name=versions,proto3" json:"versions,omitempty"`                                    // by number
-	DefaultVersion int32                  `protobuf:"varint,9,opt,name=default_version,json=defaultVersion,proto3" json:"default_version,omitempty"` // its number
-	LastVersion    int32                  `protobuf:"varint,10,opt,name=last_version,json=lastVersion,proto3" json:"last_version,omitempty"`         // numbers are never reused
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Name        string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Path        string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Id          string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"` // ANPA...
+	CreatedAt   int64                  `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt   int64                  `protobuf:"varint,5,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Description string                 `protobuf:"bytes,6,opt,name=description,proto3" json:"description,omitempty"`
+	Tags        []*IamTag              `protobuf:"bytes,7,rep,name=tags,proto3" json:"tags,omitempty"`
+	// The versions, sorted by number.
+	Versions []*PolicyVersion `protobuf:"bytes,8,rep,name=versions,proto3" json:"versions,omitempty"`
+	// The number of the default version.
+	DefaultVersion int32 `protobuf:"varint,9,opt,name=default_version,json=defaultVersion,proto3" json:"default_version,omitempty"`
+	// The highest version number so far. Numbers are never reused.
+	LastVersion int32 `protobuf:"varint,10,opt,name=last_version,json=lastVersion,proto3" json:"last_version,omitempty"`
 	// The number of users, roles and groups that it is attached to, and the number
 	// of users and roles whose boundary it is.
 	Attachments   uint32 `protobuf:"varint,11,opt,name=attachments,proto3" json:"attachments,omitempty"`
@@ -1110,10 +1120,12 @@ func (x *ManagedPolicy) GetBoundaries() uint32 {
 }
 
 type PolicyVersion struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Number        int32                  `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`    // 1 is "v1"
-	Document      string                 `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"` // as given
-	CreatedAt     int64                  `protobuf:"varint,3,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The version number, where 1 stands for "v1".
+	Number int32 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// The document as the user sent it.
+	Document      string `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"`
+	CreatedAt     int64  `protobuf:"varint,3,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1432,13 +1444,15 @@ type Session struct {
 	TokenHash   []byte  `protobuf:"bytes,7,opt,name=token_hash,json=tokenHash,proto3" json:"token_hash,omitempty"` // SHA-256 of the session token
 	CreatedAt   int64   `protobuf:"varint,8,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	ExpiresAt   int64   `protobuf:"varint,9,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
-	// Only for the session of a role.
-	Name           string    `protobuf:"bytes,10,opt,name=name,proto3" json:"name,omitempty"`
-	Policies       []string  `protobuf:"bytes,11,rep,name=policies,proto3" json:"policies,omitempty"`                       // session policies, evaluated together as one policy
-	PolicyArns     []string  `protobuf:"bytes,12,rep,name=policy_arns,json=policyArns,proto3" json:"policy_arns,omitempty"` // ARNs of the managed ones, which come last in policies
-	Tags           []*IamTag `protobuf:"bytes,13,rep,name=tags,proto3" json:"tags,omitempty"`
-	TransitiveTags []string  `protobuf:"bytes,14,rep,name=transitive_tags,json=transitiveTags,proto3" json:"transitive_tags,omitempty"` // keys
-	SourceIdentity string    `protobuf:"bytes,15,opt,name=source_identity,json=sourceIdentity,proto3" json:"source_identity,omitempty"`
+	// The session's name. It is set only for the session of a role.
+	Name     string   `protobuf:"bytes,10,opt,name=name,proto3" json:"name,omitempty"`
+	Policies []string `protobuf:"bytes,11,rep,name=policies,proto3" json:"policies,omitempty"` // session policies, evaluated together as one policy
+	// The ARNs of the managed session policies, whose documents come last in policies.
+	PolicyArns []string  `protobuf:"bytes,12,rep,name=policy_arns,json=policyArns,proto3" json:"policy_arns,omitempty"`
+	Tags       []*IamTag `protobuf:"bytes,13,rep,name=tags,proto3" json:"tags,omitempty"`
+	// The keys of the transitive tags.
+	TransitiveTags []string `protobuf:"bytes,14,rep,name=transitive_tags,json=transitiveTags,proto3" json:"transitive_tags,omitempty"`
+	SourceIdentity string   `protobuf:"bytes,15,opt,name=source_identity,json=sourceIdentity,proto3" json:"source_identity,omitempty"`
 	// The role was assumed by the session of another role (role chaining).
 	Chained bool `protobuf:"varint,16,opt,name=chained,proto3" json:"chained,omitempty"`
 	// When the user authenticated with MFA; 0 if without MFA.
@@ -1606,8 +1620,8 @@ func (x *Session) GetBegunBy() string {
 	return ""
 }
 
-// SessionCount is the number of unexpired sessions that a principal has
-// requested. It exists as long as the record of one of them.
+// SessionCount tracks the unexpired sessions that a principal has requested. It exists as long as any
+// of those sessions has a record.
 type SessionCount struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ends          []int64                `protobuf:"varint,1,rep,packed,name=ends,proto3" json:"ends,omitempty"`
@@ -1656,8 +1670,9 @@ func (x *SessionCount) GetEnds() []int64 {
 // centered. The leader advances it once a day, so that the resources for edges
 // depend only on the state.
 type SigningDay struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Day           int64                  `protobuf:"varint,1,opt,name=day,proto3" json:"day,omitempty"` // since 1970-01-01, UTC
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of days since 1970-01-01, UTC.
+	Day           int64 `protobuf:"varint,1,opt,name=day,proto3" json:"day,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -24,19 +24,22 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Stack is a stack with all that its operations need. Its resources and events are records of
-// their own.
+// Stack is a stack with the data that its operations need. Its resources and events are separate
+// records.
 type Stack struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Stack *v1.Stack              `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
-	// What the resources are made of, and what the operation under way makes of them.
-	Current        *StackVersion   `protobuf:"bytes,2,opt,name=current,proto3" json:"current,omitempty"`
-	Next           *StackVersion   `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
-	Operation      *StackOperation `protobuf:"bytes,4,opt,name=operation,proto3" json:"operation,omitempty"`
-	Policy         string          `protobuf:"bytes,5,opt,name=policy,proto3" json:"policy,omitempty"`
-	DriftDetection string          `protobuf:"bytes,6,opt,name=drift_detection,json=driftDetection,proto3" json:"drift_detection,omitempty"` // id of the last one
-	// The OperationId of its events, by which CDK tells the failures of one deployment from earlier ones. A rollback
-	// has its own, a cleanup has not. There is none before the first failure: AWS's recorded events lack the member.
+	// The version that the resources were created from, and the version that the running operation
+	// applies.
+	Current   *StackVersion   `protobuf:"bytes,2,opt,name=current,proto3" json:"current,omitempty"`
+	Next      *StackVersion   `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
+	Operation *StackOperation `protobuf:"bytes,4,opt,name=operation,proto3" json:"operation,omitempty"`
+	Policy    string          `protobuf:"bytes,5,opt,name=policy,proto3" json:"policy,omitempty"`
+	// The id of the last drift detection.
+	DriftDetection string `protobuf:"bytes,6,opt,name=drift_detection,json=driftDetection,proto3" json:"drift_detection,omitempty"`
+	// The OperationId of the stack's events, by which CDK distinguishes the failures of one deployment
+	// from earlier failures. A rollback gets a new id, and a cleanup does not. There is no id before the
+	// first failure, because AWS's recorded events lack the field.
 	Attempt       *string `protobuf:"bytes,7,opt,name=attempt,proto3,oneof" json:"attempt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -121,15 +124,18 @@ func (x *Stack) GetAttempt() string {
 	return ""
 }
 
-// StackVersion is a template with its values.
+// StackVersion is a template with its parameters and options.
 type StackVersion struct {
-	state            protoimpl.MessageState `protogen:"open.v1"`
-	Template         string                 `protobuf:"bytes,1,opt,name=template,proto3" json:"template,omitempty"`     // as it was sent
-	Processed        string                 `protobuf:"bytes,2,opt,name=processed,proto3" json:"processed,omitempty"`   // after its transforms; "" if it has none
-	Parameters       []*v1.Parameter        `protobuf:"bytes,3,rep,name=parameters,proto3" json:"parameters,omitempty"` // those with NoEcho, too
-	Tags             []*v1.Tag              `protobuf:"bytes,4,rep,name=tags,proto3" json:"tags,omitempty"`
-	Capabilities     []string               `protobuf:"bytes,5,rep,name=capabilities,proto3" json:"capabilities,omitempty"`
-	NotificationArns []string               `protobuf:"bytes,6,rep,name=notification_arns,json=notificationArns,proto3" json:"notification_arns,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The template as the user sent it.
+	Template string `protobuf:"bytes,1,opt,name=template,proto3" json:"template,omitempty"`
+	// The template after its transforms, or empty if it has no transforms.
+	Processed string `protobuf:"bytes,2,opt,name=processed,proto3" json:"processed,omitempty"`
+	// The parameters, including parameters with NoEcho.
+	Parameters       []*v1.Parameter `protobuf:"bytes,3,rep,name=parameters,proto3" json:"parameters,omitempty"`
+	Tags             []*v1.Tag       `protobuf:"bytes,4,rep,name=tags,proto3" json:"tags,omitempty"`
+	Capabilities     []string        `protobuf:"bytes,5,rep,name=capabilities,proto3" json:"capabilities,omitempty"`
+	NotificationArns []string        `protobuf:"bytes,6,rep,name=notification_arns,json=notificationArns,proto3" json:"notification_arns,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -206,23 +212,27 @@ func (x *StackVersion) GetNotificationArns() []string {
 	return nil
 }
 
-// StackOperation is an operation under way. Whichever node leads carries it on.
+// StackOperation is a running operation. The current leader executes it.
 type StackOperation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// The metadata of the call that began it: its caller makes the resources.
+	// The metadata of the call that started the operation. Resources are created on behalf of that caller.
 	Caller               map[string]string `protobuf:"bytes,2,rep,name=caller,proto3" json:"caller,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Token                string            `protobuf:"bytes,3,opt,name=token,proto3" json:"token,omitempty"`
 	DisableRollback      bool              `protobuf:"varint,4,opt,name=disable_rollback,json=disableRollback,proto3" json:"disable_rollback,omitempty"`
 	DeleteOnFailure      bool              `protobuf:"varint,5,opt,name=delete_on_failure,json=deleteOnFailure,proto3" json:"delete_on_failure,omitempty"`
 	RetainExceptOnCreate bool              `protobuf:"varint,6,opt,name=retain_except_on_create,json=retainExceptOnCreate,proto3" json:"retain_except_on_create,omitempty"`
-	Retained             []string          `protobuf:"bytes,7,rep,name=retained,proto3" json:"retained,omitempty"` // resources that the deletion leaves
-	Cancelled            bool              `protobuf:"varint,9,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
-	Imported             map[string]string `protobuf:"bytes,10,rep,name=imported,proto3" json:"imported,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // physical ids of the resources that exist already, by logical id
-	Policy               string            `protobuf:"bytes,11,opt,name=policy,proto3" json:"policy,omitempty"`                                                                               // for this update, instead of that of the stack
-	NextPolicy           string            `protobuf:"bytes,12,opt,name=next_policy,json=nextPolicy,proto3" json:"next_policy,omitempty"`                                                     // of the stack when the update has succeeded
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// The resources that a deletion of the stack must retain.
+	Retained  []string `protobuf:"bytes,7,rep,name=retained,proto3" json:"retained,omitempty"`
+	Cancelled bool     `protobuf:"varint,9,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
+	// Maps the logical ids of imported resources to their physical ids.
+	Imported map[string]string `protobuf:"bytes,10,rep,name=imported,proto3" json:"imported,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// A stack policy that overrides the stack's own policy during this update.
+	Policy string `protobuf:"bytes,11,opt,name=policy,proto3" json:"policy,omitempty"`
+	// The policy that the stack gets when the update succeeds.
+	NextPolicy    string `protobuf:"bytes,12,opt,name=next_policy,json=nextPolicy,proto3" json:"next_policy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StackOperation) Reset() {
@@ -340,19 +350,22 @@ type StackResource struct {
 	Status    string                 `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"`
 	Reason    string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	Timestamp string                 `protobuf:"bytes,5,opt,name=timestamp,proto3" json:"timestamp,omitempty"`
-	Operation string                 `protobuf:"bytes,6,opt,name=operation,proto3" json:"operation,omitempty"` // that has changed it last
-	State     *StackResourceState    `protobuf:"bytes,7,opt,name=state,proto3" json:"state,omitempty"`
-	// What it was before the operation under way: to go back to or, if the operation has
-	// replaced it, to delete.
-	Before              *StackResourceState    `protobuf:"bytes,8,opt,name=before,proto3" json:"before,omitempty"`
-	Replaced            bool                   `protobuf:"varint,9,opt,name=replaced,proto3" json:"replaced,omitempty"`
-	DependsOn           []string               `protobuf:"bytes,10,rep,name=depends_on,json=dependsOn,proto3" json:"depends_on,omitempty"`
-	DeletionPolicy      string                 `protobuf:"bytes,11,opt,name=deletion_policy,json=deletionPolicy,proto3" json:"deletion_policy,omitempty"`
-	UpdateReplacePolicy string                 `protobuf:"bytes,12,opt,name=update_replace_policy,json=updateReplacePolicy,proto3" json:"update_replace_policy,omitempty"`
-	Drift               *v1.StackResourceDrift `protobuf:"bytes,13,opt,name=drift,proto3" json:"drift,omitempty"`       // as the last detection found it
-	Outdated            []string               `protobuf:"bytes,15,rep,name=outdated,proto3" json:"outdated,omitempty"` // properties that refer to what a rollback has given another value
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// The id of the operation that last changed the resource.
+	Operation string              `protobuf:"bytes,6,opt,name=operation,proto3" json:"operation,omitempty"`
+	State     *StackResourceState `protobuf:"bytes,7,opt,name=state,proto3" json:"state,omitempty"`
+	// The state before the running operation. A rollback returns to it. If the operation replaced the
+	// resource, it identifies the old resource to delete.
+	Before              *StackResourceState `protobuf:"bytes,8,opt,name=before,proto3" json:"before,omitempty"`
+	Replaced            bool                `protobuf:"varint,9,opt,name=replaced,proto3" json:"replaced,omitempty"`
+	DependsOn           []string            `protobuf:"bytes,10,rep,name=depends_on,json=dependsOn,proto3" json:"depends_on,omitempty"`
+	DeletionPolicy      string              `protobuf:"bytes,11,opt,name=deletion_policy,json=deletionPolicy,proto3" json:"deletion_policy,omitempty"`
+	UpdateReplacePolicy string              `protobuf:"bytes,12,opt,name=update_replace_policy,json=updateReplacePolicy,proto3" json:"update_replace_policy,omitempty"`
+	// The result of the last drift detection.
+	Drift *v1.StackResourceDrift `protobuf:"bytes,13,opt,name=drift,proto3" json:"drift,omitempty"`
+	// The properties that refer to a value which a rollback has changed.
+	Outdated      []string `protobuf:"bytes,15,rep,name=outdated,proto3" json:"outdated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StackResource) Reset() {
@@ -483,15 +496,22 @@ func (x *StackResource) GetOutdated() []string {
 	return nil
 }
 
-// StackUndo is what a setting was before a deployment first changed it.
+// StackUndo holds the value of a setting from before a deployment first changed it.
 type StackUndo struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Setting       string                 `protobuf:"bytes,1,opt,name=setting,proto3" json:"setting,omitempty"`                      // its kind, such as AWS::IAM::RolePolicy
-	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`                              // JSON: which one of that kind
-	Value         []byte                 `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`                          // empty if it had none
-	LogicalId     string                 `protobuf:"bytes,4,opt,name=logical_id,json=logicalId,proto3" json:"logical_id,omitempty"` // of the resource that has changed it
-	Dormant       bool                   `protobuf:"varint,5,opt,name=dormant,proto3" json:"dormant,omitempty"`                     // a rollback leaves it: it is for one step, or for a definition that may follow
-	StackIds      []string               `protobuf:"bytes,6,rep,name=stack_ids,json=stackIds,proto3" json:"stack_ids,omitempty"`    // of the stack with that resource, then of those around it
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The kind of setting, such as AWS::IAM::RolePolicy.
+	Setting string `protobuf:"bytes,1,opt,name=setting,proto3" json:"setting,omitempty"`
+	// A JSON value that identifies the setting among the settings of its kind.
+	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// The previous value, or empty if there was none.
+	Value []byte `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
+	// The logical id of the resource that changed the setting.
+	LogicalId string `protobuf:"bytes,4,opt,name=logical_id,json=logicalId,proto3" json:"logical_id,omitempty"`
+	// If set, a rollback does not restore the value. The value is saved for a single step, or for a
+	// definition that may follow.
+	Dormant bool `protobuf:"varint,5,opt,name=dormant,proto3" json:"dormant,omitempty"`
+	// The id of the stack that contains the resource, followed by the ids of its parent stacks.
+	StackIds      []string `protobuf:"bytes,6,rep,name=stack_ids,json=stackIds,proto3" json:"stack_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -568,13 +588,15 @@ func (x *StackUndo) GetStackIds() []string {
 	return nil
 }
 
-// StackResourceState is what a resource was made of, and what it became.
+// StackResourceState holds the properties that a resource was created from, and its resulting id and
+// attributes.
 type StackResourceState struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	PhysicalId    string                 `protobuf:"bytes,1,opt,name=physical_id,json=physicalId,proto3" json:"physical_id,omitempty"`
-	Properties    string                 `protobuf:"bytes,2,opt,name=properties,proto3" json:"properties,omitempty"` // JSON
-	Attributes    string                 `protobuf:"bytes,3,opt,name=attributes,proto3" json:"attributes,omitempty"` // JSON
-	Declared      string                 `protobuf:"bytes,4,opt,name=declared,proto3" json:"declared,omitempty"`     // JSON: the properties without what the stack adds, a name or tags
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	PhysicalId string                 `protobuf:"bytes,1,opt,name=physical_id,json=physicalId,proto3" json:"physical_id,omitempty"`
+	Properties string                 `protobuf:"bytes,2,opt,name=properties,proto3" json:"properties,omitempty"` // JSON
+	Attributes string                 `protobuf:"bytes,3,opt,name=attributes,proto3" json:"attributes,omitempty"` // JSON
+	// The properties in JSON, without the name or tags that the stack adds.
+	Declared      string `protobuf:"bytes,4,opt,name=declared,proto3" json:"declared,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -639,12 +661,13 @@ func (x *StackResourceState) GetDeclared() string {
 
 // ChangeSet is a change set of a stack.
 type ChangeSet struct {
-	state         protoimpl.MessageState        `protogen:"open.v1"`
-	Described     *v1.DescribeChangeSetResponse `protobuf:"bytes,1,opt,name=described,proto3" json:"described,omitempty"`
-	Version       *StackVersion                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
-	Type          string                        `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"`                                                                                   // CREATE, UPDATE or IMPORT
-	Imported      map[string]string             `protobuf:"bytes,4,rep,name=imported,proto3" json:"imported,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // as in StackOperation
-	RoleArn       string                        `protobuf:"bytes,5,opt,name=role_arn,json=roleArn,proto3" json:"role_arn,omitempty"`                                                              // The service role that the stack gets when the change set is executed.
+	state     protoimpl.MessageState        `protogen:"open.v1"`
+	Described *v1.DescribeChangeSetResponse `protobuf:"bytes,1,opt,name=described,proto3" json:"described,omitempty"`
+	Version   *StackVersion                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	Type      string                        `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"` // CREATE, UPDATE or IMPORT
+	// See StackOperation.imported.
+	Imported      map[string]string `protobuf:"bytes,4,rep,name=imported,proto3" json:"imported,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	RoleArn       string            `protobuf:"bytes,5,opt,name=role_arn,json=roleArn,proto3" json:"role_arn,omitempty"` // The service role that the stack gets when the change set is executed.
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -51,20 +51,21 @@ const (
 	Type_TYPE_API_KEY_VALUE     Type = 11 // id: hash of the value
 	Type_TYPE_USAGE_PLAN        Type = 12 // id: usage plan id
 	Type_TYPE_USAGE_PLAN_KEY    Type = 13 // id: usage plan id "/" API key id
-	// id: usage plan id "/" API key id; or the id of an edge for what it has reported,
-	// with account and region empty
-	Type_TYPE_USAGE                  Type = 14
-	Type_TYPE_VPC                    Type = 16 // id: vpc-...
-	Type_TYPE_SUBNET                 Type = 17 // id: VPC id "/" subnet-...
-	Type_TYPE_SECURITY_GROUP         Type = 18 // id: VPC id "/" sg-...
-	Type_TYPE_VPC_ENDPOINT           Type = 19 // id: vpce-...
-	Type_TYPE_NETWORK_INTERFACE      Type = 20 // id: VPC id "/" eni-...
-	Type_TYPE_SERVER                 Type = 21 // id: VPC id "/" eni-...
-	Type_TYPE_NETWORK_ACL            Type = 22 // id: VPC id "/" acl-...
-	Type_TYPE_DHCP_OPTIONS           Type = 23 // id: dopt-...
-	Type_TYPE_PREFIX_LIST            Type = 24 // id: pl-...
-	Type_TYPE_ROUTE_TABLE            Type = 27 // id: VPC id "/" rtb-...
-	Type_TYPE_INTERNET_GATEWAY       Type = 28 // id: igw-..., or eigw-... of an egress-only one
+	// id: usage plan id "/" API key id. The record of an edge's last report has the edge's id instead,
+	// with account and region empty.
+	Type_TYPE_USAGE             Type = 14
+	Type_TYPE_VPC               Type = 16 // id: vpc-...
+	Type_TYPE_SUBNET            Type = 17 // id: VPC id "/" subnet-...
+	Type_TYPE_SECURITY_GROUP    Type = 18 // id: VPC id "/" sg-...
+	Type_TYPE_VPC_ENDPOINT      Type = 19 // id: vpce-...
+	Type_TYPE_NETWORK_INTERFACE Type = 20 // id: VPC id "/" eni-...
+	Type_TYPE_SERVER            Type = 21 // id: VPC id "/" eni-...
+	Type_TYPE_NETWORK_ACL       Type = 22 // id: VPC id "/" acl-...
+	Type_TYPE_DHCP_OPTIONS      Type = 23 // id: dopt-...
+	Type_TYPE_PREFIX_LIST       Type = 24 // id: pl-...
+	Type_TYPE_ROUTE_TABLE       Type = 27 // id: VPC id "/" rtb-...
+	// id: igw-..., or eigw-... for an egress-only gateway
+	Type_TYPE_INTERNET_GATEWAY       Type = 28
 	Type_TYPE_ADDRESS                Type = 29 // id: eipalloc-...
 	Type_TYPE_NAT_GATEWAY            Type = 30 // id: VPC id "/" nat-...
 	Type_TYPE_VPC_PEERING_CONNECTION Type = 31 // id: pcx-...; a record in the account and region of each side
@@ -74,27 +75,30 @@ const (
 	Type_TYPE_DNS_CHANGE             Type = 35 // id: change id without "/change/"; account and region empty
 	Type_TYPE_HOSTED_ZONE            Type = 36 // id: Z and 20 alphanumerics; region empty
 	Type_TYPE_RRSET                  Type = 37 // id: hosted zone id " " name, labels reversed " " type; region empty
-	// id: domain name; of a private one, with "+" and its id. Account empty in reservations
-	// of public ones
-	Type_TYPE_DOMAIN_NAME                       Type = 38
-	Type_TYPE_BASE_PATH_MAPPING                 Type = 39 // id: that of the domain name "/" base path, (none) for the empty one
-	Type_TYPE_DOMAIN_NAME_ACCESS_ASSOCIATION    Type = 40 // id: that of the domain name "/" vpce-...
-	Type_TYPE_DNS_FAULT                         Type = 44 // id: kind and target; account and region empty
-	Type_TYPE_DOCUMENTATION_PART                Type = 45 // id: API id "/" part id
-	Type_TYPE_DOCUMENTATION_VERSION             Type = 46 // id: API id "/" version
-	Type_TYPE_CLIENT_CERTIFICATE                Type = 47 // id: client certificate id
-	Type_TYPE_VPC_LINK                          Type = 48 // id: VPC link id
-	Type_TYPE_RESOLVER_ENDPOINT                 Type = 50 // id: rslvr-in-... or rslvr-out-...
-	Type_TYPE_RESOLVER_RULE                     Type = 51 // id: rslvr-rr-...
-	Type_TYPE_RESOLVER_RULE_ASSOCIATION         Type = 52 // id: VPC id "/" rslvr-rrassoc-...
-	Type_TYPE_AUDIT_EVENT                       Type = 57 // id: index, 20 digits "." place in the entry, 6 digits; account and region empty
-	Type_TYPE_IAM_ACCOUNT                       Type = 60 // id: "account"; region empty
-	Type_TYPE_ACCOUNT_ALIAS                     Type = 61 // id: alias; account and region empty
-	Type_TYPE_USER                              Type = 62 // id: name in lower case; region empty
-	Type_TYPE_ROLE                              Type = 63 // id: name in lower case; region empty
-	Type_TYPE_MANAGED_POLICY                    Type = 64 // id: name in lower case; region empty
-	Type_TYPE_ACCESS_KEY                        Type = 65 // id: AKIA...; account and region empty
-	Type_TYPE_SESSION                           Type = 66 // id: ASIA..., by the end of the session; account and region empty
+	// id: the domain name, followed for a private name by "+" and its id. The record that reserves a
+	// public name has an empty account.
+	Type_TYPE_DOMAIN_NAME Type = 38
+	// id: domain name record's id "/" base path, with (none) for the empty base path
+	Type_TYPE_BASE_PATH_MAPPING Type = 39
+	// id: domain name record's id "/" vpce-...
+	Type_TYPE_DOMAIN_NAME_ACCESS_ASSOCIATION Type = 40
+	Type_TYPE_DNS_FAULT                      Type = 44 // id: kind and target; account and region empty
+	Type_TYPE_DOCUMENTATION_PART             Type = 45 // id: API id "/" part id
+	Type_TYPE_DOCUMENTATION_VERSION          Type = 46 // id: API id "/" version
+	Type_TYPE_CLIENT_CERTIFICATE             Type = 47 // id: client certificate id
+	Type_TYPE_VPC_LINK                       Type = 48 // id: VPC link id
+	Type_TYPE_RESOLVER_ENDPOINT              Type = 50 // id: rslvr-in-... or rslvr-out-...
+	Type_TYPE_RESOLVER_RULE                  Type = 51 // id: rslvr-rr-...
+	Type_TYPE_RESOLVER_RULE_ASSOCIATION      Type = 52 // id: VPC id "/" rslvr-rrassoc-...
+	Type_TYPE_AUDIT_EVENT                    Type = 57 // id: index, 20 digits "." place in the entry, 6 digits; account and region empty
+	Type_TYPE_IAM_ACCOUNT                    Type = 60 // id: "account"; region empty
+	Type_TYPE_ACCOUNT_ALIAS                  Type = 61 // id: alias; account and region empty
+	Type_TYPE_USER                           Type = 62 // id: name in lower case; region empty
+	Type_TYPE_ROLE                           Type = 63 // id: name in lower case; region empty
+	Type_TYPE_MANAGED_POLICY                 Type = 64 // id: name in lower case; region empty
+	Type_TYPE_ACCESS_KEY                     Type = 65 // id: AKIA...; account and region empty
+	// id: ASIA..., which sorts by the session's expiry; account and region empty
+	Type_TYPE_SESSION                           Type = 66
 	Type_TYPE_SIGNING_DAY                       Type = 67 // id: "day"; account and region empty
 	Type_TYPE_GROUP                             Type = 68 // id: name in lower case; region empty
 	Type_TYPE_MFA_DEVICE                        Type = 69 // id: path and name in lower case; region empty
@@ -1361,8 +1365,8 @@ type Record_Server struct {
 }
 
 type Record_NetworkAcl struct {
-	// Subnets that no ACL names belong to the VPC's default one. That has a record once
-	// something of it was changed; until then it allows everything.
+	// Subnets that no ACL names belong to the VPC's default ACL. The default ACL allows everything, and
+	// has no record until it is changed.
 	NetworkAcl *v11.NetworkAcl `protobuf:"bytes,32,opt,name=network_acl,json=networkAcl,proto3,oneof"`
 }
 
@@ -1547,7 +1551,8 @@ type Record_VpcBlockPublicAccessExclusion struct {
 }
 
 type Record_Parameter struct {
-	Parameter *Parameter `protobuf:"bytes,90,opt,name=parameter,proto3,oneof"` // also of an earlier version
+	// The current version of a parameter, or an earlier version.
+	Parameter *Parameter `protobuf:"bytes,90,opt,name=parameter,proto3,oneof"`
 }
 
 type Record_Bucket struct {
@@ -1591,7 +1596,8 @@ type Record_StackUndo struct {
 }
 
 type Record_Function struct {
-	Function *Function `protobuf:"bytes,105,opt,name=function,proto3,oneof"` // also a published version
+	// A function, or one of its published versions.
+	Function *Function `protobuf:"bytes,105,opt,name=function,proto3,oneof"`
 }
 
 type Record_LayerVersion struct {
@@ -1875,10 +1881,10 @@ type Txn struct {
 	WipeKeeps []Type `protobuf:"varint,5,rep,packed,name=wipe_keeps,json=wipeKeeps,proto3,enum=postern.state.v1.Type" json:"wipe_keeps,omitempty"`
 	// The audit event of the write. It is stored as a separate record when the Txn is applied.
 	Audit *AuditEvent `protobuf:"bytes,6,opt,name=audit,proto3" json:"audit,omitempty"`
-	// For the node that waits for the outcome. It is not part of the state.
+	// Data for the node that waits for the outcome. It is not part of the state.
 	Receipt *Receipt `protobuf:"bytes,7,opt,name=receipt,proto3" json:"receipt,omitempty"`
-	// The puts are existing records with their values sealed anew. They keep their indexes and do
-	// not count as changes.
+	// If set, the puts are existing records whose values were encrypted again. They keep their indexes and
+	// do not count as changes.
 	Reseals       bool `protobuf:"varint,8,opt,name=reseals,proto3" json:"reseals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1970,8 +1976,8 @@ func (x *Txn) GetReseals() bool {
 	return false
 }
 
-// Receipt tells the node that forwarded a write to the leader that it was committed,
-// should the leader's own answer be lost.
+// Receipt tells the node that forwarded a write to the leader that the write was committed, in case
+// the leader's response is lost.
 type Receipt struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Session       string                 `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
@@ -2326,7 +2332,7 @@ func (x *RaftSnapshotTrailer) GetRecords() uint64 {
 	return 0
 }
 
-// EncodedFrame is a RaftSnapshotFrame for a program that leaves the records encoded: the same bytes.
+// EncodedFrame has the same encoding as RaftSnapshotFrame, but leaves the records encoded.
 type EncodedFrame struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Frame:
@@ -2469,23 +2475,29 @@ func (x *EncodedRecords) GetRecords() [][]byte {
 	return nil
 }
 
-// Function is a Lambda function. Its code lies on the nodes' disks.
+// Function is a Lambda function. Its code is stored on the nodes' disks.
 type Function struct {
 	state         protoimpl.MessageState     `protogen:"open.v1"`
 	Configuration *v16.FunctionConfiguration `protobuf:"bytes,1,opt,name=configuration,proto3" json:"configuration,omitempty"`
-	Code          []byte                     `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"` // SHA-256; empty if the function is a container image
-	ImageUri      string                     `protobuf:"bytes,3,opt,name=image_uri,json=imageUri,proto3" json:"image_uri,omitempty"`
-	Environment   *Sealed                    `protobuf:"bytes,10,opt,name=environment,proto3" json:"environment,omitempty"` // its variables, which the configuration lacks
-	// A published version has none of the following.
-	Tags                map[string]string         `protobuf:"bytes,4,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Aliases             []*v16.AliasConfiguration `protobuf:"bytes,5,rep,name=aliases,proto3" json:"aliases,omitempty"` // by name
+	// The SHA-256 of the code, or empty if the function is a container image.
+	Code     []byte `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`
+	ImageUri string `protobuf:"bytes,3,opt,name=image_uri,json=imageUri,proto3" json:"image_uri,omitempty"`
+	// The environment variables, which are left out of configuration.
+	Environment *Sealed `protobuf:"bytes,10,opt,name=environment,proto3" json:"environment,omitempty"`
+	// The following fields are empty for a published version.
+	Tags map[string]string `protobuf:"bytes,4,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The aliases, sorted by name.
+	Aliases             []*v16.AliasConfiguration `protobuf:"bytes,5,rep,name=aliases,proto3" json:"aliases,omitempty"`
 	Permissions         []*Permission             `protobuf:"bytes,6,rep,name=permissions,proto3" json:"permissions,omitempty"`
 	ReservedConcurrency *int32                    `protobuf:"varint,7,opt,name=reserved_concurrency,json=reservedConcurrency,proto3,oneof" json:"reserved_concurrency,omitempty"`
-	LastVersion         int64                     `protobuf:"varint,8,opt,name=last_version,json=lastVersion,proto3" json:"last_version,omitempty"`                  // published
-	PublishedRevision   string                    `protobuf:"bytes,9,opt,name=published_revision,json=publishedRevision,proto3" json:"published_revision,omitempty"` // revision that was published last
-	Settings            []*QualifierSettings      `protobuf:"bytes,11,rep,name=settings,proto3" json:"settings,omitempty"`                                           // by qualifier
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// The number of the last published version.
+	LastVersion int64 `protobuf:"varint,8,opt,name=last_version,json=lastVersion,proto3" json:"last_version,omitempty"`
+	// The revision that was published last.
+	PublishedRevision string `protobuf:"bytes,9,opt,name=published_revision,json=publishedRevision,proto3" json:"published_revision,omitempty"`
+	// The settings, sorted by qualifier.
+	Settings      []*QualifierSettings `protobuf:"bytes,11,rep,name=settings,proto3" json:"settings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Function) Reset() {
@@ -2595,10 +2607,11 @@ func (x *Function) GetSettings() []*QualifierSettings {
 	return nil
 }
 
-// QualifierSettings are those of a version or an alias of a function.
+// QualifierSettings holds the settings of a function, or of one of its versions or aliases.
 type QualifierSettings struct {
-	state         protoimpl.MessageState            `protogen:"open.v1"`
-	Qualifier     string                            `protobuf:"bytes,1,opt,name=qualifier,proto3" json:"qualifier,omitempty"` // empty: the function
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The version or alias, or empty for the function itself.
+	Qualifier     string                            `protobuf:"bytes,1,opt,name=qualifier,proto3" json:"qualifier,omitempty"`
 	Url           *v16.FunctionUrlConfig            `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
 	Events        *v16.FunctionEventInvokeConfig    `protobuf:"bytes,3,opt,name=events,proto3" json:"events,omitempty"`
 	Provisioned   *v16.ProvisionedConcurrencyConfig `protobuf:"bytes,4,opt,name=provisioned,proto3" json:"provisioned,omitempty"`
@@ -2666,10 +2679,11 @@ func (x *QualifierSettings) GetProvisioned() *v16.ProvisionedConcurrencyConfig {
 
 // Permission is a statement in the policy of a function.
 type Permission struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Qualifier     string                 `protobuf:"bytes,1,opt,name=qualifier,proto3" json:"qualifier,omitempty"` // of the version or alias that it is for; empty: the function
-	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	Statement     string                 `protobuf:"bytes,3,opt,name=statement,proto3" json:"statement,omitempty"` // JSON
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The version or alias that the permission applies to, or empty for the function itself.
+	Qualifier     string `protobuf:"bytes,1,opt,name=qualifier,proto3" json:"qualifier,omitempty"`
+	Id            string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	Statement     string `protobuf:"bytes,3,opt,name=statement,proto3" json:"statement,omitempty"` // JSON
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2871,7 +2885,7 @@ func (x *DocumentationVersion) GetParts() []*v1.DocumentationPart {
 	return nil
 }
 
-// ClientCertificate is a certificate that edges show to the backends of a stage.
+// ClientCertificate is a certificate that edges present to the backends of a stage.
 type ClientCertificate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Certificate   *v1.ClientCertificate  `protobuf:"bytes,1,opt,name=certificate,proto3" json:"certificate,omitempty"`
@@ -2926,10 +2940,13 @@ func (x *ClientCertificate) GetPrivateKey() *Sealed {
 
 // ApiKey is an API key that clients of deployed APIs send.
 type ApiKey struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           *v1.ApiKey             `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`                              // without its value
-	Sealed        *Sealed                `protobuf:"bytes,2,opt,name=sealed,proto3" json:"sealed,omitempty"`                        // the value
-	ValueHash     []byte                 `protobuf:"bytes,3,opt,name=value_hash,json=valueHash,proto3" json:"value_hash,omitempty"` // as edges compare it
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key without its value.
+	Key *v1.ApiKey `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// The encrypted value.
+	Sealed *Sealed `protobuf:"bytes,2,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	// The hash of the value, which edges compare.
+	ValueHash     []byte `protobuf:"bytes,3,opt,name=value_hash,json=valueHash,proto3" json:"value_hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3077,12 +3094,14 @@ func (x *UsagePlanKey) GetType() string {
 	return ""
 }
 
-// Usage is the recorded use of a usage plan by an API key. What was recorded for a day
-// stays, whatever the plan's quota is later.
+// Usage is the recorded use of a usage plan by an API key. A later change of the plan's quota does not
+// alter what was recorded for a day.
 type Usage struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Days          []*UsageDay            `protobuf:"bytes,1,rep,name=days,proto3" json:"days,omitempty"`                               // by day, the latest ones
-	LastReport    *UsageReport           `protobuf:"bytes,2,opt,name=last_report,json=lastReport,proto3" json:"last_report,omitempty"` // of an edge
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The most recent days, sorted by day.
+	Days []*UsageDay `protobuf:"bytes,1,rep,name=days,proto3" json:"days,omitempty"`
+	// Set only in the record that tracks an edge's last report.
+	LastReport    *UsageReport `protobuf:"bytes,2,opt,name=last_report,json=lastReport,proto3" json:"last_report,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3131,8 +3150,8 @@ func (x *Usage) GetLastReport() *UsageReport {
 	return nil
 }
 
-// UsageReport names the last report of an edge that was committed, so that a repeated
-// one is not counted again.
+// UsageReport identifies an edge's last committed report, so that a repeated report is not counted
+// again.
 type UsageReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Run           string                 `protobuf:"bytes,1,opt,name=run,proto3" json:"run,omitempty"`
@@ -3186,12 +3205,14 @@ func (x *UsageReport) GetSequence() uint64 {
 }
 
 type UsageDay struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Day       int32                  `protobuf:"varint,1,opt,name=day,proto3" json:"day,omitempty"` // since 1970-01-01, UTC
-	Used      int64                  `protobuf:"varint,2,opt,name=used,proto3" json:"used,omitempty"`
-	Remaining int64                  `protobuf:"varint,3,opt,name=remaining,proto3" json:"remaining,omitempty"` // at the end of the day, or now; negative if edges let more pass
-	// The limit of the quota from which remaining was counted. Not set if remaining was set
-	// by hand: then later limits don't change it in this period.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of days since 1970-01-01, UTC.
+	Day  int32 `protobuf:"varint,1,opt,name=day,proto3" json:"day,omitempty"`
+	Used int64 `protobuf:"varint,2,opt,name=used,proto3" json:"used,omitempty"`
+	// The quota remaining at the end of the day, or now. It is negative if edges allowed too many calls.
+	Remaining int64 `protobuf:"varint,3,opt,name=remaining,proto3" json:"remaining,omitempty"`
+	// The quota limit from which remaining was computed. It is unset if remaining was set explicitly, in
+	// which case later limits do not change remaining during this period.
 	Limit         *int64 `protobuf:"varint,4,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3260,11 +3281,11 @@ func (x *UsageDay) GetLimit() int64 {
 type DomainName struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Domain *v1.DomainName         `protobuf:"bytes,1,opt,name=domain,proto3" json:"domain,omitempty"`
-	// The certificate that was given with the name. Without one, edges get theirs from the
+	// The certificate that the user supplied with the name. Without it, edges get a certificate from the
 	// cluster's CA.
 	Certificate *Certificate `protobuf:"bytes,2,opt,name=certificate,proto3" json:"certificate,omitempty"`
-	// Only in the record without an account that reserves a public name in a region: who
-	// has it.
+	// The account that owns the name. It is set only in the record that reserves a public name in a
+	// region, whose key has no account.
 	ReservedBy    string `protobuf:"bytes,3,opt,name=reserved_by,json=reservedBy,proto3" json:"reserved_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3433,10 +3454,10 @@ type Vpc struct {
 	EnableDnsSupport                 bool                   `protobuf:"varint,2,opt,name=enable_dns_support,json=enableDnsSupport,proto3" json:"enable_dns_support,omitempty"`
 	EnableDnsHostnames               bool                   `protobuf:"varint,3,opt,name=enable_dns_hostnames,json=enableDnsHostnames,proto3" json:"enable_dns_hostnames,omitempty"`
 	EnableNetworkAddressUsageMetrics bool                   `protobuf:"varint,4,opt,name=enable_network_address_usage_metrics,json=enableNetworkAddressUsageMetrics,proto3" json:"enable_network_address_usage_metrics,omitempty"`
-	// x of the 127.x.0.0/16 that represents this VPC on a single host.
+	// The x in the range 127.x.0.0/16 that represents this VPC on a single host.
 	LoopbackOctet uint32 `protobuf:"varint,5,opt,name=loopback_octet,json=loopbackOctet,proto3" json:"loopback_octet,omitempty"`
-	// Ids of the default objects that clients ask for. The main route table has a record
-	// only once something was written to it: before that it has the local route alone.
+	// The ids of the VPC's default objects. The main route table has no record until it is changed, and
+	// until then contains only the local route.
 	MainRouteTableId       string `protobuf:"bytes,6,opt,name=main_route_table_id,json=mainRouteTableId,proto3" json:"main_route_table_id,omitempty"`
 	DefaultNetworkAclId    string `protobuf:"bytes,7,opt,name=default_network_acl_id,json=defaultNetworkAclId,proto3" json:"default_network_acl_id,omitempty"`
 	DefaultSecurityGroupId string `protobuf:"bytes,8,opt,name=default_security_group_id,json=defaultSecurityGroupId,proto3" json:"default_security_group_id,omitempty"`
@@ -3595,9 +3616,10 @@ func (x *SecurityGroup) GetRules() []*v11.SecurityGroupRule {
 
 // PrefixList is a managed prefix list with the entries of its latest version.
 type PrefixList struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	List          *v11.ManagedPrefixList `protobuf:"bytes,1,opt,name=list,proto3" json:"list,omitempty"`
-	Entries       []*v11.PrefixListEntry `protobuf:"bytes,2,rep,name=entries,proto3" json:"entries,omitempty"` // by CIDR
+	state protoimpl.MessageState `protogen:"open.v1"`
+	List  *v11.ManagedPrefixList `protobuf:"bytes,1,opt,name=list,proto3" json:"list,omitempty"`
+	// The entries, sorted by CIDR.
+	Entries       []*v11.PrefixListEntry `protobuf:"bytes,2,rep,name=entries,proto3" json:"entries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3650,7 +3672,7 @@ type VpcEndpoint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The endpoint without its state, which is derived from the DNS clock.
 	Endpoint *v11.VpcEndpoint `protobuf:"bytes,1,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
-	// S of vpce-E-S.execute-api.REGION.vpce.amazonaws.com.
+	// The S in vpce-E-S.execute-api.REGION.vpce.amazonaws.com.
 	DnsSuffix string `protobuf:"bytes,2,opt,name=dns_suffix,json=dnsSuffix,proto3" json:"dns_suffix,omitempty"`
 	// DNS-clock instants, in Unix nanoseconds, at which the endpoint becomes
 	// available and at which its deletion is complete (0 if it was not deleted).
@@ -3804,7 +3826,7 @@ func (x *LateInterface) GetAcceptsAt() int64 {
 type ResolverEndpoint struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Endpoint *v17.ResolverEndpoint  `protobuf:"bytes,1,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
-	// The id of an address is that of its network interface, with another prefix.
+	// The id of an address equals the id of its network interface, except for the prefix.
 	Addresses []*v17.IpAddressResponse `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	Tags      []*v17.Tag               `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty"`
 	// DNS-clock instant, in Unix nanoseconds, from which the endpoint is operational.
@@ -3985,9 +4007,9 @@ type Token struct {
 	Fingerprint []byte `protobuf:"bytes,2,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
 	// The encoded response message.
 	Response []byte `protobuf:"bytes,3,opt,name=response,proto3" json:"response,omitempty"`
-	// Wall clock, Unix seconds. Zero for what lasts.
+	// The expiry in Unix seconds on the wall clock, or 0 if the record never expires.
 	ExpiresAt int64 `protobuf:"varint,4,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
-	// The key that the response is sealed with, if it is.
+	// The id of the key that the response is sealed with, or empty if it is not sealed.
 	SealedBy string `protobuf:"bytes,5,opt,name=sealed_by,json=sealedBy,proto3" json:"sealed_by,omitempty"`
 	// Warnings that were part of the response.
 	Warnings      []string `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
@@ -4141,22 +4163,22 @@ type Settings struct {
 	SourceIpOnPrivate string                 `protobuf:"bytes,7,opt,name=source_ip_on_private,json=sourceIpOnPrivate,proto3" json:"source_ip_on_private,omitempty"` // absent, eni, client
 	// Whether addresses are translated to loopback, for a single host, or used as they are.
 	Addresses string `protobuf:"bytes,8,opt,name=addresses,proto3" json:"addresses,omitempty"` // loopback, as-is
-	// The content of dns_profile, unless it is a built-in one.
+	// The content of the profile named in dns_profile, unless that profile is built in.
 	CustomDnsProfile *DnsProfile `protobuf:"bytes,9,opt,name=custom_dns_profile,json=customDnsProfile,proto3" json:"custom_dns_profile,omitempty"`
-	// Where functions are invoked: URLs, by the function's name, ARN or a pattern of it.
+	// Maps a function's name, ARN or a pattern of them to the URL at which the function is invoked.
 	Functions map[string]string `protobuf:"bytes,10,rep,name=functions,proto3" json:"functions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Who issues the tokens of user pools: URLs, by the pool's id, ARN or a pattern of it.
+	// Maps a user pool's id, ARN or a pattern of them to the URL of the pool's token issuer.
 	Issuers      map[string]string `protobuf:"bytes,11,rep,name=issuers,proto3" json:"issuers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	AccountLimit string            `protobuf:"bytes,12,opt,name=account_limit,json=accountLimit,proto3" json:"account_limit,omitempty"` // RATE:BURST, none
-	// Where load balancers are: addresses, by the balancer's name, ARN or a pattern of it.
+	// Maps a load balancer's name, ARN or a pattern of them to the balancer's addresses.
 	LoadBalancers      map[string]string `protobuf:"bytes,13,rep,name=load_balancers,json=loadBalancers,proto3" json:"load_balancers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	PrivateDomainNames string            `protobuf:"bytes,48,opt,name=private_domain_names,json=privateDomainNames,proto3" json:"private_domain_names,omitempty"` // on, off
 	ResourcesPerApi    uint32            `protobuf:"varint,49,opt,name=resources_per_api,json=resourcesPerApi,proto3" json:"resources_per_api,omitempty"`
-	// Where deployed functions are invoked, as far as functions doesn't say it.
+	// The URL at which deployed functions are invoked, unless the field functions has an entry for them.
 	DeployedFunctions string `protobuf:"bytes,50,opt,name=deployed_functions,json=deployedFunctions,proto3" json:"deployed_functions,omitempty"`
 	SkipUnknown       bool   `protobuf:"varint,51,opt,name=skip_unknown,json=skipUnknown,proto3" json:"skip_unknown,omitempty"`
-	// When the certificates of edges and DNS servers were revoked, in Unix time, by ROLE/ID. Those
-	// issued later are good.
+	// Maps the ROLE/ID of an edge or DNS server to the Unix time at which its certificates were revoked.
+	// Certificates issued later are valid.
 	Revoked       map[string]int64 `protobuf:"bytes,52,rep,name=revoked,proto3" json:"revoked,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4331,8 +4353,8 @@ type Place struct {
 	MaxStalenessMs int64 `protobuf:"varint,6,opt,name=max_staleness_ms,json=maxStalenessMs,proto3" json:"max_staleness_ms,omitempty"`
 	// The process that carries the place (a DNS server carries several).
 	Carrier string `protobuf:"bytes,7,opt,name=carrier,proto3" json:"carrier,omitempty"`
-	// The port that clients in VPCs connect to: that of endpoint addresses for an
-	// edge, that of the VPCs' resolvers for a public resolver. 0 for all other places.
+	// The port that clients in VPCs connect to. For an edge it is the port of endpoint addresses, and for
+	// a public resolver the port of the VPCs' resolvers. It is 0 for all other places.
 	VpcPort       uint32 `protobuf:"varint,8,opt,name=vpc_port,json=vpcPort,proto3" json:"vpc_port,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4598,9 +4620,9 @@ type DnsChange struct {
 	CustomProfile *DnsProfile `protobuf:"bytes,15,opt,name=custom_profile,json=customProfile,proto3" json:"custom_profile,omitempty"`
 	// The user's zone that contains the names. Unset for Postern's own names.
 	Zone *ZoneRef `protobuf:"bytes,16,opt,name=zone,proto3" json:"zone,omitempty"`
-	// No name server will use the change again, because newer ones have replaced
-	// it everywhere. DNS servers no longer receive it. The record remains for a
-	// while, as an answer to questions about the change.
+	// If set, no name server will use the change again, because newer changes have replaced it everywhere.
+	// DNS servers no longer receive it. The record remains for a while, so that the change can still be
+	// queried.
 	Spent         bool `protobuf:"varint,17,opt,name=spent,proto3" json:"spent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4755,7 +4777,7 @@ func (x *DnsChange) GetSpent() bool {
 	return false
 }
 
-// DnsHistory is what remains of the changes that were forgotten.
+// DnsHistory summarizes the DNS changes whose records were deleted.
 type DnsHistory struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Added to the serials of all zones, so that these never decrease.
@@ -4981,7 +5003,7 @@ type ZoneVpc struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	VpcId  string                 `protobuf:"bytes,1,opt,name=vpc_id,json=vpcId,proto3" json:"vpc_id,omitempty"`
 	Region string                 `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
-	// DNS-clock instant, in Unix nanoseconds, from which they do.
+	// The DNS-clock instant, in Unix nanoseconds, from which the VPC's resolvers use the zone.
 	From          int64 `protobuf:"varint,3,opt,name=from,proto3" json:"from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5040,12 +5062,13 @@ func (x *ZoneVpc) GetFrom() int64 {
 
 // ResourceRecordSet is a record set of a hosted zone as the user specified it.
 type ResourceRecordSet struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // lower case, with a trailing dot
-	Type          string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
-	Ttl           uint32                 `protobuf:"varint,3,opt,name=ttl,proto3" json:"ttl,omitempty"`
-	Values        []string               `protobuf:"bytes,4,rep,name=values,proto3" json:"values,omitempty"`
-	Alias         *ZoneAlias             `protobuf:"bytes,5,opt,name=alias,proto3" json:"alias,omitempty"` // instead of ttl and values
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // lower case, with a trailing dot
+	Type   string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
+	Ttl    uint32                 `protobuf:"varint,3,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	Values []string               `protobuf:"bytes,4,rep,name=values,proto3" json:"values,omitempty"`
+	// The alias target. If it is set, ttl and values are not.
+	Alias         *ZoneAlias `protobuf:"bytes,5,opt,name=alias,proto3" json:"alias,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5181,11 +5204,12 @@ func (x *ZoneAlias) GetEvaluateTargetHealth() bool {
 type DnsFault struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Kind  string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`   // dns-lost, dns-reorder, dns-lag, dns-down, dns-servfail
-	Name  string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`   // lower case, trailing dot
-	Zone  string                 `protobuf:"bytes,4,opt,name=zone,proto3" json:"zone,omitempty"`   // likewise; the name itself and everything below
-	Place string                 `protobuf:"bytes,5,opt,name=place,proto3" json:"place,omitempty"` // ns1 to ns4
-	Lag   int64                  `protobuf:"varint,6,opt,name=lag,proto3" json:"lag,omitempty"`    // nanoseconds of the DNS clock, for dns-lag
+	Kind  string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"` // dns-lost, dns-reorder, dns-lag, dns-down, dns-servfail
+	Name  string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"` // lower case, trailing dot
+	// A name in the same form as the field name. The fault applies to it and to every name below it.
+	Zone  string `protobuf:"bytes,4,opt,name=zone,proto3" json:"zone,omitempty"`
+	Place string `protobuf:"bytes,5,opt,name=place,proto3" json:"place,omitempty"` // ns1 to ns4
+	Lag   int64  `protobuf:"varint,6,opt,name=lag,proto3" json:"lag,omitempty"`    // nanoseconds of the DNS clock, for dns-lag
 	// DNS-clock instants, Unix nanoseconds.
 	SetAt         int64 `protobuf:"varint,7,opt,name=set_at,json=setAt,proto3" json:"set_at,omitempty"`
 	EndsAt        int64 `protobuf:"varint,8,opt,name=ends_at,json=endsAt,proto3" json:"ends_at,omitempty"` // 0 means when it is cleared
@@ -5281,17 +5305,20 @@ func (x *DnsFault) GetEndsAt() int64 {
 
 // DnsProfile is the content of a custom profile.
 type DnsProfile struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Enqueue       *DelayDistribution     `protobuf:"bytes,1,opt,name=enqueue,proto3" json:"enqueue,omitempty"`
-	Sync          *DelayDistribution     `protobuf:"bytes,2,opt,name=sync,proto3" json:"sync,omitempty"`
-	Lost          float64                `protobuf:"fixed64,3,opt,name=lost,proto3" json:"lost,omitempty"`
-	PositiveTtl   int64                  `protobuf:"varint,4,opt,name=positive_ttl,json=positiveTtl,proto3" json:"positive_ttl,omitempty"` // seconds
-	NegativeTtl   int64                  `protobuf:"varint,5,opt,name=negative_ttl,json=negativeTtl,proto3" json:"negative_ttl,omitempty"` // seconds
-	Endpoint      *DelayDistribution     `protobuf:"bytes,6,opt,name=endpoint,proto3" json:"endpoint,omitempty"`                           // states "pending" and "deleting"
-	Reorder       bool                   `protobuf:"varint,7,opt,name=reorder,proto3" json:"reorder,omitempty"`
-	Lag           int64                  `protobuf:"varint,8,opt,name=lag,proto3" json:"lag,omitempty"`             // nanoseconds, of one authority
-	Resolver      string                 `protobuf:"bytes,9,opt,name=resolver,proto3" json:"resolver,omitempty"`    // cache options of the default resolvers, in the format of --resolver
-	Principal     *DelayDistribution     `protobuf:"bytes,10,opt,name=principal,proto3" json:"principal,omitempty"` // until policies may name a new user or role
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Enqueue     *DelayDistribution     `protobuf:"bytes,1,opt,name=enqueue,proto3" json:"enqueue,omitempty"`
+	Sync        *DelayDistribution     `protobuf:"bytes,2,opt,name=sync,proto3" json:"sync,omitempty"`
+	Lost        float64                `protobuf:"fixed64,3,opt,name=lost,proto3" json:"lost,omitempty"`
+	PositiveTtl int64                  `protobuf:"varint,4,opt,name=positive_ttl,json=positiveTtl,proto3" json:"positive_ttl,omitempty"` // seconds
+	NegativeTtl int64                  `protobuf:"varint,5,opt,name=negative_ttl,json=negativeTtl,proto3" json:"negative_ttl,omitempty"` // seconds
+	// The duration of an endpoint's states "pending" and "deleting".
+	Endpoint *DelayDistribution `protobuf:"bytes,6,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
+	Reorder  bool               `protobuf:"varint,7,opt,name=reorder,proto3" json:"reorder,omitempty"`
+	// The additional delay of one authority, in nanoseconds.
+	Lag      int64  `protobuf:"varint,8,opt,name=lag,proto3" json:"lag,omitempty"`
+	Resolver string `protobuf:"bytes,9,opt,name=resolver,proto3" json:"resolver,omitempty"` // cache options of the default resolvers, in the format of --resolver
+	// The delay until policies may name a new user or role.
+	Principal     *DelayDistribution `protobuf:"bytes,10,opt,name=principal,proto3" json:"principal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5477,8 +5504,8 @@ type AuditEvent struct {
 	// before the changes.
 	More uint32 `protobuf:"varint,11,opt,name=more,proto3" json:"more,omitempty"`
 	Wipe bool   `protobuf:"varint,12,opt,name=wipe,proto3" json:"wipe,omitempty"`
-	// The span of the write, as a W3C traceparent, for the nodes that hear from edges which
-	// versions they have; empty if the leader does not trace.
+	// The write's span as a W3C traceparent, so that nodes can add the acknowledgements of edges to the
+	// trace. It is empty if the leader does not trace.
 	Traceparent   string `protobuf:"bytes,13,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5667,8 +5694,8 @@ func (x *AuditChange) GetAfter() []byte {
 	return nil
 }
 
-// Server is a program of this host that clients reach at an address of a VPC. It
-// exists while its command keeps it (postern.admin.v1.KeepServer).
+// Server is a program on this host that clients reach at an address in a VPC. It exists as long as its
+// command renews its lease (postern.admin.v1.KeepServer).
 type Server struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	VpcId              string                 `protobuf:"bytes,1,opt,name=vpc_id,json=vpcId,proto3" json:"vpc_id,omitempty"`
@@ -5802,10 +5829,13 @@ func (x *ServerPort) GetBind() string {
 
 // Parameter is a version of a parameter of Systems Manager.
 type Parameter struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       *v18.ParameterHistory  `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"` // without the value of a SecureString
-	Secret        *Sealed                `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`   // that value
-	Tags          []*v18.Tag             `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty"`       // of the current version
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The version, without its value if it is a SecureString.
+	Version *v18.ParameterHistory `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	// The encrypted value of a SecureString.
+	Secret *Sealed `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
+	// The tags. They are stored with the current version.
+	Tags          []*v18.Tag `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

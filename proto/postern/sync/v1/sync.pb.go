@@ -198,7 +198,8 @@ type SubscribeRequest_Answer struct {
 }
 
 type SubscribeRequest_Usage struct {
-	// Only for servers that have sent Current.edges: earlier ones end the stream.
+	// Send this only to servers that have sent Current.edges. Older servers end the stream when they
+	// receive it.
 	Usage *v1.Usage `protobuf:"bytes,5,opt,name=usage,proto3,oneof"`
 }
 
@@ -425,8 +426,8 @@ type Ack struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Versions []*PlaceVersion        `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty"`
 	SentAt   uint64                 `protobuf:"varint,2,opt,name=sent_at,json=sentAt,proto3" json:"sent_at,omitempty"`
-	// What keeps the client from doing all that it should although it serves, such
-	// as a cache that can't be written. Every Ack and Nack has it; empty: nothing.
+	// A problem that degrades the client although it still serves, such as a cache that cannot be written.
+	// Every Ack and Nack repeats it. It is empty if there is no problem.
 	Degraded      string `protobuf:"bytes,3,opt,name=degraded,proto3" json:"degraded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -619,9 +620,9 @@ type Rejection struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Resource string                 `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
 	Reason   string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	// The oldest version that the place may show without the resource. It can be older
-	// than one that the place acknowledged, since a restart can lose what depends on the
-	// machine. 0: unknown; then acknowledged versions count as shown.
+	// The oldest version that the place may be showing without the resource. It can be older than a
+	// version that the place acknowledged, because a restart can lose resources that depend on the
+	// machine. 0 means unknown, and acknowledged versions then count as shown.
 	Since         uint64 `protobuf:"varint,3,opt,name=since,proto3" json:"since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -866,7 +867,7 @@ func (*Answer_Trial) isAnswer_Message() {}
 
 func (*Answer_Certificates) isAnswer_Message() {}
 
-// Certificates lists what a process has.
+// Certificates lists the certificates of a process.
 type Certificates struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Certificates  []*Certificate         `protobuf:"bytes,1,rep,name=certificates,proto3" json:"certificates,omitempty"`
@@ -1134,11 +1135,12 @@ type Snapshot struct {
 	// A large snapshot is split into several messages. If more is set, further
 	// messages follow, and the last one has the three fields above.
 	More bool `protobuf:"varint,8,opt,name=more,proto3" json:"more,omitempty"`
-	// Further resources, only for clients that accept them (Hello.unpacks). Each item is
-	// a Snapshot with resources alone, compressed (DEFLATE). They have no hash, which
-	// can't be compressed and which the client computes anyway.
+	// Further resources, sent only to clients that accept them (Hello.unpacks). Each item is a
+	// DEFLATE-compressed Snapshot that contains only resources. These resources omit their hash, which
+	// does not compress and which the client computes anyway.
 	Packed [][]byte `protobuf:"bytes,9,rep,name=packed,proto3" json:"packed,omitempty"`
-	// Older servers say here how long the client may wait with its answer. Clients answer at once.
+	// Older servers used this field to say how long the client may delay its answer. Clients now answer
+	// immediately.
 	//
 	// Deprecated: Marked as deprecated in postern/sync/v1/sync.proto.
 	AnswerAfterMs uint32 `protobuf:"varint,10,opt,name=answer_after_ms,json=answerAfterMs,proto3" json:"answer_after_ms,omitempty"`
@@ -1313,11 +1315,11 @@ type Current struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Index uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	Echo  uint64                 `protobuf:"varint,2,opt,name=echo,proto3" json:"echo,omitempty"`
-	// This node has lost the contact with the cluster's leader, so newer versions
-	// don't reach it. The client should move to a node that has contact, which it
-	// can find by gRPC's health service: it is SERVING for postern.sync.v1.EdgeSync.
+	// If set, this node has lost contact with the cluster's leader and receives no newer versions. The
+	// client should move to a node that has contact. Such a node reports SERVING for
+	// postern.sync.v1.EdgeSync in gRPC's health service.
 	CutOff bool `protobuf:"varint,3,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`
-	// The number of edges that share the limits of APIs; 0: unknown.
+	// The number of edges that share the rate limits of APIs, or 0 if unknown.
 	Edges         uint32 `protobuf:"varint,4,opt,name=edges,proto3" json:"edges,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1381,8 +1383,8 @@ func (x *Current) GetEdges() uint32 {
 	return 0
 }
 
-// Recorded says that the usage with this run and sequence is committed. The client
-// sends the next one then.
+// Recorded confirms that the usage report with this run and sequence is committed. The client then
+// sends its next report.
 type Recorded struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Run           string                 `protobuf:"bytes,1,opt,name=run,proto3" json:"run,omitempty"`
