@@ -8,9 +8,8 @@
 // that apply, in one View for the whole call. internal/aws/sigv4 verifies signatures,
 // and dataplane/policy evaluates policies.
 //
-// A call passes Tap when its headers arrive, Unary or Stream when it comes over the network, and
-// Authorize before its service, wherever it comes from. The gateway calls Authenticate for HTTP.
-// A call is checked on the node where it arrives. Calls that a
-// node forwards to the leader are not checked again. A Guard is safe for concurrent
-// use.
+// A call passes through Tap when its headers arrive, through Unary or Stream if it comes over the
+// network, and through Authorize before it reaches its service. Package awshttp calls Authenticate for
+// HTTP requests. A call is checked on the node where it arrives, and is not checked again when that node
+// forwards it to the leader. A Guard is safe for concurrent use.
 package auth
