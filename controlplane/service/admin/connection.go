@@ -65,7 +65,13 @@ func addHops(path *adminv1.ConnectionPath, hops ...reach.Hop) {
 	for _, h := range hops {
 		// The last hop determines the result, because the list ends at the first hop that blocks.
 		path.Reached = h.Passes
-		path.Hops = append(path.Hops, &adminv1.Hop{Kind: h.Kind, Subject: h.Subject, Passes: h.Passes, Ignored: h.Ignored, Detail: h.Detail})
+		path.Hops = append(path.Hops, &adminv1.Hop{
+			Kind:    h.Kind,
+			Subject: h.Subject,
+			Passes:  h.Passes,
+			Ignored: h.Ignored,
+			Detail:  h.Detail,
+		})
 	}
 }
 

@@ -37,7 +37,9 @@ func (a *server) ListDnsChanges(ctx context.Context, req *adminv1.ListDnsChanges
 
 // listChanges implements ListDnsChanges. It also returns the set of changes that are spent, which means
 // that no name server will use them again.
-func (a *server) listChanges(ctx context.Context, req *adminv1.ListDnsChangesRequest) (*adminv1.ListDnsChangesResponse, map[string]bool, error) {
+func (a *server) listChanges(
+	ctx context.Context, req *adminv1.ListDnsChangesRequest,
+) (*adminv1.ListDnsChangesResponse, map[string]bool, error) {
 	if req.GetLimit() > maxTraced {
 		return nil, nil, apierr.BadRequest("Invalid limit %d: must be at most %d", req.GetLimit(), maxTraced)
 	}
