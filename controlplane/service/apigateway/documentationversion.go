@@ -104,7 +104,8 @@ func (s *server) DeleteDocumentationVersion(
 func (s *server) UpdateDocumentationVersion(
 	ctx context.Context, req *apigatewayv1.UpdateDocumentationVersionRequest,
 ) (*apigatewayv1.DocumentationVersion, error) {
-	decide := inside(statev1.Type_TYPE_DOCUMENTATION_VERSION, req.GetRestApiId(), req.GetDocumentationVersion(), errNoDocumentationVersion(), func(
+	apiID, version := req.GetRestApiId(), req.GetDocumentationVersion()
+	decide := inside(statev1.Type_TYPE_DOCUMENTATION_VERSION, apiID, version, errNoDocumentationVersion(), func(
 		a *restAPI, r *statev1.Record,
 	) (*service.Decision[*apigatewayv1.DocumentationVersion], error) {
 		before := r.GetDocumentationVersion()
