@@ -161,7 +161,8 @@ func (c *Caller) permit(r *policy.Request, method protoreflect.MethodDescriptor)
 
 func (c *Caller) outcome(r *policy.Request) policy.Outcome {
 	all := c.held.Ask(r)
-	all.SameAccount = true // The control plane evaluates no resource-based policies.
+	all.SameAccount = true
+	all.Resource = c.bucketGrant(r)
 	return all.Outcome()
 }
 
