@@ -7,6 +7,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/status"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/template"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
@@ -16,49 +17,58 @@ import (
 // cancelled is why an update ends that its caller doesn't want any more.
 const cancelled = "User Initiated"
 
-// apply makes the stack what the next version says, or else begins to undo what it has done.
+// apply deploys the next version of the stack, and chooses the status that follows.
 func (o *operationRun) apply() {
-	stack, operation := o.stack.GetStack(), o.stack.GetOperation()
-	status := stack.GetStackStatus()
-	creates := status == createInProgress
-	why := o.makeAll(status)
+	operation := o.stack.GetOperation()
+	current := o.status()
+	creates := current == status.CreateInProgress
+	hasFormerVersion := o.stack.GetCurrent() != nil
+	why := o.deployAll()
 	switch {
 	case o.err != nil:
-	case status == importInProgress:
-		o.imported(why)
-	case why == cancelled && o.stack.GetCurrent() != nil:
-		o.turn("UPDATE_ROLLBACK_IN_PROGRESS", why, false)
-	case why != "" && (operation.GetDisableRollback() || !creates && o.stack.GetCurrent() == nil): // which has nothing to go back to
-		o.turn(map[bool]string{true: "CREATE_FAILED", false: "UPDATE_FAILED"}[creates], why, true)
-	case why != "" && operation.GetDeleteOnFailure():
-		o.turn(deleteInProgress, why, false)
-	case why != "" && creates:
-		o.turn("ROLLBACK_IN_PROGRESS", why+"Rollback requested by user.", false)
-	case why != "":
-		o.turn("UPDATE_ROLLBACK_IN_PROGRESS", why, false)
+	case current == status.ImportInProgress:
+		o.finishImport(why)
+	case why == "" && creates:
+		o.stack.Current = o.stack.GetNext()
+		o.stack.Next = nil
+		o.finish(status.CreateComplete, "")
+	case why == "":
+		o.stack.Stack.LastUpdatedTime = new(o.server.now())
+		o.startCleanup(status.UpdateCleanup)
+	case why == cancelled && hasFormerVersion:
+		o.setStatus(status.UpdateRollbackInProgress, why)
+	case operation.GetDisableRollback() || !creates && !hasFormerVersion:
+		o.finish(current.Failure(), why)
+	case operation.GetDeleteOnFailure():
+		o.setStatus(status.DeleteInProgress, why)
 	case creates:
-		o.stack.Current, o.stack.Next = o.stack.GetNext(), nil
-		o.turn("CREATE_COMPLETE", "", true)
+		o.setStatus(status.RollbackInProgress, why+"Rollback requested by user.")
 	default:
-		stack.LastUpdatedTime = new(o.server.now())
-		o.turn(updateCleanup, "", o.pauses())
+		o.setStatus(status.UpdateRollbackInProgress, why)
 	}
 }
 
-// makeAll makes and changes the resources of the next version in their order. It returns what keeps it from that.
-func (o *operationRun) makeAll(status string) (why string) {
-	mistake := func(err error) string { return "[Error] " + apierr.FromGRPC(err).Message + " " }
-	if err := o.of(o.stack.GetNext()); err != nil {
-		return mistake(err)
+// applyVerbs names the action of each status in the reason for a failure.
+var applyVerbs = map[status.Status]string{
+	status.CreateInProgress: "create",
+	status.UpdateInProgress: "update",
+	status.ImportInProgress: "import",
+}
+
+// deployAll makes and changes the resources of the next version in their order. It returns what keeps it from that.
+func (o *operationRun) deployAll() (why string) {
+	errorReason := func(err error) string { return "[Error] " + apierr.FromGRPC(err).Message + " " }
+	if err := o.loadVersion(o.stack.GetNext()); err != nil {
+		return errorReason(err)
 	}
 	order, err := o.scope.Template.Order()
 	if err != nil {
-		return mistake(err)
+		return errorReason(err)
 	}
 	if err := o.server.exported(o.ctx, o.scope); err != nil {
 		return apierr.FromGRPC(err).Message + ". "
 	}
-	if status != createInProgress {
+	if o.status() != status.CreateInProgress {
 		if why := o.undeletable(); why != "" {
 			return why
 		}
@@ -67,63 +77,63 @@ func (o *operationRun) makeAll(status string) (why string) {
 		if o.unwanted() {
 			return cancelled
 		}
-		if !o.make(id) {
-			return failedTo(strings.ToLower(strings.TrimSuffix(status, "_IN_PROGRESS")), id)
+		if !o.deployResource(id) {
+			return failedTo(applyVerbs[o.status()], id)
 		}
 	}
 	if o.unwanted() {
 		return cancelled
 	}
 	if err := o.outputs(); err != nil {
-		return mistake(err)
+		return errorReason(err)
 	}
 	return ""
 }
 
-// make makes, changes or replaces a resource, if that is needed. ok means that it is as it should be.
-func (o *operationRun) make(id string) (ok bool) {
+// deployResource makes, changes or replaces a resource, if that is needed. ok means that it is as it should be.
+func (o *operationRun) deployResource(id string) (ok bool) {
 	r := o.resources[id]
 	if r.GetOperation() == o.id { // before another node led
-		return strings.HasSuffix(r.GetStatus(), "_COMPLETE")
+		return status.OfResource(r).IsComplete()
 	}
 	made, now, strange, err := evaluated(o.scope, id)
 	if err != nil {
-		return o.fail(r, id, err)
+		return o.recordFailure(r, id, err)
 	}
 	step, public := o.step(made, func() bool { return o.unwanted() || o.overdue() }), tree.String(publicOf(o.scope, id))
 	step.NoteIdle(strange)
 	now = withTags(o.scope, id, now, o.stack.GetNext().GetTags())
 	made.State = &statev1.StackResourceState{Declared: public}
-	left := r.GetStatus() == "DELETE_FAILED" // by a cleanup, which may have taken half of it
-	if r.GetState().GetPhysicalId() != "" && r.GetStatus() != deleteComplete && !left {
-		return o.change(made, r, step, now)
+	left := status.OfResource(r) == status.DeleteFailed // by a cleanup, which may have taken half of it
+	if r.GetState().GetPhysicalId() != "" && status.OfResource(r) != status.DeleteComplete && !left {
+		return o.updateResource(made, r, step, now)
 	}
 	if physical := o.stack.GetOperation().GetImported()[id]; physical != "" {
 		if err := step.Adopt(physical, now); err != nil {
-			return o.refuse(made, physical, "IMPORT", err)
+			return o.recordRefusal(made, physical, status.ImportInProgress, err)
 		}
 		made.State = step.State(public)
-		o.keep(made, physical, "IMPORT_IN_PROGRESS Resource import started.", "IMPORT_COMPLETE Resource import completed.")
+		o.record(made, physical, progress{status.ImportInProgress, "Resource import started."}, progress{status.ImportComplete, "Resource import completed."})
 		return true
 	}
 	if left {
 		if err := o.remove(r, r.GetState()); err != nil {
-			o.refusal(err) // it is no part of the stack any more
+			o.handleRefusal(err) // it is no part of the stack any more
 		}
 		o.forget(r) // or another leader would remove the new one by its name
 	}
 	if err := o.create(made, step, now); err != nil {
 		if made.GetType() != resource.NestedStack {
-			return o.refuse(made, "", "CREATE", err)
+			return o.recordRefusal(made, "", status.CreateInProgress, err)
 		}
 		half := step.State(public) // whose events say why, also if it is deleted
 		if o.stack.GetOperation().GetDisableRollback() {
 			made.State = half
 		}
-		return o.refuse(made, half.GetPhysicalId(), "CREATE", err)
+		return o.recordRefusal(made, half.GetPhysicalId(), status.CreateInProgress, err)
 	}
 	made.State = step.State(public)
-	o.keep(made, "", "CREATE_IN_PROGRESS", "CREATE_IN_PROGRESS Resource creation Initiated", "CREATE_COMPLETE "+step.Note())
+	o.record(made, "", reached(status.CreateInProgress), progress{status.CreateInProgress, "Resource creation Initiated"}, progress{status.CreateComplete, step.Note()})
 	return true
 }
 
@@ -141,8 +151,8 @@ func (o *operationRun) create(made *statev1.StackResource, step *resource.Step, 
 	return nil
 }
 
-// change makes a resource what the template says, in place or anew.
-func (o *operationRun) change(made, r *statev1.StackResource, step *resource.Step, properties values) (ok bool) {
+// updateResource makes a resource what the template says, in place or anew.
+func (o *operationRun) updateResource(made, r *statev1.StackResource, step *resource.Step, properties values) (ok bool) {
 	if r.GetReplaced() && resource.Compare(r.GetType(), r.GetState(), properties).Replaces && !resource.Compare(r.GetType(), r.GetBefore(), properties).Replaces {
 		r.State, r.Before = r.GetBefore(), r.GetState() // an update has failed without a rollback, and this one goes back
 		o.dispose(r, false)
@@ -162,7 +172,7 @@ func (o *operationRun) change(made, r *statev1.StackResource, step *resource.Ste
 	}
 	if change.Sole || !change.Replaces {
 		if err := o.forbidden("Update:Modify", r); err != nil {
-			return o.fail(r, id, err)
+			return o.recordFailure(r, id, err)
 		}
 		if made.Before == nil {
 			made.Before = r.GetState()
@@ -170,23 +180,23 @@ func (o *operationRun) change(made, r *statev1.StackResource, step *resource.Ste
 		if err := step.Update(r.GetState(), properties); err != nil {
 			made.State = step.State(r.GetState().GetDeclared()) // what is left of the change is for the rollback
 			made.DependsOn = united(made.GetDependsOn(), r.GetDependsOn())
-			return o.refuse(made, made.GetState().GetPhysicalId(), "UPDATE", err)
+			return o.recordRefusal(made, made.GetState().GetPhysicalId(), status.UpdateInProgress, err)
 		}
 		if made.State = step.State(public); resource.IsCustom(r.GetType()) && made.GetState().GetPhysicalId() != was { // its function has made another one
 			made.Before, made.Replaced = r.GetState(), true
 		}
-		o.keep(made, was, "UPDATE_IN_PROGRESS", "UPDATE_COMPLETE "+step.Note())
+		o.record(made, was, reached(status.UpdateInProgress), progress{status.UpdateComplete, step.Note()})
 		return true
 	}
 	if err := o.forbidden("Update:Replace", r); err != nil {
-		return o.fail(r, id, err)
+		return o.recordFailure(r, id, err)
 	}
 	if change.KeepsName {
-		return o.fail(r, id, invalid("CloudFormation cannot update a stack when a custom-named resource requires replacing. Rename %s and update the stack again.", was))
+		return o.recordFailure(r, id, invalid("CloudFormation cannot update a stack when a custom-named resource requires replacing. Rename %s and update the stack again.", was))
 	}
 	made.DependsOn = united(made.GetDependsOn(), r.GetDependsOn()) // until the cleanup has deleted one of the two
 	if err := o.create(made, step, properties); err != nil {
-		return o.refuse(made, "", "UPDATE", err)
+		return o.recordRefusal(made, "", status.UpdateInProgress, err)
 	}
 	if r.GetReplaced() { // by an update that has failed without a rollback
 		_ = o.remove(r, r.GetState()) // it is no part of the stack any more
@@ -194,8 +204,8 @@ func (o *operationRun) change(made, r *statev1.StackResource, step *resource.Ste
 		made.Before = r.GetState() // which is deleted when all else has succeeded
 	}
 	made.Replaced, made.State = true, step.State(public)
-	o.keep(made, was, "UPDATE_IN_PROGRESS Requested update requires the creation of a new physical resource; hence creating one.",
-		"UPDATE_IN_PROGRESS Resource creation Initiated", "UPDATE_COMPLETE "+step.Note())
+	o.record(made, was, progress{status.UpdateInProgress, "Requested update requires the creation of a new physical resource; hence creating one."},
+		progress{status.UpdateInProgress, "Resource creation Initiated"}, progress{status.UpdateComplete, step.Note()})
 	return true
 }
 
@@ -238,12 +248,12 @@ func withTags(s *template.Scope, id string, properties values, tags []*cfnv1.Tag
 func (o *operationRun) step(r *statev1.StackResource, unwanted func() bool) *resource.Step {
 	stack, operation := o.stack.GetStack(), o.stack.GetOperation()
 	id := o.id
-	if stack.GetStackStatus() == rollbackCleanup {
+	if status.OfStack(stack) == status.UpdateRollbackCleanup {
 		id += "/cleanup" // its calls must not get the answers of the update's
 	}
 	return o.server.resources.Step(o.ctx, resource.Operation{
 		ID: id, StackName: stack.GetStackName(), StackID: stack.GetStackId(), Capabilities: cmp.Or(o.stack.GetNext(), o.stack.GetCurrent()).GetCapabilities(),
-		Undoable: o.stack.GetCurrent() != nil && stack.GetStackStatus() != rollbackCleanup, DisableRollback: operation.GetDisableRollback(),
+		Undoable: o.stack.GetCurrent() != nil && status.OfStack(stack) != status.UpdateRollbackCleanup, DisableRollback: operation.GetDisableRollback(),
 		Skipped: operation.GetRetained(), Unwanted: unwanted, Remember: o.remember, Err: o.err,
 	}, r.GetType(), r.GetLogicalId())
 }

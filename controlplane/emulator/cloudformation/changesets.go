@@ -12,6 +12,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/status"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/template"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 	"github.com/posternhq/postern/controlplane/envelope"
@@ -68,8 +69,8 @@ func deployedScope(c service.Caller, stack *statev1.Stack) *template.Scope {
 // outputs, the tags, the metadata and the deletion policies, which make no change of their own.
 func (s *Server) changes(ctx context.Context, stack *statev1.Stack, existing map[string]*statev1.StackResource, scope *template.Scope, version *statev1.StackVersion) (changes []*cfnv1.Change, none bool, err error) {
 	maps.DeleteFunc(existing, func(id string, r *statev1.StackResource) bool {
-		anew := r.GetStatus() == "DELETE_FAILED" && scope.Template.Resources[id] != nil
-		return anew || r.GetState().GetPhysicalId() == "" || r.GetStatus() == deleteComplete // its creation has failed, or a detection has found it gone
+		anew := status.OfResource(r) == status.DeleteFailed && scope.Template.Resources[id] != nil
+		return anew || r.GetState().GetPhysicalId() == "" || status.OfResource(r) == status.DeleteComplete // its creation has failed, or a detection has found it gone
 	})
 	before := deployedScope(service.CallerOf(ctx), stack)
 	if before != nil {
@@ -87,7 +88,7 @@ func (s *Server) changes(ctx context.Context, stack *statev1.Stack, existing map
 		none = none && r.GetType() != resource.NestedStack
 	}
 	changes, err = plan(scope, before, existing, version.GetTags())
-	return changes, none && err == nil && len(changes) == 0 && strings.HasSuffix(stack.GetStack().GetStackStatus(), "_COMPLETE"), err
+	return changes, none && err == nil && len(changes) == 0 && status.OfStack(stack.GetStack()).IsComplete(), err
 }
 
 // besides returns what a template says besides properties, as far as it is known without its resources.
@@ -114,7 +115,7 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 	c := service.CallerOf(ctx)
 	kind := cmp.Or(req.GetChangeSetType(), "UPDATE")
 	r := find(v, c, req.GetStackName())
-	fresh := r == nil || r.GetStack().GetStack().GetStackStatus() == reviewInProgress
+	fresh := r == nil || status.OfStack(shownStack(r)) == status.ReviewInProgress
 	switch {
 	case kind == "CREATE" && !fresh:
 		return nil, errExists(req)
@@ -125,7 +126,7 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 			return nil, err
 		}
 	}
-	key, stack := s.new(c, req.GetStackName())
+	key, stack := s.newStack(c, req.GetStackName())
 	if r != nil {
 		key, stack = state.KeyOf(r.GetKey()), r.GetStack()
 	}
@@ -194,7 +195,8 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 			if find(v, c, req.GetStackName()) != nil {
 				return nil, errExists(req)
 			}
-			return service.Decided(s.begin(v, key, proto.CloneOf(stack), reviewInProgress, record), answer), nil
+			txn, err := s.begin(v, key, proto.CloneOf(stack), status.ReviewInProgress, record)
+			return service.Decided(txn, answer), err
 		}
 		return service.Decided(&statev1.Txn{Guards: []*statev1.Guard{service.Absent(of)}, Puts: []*statev1.Record{record}}, answer), nil
 	})
@@ -230,18 +232,19 @@ func (s *Server) ExecuteChangeSet(ctx context.Context, req *cfnv1.ExecuteChangeS
 		}
 		of := find(v, c, set.GetDescribed().GetStackId())
 		stack := proto.CloneOf(of.GetStack())
-		status := updateInProgress
-		if stack.Stack.GetStackStatus() == reviewInProgress {
-			status = createInProgress
+		next := status.UpdateInProgress
+		if status.OfStack(stack.Stack) == status.ReviewInProgress {
+			next = status.CreateInProgress
 		} else if _, err := updatable(v, c, set.GetDescribed().GetStackId()); err != nil {
 			return nil, err
 		}
 		if set.GetType() == "IMPORT" {
-			status, operation.Imported = importInProgress, set.GetImported()
+			next = status.ImportInProgress
+			operation.Imported = set.GetImported()
 		}
 		failure := set.GetDescribed().GetOnStackFailure()
 		operation.DisableRollback = req.GetDisableRollback() || req.GetDeploymentConfig().GetDisableRollback() || failure == "DO_NOTHING"
-		operation.DeleteOnFailure = failure == "DELETE" && status == createInProgress
+		operation.DeleteOnFailure = failure == "DELETE" && next == status.CreateInProgress
 		stack.Stack.ChangeSetId, stack.Stack.DisableRollback = set.GetDescribed().ChangeSetId, new(operation.DisableRollback)
 		stack.Stack.LastUpdatedTime = new(s.now())
 		actor, err := s.actorOf(ctx, v, set.GetRoleArn(), stack)
@@ -250,7 +253,7 @@ func (s *Server) ExecuteChangeSet(ctx context.Context, req *cfnv1.ExecuteChangeS
 		}
 		actor.assign(stack, operation)
 		key := state.KeyOf(of.GetKey())
-		txn, err := s.deploy(v, key, stack, set.GetVersion(), operation, status)
+		txn, err := s.deploy(v, key, stack, set.GetVersion(), operation, next)
 		if err == nil && set.GetDescribed().GetDeploymentMode() == revertDrift {
 			for _, r := range asFound(resourcesOf(v, key)) {
 				txn.Puts = append(txn.Puts, resourceRecord(key, r))
@@ -261,14 +264,14 @@ func (s *Server) ExecuteChangeSet(ctx context.Context, req *cfnv1.ExecuteChangeS
 }
 
 func executable(set *cfnv1.DescribeChangeSetResponse) error {
-	which, status := "execution status", set.GetExecutionStatus()
-	switch status {
+	which, value := "execution status", set.GetExecutionStatus()
+	switch value {
 	case "AVAILABLE":
 		return nil
 	case "UNAVAILABLE":
-		which, status = "status", set.GetStatus()
+		which, value = "status", set.GetStatus()
 	}
-	return apierr.New(apierr.KindInvalid, "InvalidChangeSetStatus", "ChangeSet [%s] cannot be executed in its current %s of [%s]", set.GetChangeSetId(), which, status)
+	return apierr.New(apierr.KindInvalid, "InvalidChangeSetStatus", "ChangeSet [%s] cannot be executed in its current %s of [%s]", set.GetChangeSetId(), which, value)
 }
 
 // obsolete returns the change sets of a stack after another deployment: they were made for what the
@@ -290,7 +293,7 @@ func obsolete(v *state.View, stack state.Key, executed string) (puts []*statev1.
 }
 
 func isSpent(set *cfnv1.DescribeChangeSetResponse) bool {
-	return tree.HasWord("EXECUTE_COMPLETE OBSOLETE", set.GetExecutionStatus())
+	return set.GetExecutionStatus() == "EXECUTE_COMPLETE" || set.GetExecutionStatus() == "OBSOLETE"
 }
 
 // DeleteChangeSet implements the service.

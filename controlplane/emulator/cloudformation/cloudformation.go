@@ -24,6 +24,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/status"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
@@ -88,7 +89,7 @@ func find(v *state.View, c service.Caller, name string) *statev1.Record {
 	var found *statev1.Record
 	for r := range v.List(statev1.Type_TYPE_STACK, c.Account, c.Region, strings.SplitN(id, "/", 2)[0]+"/") {
 		stack := r.GetStack().GetStack()
-		if arn != "" && stack.GetStackId() == arn || arn == "" && stack.GetStackStatus() != deleteComplete {
+		if arn != "" && stack.GetStackId() == arn || arn == "" && status.OfStack(stack) != status.DeleteComplete {
 			found = r
 		}
 	}
@@ -122,24 +123,6 @@ func (s *Server) stackOf(ctx context.Context, name string, patience time.Duratio
 
 func noResource(id, stack string) error {
 	return invalid("Resource %s does not exist for stack %s", id, stack)
-}
-
-// The statuses that decide what may follow.
-const (
-	reviewInProgress     = "REVIEW_IN_PROGRESS"
-	createInProgress     = "CREATE_IN_PROGRESS"
-	updateInProgress     = "UPDATE_IN_PROGRESS"
-	importInProgress     = "IMPORT_IN_PROGRESS"
-	deleteInProgress     = "DELETE_IN_PROGRESS"
-	deleteComplete       = "DELETE_COMPLETE"
-	rollbackComplete     = "ROLLBACK_COMPLETE"
-	updateCleanup        = "UPDATE_COMPLETE_CLEANUP_IN_PROGRESS"
-	updateRollbackFailed = "UPDATE_ROLLBACK_FAILED"
-	rollbackCleanup      = "UPDATE_ROLLBACK_COMPLETE_CLEANUP_IN_PROGRESS"
-)
-
-func inProgress(status string) bool {
-	return strings.HasSuffix(status, "_IN_PROGRESS") && status != reviewInProgress
 }
 
 // patience is how long a call that describes a stack waits for an operation to end: the AWS CLI
@@ -182,8 +165,8 @@ func resourceRecord(stack state.Key, r *statev1.StackResource) *statev1.Record {
 }
 
 // resourceEvent says what has happened to a resource, or to the one that it has replaced.
-func resourceEvent(r *statev1.StackResource, physical, status string) *cfnv1.StackEvent {
-	e := &cfnv1.StackEvent{LogicalResourceId: new(r.GetLogicalId()), PhysicalResourceId: new(physical), ResourceType: new(r.GetType()), ResourceStatus: new(status)}
+func resourceEvent(r *statev1.StackResource, physical string, s status.Status) *cfnv1.StackEvent {
+	e := &cfnv1.StackEvent{LogicalResourceId: new(r.GetLogicalId()), PhysicalResourceId: new(physical), ResourceType: new(r.GetType()), ResourceStatus: s.Proto()}
 	if declared := r.GetState().GetDeclared(); declared != "" {
 		e.ResourceProperties = new(declared)
 	}

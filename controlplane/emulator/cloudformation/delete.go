@@ -11,6 +11,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/status"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/template"
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -52,7 +53,7 @@ func (o *operationRun) discard(ids []string, kept func(*statev1.StackResource) b
 		})
 	}
 	for _, id := range ids {
-		o.keep(o.resources[id], o.resources[id].GetState().GetPhysicalId(), "DELETE_FAILED "+o.refusal(refused[id]))
+		o.record(o.resources[id], o.resources[id].GetState().GetPhysicalId(), progress{status.DeleteFailed, o.handleRefusal(refused[id])})
 	}
 	return ids
 }
@@ -69,15 +70,15 @@ func (o *operationRun) discardOne(r *statev1.StackResource, kept bool) error {
 	case physical == "": // it was never made
 		o.forget(r)
 		return nil
-	case r.GetStatus() != deleteInProgress:
-		o.keep(r, physical, deleteInProgress)
+	case status.OfResource(r) != status.DeleteInProgress:
+		o.record(r, physical, reached(status.DeleteInProgress))
 	}
 	err := o.remove(r, r.GetState())
 	if err != nil {
-		o.refusal(err)
+		o.handleRefusal(err)
 		return err
 	}
-	o.forget(r, resourceEvent(r, physical, deleteComplete))
+	o.forget(r, resourceEvent(r, physical, status.DeleteComplete))
 	return nil
 }
 
@@ -99,28 +100,28 @@ func (o *operationRun) delete() {
 		why += o.putAllBack()
 	}
 	if why != "" {
-		o.turn("DELETE_FAILED", why, true)
+		o.finish(status.DeleteFailed, why)
 		return
 	}
 	stack := o.stack.GetStack()
 	stack.DeletionTime, stack.ChangeSetId = new(o.server.now()), nil
-	o.turn(deleteComplete, "", true)
+	o.finish(status.DeleteComplete, "")
 }
 
 // dispose deletes the one of a replacement that the stack doesn't go on with: r.Before. If its service
 // keeps it, it is no part of the stack any more.
 func (o *operationRun) dispose(r *statev1.StackResource, kept bool) (ok bool) {
-	tell := func(status string) *cfnv1.StackEvent {
-		e := resourceEvent(r, r.GetBefore().GetPhysicalId(), status)
+	eventOf := func(s status.Status) *cfnv1.StackEvent {
+		e := resourceEvent(r, r.GetBefore().GetPhysicalId(), s)
 		e.ResourceProperties = nil // which are those of the other one
 		return e
 	}
-	events := []*cfnv1.StackEvent{tell("DELETE_SKIPPED")}
+	events := []*cfnv1.StackEvent{eventOf(status.DeleteSkipped)}
 	var err error
 	if !kept {
-		events = []*cfnv1.StackEvent{tell(deleteInProgress), tell(deleteComplete)}
+		events = []*cfnv1.StackEvent{eventOf(status.DeleteInProgress), eventOf(status.DeleteComplete)}
 		if err = o.remove(r, r.GetBefore()); err != nil {
-			events[1].ResourceStatus, events[1].ResourceStatusReason = new("DELETE_FAILED"), new(o.refusal(err))
+			events[1].ResourceStatus, events[1].ResourceStatusReason = status.DeleteFailed.Proto(), new(o.handleRefusal(err))
 		}
 	}
 	r.Before, r.Replaced = nil, false
@@ -130,10 +131,10 @@ func (o *operationRun) dispose(r *statev1.StackResource, kept bool) (ok bool) {
 
 // cleanUp deletes what an update, or its rollback, has left behind. What can't be deleted stays.
 func (o *operationRun) cleanUp() {
-	back, whole := o.stack.GetStack().GetStackStatus() == rollbackCleanup, true
+	back, whole := o.status() == status.UpdateRollbackCleanup, true
 	o.stack.Current, o.stack.Next = cmp.Or(o.stack.GetNext(), o.stack.GetCurrent()), nil
-	if err := o.of(o.stack.GetCurrent()); err != nil {
-		o.turn("UPDATE_FAILED", apierr.FromGRPC(err).Message, true)
+	if err := o.loadVersion(o.stack.GetCurrent()); err != nil {
+		o.finish(status.UpdateFailed, apierr.FromGRPC(err).Message)
 		return
 	}
 	var failed []string
@@ -143,7 +144,7 @@ func (o *operationRun) cleanUp() {
 		if r.GetType() == resource.NestedStack && r.GetState().GetPhysicalId() != "" {
 			step := o.step(r, nil)
 			if err := step.CleanUp(r.GetState()); err != nil {
-				o.refusal(err)
+				o.handleRefusal(err)
 				if whole = false; back { // its own rollback has failed, and goes on with this one
 					r.Before, failed = r.GetState(), append(failed, id)
 				}
@@ -179,14 +180,14 @@ func (o *operationRun) cleanUp() {
 	}
 	switch {
 	case why != "":
-		o.turn(updateRollbackFailed, why, true)
+		o.finish(status.UpdateRollbackFailed, why)
 	case back:
 		show(o.stack.GetStack(), o.scope.Template, o.stack.GetCurrent())
 		_ = o.outputs() // which only a paused update has changed; they were evaluated before
-		o.turn("UPDATE_ROLLBACK_COMPLETE", "", true)
+		o.finish(status.UpdateRollbackComplete, "")
 	case !whole:
-		o.turn("UPDATE_COMPLETE", "Update successful. One or more resources could not be deleted.", true)
+		o.finish(status.UpdateComplete, "Update successful. One or more resources could not be deleted.")
 	default:
-		o.turn("UPDATE_COMPLETE", "", true)
+		o.finish(status.UpdateComplete, "")
 	}
 }

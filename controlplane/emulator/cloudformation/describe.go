@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/status"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/template"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 	"github.com/posternhq/postern/controlplane/service"
@@ -42,7 +43,7 @@ func (s *Server) DescribeStacks(ctx context.Context, req *cfnv1.DescribeStacksRe
 	if err != nil {
 		return nil, err
 	}
-	all := slices.DeleteFunc(stacksOf(v, service.CallerOf(ctx)), func(stack *cfnv1.Stack) bool { return stack.GetStackStatus() == deleteComplete })
+	all := slices.DeleteFunc(stacksOf(v, service.CallerOf(ctx)), func(stack *cfnv1.Stack) bool { return status.OfStack(stack) == status.DeleteComplete })
 	return &cfnv1.DescribeStacksResponse{Stacks: all}, nil
 }
 
@@ -149,7 +150,7 @@ func metadataOf(c service.Caller, stack *statev1.Stack, resources map[string]*st
 	if err != nil || scope.Template.Resources[id] == nil {
 		return "{}"
 	}
-	among(scope, resources)
+	resolveAmong(scope, resources)
 	v, _ := scope.Evaluate(tree.Or(scope.Template.Resources[id].Metadata, values{})) // what it refers to may not be there yet
 	return tree.String(v)
 }
@@ -195,7 +196,7 @@ func (s *Server) ListExports(ctx context.Context, _ *cfnv1.ListExportsRequest) (
 	answer := &cfnv1.ListExportsResponse{}
 	for _, stack := range stacksOf(v, service.CallerOf(ctx)) {
 		for _, o := range stack.GetOutputs() {
-			if o.ExportName != nil && stack.GetStackStatus() != deleteComplete {
+			if o.ExportName != nil && status.OfStack(stack) != status.DeleteComplete {
 				answer.Exports = append(answer.Exports, &cfnv1.Export{ExportingStackId: stack.StackId, Name: o.ExportName, Value: o.OutputValue})
 			}
 		}

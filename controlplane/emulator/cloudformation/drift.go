@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/status"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
@@ -24,10 +25,10 @@ func (s *Server) detect(ctx context.Context, name, role string, ids []string) (i
 		return "", nil, err
 	}
 	stack := shownStack(r)
-	if stack.GetStackStatus() == deleteComplete {
+	if status.OfStack(stack) == status.DeleteComplete {
 		return "", nil, invalid("Stack with id %s does not exist", name)
 	}
-	if strings.HasSuffix(stack.GetStackStatus(), "_IN_PROGRESS") {
+	if current := status.OfStack(stack); current.InProgress() || current == status.ReviewInProgress {
 		return "", nil, invalid("Stack [%s] is in %s state; its drift can be detected when that has ended", stack.GetStackName(), stack.GetStackStatus())
 	}
 	t, err := templateOf(cmp.Or(r.GetStack().GetCurrent(), r.GetStack().GetNext()))
@@ -58,7 +59,7 @@ func (s *Server) detect(ctx context.Context, name, role string, ids []string) (i
 	id = s.cfg.UUID()
 	_, err = service.Commit(ctx, s.cfg.Config, func(v *state.View) (*statev1.Txn, error) {
 		now, resources := v.Get(key), resourcesOf(v, key)
-		if now == nil || inProgress(shownStack(now).GetStackStatus()) {
+		if now == nil || status.OfStack(shownStack(now)).InProgress() {
 			return nil, invalid("Stack [%s] has changed while its drift was detected", name)
 		}
 		stack := proto.CloneOf(now.GetStack())
@@ -97,7 +98,7 @@ func asFound(resources map[string]*statev1.StackResource) (changed []*statev1.St
 	for _, r := range resources {
 		switch r.GetDrift().GetStackResourceDriftStatus() {
 		case "DELETED":
-			r.Status = deleteComplete
+			r.Status = string(status.DeleteComplete)
 		case "MODIFIED":
 			properties, declared, actual := tree.Decode(r.GetState().GetProperties()), tree.Decode(r.GetState().GetDeclared()), tree.Decode(r.GetDrift().GetActualProperties())
 			for _, d := range r.GetDrift().GetPropertyDifferences() {

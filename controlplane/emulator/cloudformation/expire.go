@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/status"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -19,7 +20,7 @@ func ClearDeleted(ctx context.Context, cfg service.Config) error {
 	v, before := cfg.Cluster.StaleView(), service.Timestamp(cfg.Now().Add(-keptFor))
 	for r := range v.All(statev1.Type_TYPE_STACK) {
 		stack, key := shownStack(r), state.KeyOf(r.GetKey())
-		if stack.GetStackStatus() != deleteComplete || stack.GetDeletionTime() > before {
+		if status.OfStack(stack) != status.DeleteComplete || stack.GetDeletionTime() > before {
 			continue
 		}
 		var keys []*statev1.Key

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/status"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/template"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
@@ -48,19 +49,19 @@ func imports(t *template.Template, given []*cfnv1.ResourceToImport, changes []*c
 	return physical, nil
 }
 
-// imported ends an import. One that has failed leaves the resources as they are, without the stack.
-func (o *operationRun) imported(why string) {
+// finishImport ends an import. One that has failed leaves the resources as they are, without the stack.
+func (o *operationRun) finishImport(why string) {
 	if why == "" {
 		o.stack.Current, o.stack.Next = o.stack.GetNext(), nil
 		o.stack.Stack.LastUpdatedTime = new(o.server.now())
-		o.turn("IMPORT_COMPLETE", "", true)
+		o.finish(status.ImportComplete, "")
 		return
 	}
 	for id := range o.stack.GetOperation().GetImported() {
 		if r := o.resources[id]; r != nil {
-			o.forget(r, resourceEvent(r, r.GetState().GetPhysicalId(), "IMPORT_ROLLBACK_COMPLETE"))
+			o.forget(r, resourceEvent(r, r.GetState().GetPhysicalId(), status.ImportRollbackComplete))
 		}
 	}
 	o.stack.Next = nil
-	o.turn("IMPORT_ROLLBACK_COMPLETE", why, true)
+	o.finish(status.ImportRollbackComplete, why)
 }

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/status"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
@@ -58,7 +59,7 @@ func (s *Server) ended(ctx context.Context, id string) (*statev1.Stack, error) {
 }
 
 // resumePaused gives a paused stack an operation.
-func (s *Server) resumePaused(ctx context.Context, id, status, token string, skipped []string) error {
+func (s *Server) resumePaused(ctx context.Context, id string, next status.Status, token string, skipped []string) error {
 	defer s.wake()
 	_, err := service.Commit(ctx, s.cfg.Config, func(v *state.View) (*statev1.Txn, error) {
 		r := find(v, service.CallerOf(ctx), id)
@@ -70,7 +71,7 @@ func (s *Server) resumePaused(ctx context.Context, id, status, token string, ski
 		stack.Operation = s.operation(token)
 		actor.assign(stack, stack.Operation)
 		stack.Operation.Retained = skipped
-		return s.begin(v, state.KeyOf(r.GetKey()), stack, status), nil
+		return s.begin(v, state.KeyOf(r.GetKey()), stack, next)
 	})
 	return err
 }
@@ -79,7 +80,7 @@ func (s *Server) resumePaused(ctx context.Context, id, status, token string, ski
 // something with it. Such an event is written only with the result, so it gets the earliest time that it can have,
 // and the operation of the nested stack begins later than that.
 func beginsNested(e *cfnv1.StackEvent) bool {
-	return e.GetResourceType() == resource.NestedStack && e.GetPhysicalResourceId() != e.GetStackId() && strings.HasSuffix(e.GetResourceStatus(), "_IN_PROGRESS")
+	return e.GetResourceType() == resource.NestedStack && e.GetPhysicalResourceId() != e.GetStackId() && status.Status(e.GetResourceStatus()).InProgress()
 }
 
 // afterParent returns the earliest time for the first event of an operation, in milliseconds.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/status"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/template"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 	"github.com/posternhq/postern/controlplane/service"
@@ -70,7 +71,7 @@ func exporting(v *state.View, of service.Caller, name string) (*cfnv1.Stack, str
 	for r := range v.List(statev1.Type_TYPE_STACK, of.Account, of.Region, "") {
 		stack := shownStack(r)
 		i := slices.IndexFunc(stack.GetOutputs(), func(o *cfnv1.Output) bool { return o.ExportName != nil && o.GetExportName() == name })
-		if stack.GetStackStatus() != deleteComplete && i >= 0 {
+		if status.OfStack(stack) != status.DeleteComplete && i >= 0 {
 			return stack, stack.GetOutputs()[i].GetOutputValue()
 		}
 	}
@@ -96,7 +97,7 @@ func (s *Server) inUse(v *state.View, c service.Caller, before, now []*cfnv1.Out
 func (s *Server) importing(v *state.View, c service.Caller, export string) (names []string) {
 	for r := range v.List(statev1.Type_TYPE_STACK, c.Account, c.Region, "") {
 		stack, current := shownStack(r), r.GetStack().GetCurrent()
-		if stack.GetStackStatus() == deleteComplete || !strings.Contains(cmp.Or(current.GetProcessed(), current.GetTemplate()), "ImportValue") {
+		if status.OfStack(stack) == status.DeleteComplete || !strings.Contains(cmp.Or(current.GetProcessed(), current.GetTemplate()), "ImportValue") {
 			continue
 		}
 		if scope, err := stored(c, stack, current); err == nil && slices.Contains(scope.Imports(), export) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/status"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/template"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -49,7 +50,7 @@ func (o *operationRun) reconcile() (why string) {
 		r := o.resources[id]
 		if len(r.GetOutdated()) > 0 && !o.retains(r) {
 			if err := o.follow(r); err != nil {
-				o.refuse(r, r.GetState().GetPhysicalId(), "UPDATE", err)
+				o.recordRefusal(r, r.GetState().GetPhysicalId(), status.UpdateInProgress, err)
 				return failedTo("update", id)
 			}
 		}
@@ -78,7 +79,7 @@ func (o *operationRun) follow(r *statev1.StackResource) error {
 	}
 	r.State, r.Outdated = step.State(tree.String(tree.Merged(tree.Decode(was.GetDeclared()), tree.Only(publicOf(o.scope, id), outdated...)))), nil
 	o.noteOutdated(id, was, r.GetState())
-	o.keep(r, was.GetPhysicalId(), "UPDATE_IN_PROGRESS", "UPDATE_COMPLETE")
+	o.record(r, was.GetPhysicalId(), reached(status.UpdateInProgress), reached(status.UpdateComplete))
 	return nil
 }
 

@@ -2,31 +2,31 @@ package cloudformation
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/status"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // rollBack goes back to what there was before a creation or an update.
 func (o *operationRun) rollBack() {
 	stack := o.stack.GetStack()
-	if stack.GetStackStatus() == "ROLLBACK_IN_PROGRESS" {
+	if status.OfStack(stack) == status.RollbackInProgress {
 		failed := o.discard(o.deletionOrder(), func(r *statev1.StackResource) bool {
 			return r.GetDeletionPolicy() == "Retain" && !o.stack.GetOperation().GetRetainExceptOnCreate() && r.GetState().GetPhysicalId() != ""
 		})
 		stack.DeletionTime, stack.ChangeSetId = new(o.server.now()), nil
 		if why := failedTo("delete", failed...) + o.putAllBack(); why != "" {
-			o.turn("ROLLBACK_FAILED", why, true)
+			o.finish(status.RollbackFailed, why)
 		} else {
-			o.turn(rollbackComplete, "", true)
+			o.finish(status.RollbackComplete, "")
 		}
 		return
 	}
 	o.stack.Next = nil
-	if err := o.of(o.stack.GetCurrent()); err != nil {
-		o.turn(updateRollbackFailed, apierr.FromGRPC(err).Message, true)
+	if err := o.loadVersion(o.stack.GetCurrent()); err != nil {
+		o.finish(status.UpdateRollbackFailed, apierr.FromGRPC(err).Message)
 		return
 	}
 	var failed []string
@@ -37,10 +37,10 @@ func (o *operationRun) rollBack() {
 		}
 	}
 	if failed != nil {
-		o.turn(updateRollbackFailed, failedTo("update", failed...), true)
+		o.finish(status.UpdateRollbackFailed, failedTo("update", failed...))
 		return
 	}
-	o.turn(rollbackCleanup, "", o.pauses())
+	o.startCleanup(status.UpdateRollbackCleanup)
 }
 
 // restore makes a resource what it was before an update.
@@ -50,21 +50,21 @@ func (o *operationRun) restore(r *statev1.StackResource) error {
 	case o.scope.Template.Resources[r.GetLogicalId()] == nil: // the cleanup deletes it
 		return nil
 	case before == nil:
-		if strings.HasSuffix(r.GetStatus(), "_FAILED") && now.GetPhysicalId() != "" {
-			o.keep(r, now.GetPhysicalId(), "UPDATE_COMPLETE")
+		if status.OfResource(r).IsFailed() && now.GetPhysicalId() != "" {
+			o.record(r, now.GetPhysicalId(), reached(status.UpdateComplete))
 		}
 		return nil
 	case r.GetReplaced(): // the cleanup goes back to the old one, when nothing needs the new one any more
-		o.keep(r, before.GetPhysicalId(), "UPDATE_COMPLETE")
+		o.record(r, before.GetPhysicalId(), reached(status.UpdateComplete))
 		return nil
 	case o.retains(r):
 		r.State, r.Before = before, nil
-		o.keep(r, before.GetPhysicalId(), "UPDATE_COMPLETE Resource skipped during UpdateRollback")
+		o.record(r, before.GetPhysicalId(), progress{status.UpdateComplete, "Resource skipped during UpdateRollback"})
 		return nil
 	}
 	step := o.step(r, nil)
-	if err := step.Restore(now, before, strings.HasSuffix(r.GetStatus(), "_FAILED")); err != nil {
-		o.refuse(r, before.GetPhysicalId(), "UPDATE", err)
+	if err := step.Restore(now, before, status.OfResource(r).IsFailed()); err != nil {
+		o.recordRefusal(r, before.GetPhysicalId(), status.UpdateInProgress, err)
 		return err
 	}
 	if r.GetType() == resource.RestAPI { // what depends on it needs the former definition; the end of the rollback tells of a failure
@@ -73,10 +73,10 @@ func (o *operationRun) restore(r *statev1.StackResource) error {
 	r.State, r.Before = step.State(before.GetDeclared()), nil
 	o.noteOutdated(r.GetLogicalId(), before, r.GetState())
 	r.DependsOn = united(r.GetDependsOn(), o.scope.Template.Dependencies(r.GetLogicalId())) // for a deletion before the cleanup
-	if r.GetType() == resource.NestedStack && r.GetStatus() == "UPDATE_FAILED" {            // it has rolled itself back; see beginsNested
-		o.keep(r, before.GetPhysicalId(), "UPDATE_COMPLETE")
+	if r.GetType() == resource.NestedStack && status.OfResource(r) == status.UpdateFailed { // it has rolled itself back; see beginsNested
+		o.record(r, before.GetPhysicalId(), reached(status.UpdateComplete))
 	} else {
-		o.keep(r, before.GetPhysicalId(), "UPDATE_IN_PROGRESS", "UPDATE_COMPLETE")
+		o.record(r, before.GetPhysicalId(), reached(status.UpdateInProgress), reached(status.UpdateComplete))
 	}
 	return nil
 }

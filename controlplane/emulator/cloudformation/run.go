@@ -8,12 +8,14 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/status"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/template"
 	"github.com/posternhq/postern/controlplane/emulator/s3"
 	"github.com/posternhq/postern/controlplane/envelope"
@@ -26,12 +28,16 @@ import (
 // resumeEvery is how often the leader looks for operations that another node has begun.
 const resumeEvery = time.Second
 
-// Run carries out the operations of all stacks while this node leads, until ctx ends. An operation
-// goes on where the last leader has left it.
+// Run executes the operations of all stacks while this node is the leader. An operation continues where the previous
+// leader left it. Run returns when ctx is done and all operations on this node have stopped.
 func (s *Server) Run(ctx context.Context, leads func() bool) error {
+	var operations sync.WaitGroup
+	defer operations.Wait()
 	for {
 		if leads() {
-			s.resume(ctx, leads)
+			for _, key := range s.claimOperations() {
+				operations.Go(func() { s.runOperation(ctx, key, leads) })
+			}
 		}
 		select {
 		case <-ctx.Done():
@@ -42,31 +48,32 @@ func (s *Server) Run(ctx context.Context, leads func() bool) error {
 	}
 }
 
-func (s *Server) resume(ctx context.Context, leads func() bool) {
+// claimOperations returns the stacks whose operations are not running on this node yet, and marks them as running.
+func (s *Server) claimOperations() (claimed []state.Key) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for r := range s.cfg.Cluster.StaleView().All(statev1.Type_TYPE_STACK) {
 		key := state.KeyOf(r.GetKey())
-		if r.GetStack().GetOperation() == nil {
-			continue
+		if r.GetStack().GetOperation() != nil && !s.running[key] {
+			s.running[key] = true
+			claimed = append(claimed, key)
 		}
-		s.mu.Lock()
-		known := s.running[key]
-		s.running[key] = true
-		s.mu.Unlock()
-		if known {
-			continue
-		}
-		go func() {
-			o := &operationRun{server: s, key: key, leads: leads}
-			if err := o.run(ctx); err != nil {
-				s.cfg.Logger.Info("the operation of a stack stops here", "component", "cloudformation", "stack", key.ID, "error", err)
-			}
-			s.mu.Lock()
-			delete(s.running, key)
-			s.mu.Unlock()
-			if errors.Is(o.err, errReplaced) {
-				s.wake()
-			}
-		}()
+	}
+	return claimed
+}
+
+// runOperation executes the operation of a claimed stack, and then releases the claim.
+func (s *Server) runOperation(ctx context.Context, key state.Key, leads func() bool) {
+	o := &operationRun{server: s, key: key, leads: leads}
+	if err := o.run(ctx); err != nil {
+		s.cfg.Logger.Info("a stack operation has stopped on this node",
+			"component", "cloudformation", "stack", key.ID, "error", err)
+	}
+	s.mu.Lock()
+	delete(s.running, key)
+	s.mu.Unlock()
+	if errors.Is(o.err, errReplaced) {
+		s.wake()
 	}
 }
 
@@ -101,7 +108,7 @@ func (o *operationRun) run(ctx context.Context) error {
 	o.ctx = envelope.As(ctx, o.stack.GetOperation().GetCaller())
 	o.own = bookkeeping(ctx, o.stack.GetOperation())
 	for o.err == nil && o.stack.GetOperation() != nil {
-		o.phase(o.stack.GetStack().GetStackStatus())
+		o.runPhase()
 	}
 	return o.err
 }
@@ -120,44 +127,56 @@ func (o *operationRun) load() error {
 	return nil
 }
 
-// phase takes the steps of a status. A mistake of Postern's, or a record that can't be written, fails the stack:
-// each next leader would meet it again.
-func (o *operationRun) phase(status string) {
+// status returns the stack's current status.
+func (o *operationRun) status() status.Status { return status.OfStack(o.stack.GetStack()) }
+
+// runPhase does the work of the current status. A panic, an internal error or a record that is too large fails the
+// stack, because every later leader would run into the same problem.
+func (o *operationRun) runPhase() {
+	current := o.status()
 	defer func() {
-		mistake := recover()
-		if mistake != nil {
-			o.server.cfg.Logger.Error("the operation of a stack panicked", "component", "cloudformation", "stack", o.key.ID, "panic", mistake, "trace", string(debug.Stack()))
-		} else if e, ok := errors.AsType[*apierr.Error](o.err); ok && (e.Kind == apierr.KindTooLarge || e.Kind == apierr.KindInternal) {
-			mistake, o.err = e.Message, o.load()
+		problem := recover()
+		if problem != nil {
+			o.server.cfg.Logger.Error("the operation of a stack panicked",
+				"component", "cloudformation", "stack", o.key.ID, "panic", problem, "trace", string(debug.Stack()))
+		} else if e, ok := errors.AsType[*apierr.Error](o.err); ok && isPermanent(e) {
+			problem = e.Message
+			o.err = o.load()
 		}
-		if mistake != nil {
-			failed := strings.TrimSuffix(strings.TrimSuffix(status, "_IN_PROGRESS"), "_COMPLETE_CLEANUP") + "_FAILED"
-			o.turn(failed, fmt.Sprintf("Internal failure: %v", mistake), true)
+		if problem != nil {
+			o.finish(current.Failure(), fmt.Sprintf("Internal failure: %v", problem))
 		}
 	}()
-	switch {
-	case status == deleteInProgress:
-		o.delete()
-	case strings.HasSuffix(status, "ROLLBACK_IN_PROGRESS"):
-		o.rollBack()
-	case strings.HasSuffix(status, "CLEANUP_IN_PROGRESS"):
-		o.cleanUp()
-	default:
+	switch current.Phase() {
+	case status.Apply:
 		o.apply()
+	case status.RollBack:
+		o.rollBack()
+	case status.CleanUp:
+		o.cleanUp()
+	case status.Delete:
+		o.delete()
+	default:
+		o.err = fmt.Errorf("the stack has an operation although its status is %s", current)
 	}
+}
+
+// isPermanent reports whether repeating the operation would cause the same error.
+func isPermanent(e *apierr.Error) bool {
+	return e.Kind == apierr.KindTooLarge || e.Kind == apierr.KindInternal
 }
 
 // unwanted reports whether the caller has cancelled the update, or deleted the stack that is being created.
 func (o *operationRun) unwanted() bool {
 	now := o.server.cfg.Cluster.StaleView().Get(o.key).GetStack().GetOperation()
-	return now.GetId() != o.id || now.GetCancelled() && o.stack.GetStack().GetStackStatus() == updateInProgress
+	return now.GetId() != o.id || now.GetCancelled() && o.status() == status.UpdateInProgress
 }
 
 // overdue reports whether a creation takes longer than its caller allows.
 func (o *operationRun) overdue() bool {
 	stack := o.stack.GetStack()
 	began := service.Timestamp(o.server.cfg.Now().Add(-time.Duration(stack.GetTimeoutInMinutes()) * time.Minute))
-	return stack.TimeoutInMinutes != nil && stack.GetStackStatus() == createInProgress && stack.GetCreationTime() < began
+	return stack.TimeoutInMinutes != nil && status.OfStack(stack) == status.CreateInProgress && stack.GetCreationTime() < began
 }
 
 func resourcesOf(v *state.View, key state.Key) map[string]*statev1.StackResource {
@@ -200,42 +219,84 @@ func (o *operationRun) commit(events []*cfnv1.StackEvent, change func(*state.Vie
 	})
 }
 
-// turn gives the stack another status. An operation without one has ended.
-func (o *operationRun) turn(status, reason string, ended bool) {
-	stack, next := o.stack.GetStack(), ""
-	if status == "UPDATE_COMPLETE" {
-		next = o.stack.GetOperation().GetNextPolicy()
+// setStatus moves the stack to the next phase of its operation.
+func (o *operationRun) setStatus(next status.Status, reason string) {
+	if e := o.transition(next, reason); e != nil {
+		o.saveStack(e, nil, "")
 	}
-	stack.StackStatus, stack.StackStatusReason = new(status), nil
+}
+
+// finish gives the stack its final status and ends the operation. It deletes the operation's letterboxes and, unless
+// the stack has failed or paused, the undo log.
+func (o *operationRun) finish(final status.Status, reason string) {
+	e := o.transition(final, reason)
+	if e == nil {
+		return
+	}
+	v := o.server.cfg.Cluster.StaleView()
+	spent := slices.Collect(v.List(statev1.Type_TYPE_OBJECT, "", "", s3.Letterboxes+"/"+o.id+"/"))
+	if final.IsComplete() {
+		spent = append(spent, o.undoLog(o.key)...)
+	}
+	policy := ""
+	if final == status.UpdateComplete {
+		policy = o.stack.GetOperation().GetNextPolicy()
+	}
+	o.stack.Operation = nil
+	o.saveStack(e, spent, policy)
+}
+
+// startCleanup moves the stack to a cleanup status. A nested stack may pause there until its parent resumes it.
+func (o *operationRun) startCleanup(cleanup status.Status) {
+	if o.pauses() {
+		o.finish(cleanup, "")
+	} else {
+		o.setStatus(cleanup, "")
+	}
+}
+
+// transition changes the status in memory and returns the event that reports the change. If the state machine does not
+// allow the change, it stops the operation and returns nil.
+func (o *operationRun) transition(next status.Status, reason string) *cfnv1.StackEvent {
+	if !o.status().LeadsTo(next) {
+		o.err = cmp.Or(o.err, illegalTransition(o.status(), next))
+		return nil
+	}
+	stack := o.stack.GetStack()
+	stack.StackStatus = next.Proto()
+	stack.StackStatusReason = nil
 	if reason != "" {
 		stack.StackStatusReason = new(reason)
 	}
-	if o.stack.Attempt != nil && strings.HasSuffix(status, "ROLLBACK_IN_PROGRESS") {
+	if o.stack.Attempt != nil && next.Phase() == status.RollBack {
 		o.stack.Attempt = new(o.server.cfg.UUID())
 	}
-	e := o.server.stackEvent(o.stack)
-	var spent []*statev1.Record
-	if ended {
-		spent = slices.Collect(o.server.cfg.Cluster.StaleView().List(statev1.Type_TYPE_OBJECT, "", "", s3.Letterboxes+"/"+o.id+"/"))
-		if strings.HasSuffix(status, "_COMPLETE") {
-			spent = append(spent, o.undoLog(o.key)...)
-		}
-		o.stack.Operation = nil
-	}
+	return o.server.stackEvent(o.stack)
+}
+
+func illegalTransition(from, to status.Status) error {
+	return apierr.New(apierr.KindInternal, "", "a stack cannot go from %s to %s", from, to)
+}
+
+// saveStack commits the stack's record with an event, and deletes the spent records. If policy is not empty, it
+// replaces the stack policy.
+func (o *operationRun) saveStack(e *cfnv1.StackEvent, spent []*statev1.Record, policy string) {
 	o.commit([]*cfnv1.StackEvent{e}, func(v *state.View) (*statev1.Txn, error) {
-		now := v.Get(o.key)
-		txn := &statev1.Txn{Deletes: keysOf(spent)}
-		if now.GetStack().GetOperation().GetId() != o.id {
+		stored := v.Get(o.key)
+		if stored.GetStack().GetOperation().GetId() != o.id {
 			return nil, errReplaced
 		}
-		txn.Guards = []*statev1.Guard{service.Guard(now)}
-		// Its callers may set these at any time.
-		o.stack.Policy, stack.EnableTerminationProtection = cmp.Or(next, now.GetStack().GetPolicy()), shownStack(now).EnableTerminationProtection
-		if status == deleteComplete {
-			stack.EnableTerminationProtection = nil
+		// Callers may change the policy and the termination protection while an operation runs.
+		o.stack.Policy = cmp.Or(policy, stored.GetStack().GetPolicy())
+		o.stack.Stack.EnableTerminationProtection = shownStack(stored).EnableTerminationProtection
+		if o.status() == status.DeleteComplete {
+			o.stack.Stack.EnableTerminationProtection = nil
 		}
-		txn.Puts = []*statev1.Record{state.NewRecord(o.key, proto.CloneOf(o.stack))}
-		return txn, nil
+		return &statev1.Txn{
+			Guards:  []*statev1.Guard{service.Guard(stored)},
+			Puts:    []*statev1.Record{state.NewRecord(o.key, proto.CloneOf(o.stack))},
+			Deletes: keysOf(spent),
+		}, nil
 	})
 }
 
@@ -251,24 +312,34 @@ func (s *Server) stackEvent(of *statev1.Stack) *cfnv1.StackEvent {
 	return e
 }
 
-// keep writes a resource with what has happened to it: its statuses, each with a reason or "". The
-// first one is of the physical id, the others of the id that the resource has.
-func (o *operationRun) keep(r *statev1.StackResource, physical string, statuses ...string) {
+// progress is a status that a resource has reached, with an optional reason.
+type progress struct {
+	status status.Status
+	reason string
+}
+
+// reached returns progress without a reason.
+func reached(s status.Status) progress { return progress{status: s} }
+
+// record saves a resource together with one event for each step of its history. The first event carries the given
+// physical ID, and later events carry the ID that the resource has now.
+func (o *operationRun) record(r *statev1.StackResource, physical string, history ...progress) {
 	var events []*cfnv1.StackEvent
-	for i, one := range statuses {
-		status, reason, _ := strings.Cut(one, " ")
+	for i, p := range history {
 		if i > 0 {
 			physical = cmp.Or(r.GetState().GetPhysicalId(), physical)
 		}
-		e := resourceEvent(r, physical, status)
-		if reason != "" {
-			e.ResourceStatusReason = new(reason)
+		e := resourceEvent(r, physical, p.status)
+		if p.reason != "" {
+			e.ResourceStatusReason = new(p.reason)
 		}
 		events = append(events, e)
-		reason, _, _ = strings.Cut(reason, resource.Warning)
-		r.Status, r.Reason = status, strings.TrimSpace(reason)
+		withoutWarnings, _, _ := strings.Cut(p.reason, resource.Warning)
+		r.Status = string(p.status)
+		r.Reason = strings.TrimSpace(withoutWarnings)
 	}
-	r.Timestamp, r.Operation = o.server.now(), o.id
+	r.Timestamp = o.server.now()
+	r.Operation = o.id
 	o.save(r, events...)
 }
 
@@ -290,19 +361,19 @@ func (o *operationRun) forget(r *statev1.StackResource, events ...*cfnv1.StackEv
 	})
 }
 
-// of reads a version of the stack.
-func (o *operationRun) of(version *statev1.StackVersion) error {
+// loadVersion makes a version of the stack the scope in which templates are evaluated.
+func (o *operationRun) loadVersion(version *statev1.StackVersion) error {
 	scope, err := stored(service.CallerOf(o.ctx), o.stack.GetStack(), version)
 	if err != nil {
 		return err
 	}
 	o.scope, scope.Outside = scope, o.server.lookUp(o.ctx)
-	among(scope, o.resources)
+	resolveAmong(scope, o.resources)
 	return nil
 }
 
-// among lets references be those to resources that exist.
-func among(s *template.Scope, resources map[string]*statev1.StackResource) {
+// resolveAmong lets references be those to resources that exist.
+func resolveAmong(s *template.Scope, resources map[string]*statev1.StackResource) {
 	s.Resolve = func(id, attribute string) (any, error) {
 		if resources[id] == nil {
 			return nil, invalid("The resource %s does not exist", id)
@@ -311,27 +382,30 @@ func among(s *template.Scope, resources map[string]*statev1.StackResource) {
 	}
 }
 
-// refuse notes that a service has refused a call.
-func (o *operationRun) refuse(r *statev1.StackResource, physical, verb string, err error) (ok bool) {
-	o.keep(r, physical, verb+"_IN_PROGRESS", verb+"_FAILED "+o.refusal(err))
+// recordRefusal records that a resource entered the status started, and failed because a service refused a call.
+// It returns false.
+func (o *operationRun) recordRefusal(r *statev1.StackResource, physical string, started status.Status, err error) bool {
+	o.record(r, physical, reached(started), progress{started.Failure(), o.handleRefusal(err)})
 	return false
 }
 
-// refusal returns the words of a service. If it could not even be asked, the operation stops here, and
+// handleRefusal returns the words of a service. If it could not even be asked, the operation stops here, and
 // another leader tries again.
-func (o *operationRun) refusal(err error) string {
+func (o *operationRun) handleRefusal(err error) string {
 	if o.err = cmp.Or(o.err, o.ctx.Err()); o.err == nil && resource.IsUnavailable(err) {
 		o.err = err
 	}
 	return apierr.FromGRPC(err).Message
 }
 
-// fail notes that a resource could not even be tried.
-func (o *operationRun) fail(r *statev1.StackResource, id string, err error) (ok bool) {
-	verb := "UPDATE"
+// recordFailure records that a resource failed before any call was made for it. r is nil for a new resource. It
+// returns false.
+func (o *operationRun) recordFailure(r *statev1.StackResource, id string, err error) bool {
+	failed := status.UpdateFailed
 	if r == nil {
-		verb, r = "CREATE", &statev1.StackResource{LogicalId: id, Type: o.scope.Template.Resources[id].Type, DeletionPolicy: "Delete"}
+		failed = status.CreateFailed
+		r = &statev1.StackResource{LogicalId: id, Type: o.scope.Template.Resources[id].Type, DeletionPolicy: "Delete"}
 	}
-	o.keep(r, r.GetState().GetPhysicalId(), verb+"_FAILED "+apierr.FromGRPC(err).Message)
+	o.record(r, r.GetState().GetPhysicalId(), progress{failed, apierr.FromGRPC(err).Message})
 	return false
 }

@@ -2,14 +2,15 @@ package cloudformation
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/status"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/template"
-	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
@@ -18,8 +19,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// new returns a stack that has nothing yet.
-func (s *Server) new(c service.Caller, name string) (state.Key, *statev1.Stack) {
+// newStack returns a stack that has nothing yet.
+func (s *Server) newStack(c service.Caller, name string) (state.Key, *statev1.Stack) {
 	id := s.cfg.UUID()
 	key := c.Key(statev1.Type_TYPE_STACK, name+"/"+id)
 	return key, &statev1.Stack{Stack: &cfnv1.Stack{
@@ -47,12 +48,16 @@ func callerOf(ctx context.Context) map[string]string {
 }
 
 // begin returns the transaction that gives a stack an operation.
-func (s *Server) begin(v *state.View, key state.Key, stack *statev1.Stack, status string, puts ...*statev1.Record) *statev1.Txn {
-	was := stack.GetStack().GetStackStatus()
-	if (stack.Attempt != nil || strings.Contains(was, "FAILED") || strings.Contains(was, "ROLLBACK")) && !strings.Contains(status, "CLEANUP") {
+func (s *Server) begin(v *state.View, key state.Key, stack *statev1.Stack, next status.Status, puts ...*statev1.Record) (*statev1.Txn, error) {
+	was := status.OfStack(stack.GetStack())
+	if !was.Accepts(next) {
+		return nil, illegalTransition(was, next)
+	}
+	if (stack.Attempt != nil || was.IsFailed() || was.IsRollback()) && next.Phase() != status.CleanUp {
 		stack.Attempt = new(s.cfg.UUID())
 	}
-	stack.Stack.StackStatus, stack.Stack.StackStatusReason = new(status), new("User Initiated")
+	stack.Stack.StackStatus = next.Proto()
+	stack.Stack.StackStatusReason = new("User Initiated")
 	e := s.stackEvent(stack)
 	at := max(s.cfg.Now().UnixMilli(), lastEvent(v, key)+1, afterParent(v, key, stack.GetStack()))
 	guarded := key
@@ -61,7 +66,7 @@ func (s *Server) begin(v *state.View, key state.Key, stack *statev1.Stack, statu
 		puts = append(puts, state.NewRecord(guarded, e))
 	}
 	puts = append(puts, state.NewRecord(key, stack), event(key, at, e))
-	return &statev1.Txn{Guards: []*statev1.Guard{{Key: guarded.Proto(), ModifyIndex: v.Get(guarded).GetModifyIndex()}}, Puts: puts}
+	return &statev1.Txn{Guards: []*statev1.Guard{{Key: guarded.Proto(), ModifyIndex: v.Get(guarded).GetModifyIndex()}}, Puts: puts}, nil
 }
 
 // claimKey is where the first event of a stack is also kept. Each new stack has a key of its own: this one
@@ -81,7 +86,7 @@ func (s *Server) wake() {
 
 // deploy returns the transaction that begins to make of a stack what a version says. The change sets that
 // were made for what the stack was are obsolete then.
-func (s *Server) deploy(v *state.View, key state.Key, stack *statev1.Stack, version *statev1.StackVersion, operation *statev1.StackOperation, status string) (*statev1.Txn, error) {
+func (s *Server) deploy(v *state.View, key state.Key, stack *statev1.Stack, version *statev1.StackVersion, operation *statev1.StackOperation, next status.Status) (*statev1.Txn, error) {
 	t, err := templateOf(version)
 	if err != nil {
 		return nil, err
@@ -89,7 +94,10 @@ func (s *Server) deploy(v *state.View, key state.Key, stack *statev1.Stack, vers
 	show(stack.GetStack(), t, version)
 	stack.Next, stack.Operation = version, operation
 	puts, deletes := obsolete(v, key, stack.GetStack().GetChangeSetId())
-	txn := s.begin(v, key, stack, status, puts...)
+	txn, err := s.begin(v, key, stack, next, puts...)
+	if err != nil {
+		return nil, err
+	}
 	txn.Deletes = deletes
 	return txn, nil
 }
@@ -126,7 +134,7 @@ func (s *Server) CreateStack(ctx context.Context, req *cfnv1.CreateStackRequest)
 	if err != nil {
 		return nil, err
 	}
-	key, stack := s.new(service.CallerOf(ctx), req.GetStackName())
+	key, stack := s.newStack(service.CallerOf(ctx), req.GetStackName())
 	version, _, err := s.version(ctx, actor, stack, req)
 	if err != nil {
 		return nil, apierr.FromGRPC(err)
@@ -142,7 +150,7 @@ func (s *Server) CreateStack(ctx context.Context, req *cfnv1.CreateStackRequest)
 	return service.Write(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller, req *cfnv1.CreateStackRequest) (*service.Decision[*cfnv1.CreateStackResponse], error) {
 		stack, key := proto.CloneOf(stack), key
 		if r := find(v, c, req.GetStackName()); r != nil {
-			if r.GetStack().GetStack().GetStackStatus() != reviewInProgress {
+			if status.OfStack(shownStack(r)) != status.ReviewInProgress {
 				return nil, apierr.New(apierr.KindInvalid, "AlreadyExistsException", "Stack [%s] already exists", req.GetStackName())
 			}
 			stack, key = proto.CloneOf(r.GetStack()), state.KeyOf(r.GetKey())
@@ -153,7 +161,7 @@ func (s *Server) CreateStack(ctx context.Context, req *cfnv1.CreateStackRequest)
 			return nil, err
 		}
 		actor.assign(stack, operation)
-		txn, err := s.deploy(v, key, stack, version, operation, createInProgress)
+		txn, err := s.deploy(v, key, stack, version, operation, status.CreateInProgress)
 		return service.Decided(txn, &cfnv1.CreateStackResponse{StackId: stack.Stack.StackId}), err
 	})
 }
@@ -165,9 +173,9 @@ func updatable(v *state.View, c service.Caller, name string) (*statev1.Record, e
 		return nil, err
 	}
 	stack := r.GetStack().GetStack()
-	switch status := stack.GetStackStatus(); {
-	case r.GetStack().GetOperation() != nil, status == reviewInProgress, status == deleteComplete, status == rollbackComplete, status == "ROLLBACK_FAILED", status == updateRollbackFailed, status == "DELETE_FAILED":
-		return nil, invalid("Stack:%s is in %s state and can not be updated.", stack.GetStackId(), status)
+	current := status.OfStack(stack)
+	if r.GetStack().GetOperation() != nil || !current.Accepts(status.UpdateInProgress) {
+		return nil, invalid("Stack:%s is in %s state and can not be updated.", stack.GetStackId(), current)
 	}
 	return r, nil
 }
@@ -211,7 +219,7 @@ func (s *Server) UpdateStack(ctx context.Context, req *cfnv1.UpdateStackRequest)
 			return nil, err
 		}
 		actor.assign(stack, operation)
-		txn, err := s.deploy(v, state.KeyOf(r.GetKey()), stack, version, operation, updateInProgress)
+		txn, err := s.deploy(v, state.KeyOf(r.GetKey()), stack, version, operation, status.UpdateInProgress)
 		return service.Decided(txn, &cfnv1.UpdateStackResponse{StackId: stack.Stack.StackId}), err
 	}))
 }
@@ -227,44 +235,50 @@ func (s *Server) DeleteStack(ctx context.Context, req *cfnv1.DeleteStackRequest)
 	return service.Write(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller, req *cfnv1.DeleteStackRequest) (*service.Decision[*cfnv1.EmptyResponse], error) {
 		r := find(v, c, req.GetStackName())
 		answer := &cfnv1.EmptyResponse{}
-		if r == nil || r.GetStack().GetStack().GetStackStatus() == deleteComplete {
+		if r == nil || status.OfStack(shownStack(r)) == status.DeleteComplete {
 			return service.Decided[*cfnv1.EmptyResponse](nil, answer), nil
 		}
 		stack := proto.CloneOf(r.GetStack())
 		key := state.KeyOf(r.GetKey())
-		switch status := stack.Stack.GetStackStatus(); {
+		current := status.OfStack(stack.Stack)
+		switch {
 		case isProtected(v, c, stack.Stack):
 			return nil, invalid("Stack [%s] cannot be deleted while TerminationProtection is enabled", stack.Stack.GetStackName())
-		case status == deleteInProgress:
+		case current == status.DeleteInProgress:
 			return service.Decided[*cfnv1.EmptyResponse](nil, answer), nil
-		case len(req.GetRetainResources()) > 0 && status != "DELETE_FAILED":
+		case len(req.GetRetainResources()) > 0 && current != status.DeleteFailed:
 			return nil, invalid("Invalid operation on stack [%s]. When you delete a stack, specify which resources to retain only when the stack is in the DELETE_FAILED state.", stack.Stack.GetStackId())
-		case req.GetDeletionMode() == "FORCE_DELETE_STACK" && status != "DELETE_FAILED":
+		case req.GetDeletionMode() == "FORCE_DELETE_STACK" && current != status.DeleteFailed:
 			return nil, invalid("Invalid operation on stack [%s]. You can activate DeletionMode FORCE_DELETE_STACK in a delete stack operation only when the stack is in the DELETE_FAILED state.", stack.Stack.GetStackId())
-		case stack.GetOperation() != nil && status != createInProgress:
-			return nil, invalid("Stack [%s] cannot be deleted while in status %s", stack.Stack.GetStackId(), status)
+		case stack.GetOperation() != nil && current != status.CreateInProgress:
+			return nil, invalid("Stack [%s] cannot be deleted while in status %s", stack.Stack.GetStackId(), current)
 		}
 		actor, err := s.actorOf(ctx, v, req.GetRoleArn(), stack)
 		if err != nil {
 			return nil, err
 		}
 		if why := s.inUse(v, c, stack.Stack.GetOutputs(), nil); why != "" {
-			status := stack.Stack.StackStatus
-			txn := s.begin(v, key, stack, deleteInProgress) // and no more than that, as on AWS
-			stack.Stack.StackStatus, stack.Stack.StackStatusReason = status, new(why)
+			// As on AWS, the events show that the deletion starts, and the stack returns to its status at once.
+			txn, err := s.begin(v, key, stack, status.DeleteInProgress)
+			if err != nil {
+				return nil, err
+			}
+			stack.Stack.StackStatus = current.Proto()
+			stack.Stack.StackStatusReason = new(why)
 			txn.Puts = append(txn.Puts, event(key, max(s.cfg.Now().UnixMilli(), lastEvent(v, key)+1)+1, s.stackEvent(stack)))
 			return service.Decided(txn, answer), nil
 		}
 		if req.GetDeletionMode() == "FORCE_DELETE_STACK" {
 			for id, r := range resourcesOf(v, key) {
-				if r.GetStatus() == "DELETE_FAILED" {
+				if status.OfResource(r) == status.DeleteFailed {
 					operation.Retained = append(operation.Retained, id)
 				}
 			}
 		}
 		actor.assign(stack, operation)
 		stack.Operation = operation
-		return service.Decided(s.begin(v, key, stack, deleteInProgress), answer), nil
+		txn, err := s.begin(v, key, stack, status.DeleteInProgress)
+		return service.Decided(txn, answer), err
 	})
 }
 
@@ -294,7 +308,7 @@ func (s *Server) SetStackPolicy(ctx context.Context, req *cfnv1.SetStackPolicyRe
 // CancelUpdateStack implements the service. What is under way ends first, then all is rolled back.
 func (s *Server) CancelUpdateStack(ctx context.Context, req *cfnv1.CancelUpdateStackRequest) (*cfnv1.EmptyResponse, error) {
 	return service.Edit(ctx, s.cfg.Config, req, existing, req.GetStackName(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*cfnv1.EmptyResponse, error) {
-		if shownStack(r).GetStackStatus() != updateInProgress {
+		if status.OfStack(shownStack(r)) != status.UpdateInProgress {
 			return nil, invalid("CancelUpdateStack cannot be called from current stack status")
 		}
 		r.GetStack().Operation.Cancelled = true
@@ -306,7 +320,7 @@ func (s *Server) CancelUpdateStack(ctx context.Context, req *cfnv1.CancelUpdateS
 func (s *Server) ContinueUpdateRollback(ctx context.Context, req *cfnv1.ContinueUpdateRollbackRequest) (*cfnv1.ContinueUpdateRollbackResponse, error) {
 	operation := s.operation(req.GetClientRequestToken())
 	operation.Retained = req.GetResourcesToSkip()
-	_, err := s.rollBack(ctx, req, operation, updateRollbackFailed)
+	_, err := s.rollBack(ctx, req, operation, status.UpdateRollbackFailed)
 	return &cfnv1.ContinueUpdateRollbackResponse{}, err
 }
 
@@ -314,7 +328,7 @@ func (s *Server) ContinueUpdateRollback(ctx context.Context, req *cfnv1.Continue
 func (s *Server) RollbackStack(ctx context.Context, req *cfnv1.RollbackStackRequest) (*cfnv1.RollbackStackResponse, error) {
 	operation := s.operation(req.GetClientRequestToken())
 	operation.RetainExceptOnCreate = req.GetRetainExceptOnCreate()
-	return s.rollBack(ctx, req, operation, "CREATE_FAILED UPDATE_FAILED UPDATE_ROLLBACK_FAILED")
+	return s.rollBack(ctx, req, operation, status.CreateFailed, status.UpdateFailed, status.UpdateRollbackFailed)
 }
 
 // rollBackRequest is a request of ContinueUpdateRollback or RollbackStack.
@@ -325,13 +339,13 @@ type rollBackRequest interface {
 }
 
 // rollBack rolls back a stack whose operation has failed, with one of some statuses.
-func (s *Server) rollBack(ctx context.Context, req rollBackRequest, operation *statev1.StackOperation, from string) (*cfnv1.RollbackStackResponse, error) {
+func (s *Server) rollBack(ctx context.Context, req rollBackRequest, operation *statev1.StackOperation, from ...status.Status) (*cfnv1.RollbackStackResponse, error) {
 	defer s.wake()
 	return service.Change(ctx, s.cfg.Config, req, service.On(stackNamed, req.GetStackName(), func(v *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*cfnv1.RollbackStackResponse], error) {
 		stack := proto.CloneOf(r.GetStack())
-		status := stack.Stack.GetStackStatus()
-		if !tree.HasWord(from, status) {
-			return nil, invalid("Stack:%s is in %s state and can not be rolled back.", stack.Stack.GetStackId(), status)
+		current := status.OfStack(stack.Stack)
+		if !slices.Contains(from, current) {
+			return nil, invalid("Stack:%s is in %s state and can not be rolled back.", stack.Stack.GetStackId(), current)
 		}
 		actor, err := s.actorOf(ctx, v, req.GetRoleArn(), stack)
 		if err != nil {
@@ -339,10 +353,11 @@ func (s *Server) rollBack(ctx context.Context, req rollBackRequest, operation *s
 		}
 		actor.assign(stack, operation)
 		stack.Operation = operation
-		next := "UPDATE_ROLLBACK_IN_PROGRESS"
+		next := status.UpdateRollbackInProgress
 		if stack.GetCurrent() == nil {
-			next = "ROLLBACK_IN_PROGRESS"
+			next = status.RollbackInProgress
 		}
-		return service.Decided(s.begin(v, state.KeyOf(r.GetKey()), stack, next), &cfnv1.RollbackStackResponse{StackId: stack.Stack.StackId}), nil
+		txn, err := s.begin(v, state.KeyOf(r.GetKey()), stack, next)
+		return service.Decided(txn, &cfnv1.RollbackStackResponse{StackId: stack.Stack.StackId}), err
 	}))
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/resource"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/status"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
@@ -56,7 +57,7 @@ func (o *operationRun) remember(u *resource.Undo, ofStep bool) (before []byte, e
 
 // log returns the value of an entry, which it makes if the stack is being deployed. A name tells it from others of its setting.
 func (o *operationRun) log(stack *statev1.Record, name string, u *resource.Undo) (value []byte, err error) {
-	if status := shownStack(stack).GetStackStatus(); status != createInProgress && status != updateInProgress {
+	if s := status.OfStack(shownStack(stack)); s != status.CreateInProgress && s != status.UpdateInProgress {
 		return nil, nil
 	}
 	key := state.KeyOf(stack.GetKey())
@@ -95,7 +96,7 @@ func (o *operationRun) retain(r *statev1.StackResource) {
 	if entries != nil {
 		o.commit(nil, func(*state.View) (*statev1.Txn, error) { return &statev1.Txn{Deletes: keysOf(entries)}, nil })
 	}
-	o.forget(r, resourceEvent(r, r.GetState().GetPhysicalId(), "DELETE_SKIPPED"))
+	o.forget(r, resourceEvent(r, r.GetState().GetPhysicalId(), status.DeleteSkipped))
 }
 
 func keysOf(records []*statev1.Record) (keys []*statev1.Key) {
@@ -109,7 +110,7 @@ func keysOf(records []*statev1.Record) (keys []*statev1.Key) {
 // part of the log of that, which has the last word: its own values may be of things that the outer one deletes.
 func (o *operationRun) putAllBack() (why string) {
 	for _, outer := range slices.Backward(o.lineage()[1:]) {
-		if strings.Contains(shownStack(outer).GetStackStatus(), "ROLLBACK") {
+		if status.OfStack(shownStack(outer)).IsRollback() {
 			o.putBack(slices.DeleteFunc(o.undoLog(state.KeyOf(outer.GetKey())), func(entry *statev1.Record) bool {
 				return !slices.Contains(entry.GetStackUndo().GetStackIds(), o.stack.GetStack().GetStackId())
 			}))
@@ -129,7 +130,7 @@ func (o *operationRun) putBack(entries []*statev1.Record) (why string) {
 		}
 		physical, err := o.server.resources.PutBack(o.ctx, u)
 		if err != nil {
-			why += fmt.Sprintf("What [%s] has overwritten could not be put back: %s. ", u.GetLogicalId(), strings.TrimSuffix(o.refusal(err), "."))
+			why += fmt.Sprintf("What [%s] has overwritten could not be put back: %s. ", u.GetLogicalId(), strings.TrimSuffix(o.handleRefusal(err), "."))
 		} else if physical != "" {
 			o.reidentify(u.GetSetting(), tree.Decode(u.GetKey()), physical)
 		}

@@ -21,7 +21,7 @@ func (s *Step) Drift(state *State, declared values) (*cfnv1.StackResourceDrift, 
 	found := &cfnv1.StackResourceDrift{
 		LogicalResourceId: new(s.id), PhysicalResourceId: new(state.GetPhysicalId()), ResourceType: new(s.kind), StackResourceDriftStatus: new("NOT_CHECKED"),
 	}
-	s.from(state)
+	s.loadState(state)
 	if s.row.read == "" {
 		return found, nil
 	}

@@ -2,9 +2,11 @@ package resource
 
 import (
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/status"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -16,28 +18,26 @@ const (
 	NestedStack = "AWS::CloudFormation::Stack"
 	// Pausing is the client token of an operation that pauses.
 	Pausing = "nested-stack"
-
-	pausedUpdate   = "UPDATE_COMPLETE_CLEANUP_IN_PROGRESS"
-	pausedRollback = "UPDATE_ROLLBACK_COMPLETE_CLEANUP_IN_PROGRESS"
 )
 
 // NoUpdates is the refusal of an update that changes nothing.
 const NoUpdates = "No updates are to be performed."
 
-func isPaused(status string) bool { return status == pausedUpdate || status == pausedRollback }
+// isPaused reports whether a nested stack that has no operation is waiting for its cleanup.
+func isPaused(s status.Status) bool { return s.Phase() == status.CleanUp }
 
 func createNested(s *Step) {
 	in := tree.Merged(s.nested(), values{"StackName": s.ownName(), "ParentId": s.operation.StackID, "TimeoutInMinutes": s.values["TimeoutInMinutes"], "DisableRollback": s.operation.DisableRollback})
 	s.physical = s.run("cloudformation.CreateStack", in).Get("stack_id")
-	s.nestedDone("created", "CREATE_COMPLETE")
+	s.nestedDone("created", status.CreateComplete)
 }
 
 func updateNested(s *Step) {
-	if status := s.nestedStatus(); s.restoring && (isPaused(status) || strings.HasSuffix(status, "_FAILED")) {
-		if status != pausedRollback {
-			s.resumeNested("UPDATE_ROLLBACK_IN_PROGRESS", Pausing)
+	if current := s.nestedStatus(); s.restoring && (isPaused(current) || current.IsFailed()) {
+		if current != status.UpdateRollbackCleanup {
+			s.resumeNested(status.UpdateRollbackInProgress, Pausing)
 		}
-		s.nestedDone("rolled back", pausedRollback)
+		s.nestedDone("rolled back", status.UpdateRollbackCleanup)
 		return
 	}
 	in := tree.Merged(s.nested(), values{"StackName": s.physical, "DisableRollback": s.operation.DisableRollback})
@@ -50,14 +50,14 @@ func updateNested(s *Step) {
 		return
 	}
 	s.wrote = false // if it fails, it rolls itself back
-	s.nestedDone("updated", "UPDATE_COMPLETE "+pausedUpdate)
+	s.nestedDone("updated", status.UpdateComplete, status.UpdateCleanup)
 }
 
 // CleanUp lets a nested stack that has paused go on, and takes the outputs that it has then.
 func (s *Step) CleanUp(from *State) error {
-	s.from(from)
-	if status := s.nestedStatus(); isPaused(status) {
-		s.resumeNested(status, "")
+	s.loadState(from)
+	if current := s.nestedStatus(); isPaused(current) {
+		s.resumeNested(current, "")
 		if stack := s.nestedEnd(); s.err == nil && stack.GetStack().GetStackStatusReason() != "" {
 			s.err = apierr.BadRequest("%s", stack.GetStack().GetStackStatusReason())
 		}
@@ -68,7 +68,7 @@ func (s *Step) CleanUp(from *State) error {
 
 func removeNested(s *Step) {
 	s.run("cloudformation.DeleteStack", values{"StackName": s.physical})
-	s.nestedDone("deleted", "DELETE_COMPLETE")
+	s.nestedDone("deleted", status.DeleteComplete)
 }
 
 // nested returns the request for a stack inside this one, which acknowledges what this one has.
@@ -96,10 +96,10 @@ func (s *Step) nestedEnd() (stack *statev1.Stack) {
 	return stack
 }
 
-func (s *Step) nestedStatus() string { return s.nestedEnd().GetStack().GetStackStatus() }
+func (s *Step) nestedStatus() status.Status { return status.OfStack(s.nestedEnd().GetStack()) }
 
 // resumeNested gives a paused stack an operation.
-func (s *Step) resumeNested(status, token string) {
+func (s *Step) resumeNested(next status.Status, token string) {
 	stack := s.nestedEnd().GetStack()
 	var skipped []string
 	for _, id := range s.operation.Skipped {
@@ -108,17 +108,17 @@ func (s *Step) resumeNested(status, token string) {
 		}
 	}
 	if s.err == nil {
-		s.err = s.client.Resume(s.ctx, s.physical, status, token, skipped)
+		s.err = s.client.Resume(s.ctx, s.physical, next, token, skipped)
 	}
 }
 
 // nestedDone waits until the stack inside this one has one of some statuses, and takes its outputs.
-func (s *Step) nestedDone(verb, statuses string) {
+func (s *Step) nestedDone(verb string, wanted ...status.Status) {
 	stack := s.nestedEnd().GetStack()
 	if s.err != nil {
 		return
 	}
-	if tree.HasWord(statuses, stack.GetStackStatus()) {
+	if slices.Contains(wanted, status.OfStack(stack)) {
 		s.attributes = values{}
 		for _, output := range stack.GetOutputs() {
 			s.attributes["Outputs."+output.GetOutputKey()] = output.GetOutputValue()
@@ -128,7 +128,7 @@ func (s *Step) nestedDone(verb, statuses string) {
 	why := stack.GetStackStatusReason()
 	if why == "" { // a rollback has followed
 		for _, e := range s.run("cloudformation.DescribeStackEvents", values{"StackName": s.physical}).List("stack_events") {
-			if why == "" && strings.HasSuffix(e.Get("resource_status"), "ROLLBACK_IN_PROGRESS") {
+			if why == "" && status.Status(e.Get("resource_status")).Phase() == status.RollBack {
 				why = e.Get("resource_status_reason")
 			}
 		}

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/status"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/template"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 	"github.com/posternhq/postern/controlplane/service"
@@ -39,7 +40,7 @@ type Client struct {
 	// Stack returns a stack when its operation has ended or paused, or after some seconds.
 	Stack func(ctx context.Context, id string) (*statev1.Stack, error)
 	// Resume gives a paused stack an operation, which begins with a status and skips some resources.
-	Resume func(ctx context.Context, id, status, token string, skipped []string) error
+	Resume func(ctx context.Context, id string, next status.Status, token string, skipped []string) error
 	// Properties returns those that a stack has given a resource, none if no stack has it. Some properties
 	// tell apart those with the same id.
 	Properties func(ctx context.Context, kind, physical string, with values) values
@@ -139,7 +140,7 @@ func (s *Step) Adopt(physical string, properties values) error {
 // Update changes a resource in place. Most updates are several calls, so one that fails takes back what it has
 // done. Then State has the properties of before, unless that has failed, too.
 func (s *Step) Update(from *State, properties values) error {
-	s.toward(from, withName(s.kind, from, properties))
+	s.loadUpdate(from, withName(s.kind, from, properties))
 	back := *s
 	back.old, back.values = s.values, maps.Clone(s.old)
 	err := s.update()
@@ -156,7 +157,7 @@ func (s *Step) Update(from *State, properties values) error {
 
 // Restore gives a resource the properties that it had before an update, which may have failed half way.
 func (s *Step) Restore(from, before *State, failed bool) error {
-	s.toward(from, tree.Decode(before.GetProperties()))
+	s.loadUpdate(from, tree.Decode(before.GetProperties()))
 	s.calls, s.restoring, s.undoing = restoreCalls, true, failed
 	if err := s.update(); err != nil || !s.operation.Undoable {
 		return err
@@ -170,11 +171,11 @@ func (s *Step) Remove(from *State, others []*statev1.StackResource) error {
 	s.calls = removeCalls
 	for _, other := range others {
 		if s.row.put && other.GetType() == s.kind && other.GetState().GetPhysicalId() == from.GetPhysicalId() {
-			s.toward(from, tree.Decode(other.GetState().GetProperties()))
+			s.loadUpdate(from, tree.Decode(other.GetState().GetProperties()))
 			return s.update()
 		}
 	}
-	s.from(from)
+	s.loadState(from)
 	if err := s.remove(); err != nil && !IsNotFound(err) {
 		return err
 	}
@@ -183,7 +184,7 @@ func (s *Step) Remove(from *State, others []*statev1.StackResource) error {
 
 // IsGone reports whether the service says that a resource doesn't exist. Not all types can be asked.
 func (s *Step) IsGone(state *State) (bool, error) {
-	s.from(state)
+	s.loadState(state)
 	return s.row.read != "" && s.read() == nil && s.err == nil, s.err
 }
 

@@ -52,17 +52,17 @@ func (s *Step) arn(of, rest string) string {
 	return partition.ARN(of, c.Region, c.Account, rest)
 }
 
-// from takes a resource as it was left.
-func (s *Step) from(left *State) {
+// loadState takes a resource as it was left.
+func (s *Step) loadState(left *State) {
 	s.physical, s.attributes, s.values = left.GetPhysicalId(), tree.Merged(nil, tree.Decode(left.GetAttributes())), tree.Decode(left.GetProperties())
 	if s.attributes[leftOutMark] != nil && !IsCustom(s.kind) {
 		s.row = leftOutRow
 	}
 }
 
-// toward takes a resource as it was left, and the properties that it is to get.
-func (s *Step) toward(left *State, properties values) {
-	s.from(left)
+// loadUpdate takes a resource as it was left, and the properties that it is to get.
+func (s *Step) loadUpdate(left *State, properties values) {
+	s.loadState(left)
 	s.old, s.values = s.values, properties
 }
 

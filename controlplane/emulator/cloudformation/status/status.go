@@ -1,0 +1,183 @@
+// Package status defines the statuses of CloudFormation stacks and the transitions between them. It is pure.
+//
+// An update, for example, takes one of these paths:
+//
+//	UpdateInProgress -> UpdateCleanup -> UpdateComplete
+//	UpdateInProgress -> UpdateRollbackInProgress -> UpdateRollbackCleanup -> UpdateRollbackComplete
+//	UpdateInProgress -> UpdateFailed (if rollback is disabled)
+//
+// Resources use some of the same statuses, but their transitions are not checked.
+package status
+
+import "slices"
+
+// Status is the status of a stack or a resource. The values are AWS's, and are stored and returned as they are.
+type Status string
+
+// The statuses of stacks.
+const (
+	// None is the status of a stack that has not been stored yet.
+	None Status = ""
+	// ReviewInProgress is the status of an empty stack that was created by a change set. Despite the name, no
+	// operation is running.
+	ReviewInProgress Status = "REVIEW_IN_PROGRESS"
+
+	CreateInProgress Status = "CREATE_IN_PROGRESS"
+	CreateComplete   Status = "CREATE_COMPLETE"
+	CreateFailed     Status = "CREATE_FAILED"
+
+	RollbackInProgress Status = "ROLLBACK_IN_PROGRESS"
+	RollbackComplete   Status = "ROLLBACK_COMPLETE"
+	RollbackFailed     Status = "ROLLBACK_FAILED"
+
+	UpdateInProgress Status = "UPDATE_IN_PROGRESS"
+	UpdateCleanup    Status = "UPDATE_COMPLETE_CLEANUP_IN_PROGRESS"
+	UpdateComplete   Status = "UPDATE_COMPLETE"
+	UpdateFailed     Status = "UPDATE_FAILED"
+
+	UpdateRollbackInProgress Status = "UPDATE_ROLLBACK_IN_PROGRESS"
+	UpdateRollbackCleanup    Status = "UPDATE_ROLLBACK_COMPLETE_CLEANUP_IN_PROGRESS"
+	UpdateRollbackComplete   Status = "UPDATE_ROLLBACK_COMPLETE"
+	UpdateRollbackFailed     Status = "UPDATE_ROLLBACK_FAILED"
+
+	ImportInProgress       Status = "IMPORT_IN_PROGRESS"
+	ImportComplete         Status = "IMPORT_COMPLETE"
+	ImportFailed           Status = "IMPORT_FAILED"
+	ImportRollbackComplete Status = "IMPORT_ROLLBACK_COMPLETE"
+
+	DeleteInProgress Status = "DELETE_IN_PROGRESS"
+	DeleteComplete   Status = "DELETE_COMPLETE"
+	DeleteFailed     Status = "DELETE_FAILED"
+)
+
+// DeleteSkipped appears only in the events of resources that are retained.
+const DeleteSkipped Status = "DELETE_SKIPPED"
+
+// Phase is the work that the engine does while a stack has a status, or the outcome if that work has ended.
+type Phase int
+
+// The phases.
+const (
+	Idle     Phase = iota // Nothing has been deployed yet.
+	Apply                 // Resources are created, updated or imported.
+	RollBack              // The work of Apply is undone.
+	CleanUp               // Resources that an update or its rollback left over are deleted.
+	Delete                // All resources are deleted.
+	Complete              // The last operation, or its rollback, has succeeded.
+	Failed                // The last operation has stopped halfway.
+)
+
+// row describes one status.
+type row struct {
+	phase Phase
+	// rollback is true for the statuses that a stack has during and after a rollback.
+	rollback bool
+	// failure is the status that follows if the phase fails and cannot be rolled back.
+	failure Status
+	// engine lists the other statuses to which the engine can move the stack.
+	engine []Status
+	// requests lists the statuses to which a request, or the operation of a parent stack, can move the stack.
+	requests []Status
+}
+
+// table is the state machine of a stack.
+//
+// A cleanup status accepts requests only while it is paused. A nested stack pauses there, without an operation,
+// until its parent resumes the cleanup or rolls the nested stack back. A parent also rolls back any nested stack that
+// has failed.
+var table = map[Status]row{
+	None:             {requests: []Status{ReviewInProgress, CreateInProgress}},
+	ReviewInProgress: {requests: []Status{CreateInProgress, ImportInProgress, DeleteInProgress}},
+
+	CreateInProgress: {
+		phase:    Apply,
+		failure:  CreateFailed,
+		engine:   []Status{CreateComplete, RollbackInProgress, DeleteInProgress},
+		requests: []Status{DeleteInProgress},
+	},
+	CreateComplete: {phase: Complete, requests: deployable()},
+	CreateFailed:   {phase: Failed, requests: deployable(RollbackInProgress, UpdateRollbackInProgress)},
+
+	RollbackInProgress: {phase: RollBack, rollback: true, failure: RollbackFailed, engine: []Status{RollbackComplete}},
+	RollbackComplete:   {phase: Complete, rollback: true, requests: []Status{DeleteInProgress}},
+	RollbackFailed:     {phase: Failed, rollback: true, requests: []Status{DeleteInProgress, UpdateRollbackInProgress}},
+
+	UpdateInProgress: {phase: Apply, failure: UpdateFailed, engine: []Status{UpdateCleanup, UpdateRollbackInProgress}},
+	UpdateCleanup: {
+		phase:    CleanUp,
+		failure:  UpdateFailed,
+		engine:   []Status{UpdateComplete},
+		requests: deployable(UpdateCleanup, UpdateRollbackInProgress),
+	},
+	UpdateComplete: {phase: Complete, requests: deployable()},
+	UpdateFailed:   {phase: Failed, requests: deployable(RollbackInProgress, UpdateRollbackInProgress)},
+
+	UpdateRollbackInProgress: {
+		phase:    RollBack,
+		rollback: true,
+		failure:  UpdateRollbackFailed,
+		engine:   []Status{UpdateRollbackCleanup},
+	},
+	UpdateRollbackCleanup: {
+		phase:    CleanUp,
+		rollback: true,
+		failure:  UpdateRollbackFailed,
+		engine:   []Status{UpdateRollbackComplete, UpdateFailed},
+		requests: deployable(UpdateRollbackCleanup),
+	},
+	UpdateRollbackComplete: {phase: Complete, rollback: true, requests: deployable()},
+	UpdateRollbackFailed: {
+		phase:    Failed,
+		rollback: true,
+		requests: []Status{DeleteInProgress, RollbackInProgress, UpdateRollbackInProgress},
+	},
+
+	ImportInProgress:       {phase: Apply, failure: ImportFailed, engine: []Status{ImportComplete, ImportRollbackComplete}},
+	ImportComplete:         {phase: Complete, requests: deployable()},
+	ImportFailed:           {phase: Failed, requests: deployable(UpdateRollbackInProgress)},
+	ImportRollbackComplete: {phase: Complete, rollback: true, requests: deployable()},
+
+	DeleteInProgress: {phase: Delete, failure: DeleteFailed, engine: []Status{DeleteComplete}},
+	DeleteComplete:   {phase: Complete},
+	DeleteFailed:     {phase: Failed, requests: []Status{DeleteInProgress, UpdateRollbackInProgress}},
+}
+
+// deployable returns the requests that a stack accepts if it can be updated, followed by more.
+func deployable(more ...Status) []Status {
+	return append([]Status{UpdateInProgress, ImportInProgress, DeleteInProgress}, more...)
+}
+
+// OfStack returns the status in the description of a stack.
+func OfStack(stack interface{ GetStackStatus() string }) Status { return Status(stack.GetStackStatus()) }
+
+// OfResource returns the status in the record of a resource.
+func OfResource(resource interface{ GetStatus() string }) Status { return Status(resource.GetStatus()) }
+
+// Proto returns the status as the value of an optional protobuf field.
+func (s Status) Proto() *string { return new(string(s)) }
+
+// Phase returns the phase to which the status belongs.
+func (s Status) Phase() Phase { return table[s].phase }
+
+// InProgress reports whether the engine still has work to do. It is false for ReviewInProgress.
+func (s Status) InProgress() bool { return s.Failure() != None }
+
+// IsComplete reports whether the last operation, or its rollback, has succeeded.
+func (s Status) IsComplete() bool { return s.Phase() == Complete }
+
+// IsFailed reports whether the last operation has stopped halfway.
+func (s Status) IsFailed() bool { return s.Phase() == Failed }
+
+// IsRollback reports whether a rollback is running, or was the last thing that happened to the stack.
+func (s Status) IsRollback() bool { return table[s].rollback }
+
+// Failure returns the status that follows if the work of s fails. It returns None unless s is in progress.
+func (s Status) Failure() Status { return table[s].failure }
+
+// LeadsTo reports whether the engine can move a stack from s to next.
+func (s Status) LeadsTo(next Status) bool {
+	return s.InProgress() && next == s.Failure() || slices.Contains(table[s].engine, next)
+}
+
+// Accepts reports whether a request can move a stack from s to next.
+func (s Status) Accepts(next Status) bool { return slices.Contains(table[s].requests, next) }
