@@ -9,23 +9,22 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// isApart reports whether a property is among those apart.
+// isApart reports whether a property is set separately from the rest of its resource.
 func (r row) isApart(name string) bool {
-	return slices.ContainsFunc(strings.Fields(r.apart), func(part string) bool { return part == name || strings.HasPrefix(part, name+":") })
+	return slices.ContainsFunc(r.apart, func(part separate) bool { return part.property == name })
 }
 
 // setApart sets the properties that have operations of their own.
 func (s *Step) setApart() {
-	for part := range strings.FieldsSeq(s.row.apart) {
-		words := strings.Split(part+"::", ":")
-		set, unset, _ := strings.Cut(words[1], "/")
+	for _, part := range s.row.apart {
+		set, unset := part.set, part.unset
 		now := s.values
-		if name := words[0]; unset == "" && now[name] == nil && s.old[name] != nil {
+		if name := part.property; unset == "" && now[name] == nil && s.old[name] != nil {
 			now = tree.Merged(now, values{name: initial(name, s.old[name])})
 		}
-		calls := func(operation string, of values) []any { return s.requests(operation, words[0], words[2], of) }
+		calls := func(operation string, of values) []any { return s.requests(operation, part.property, part.member, of) }
 		for _, in := range tree.Lacking(calls(unset, s.values), calls(unset, s.old)) {
-			if words[2] == "IpPermissions" && s.undoing && !s.restoring && !s.authorized[unset+tree.String(in)] {
+			if part.member == "IpPermissions" && s.undoing && !s.restoring && !s.authorized[unset+tree.String(in)] {
 				continue // the step has not come to this rule, or has found it there
 			}
 			s.runBut(s.service()+"."+unset, in.(values), s.isUndone)
@@ -38,7 +37,7 @@ func (s *Step) setApart() {
 				s.duplicate = err
 				return true
 			})
-			if words[2] == "IpPermissions" && s.err == nil {
+			if part.member == "IpPermissions" && s.err == nil {
 				s.authorized[unset+tree.String(in)] = true
 			}
 		}

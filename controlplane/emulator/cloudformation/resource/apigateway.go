@@ -26,9 +26,9 @@ func patch(path string, before, now any) (out []any) {
 	switch {
 	case tree.Same(before, now):
 		return nil
-	case tree.HasWord("/policy /schema /properties", path):
+	case slices.Contains([]string{"/policy", "/schema", "/properties"}, path):
 		return []any{operation("replace", path, tree.Or(now, initial(path[1:], "")))}
-	case tree.HasWord("/quota /throttle /canarySettings /accessLogSettings", path) && now == nil:
+	case slices.Contains([]string{"/quota", "/throttle", "/canarySettings", "/accessLogSettings"}, path) && now == nil:
 		return []any{operation("remove", path, nil)}
 	case path == "/apiStages":
 		return stagePatches(before, now)

@@ -15,12 +15,13 @@ import (
 //go:embed catalog.txt
 var catalogText string
 
-// catalog maps the name of each type to the names of its properties, which spaces separate.
-var catalog = sync.OnceValue(func() map[string]string {
-	all := map[string]string{}
+// catalog maps the name of each type to the names of its properties.
+var catalog = sync.OnceValue(func() map[string][]string {
+	all := map[string][]string{}
 	for line := range strings.Lines(catalogText) {
-		kind, properties, _ := strings.Cut(strings.TrimSpace(line), " ")
-		all[kind] = properties
+		if names := strings.Fields(line); len(names) > 0 {
+			all[names[0]] = names[1:]
+		}
 	}
 	return all
 })
@@ -53,5 +54,5 @@ func PropertiesUnknownToAWS(kind string, properties values) []string {
 	if !ok {
 		return nil
 	}
-	return slices.DeleteFunc(tree.Keys(properties), func(name string) bool { return tree.HasWord(known, name) })
+	return slices.DeleteFunc(tree.Keys(properties), func(name string) bool { return slices.Contains(known, name) })
 }

@@ -131,7 +131,7 @@ func custom(request string) func(*Step) {
 		})
 		switch {
 		case s.err != nil:
-		case !tree.HasWord("SUCCESS FAILED", said.Status):
+		case said.Status != "SUCCESS" && said.Status != "FAILED":
 			s.err = apierr.BadRequest("Invalid Response object: '%s' is not a valid ResponseStatus", said.Status)
 		case said.Status == "FAILED":
 			s.physical = cmp.Or(s.physical, said.PhysicalResourceId) // which is deleted if this was to create it

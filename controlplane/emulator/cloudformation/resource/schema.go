@@ -110,15 +110,17 @@ func (t *typing) value(k kind, v any, path string) any {
 	switch {
 	case v == tree.Unknown{}:
 		return v
-	case !tree.HasWord("string date-time boolean integer number array ref map", k.Name):
+	case !slices.Contains([]string{
+		"string", "date-time", "boolean", "integer", "number", "array", "ref", "map",
+	}, k.Name):
 		return quoteAccounts(v, false)
 	case strings.HasPrefix(path, "/BinaryMediaTypes/") && scalar: // templates may escape their slashes
 		return strings.ReplaceAll(word, "~1", "/")
-	case tree.HasWord("string date-time", k.Name) && scalar:
+	case (k.Name == "string" || k.Name == "date-time") && scalar:
 		return word
 	case k.Name == "boolean" && notBool == nil:
 		return is
-	case tree.HasWord("integer number", k.Name) && notNumber == nil:
+	case (k.Name == "integer" || k.Name == "number") && notNumber == nil:
 		return json.Number(strings.TrimSuffix(word, ".0"))
 	case k.Name == "array":
 		out := slices.Clone(tree.List(v)) // one is taken for a list of one

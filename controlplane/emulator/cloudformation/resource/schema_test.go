@@ -28,9 +28,12 @@ func TestTypes(t *testing.T) {
 		if s == nil && kind != "AWS::CDK::Metadata" {
 			t.Errorf("%s is not in types.json: run go generate", kind)
 		}
-		for name := range strings.FieldsSeq(row.name + " " + row.apart + " " + row.idle) {
-			name, _, _ := strings.Cut(name, ":")
-			if _, ok := s.Properties[name]; !ok && name != "*" {
+		names := slices.Concat(strings.Fields(row.name), row.idle)
+		for _, part := range row.apart {
+			names = append(names, part.property)
+		}
+		for _, name := range names {
+			if _, ok := s.Properties[name]; !ok {
 				t.Errorf("%s has no property %s", kind, name)
 			}
 		}

@@ -9,12 +9,19 @@ import (
 // permission returns a rule of a security group as EC2 takes it.
 func permission(v any) []any {
 	rule := tree.Map(v)
-	for _, peer := range []struct{ member, names string }{
-		{"IpRanges", "CidrIp"}, {"Ipv6Ranges", "CidrIpv6"}, {"PrefixListIds", "SourcePrefixListId=PrefixListId DestinationPrefixListId=PrefixListId"},
-		{"UserIdGroupPairs", `SourceSecurityGroupId=GroupId DestinationSecurityGroupId=GroupId SourceSecurityGroupName=GroupName
-			SourceSecurityGroupOwnerId=UserId`},
+	for _, peer := range []struct {
+		member string
+		names  []string
+	}{
+		{"IpRanges", []string{"CidrIp"}},
+		{"Ipv6Ranges", []string{"CidrIpv6"}},
+		{"PrefixListIds", []string{"SourcePrefixListId=PrefixListId", "DestinationPrefixListId=PrefixListId"}},
+		{"UserIdGroupPairs", []string{
+			"SourceSecurityGroupId=GroupId", "DestinationSecurityGroupId=GroupId",
+			"SourceSecurityGroupName=GroupName", "SourceSecurityGroupOwnerId=UserId",
+		}},
 	} {
-		if other := tree.Only(rule, strings.Fields(peer.names)...); len(other) > 0 {
+		if other := tree.Only(rule, peer.names...); len(other) > 0 {
 			out := tree.Only(rule, "IpProtocol", "FromPort", "ToPort")
 			out[peer.member] = []any{tree.Merged(other, tree.Only(rule, "Description"))}
 			return []any{out}

@@ -12,8 +12,8 @@ import (
 // setting is something that calls overwrite or remove without asking whose it is, such as an inline policy of a role.
 // To undo the resource that has made the call doesn't bring it back: the undo log does.
 type setting struct {
-	calls string // the operations that change it
-	key   string // the members of their requests, or else the properties, that say which one
+	calls []string // the operations that change it
+	key   []string // the members of their requests, or else the properties, that say which one
 	// read returns its value, "" if it has none, and fails if what would have it is gone. Both functions find
 	// the key in the values of the step.
 	read  func(*Step) string
@@ -27,30 +27,66 @@ const apiPolicy = "AWS::ApiGateway::Policy"
 
 // settings are named like types of resources.
 var settings = map[string]setting{
-	"AWS::ApiGateway::Account":               {"UpdateAccount", "", readLogRole, patching("UpdateAccount")},
-	Definition:                               {"PutRestApi", "RestApiId", readDefinition, writeDefinition},
-	"AWS::ApiGateway::GatewayResponse":       whole("GatewayResponse", "RestApiId ResponseType"),
-	"AWS::ApiGateway::PlansOfStage":          {"DeleteStage", "RestApiId StageName", readPlans, writePlans},
-	apiPolicy:                                {"PutRestApi UpdateRestApi", "RestApiId", readPolicy, patching("UpdateRestApi")},
-	stageType:                                {"CreateDeployment CreateStage UpdateStage DeleteStage TagResource UntagResource", "RestApiId StageName", readStage, writeStage},
-	"AWS::EC2::SecurityGroupEgress":          {"AuthorizeSecurityGroupEgress RevokeSecurityGroupEgress", "GroupId", readAllEgress, writeAllEgress},
-	"AWS::EC2::SubnetNetworkAclAssociation":  {"ReplaceNetworkAclAssociation", "SubnetId", readACL, writeACL},
+	"AWS::ApiGateway::Account": {
+		calls: []string{"UpdateAccount"},
+		read:  readLogRole,
+		write: patching("UpdateAccount"),
+	},
+	Definition: {
+		calls: []string{"PutRestApi"},
+		key:   []string{"RestApiId"},
+		read:  readDefinition,
+		write: writeDefinition,
+	},
+	"AWS::ApiGateway::GatewayResponse": whole("GatewayResponse", "RestApiId", "ResponseType"),
+	"AWS::ApiGateway::PlansOfStage": {
+		calls: []string{"DeleteStage"},
+		key:   []string{"RestApiId", "StageName"},
+		read:  readPlans,
+		write: writePlans,
+	},
+	apiPolicy: {
+		calls: []string{"PutRestApi", "UpdateRestApi"},
+		key:   []string{"RestApiId"},
+		read:  readPolicy,
+		write: patching("UpdateRestApi"),
+	},
+	stageType: {
+		calls: []string{
+			"CreateDeployment", "CreateStage", "UpdateStage", "DeleteStage", "TagResource", "UntagResource",
+		},
+		key:   []string{"RestApiId", "StageName"},
+		read:  readStage,
+		write: writeStage,
+	},
+	"AWS::EC2::SecurityGroupEgress": {
+		calls: []string{"AuthorizeSecurityGroupEgress", "RevokeSecurityGroupEgress"},
+		key:   []string{"GroupId"},
+		read:  readAllEgress,
+		write: writeAllEgress,
+	},
+	"AWS::EC2::SubnetNetworkAclAssociation": {
+		calls: []string{"ReplaceNetworkAclAssociation"},
+		key:   []string{"SubnetId"},
+		read:  readACL,
+		write: writeACL,
+	},
 	"AWS::IAM::GroupAttachment":              attachment("Group"),
-	"AWS::IAM::GroupPolicy":                  whole("GroupPolicy", "GroupName PolicyName"),
-	"AWS::IAM::Membership":                   item("AddUserToGroup", "RemoveUserFromGroup", "UserName GroupName", "ListGroupsForUser", "Groups"),
+	"AWS::IAM::GroupPolicy":                  whole("GroupPolicy", "GroupName", "PolicyName"),
+	"AWS::IAM::Membership":                   item("AddUserToGroup", "RemoveUserFromGroup", "UserName", "GroupName", "ListGroupsForUser", "Groups"),
 	"AWS::IAM::RoleAttachment":               attachment("Role"),
-	"AWS::IAM::RolePolicy":                   whole("RolePolicy", "RoleName PolicyName"),
+	"AWS::IAM::RolePolicy":                   whole("RolePolicy", "RoleName", "PolicyName"),
 	"AWS::IAM::UserAttachment":               attachment("User"),
-	"AWS::IAM::UserPolicy":                   whole("UserPolicy", "UserName PolicyName"),
-	"AWS::Lambda::FunctionEventInvokeConfig": whole("FunctionEventInvokeConfig", "FunctionName Qualifier"),
-	"AWS::S3::BucketSetting":                 whole("BucketSetting", "Bucket Setting"),
+	"AWS::IAM::UserPolicy":                   whole("UserPolicy", "UserName", "PolicyName"),
+	"AWS::Lambda::FunctionEventInvokeConfig": whole("FunctionEventInvokeConfig", "FunctionName", "Qualifier"),
+	"AWS::S3::BucketSetting":                 whole("BucketSetting", "Bucket", "Setting"),
 }
 
 // whole returns a setting with operations of its own, of which Put takes what Get gives.
-func whole(noun, key string) setting {
+func whole(noun string, key ...string) setting {
 	read := func(s *Step) string {
 		is := s.do("Get"+noun, nil)
-		if IsNotFound(s.err) && tree.HasWord("iam lambda", s.service()) { // which have no other answer for none
+		if IsNotFound(s.err) && (s.service() == "iam" || s.service() == "lambda") { // which have no other answer for none
 			s.err = nil
 		}
 		if s.err != nil || is.Get("default_response") == "true" {
@@ -65,24 +101,24 @@ func whole(noun, key string) setting {
 		}
 		return tree.String(is)
 	}
-	return setting{"Put" + noun + " Delete" + noun, key, read, func(s *Step, was, _ string) {
+	return setting{[]string{"Put" + noun, "Delete" + noun}, key, read, func(s *Step, was, _ string) {
 		s.values = tree.Merged(s.values, tree.Decode(was))
 		s.do("Put"+noun, nil)
 	}}
 }
 
-// item returns a setting that is the place of the last member of its key in a list.
-func item(add, remove, key, listing, list string) setting {
-	name := strings.Fields(key)[1]
+// item returns the setting that says whether an element is in a list. The request member owner identifies the list, and
+// the member name identifies the element. The operation listing returns all elements in its member list.
+func item(add, remove, owner, name, listing, list string) setting {
 	read := func(s *Step) string {
 		if slices.ContainsFunc(s.do(listing, nil).List(list), func(one Answer) bool { return strings.EqualFold(one.Get(name), s.text(name)) }) {
 			return "listed"
 		}
 		return ""
 	}
-	return setting{add + " " + remove, key, read, func(s *Step, _, _ string) { s.do(add, nil) }}
+	return setting{[]string{add, remove}, []string{owner, name}, read, func(s *Step, _, _ string) { s.do(add, nil) }}
 }
 
 func attachment(to string) setting {
-	return item("Attach"+to+"Policy", "Detach"+to+"Policy", to+"Name PolicyArn", "ListAttached"+to+"Policies", "AttachedPolicies")
+	return item("Attach"+to+"Policy", "Detach"+to+"Policy", to+"Name", "PolicyArn", "ListAttached"+to+"Policies", "AttachedPolicies")
 }

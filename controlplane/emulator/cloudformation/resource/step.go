@@ -186,7 +186,10 @@ func (s *Step) NoteIdle(idle []string) {
 
 // isIdle reports whether a property has no effect.
 func (s *Step) isIdle(name string) bool {
-	return tree.HasWord(s.row.idle, name) || s.row.idle == "*" && name != s.row.name && name != SchemaOf(s.kind).Tags.Property
+	if s.row.allIdle {
+		return name != s.row.name && name != SchemaOf(s.kind).Tags.Property
+	}
+	return slices.Contains(s.row.idle, name)
 }
 
 // changed returns the names of the properties that differ.

@@ -21,17 +21,16 @@ func TestOperations(t *testing.T) {
 	for kind, row := range rows {
 		s := &Step{kind: kind, row: row, physical: "x"}
 		service, noun := s.service(), s.noun()
-		for part := range strings.FieldsSeq(row.apart) {
-			words := strings.Split(part+"::", ":")
-			for operation := range strings.SplitSeq(words[1], "/") {
+		for _, part := range row.apart {
+			for _, operation := range []string{part.set, part.unset} {
 				if operation == "" {
 					continue
 				}
 				method, err := methodOf(service + "." + operation)
 				if err != nil {
 					t.Errorf("%s: %v", kind, err)
-				} else if words[2] != "" && fieldOf(method.Input(), words[2]) == nil {
-					t.Errorf("%s: %s has no member %s", kind, operation, words[2])
+				} else if part.member != "" && fieldOf(method.Input(), part.member) == nil {
+					t.Errorf("%s: %s has no member %s", kind, operation, part.member)
 				}
 			}
 		}

@@ -27,7 +27,7 @@ func (s *Step) touches(operation string, in values) (all []*Undo) {
 		}
 	}
 	for _, kind := range slices.Sorted(maps.Keys(settings)) {
-		changes := tree.HasWord(settings[kind].calls, name)
+		changes := slices.Contains(settings[kind].calls, name)
 		if kind == apiPolicy && name == "UpdateRestApi" {
 			changes = slices.ContainsFunc(tree.List(in["PatchOperations"]), func(p any) bool { return tree.Map(p)["Path"] == "/policy" })
 		}
@@ -37,7 +37,7 @@ func (s *Step) touches(operation string, in values) (all []*Undo) {
 			continue
 		}
 		key := values{}
-		for member := range strings.FieldsSeq(settings[kind].key) {
+		for _, member := range settings[kind].key {
 			key[member] = known[plainName(member)]
 		}
 		if !slices.Contains(slices.Collect(maps.Values(key)), nil) {

@@ -22,8 +22,10 @@ func (r *resource) api() {
 	if !r.check() {
 		return
 	}
-	r.resolveProperties("BinaryMediaTypes Domain Auth")
-	api := only(p, `BinaryMediaTypes MinimumCompressionSize Name Description Mode ApiKeySourceType Policy SecurityPolicy EndpointAccessMode`)
+	r.resolveProperties("BinaryMediaTypes", "Domain", "Auth")
+	api := only(p,
+		"BinaryMediaTypes", "MinimumCompressionSize", "Name", "Description", "Mode", "ApiKeySourceType",
+		"Policy", "SecurityPolicy", "EndpointAccessMode")
 	api["FailOnWarnings"] = given(p["FailOnWarnings"])
 	r.setEndpoint(api)
 	source := r.define()
@@ -54,7 +56,7 @@ func (r *resource) setEndpoint(api object) {
 	endpoint := object{"Types": list{given}}
 	if o, ok := given.(object); ok && isSet(o["Type"]) {
 		given = o["Type"]
-		endpoint = only(o, "VpcEndpointIds IpAddressType")
+		endpoint = only(o, "VpcEndpointIds", "IpAddressType")
 		endpoint["Types"] = list{given}
 		if ids := o["VPCEndpointIds"]; ids != nil {
 			r.failIf(endpoint["VpcEndpointIds"] != nil, "'VPCEndpointIds' and 'VpcEndpointIds' cannot be used together in EndpointConfiguration.")
@@ -143,7 +145,7 @@ func (r *resource) addGatewayResponses(definition object) {
 			r.fail("Property 'GatewayResponses.%s' should be a map.", kind)
 			return
 		}
-		if name := unknown(response, "ResponseParameters ResponseTemplates StatusCode"); name != "" {
+		if name := unknown(response, "ResponseParameters", "ResponseTemplates", "StatusCode"); name != "" {
 			r.fail("Invalid property '%s' in 'GatewayResponses' property '%s'.", name, kind)
 		}
 		made := object{}
@@ -191,7 +193,9 @@ func (r *resource) deploy(source any) {
 	if !isAlphanumeric(name) {
 		stage = r.id + "Stage" + digest(name)
 	}
-	s := only(p, "StageName CacheClusterEnabled CacheClusterSize Variables MethodSettings AccessLogSetting CanarySetting TracingEnabled")
+	s := only(p,
+		"StageName", "CacheClusterEnabled", "CacheClusterSize", "Variables", "MethodSettings",
+		"AccessLogSetting", "CanarySetting", "TracingEnabled")
 	s["RestApiId"], s["DeploymentId"] = ref(r.id), ref(deployment)
 	if tags, ok := p["Tags"].(object); ok {
 		s["Tags"] = tagList(tags)
@@ -207,7 +211,8 @@ func (r *resource) addUsagePlan() {
 		r.failIf(auth["UsagePlan"] != nil, "'UsagePlan' must be a dictionary")
 		return
 	}
-	r.failIf(unknown(plan, "CreateUsagePlan Description Quota Tags Throttle UsagePlanName") != "", "Invalid property for 'UsagePlan'")
+	r.failIf(unknown(plan,
+		"CreateUsagePlan", "Description", "Quota", "Tags", "Throttle", "UsagePlanName") != "", "Invalid property for 'UsagePlan'")
 	switch plan["CreateUsagePlan"] {
 	case nil:
 		r.fail("'CreateUsagePlan' is a required field for UsagePlan.")

@@ -73,8 +73,9 @@ func defineIAM(definition, m object) {
 // addAuth writes who may call the API's methods: authorizers, keys and the resource policy.
 func (r *resource) addAuth(definition object) {
 	auth := r.properties["Auth"].(object)
-	if unknown(auth, `Authorizers DefaultAuthorizer InvokeRole AddDefaultAuthorizerToCorsPreflight AddApiKeyRequiredToCorsPreflight
-		ApiKeyRequired ResourcePolicy UsagePlan`) != "" {
+	if unknown(auth,
+		"Authorizers", "DefaultAuthorizer", "InvokeRole", "AddDefaultAuthorizerToCorsPreflight",
+		"AddApiKeyRequiredToCorsPreflight", "ApiKeyRequired", "ResourcePolicy", "UsagePlan") != "" {
 		r.fail("Invalid value for 'Auth' property")
 	}
 	authorizers, ok := auth["Authorizers"].(object)

@@ -108,7 +108,8 @@ func (r *resource) addCORS(definition object) {
 	if !ok || isFunction(cors) {
 		cors = object{"AllowOrigin": r.properties["Cors"]}
 	}
-	if name := unknown(cors, "AllowMethods AllowHeaders AllowOrigin MaxAge AllowCredentials"); name != "" {
+	if name := unknown(cors,
+		"AllowMethods", "AllowHeaders", "AllowOrigin", "MaxAge", "AllowCredentials"); name != "" {
 		r.fail("Invalid key '%s' for 'Cors' property.", name)
 	}
 	origin := tree.Or(cors["AllowOrigin"], "'*'")

@@ -22,13 +22,18 @@ func (r *resource) addDomain() {
 	if domain["EndpointConfiguration"] == nil {
 		endpoint = "REGIONAL"
 	}
-	version, certificate, optional := "", "CertificateArn", "SecurityPolicy EndpointAccessMode MutualTlsAuthentication OwnershipVerificationCertificateArn"
+	version, certificate := "", "CertificateArn"
+	optional := []string{
+		"SecurityPolicy", "EndpointAccessMode", "MutualTlsAuthentication",
+		"OwnershipVerificationCertificateArn",
+	}
 	switch endpoint {
 	case "EDGE":
 	case "REGIONAL":
 		certificate = "RegionalCertificateArn"
 	case "PRIVATE":
-		version, optional = "V2", "SecurityPolicy EndpointAccessMode Policy"
+		version = "V2"
+		optional = []string{"SecurityPolicy", "EndpointAccessMode", "Policy"}
 	default:
 		r.fail("EndpointConfiguration for Custom Domains must be one of ['EDGE', 'REGIONAL', 'PRIVATE'].")
 		return
@@ -38,7 +43,7 @@ func (r *resource) addDomain() {
 		"DomainName": domain["DomainName"], certificate: domain["CertificateArn"],
 		"EndpointConfiguration": object{"Types": list{endpoint}, "IpAddressType": given(domain["IpAddressType"])},
 	}
-	for name := range strings.FieldsSeq(optional) {
+	for _, name := range optional {
 		made[name] = given(domain[name])
 	}
 	r.add(id, "AWS::ApiGateway::DomainName"+version, r.inherited(), made)
@@ -104,7 +109,7 @@ func (r *resource) addRecords(domain, route53 object, id, endpoint string) {
 	target["EvaluateTargetHealth"] = route53["EvaluateTargetHealth"]
 	var records list
 	for _, kind := range []string{"A", "AAAA"} {
-		record := only(route53, "Region SetIdentifier")
+		record := only(route53, "Region", "SetIdentifier")
 		record["Name"], record["Type"], record["AliasTarget"] = domain["DomainName"], kind, target
 		if kind == "A" || route53["IpV6"] == true {
 			records = append(records, record)

@@ -19,9 +19,11 @@ func (r *resource) function() {
 	if !r.check() {
 		return
 	}
-	f := only(r.properties, `FunctionName Handler Runtime Description MemorySize Timeout VpcConfig Role Environment KmsKeyArn ReservedConcurrentExecutions
-		Layers FileSystemConfigs ImageConfig PackageType Architectures SnapStart EphemeralStorage CodeSigningConfigArn RuntimeManagementConfig
-		LoggingConfig RecursiveLoop`)
+	f := only(r.properties,
+		"FunctionName", "Handler", "Runtime", "Description", "MemorySize", "Timeout", "VpcConfig", "Role",
+		"Environment", "KmsKeyArn", "ReservedConcurrentExecutions", "Layers", "FileSystemConfigs",
+		"ImageConfig", "PackageType", "Architectures", "SnapStart", "EphemeralStorage",
+		"CodeSigningConfigArn", "RuntimeManagementConfig", "LoggingConfig", "RecursiveLoop")
 	f["Code"], f["Tags"] = r.code(), r.tagsOfSAM()
 	if r.isTraced() {
 		f["TracingConfig"] = object{"Mode": r.properties["Tracing"]}
@@ -218,7 +220,7 @@ func (r *resource) addURL(to callee) {
 	}
 	auth := config["AuthType"]
 	r.failIf(!isFunction(auth) && auth != "AWS_IAM" && auth != "NONE", "AuthType is required to configure function property `FunctionUrlConfig`. Please provide either AWS_IAM or NONE.")
-	if name := unknown(config, "AuthType Cors InvokeMode"); name != "" {
+	if name := unknown(config, "AuthType", "Cors", "InvokeMode"); name != "" {
 		r.fail("%s is not a valid property of FunctionUrlConfig.", name)
 	}
 	r.add(r.id+"Url", "AWS::Lambda::Url", r.inherited(), object{

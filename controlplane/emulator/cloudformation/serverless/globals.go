@@ -10,9 +10,15 @@ import (
 )
 
 // notGlobal has the properties that the section Globals can't set.
-var notGlobal = map[string]string{
-	"Function": "Role Policies FunctionName Events InlineCode ImageUri PackageType ImageConfig VersionDescription AutoPublishCodeSha256",
-	"Api":      "DefinitionBody StageName Tags Models Description FailOnWarnings Mode DisableExecuteApiEndpoint ApiKeySourceType Policy",
+var notGlobal = map[string][]string{
+	"Function": {
+		"Role", "Policies", "FunctionName", "Events", "InlineCode", "ImageUri", "PackageType",
+		"ImageConfig", "VersionDescription", "AutoPublishCodeSha256",
+	},
+	"Api": {
+		"DefinitionBody", "StageName", "Tags", "Models", "Description", "FailOnWarnings", "Mode",
+		"DisableExecuteApiEndpoint", "ApiKeySourceType", "Policy",
+	},
 }
 
 // OverrideGlobals merges the globals into those properties that have AWS::NoValue somewhere, while they still
@@ -42,7 +48,7 @@ func (e *expansion) applyGlobals() {
 		return
 	}
 	known := []string{"Api", "CapacityProvider", "Function", "HttpApi", "LayerVersion", "SimpleTable", "StateMachine", "WebSocketApi"}
-	if section := unknown(sections, strings.Join(known, " ")); section != "" {
+	if section := unknown(sections, known...); section != "" {
 		e.failures[""] = "'Globals' section is invalid. '" + section + "' is not supported. Must be one of the following values - ['" +
 			strings.Join(known, "', '") + "']"
 		return
@@ -54,7 +60,7 @@ func (e *expansion) applyGlobals() {
 			return
 		}
 		for _, name := range slices.Sorted(maps.Keys(given)) {
-			if slices.Contains(strings.Fields(notGlobal[section]), name) {
+			if slices.Contains(notGlobal[section], name) {
 				e.failures[""] = "'Globals' section is invalid. '" + name + "' is not a supported property of '" + section + "'."
 				return
 			}

@@ -34,12 +34,13 @@ func (r *resource) hasFailed() bool { return r.failures[r.id] != "" }
 
 // own returns the attributes that the resource keeps when it becomes one of CloudFormation.
 func (r *resource) own() object {
-	return only(r.attributes, "DependsOn DeletionPolicy UpdateReplacePolicy UpdatePolicy Metadata")
+	return only(r.attributes,
+		"DependsOn", "DeletionPolicy", "UpdateReplacePolicy", "UpdatePolicy", "Metadata")
 }
 
 // inherited returns the attributes that all have that are made besides it.
 func (r *resource) inherited() object {
-	return only(r.attributes, "DeletionPolicy UpdateReplacePolicy")
+	return only(r.attributes, "DeletionPolicy", "UpdateReplacePolicy")
 }
 
 // add puts a resource into the outcome.
@@ -63,8 +64,8 @@ func (r *resource) permit(id string, function any, principal string, conditions 
 }
 
 // resolveProperties puts the values of parameters into some properties.
-func (r *resource) resolveProperties(names string) {
-	for name, v := range only(r.properties, names) {
+func (r *resource) resolveProperties(names ...string) {
+	for name, v := range only(r.properties, names...) {
 		r.properties[name] = r.resolve(v)
 	}
 }
@@ -75,8 +76,11 @@ func (r *resource) propagateTags() {
 	if !isSet(r.properties["PropagateTags"]) || len(tags) == 0 {
 		return
 	}
-	taggable := strings.Fields(`AWS::Lambda::Function AWS::IAM::Role AWS::ApiGateway::RestApi AWS::ApiGateway::Stage AWS::ApiGateway::UsagePlan
-		AWS::ApiGateway::ApiKey AWS::ApiGateway::DomainName AWS::ApiGateway::DomainNameV2 AWS::ApiGateway::DomainNameAccessAssociation`)
+	taggable := []string{
+		"AWS::Lambda::Function", "AWS::IAM::Role", "AWS::ApiGateway::RestApi", "AWS::ApiGateway::Stage",
+		"AWS::ApiGateway::UsagePlan", "AWS::ApiGateway::ApiKey", "AWS::ApiGateway::DomainName",
+		"AWS::ApiGateway::DomainNameV2", "AWS::ApiGateway::DomainNameAccessAssociation",
+	}
 	for _, id := range r.ids {
 		if made := r.made[id].(object); slices.Contains(taggable, made["Type"].(string)) {
 			made["Properties"].(object)["Tags"] = tagList(tags)

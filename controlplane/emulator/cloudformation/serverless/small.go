@@ -15,7 +15,7 @@ func (r *resource) application() {
 		r.refuse("a 'Location' in the Serverless Application Repository: give the URL of the application's template")
 		return
 	}
-	p := only(r.properties, "Parameters NotificationARNs TimeoutInMinutes")
+	p := only(r.properties, "Parameters", "NotificationARNs", "TimeoutInMinutes")
 	p["TemplateURL"] = r.properties["Location"]
 	p["Tags"] = r.tagsOfSAM()
 	attributes := r.inherited()
@@ -40,7 +40,7 @@ func (r *resource) layer() {
 	if !r.check() {
 		return
 	}
-	r.resolveProperties("LayerName Description LicenseInfo RetentionPolicy")
+	r.resolveProperties("LayerName", "Description", "LicenseInfo", "RetentionPolicy")
 	attributes := r.inherited()
 	attributes["DeletionPolicy"] = tree.Or(attributes["DeletionPolicy"], "Retain")
 	if given := p["RetentionPolicy"]; given != nil {
@@ -49,12 +49,13 @@ func (r *resource) layer() {
 		r.failIf(policy == "", "'RetentionPolicy' must be one of the following options: ['Retain', 'Delete'].")
 		attributes["DeletionPolicy"] = policy
 	}
-	hashed := only(r.attributes, "Type DependsOn UpdatePolicy")
+	hashed := only(r.attributes, "Type", "DependsOn", "UpdatePolicy")
 	hashed["Properties"] = p
 	id := r.id + digest(object{r.id: hashed})
 	r.renamed[r.id] = id
 
-	version := only(r.properties, "LayerName Description CompatibleArchitectures CompatibleRuntimes LicenseInfo")
+	version := only(r.properties,
+		"LayerName", "Description", "CompatibleArchitectures", "CompatibleRuntimes", "LicenseInfo")
 	version["LayerName"] = tree.Or(given(version["LayerName"]), r.id)
 	version["Content"] = r.location("ContentUri", "S3Bucket", "S3Key", "S3ObjectVersion")
 	attributes["DependsOn"] = r.attributes["DependsOn"]

@@ -59,9 +59,9 @@ func given(v any) any {
 }
 
 // only returns the members with some names.
-func only(from object, names string) object {
+func only(from object, names ...string) object {
 	o := object{}
-	for name := range strings.FieldsSeq(names) {
+	for _, name := range names {
 		if v := from[name]; v != nil {
 			o[name] = v
 		}
@@ -96,9 +96,9 @@ func withoutNil(o object) any {
 func clone(v any) any { return rewrite(v, func(o object) any { return o }) }
 
 // unknown returns the first key of a map that isn't among some names, or "".
-func unknown(o object, names string) string {
+func unknown(o object, names ...string) string {
 	for _, name := range slices.Sorted(maps.Keys(o)) {
-		if !slices.Contains(strings.Fields(names), name) {
+		if !slices.Contains(names, name) {
 			return name
 		}
 	}

@@ -40,21 +40,43 @@ func (t *Template) checkHead() error {
 
 // declarations are the sections that declare something, with their limits, and AWS's words for breaking them.
 var declarations = []struct {
-	noun             string
-	most             int
-	tooMany          string
-	members, unknown string
-	check            func(t *Template, name string, d values) error
+	noun    string
+	most    int
+	tooMany string
+	members []string
+	unknown string
+	check   func(t *Template, name string, d values) error
 }{
-	{"Parameter", 200, "Parameter count %d is greater than max allowed %d",
-		"Type Default Description NoEcho AllowedValues AllowedPattern MinLength MaxLength MinValue MaxValue ConstraintDescription",
-		"Invalid template parameter property '%s'", (*Template).checkParameter},
-	{"Resource", maxResources, tooManyResources,
-		"Type Properties DependsOn Condition DeletionPolicy UpdateReplacePolicy CreationPolicy UpdatePolicy Metadata Description Version",
-		"Invalid template resource property '%s'", (*Template).checkResource},
-	{"Output", 200, "Outputs count %d is greater than max allowed %d",
-		"Value Description Condition Export",
-		"Invalid outputs property : [%s]", (*Template).checkOutput},
+	{
+		noun:    "Parameter",
+		most:    200,
+		tooMany: "Parameter count %d is greater than max allowed %d",
+		members: []string{
+			"Type", "Default", "Description", "NoEcho", "AllowedValues", "AllowedPattern", "MinLength",
+			"MaxLength", "MinValue", "MaxValue", "ConstraintDescription",
+		},
+		unknown: "Invalid template parameter property '%s'",
+		check:   (*Template).checkParameter,
+	},
+	{
+		noun:    "Resource",
+		most:    maxResources,
+		tooMany: tooManyResources,
+		members: []string{
+			"Type", "Properties", "DependsOn", "Condition", "DeletionPolicy", "UpdateReplacePolicy",
+			"CreationPolicy", "UpdatePolicy", "Metadata", "Description", "Version",
+		},
+		unknown: "Invalid template resource property '%s'",
+		check:   (*Template).checkResource,
+	},
+	{
+		noun:    "Output",
+		most:    200,
+		tooMany: "Outputs count %d is greater than max allowed %d",
+		members: []string{"Value", "Description", "Condition", "Export"},
+		unknown: "Invalid outputs property : [%s]",
+		check:   (*Template).checkOutput,
+	},
 }
 
 var alphanumeric = pattern.Lazy(`^[A-Za-z0-9]+$`)
@@ -72,7 +94,7 @@ func (t *Template) CheckDeclarations() error {
 			}
 			d := tree.Map(all[name])
 			for _, member := range tree.Keys(d) {
-				if !tree.HasWord(section.members, member) {
+				if !slices.Contains(section.members, member) {
 					return invalid(section.unknown, member)
 				}
 			}
@@ -103,9 +125,15 @@ func (*Template) checkParameter(_ string, d values) error {
 }
 
 func (*Template) checkResource(id string, d values) error {
-	for _, policy := range [][2]string{{"DeletionPolicy", "Delete Retain RetainExceptOnCreate Snapshot"}, {"UpdateReplacePolicy", "Delete Retain Snapshot"}} {
-		if value, ok := d[policy[0]].(string); ok && !tree.HasWord(policy[1], value) {
-			return badFormat("Unrecognized %s %s for resource %s", policy[0], value, id)
+	for _, policy := range []struct {
+		name    string
+		allowed []string
+	}{
+		{"DeletionPolicy", []string{"Delete", "Retain", "RetainExceptOnCreate", "Snapshot"}},
+		{"UpdateReplacePolicy", []string{"Delete", "Retain", "Snapshot"}},
+	} {
+		if value, ok := d[policy.name].(string); ok && !slices.Contains(policy.allowed, value) {
+			return badFormat("Unrecognized %s %s for resource %s", policy.name, value, id)
 		}
 	}
 	if _, isMap := d["DependsOn"].(values); isMap {
@@ -146,7 +174,10 @@ func CheckExportName(output, name string) error {
 }
 
 // pseudo are the names that need no declaration.
-const pseudo = "AWS::AccountId AWS::NoValue AWS::NotificationARNs AWS::Partition AWS::Region AWS::StackId AWS::StackName AWS::URLSuffix"
+var pseudo = []string{
+	"AWS::AccountId", "AWS::NoValue", "AWS::NotificationARNs", "AWS::Partition", "AWS::Region",
+	"AWS::StackId", "AWS::StackName", "AWS::URLSuffix",
+}
 
 // CheckReferences finds what is mentioned but not declared, and mistakes in functions.
 func (t *Template) CheckReferences() (mistake error) {
@@ -166,8 +197,8 @@ func (t *Template) CheckReferences() (mistake error) {
 			}
 		}
 		mistake = cmp.Or(mistake, t.Mentions(used, func(r Reference) {
-			isResource := t.Resources[r.ID] != nil && tree.HasWord("Resources Outputs", section)
-			if !isResource && (r.Attribute != "" || t.Parameters[r.ID] == nil && !tree.HasWord(pseudo, r.ID)) {
+			isResource := t.Resources[r.ID] != nil && (section == "Resources" || section == "Outputs")
+			if !isResource && (r.Attribute != "" || t.Parameters[r.ID] == nil && !slices.Contains(pseudo, r.ID)) {
 				missing[r.ID] = true
 			}
 		}))

@@ -193,7 +193,7 @@ func (s *Scope) call(name string, argument any) any {
 		return s.substitute(argument)
 	}
 	f, known := functions[name]
-	if !known && !tree.HasWord(outsideFunctions, name) {
+	if !known && !slices.Contains(outsideFunctions, name) {
 		return s.fail(unsupportedFunction(name))
 	}
 	value := s.value(argument)

@@ -10,7 +10,10 @@ import (
 )
 
 // outsideFunctions are those that look beyond the template. The last three are for rules.
-const outsideFunctions = "Fn::GetAZs Fn::GetStackOutput Fn::ImportValue Fn::RefAll Fn::ValueOf Fn::ValueOfAll"
+var outsideFunctions = []string{
+	"Fn::GetAZs", "Fn::GetStackOutput", "Fn::ImportValue", "Fn::RefAll", "Fn::ValueOf",
+	"Fn::ValueOfAll",
+}
 
 // LookUp answers the functions that look beyond the stack.
 type LookUp func(function string, argument any) (any, error)

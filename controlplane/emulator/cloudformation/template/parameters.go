@@ -12,8 +12,12 @@ import (
 )
 
 // accountTypes are the types of parameters whose values name something of the account.
-const accountTypes = `AWS::EC2::AvailabilityZone::Name AWS::EC2::Image::Id AWS::EC2::Instance::Id AWS::EC2::KeyPair::KeyName AWS::EC2::SecurityGroup::GroupName
-	AWS::EC2::SecurityGroup::Id AWS::EC2::Subnet::Id AWS::EC2::VPC::Id AWS::EC2::Volume::Id AWS::Route53::HostedZone::Id AWS::SSM::Parameter::Name`
+var accountTypes = []string{
+	"AWS::EC2::AvailabilityZone::Name", "AWS::EC2::Image::Id", "AWS::EC2::Instance::Id",
+	"AWS::EC2::KeyPair::KeyName", "AWS::EC2::SecurityGroup::GroupName", "AWS::EC2::SecurityGroup::Id",
+	"AWS::EC2::Subnet::Id", "AWS::EC2::VPC::Id", "AWS::EC2::Volume::Id", "AWS::Route53::HostedZone::Id",
+	"AWS::SSM::Parameter::Name",
+}
 
 // element returns the type of the values in a type such as AWS::SSM::Parameter::Value<List<T>>.
 func element(kind string) string {
@@ -21,7 +25,8 @@ func element(kind string) string {
 }
 
 func isParameterType(kind string) bool {
-	return tree.HasWord("String Number CommaDelimitedList "+accountTypes, element(kind))
+	kind = element(kind)
+	return kind == "String" || kind == "Number" || kind == "CommaDelimitedList" || slices.Contains(accountTypes, kind)
 }
 
 // ParameterType returns the type that a parameter is declared with.

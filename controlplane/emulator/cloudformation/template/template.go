@@ -130,13 +130,16 @@ func plain(v *document.Value) any {
 	return map[string]any{"Fn::" + v.Tag: out}
 }
 
-const sections = "AWSTemplateFormatVersion Description Metadata Parameters Rules Mappings Conditions Transform Resources Outputs Hooks"
+var sections = []string{
+	"AWSTemplateFormatVersion", "Description", "Metadata", "Parameters", "Rules", "Mappings",
+	"Conditions", "Transform", "Resources", "Outputs", "Hooks",
+}
 
 // Read finds the parts of a template.
 func Read(body map[string]any) (*Template, error) {
 	t := &Template{Body: body, Resources: map[string]*Resource{}, Parameters: map[string]map[string]any{}, Outputs: map[string]map[string]any{}}
 	for _, name := range tree.Keys(body) {
-		if !tree.HasWord(sections, name) && (name != "Globals" || body["Transform"] == nil) {
+		if !slices.Contains(sections, name) && (name != "Globals" || body["Transform"] == nil) {
 			return nil, invalid("Invalid template property or properties [%s]", name)
 		}
 	}

@@ -24,7 +24,7 @@ func (s *Scope) Transform(object func(bucket, key string) (string, error)) (proc
 	for i, name := range t.Transforms {
 		if name == "AWS::Include" {
 			body["Fn::Transform"] = append(tree.List(body["Fn::Transform"]), tree.List(t.Body["Transform"])[i])
-		} else if !tree.HasWord("AWS::LanguageExtensions AWS::Serverless-2016-10-31", name) {
+		} else if !slices.Contains([]string{"AWS::LanguageExtensions", "AWS::Serverless-2016-10-31"}, name) {
 			return "", invalid("No transform named %s found.", name)
 		}
 	}
@@ -126,7 +126,7 @@ func (x *expansion) expand(v any, loop map[string]string) any {
 				x.err = cmp.Or(x.err, unsupportedFunction(name))
 			}
 			return x.resolved(values{name: x.expand(argument, loop)})
-		case x.extended && x.sam && tree.HasWord("Ref Fn::Sub Fn::Join Fn::Select Fn::FindInMap", name) && !x.scope.Template.refersTo(v, x.scope.Template.IsSecret): // of which SAM knows few
+		case x.extended && x.sam && slices.Contains(resolvedForSAM, name) && !x.scope.Template.refersTo(v, x.scope.Template.IsSecret):
 			return x.resolved(values{name: x.names(name, argument, loop)})
 		case x.extended && (name == "Ref" || name == "Fn::GetAtt"):
 			return values{name: x.names(name, argument, loop)}
@@ -309,7 +309,7 @@ func (s *Scope) expandSAM() (values, error) {
 		}
 	}
 	if len(resources) == 0 {
-		return tree.Only(s.Template.Body, strings.Fields(sections)...), nil
+		return tree.Only(s.Template.Body, sections...), nil
 	}
 	expanded, err := serverless.Expand(s.Template.Body, s.Parameters)
 	if err != nil {
@@ -320,3 +320,6 @@ func (s *Scope) expandSAM() (values, error) {
 	})
 	return expanded, nil
 }
+
+// resolvedForSAM lists the functions that AWS::LanguageExtensions resolves early, because SAM understands few functions.
+var resolvedForSAM = []string{"Ref", "Fn::Sub", "Fn::Join", "Fn::Select", "Fn::FindInMap"}

@@ -151,9 +151,6 @@ func Lacking(list, from []any) []any {
 // Common returns the values of a list that another one has, too.
 func Common(list, other []any) []any { return Lacking(Lacking(other, list), list) }
 
-// HasWord reports whether a name is among some, which white space separates.
-func HasWord(names, name string) bool { return slices.Contains(strings.Fields(names), name) }
-
 // Text writes a scalar as CloudFormation does.
 func Text(v any) (string, bool) {
 	switch v := v.(type) {
