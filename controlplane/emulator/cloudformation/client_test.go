@@ -13,8 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/posternhq/postern/controlplane/service"
 	cloudformationv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -22,12 +24,14 @@ import (
 // stacks deploys templates on a node.
 type stacks struct {
 	*testing.T
-	node *member
+	node  *member // nil for a memoryNode
+	conn  grpc.ClientConnInterface
+	store service.Cluster
 	cloudformationv1.CloudFormationClient
 }
 
 func stacksOn(t *testing.T, node *member) stacks {
-	return stacks{t, node, cloudformationv1.NewCloudFormationClient(node.Conn())}
+	return stacks{t, node, node.Conn(), node.Node(), cloudformationv1.NewCloudFormationClient(node.Conn())}
 }
 
 func parameters(pairs ...string) (all []*cloudformationv1.Parameter) {
@@ -112,7 +116,7 @@ func (s stacks) physical(stack, id string) string {
 // ends waits until the operation of a stack has ended, with a status.
 func (s stacks) ends(name, want string) {
 	s.Helper()
-	if got := stackStatus(s.T, s.node.Conn(), name); got != want {
+	if got := stackStatus(s.T, s.conn, name); got != want {
 		s.Fatalf("%s is %s, want %s: %s", name, got, want, s.reasons(name))
 	}
 }
@@ -152,13 +156,13 @@ var (
 	bookkeeping = regexp.MustCompile(`^TYPE_(STACK.*|CHANGE_SET|TOKEN|AUDIT_EVENT|DNS_CHANGE|PARAMETER_VERSION|SIGNING_DAY|SEALING|SETTINGS|IAM_ACCOUNT|ACCOUNT|API_KEY_VALUE|DEPLOYMENT)$`)
 	// incidental are the fields that tell when something was made, how often it has changed, or what was drawn for it.
 	incidental = regexp.MustCompile(`(?i)\.(\w*(index|date|time|timestamp|modified|modifiedMs|revisionId|versionId)|\w*[a-z](?-i:At)|serial|version|sealed\w*|nameServers|delegationSet|callerReference|roleId|macAddress|defaultVersion|box|functionUrl|dnsSuffix|lastVersion|versions\.number|privateIpAddress\w*|privateDnsName|dnsEntr\w+|model\.id|cacheNamespace|list\.state)\b`)
-	drawn      = regexp.MustCompile(`\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|-[0-9a-f]{17}\b|\b2001:db8:[0-9a-f:]+|\b(AROA|ANPA|AIPA|AIDA|AGPA)\w+`)
+	drawn      = regexp.MustCompile(`\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|-[0-9a-f]{17}\b|-Inner-[A-Z2-7]{12}\b|\b2001:db8:[0-9a-f:]+|\b(AROA|ANPA|AIPA|AIDA|AGPA)\w+`)
 )
 
 // made returns all that the services keep, a line for each value, with logical ids for physical ones.
 func (s stacks) made() (lines []string) {
 	s.Helper()
-	v, err := s.node.Node().ReadView(within(s.T, time.Minute))
+	v, err := s.store.ReadView(within(s.T, time.Minute))
 	if err != nil {
 		s.Fatal(err)
 	}

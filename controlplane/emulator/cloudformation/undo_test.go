@@ -47,7 +47,7 @@ func overwriting() (template, overwrites string) {
 
 func (s stacks) undoEntries() (n int) {
 	s.Helper()
-	v, err := s.node.Node().ReadView(within(s.T, time.Minute))
+	v, err := s.store.ReadView(within(s.T, time.Minute))
 	s.must(nil, err)
 	for range v.All(statev1.Type_TYPE_STACK_UNDO) {
 		n++
