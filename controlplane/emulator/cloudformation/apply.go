@@ -14,7 +14,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// cancelled is why an update ends that its caller doesn't want any more.
+// cancelled is the status reason of an update that its caller has cancelled.
 const cancelled = "User Initiated"
 
 // apply deploys the next version of the stack, and chooses the status that follows.
@@ -55,7 +55,8 @@ var applyVerbs = map[status.Status]string{
 	status.ImportInProgress: "import",
 }
 
-// deployAll makes and changes the resources of the next version in their order. It returns what keeps it from that.
+// deployAll creates and updates the resources of the next version in dependency order. It returns the
+// reason why it failed, or "" on success.
 func (o *operationRun) deployAll() (why string) {
 	errorReason := func(err error) string { return "[Error] " + apierr.FromGRPC(err).Message + " " }
 	if err := o.loadVersion(o.stack.GetNext()); err != nil {
@@ -90,10 +91,12 @@ func (o *operationRun) deployAll() (why string) {
 	return ""
 }
 
-// deployResource makes, changes or replaces a resource, if that is needed. ok means that it is as it should be.
+// deployResource creates, updates or replaces a resource as needed. It reports whether the resource now
+// matches the template.
 func (o *operationRun) deployResource(id string) (ok bool) {
 	r := o.resources[id]
-	if r.GetOperation() == o.id { // before another node led
+	// A previous leader has already handled this resource in this operation.
+	if r.GetOperation() == o.id {
 		return status.OfResource(r).IsComplete()
 	}
 	made, now, strange, err := evaluated(o.scope, id)
@@ -104,7 +107,9 @@ func (o *operationRun) deployResource(id string) (ok bool) {
 	step.NoteIdle(strange)
 	now = withTags(o.scope, id, now, o.stack.GetNext().GetTags())
 	made.State = &statev1.StackResourceState{Declared: public}
-	left := status.OfResource(r) == status.DeleteFailed // by a cleanup, which may have taken half of it
+	// An earlier cleanup failed to delete the resource and may have deleted part of it, so it is created
+	// again.
+	left := status.OfResource(r) == status.DeleteFailed
 	if r.GetState().GetPhysicalId() != "" && status.OfResource(r) != status.DeleteComplete && !left {
 		return o.updateResource(made, r, step, now)
 	}
@@ -113,20 +118,27 @@ func (o *operationRun) deployResource(id string) (ok bool) {
 			return o.recordRefusal(made, physical, status.ImportInProgress, err)
 		}
 		made.State = step.State(public)
-		o.record(made, physical, progress{status.ImportInProgress, "Resource import started."}, progress{status.ImportComplete, "Resource import completed."})
+		o.record(made, physical,
+			progress{status.ImportInProgress, "Resource import started."},
+			progress{status.ImportComplete, "Resource import completed."})
 		return true
 	}
 	if left {
 		if err := o.remove(r, r.GetState()); err != nil {
-			o.handleRefusal(err) // it is no part of the stack any more
+			// The leftover is no longer part of the stack, so a refusal does not fail the operation.
+			o.handleRefusal(err)
 		}
-		o.forget(r) // or another leader would remove the new one by its name
+		// Forget the leftover now. Otherwise a new leader would delete it again by name, and hit the new
+		// resource.
+		o.forget(r)
 	}
 	if err := o.create(made, step, now); err != nil {
 		if made.GetType() != resource.NestedStack {
 			return o.recordRefusal(made, "", status.CreateInProgress, err)
 		}
-		half := step.State(public) // whose events say why, also if it is deleted
+		// Report the ID of the failed nested stack. Its events explain the failure, even after it is
+		// deleted.
+		half := step.State(public)
 		if o.stack.GetOperation().GetDisableRollback() {
 			made.State = half
 		}
@@ -137,13 +149,15 @@ func (o *operationRun) deployResource(id string) (ok bool) {
 	return true
 }
 
-// create makes a resource, or nothing of it.
+// create creates a resource. If it fails, nothing of the resource is left.
 func (o *operationRun) create(made *statev1.StackResource, step *resource.Step, properties values) error {
 	if err := step.Create(properties); err != nil || made.GetType() != "AWS::Lambda::Version" {
 		return err
 	}
 	arn := step.State("").GetPhysicalId()
-	for _, r := range o.resources { // Lambda gives the last version again for a function that has not changed
+	// Lambda returns the latest version again if the function has not changed. CloudFormation treats that
+	// as an error.
+	for _, r := range o.resources {
 		if r.GetType() == made.GetType() && r.GetState().GetPhysicalId() == arn {
 			return apierr.BadRequest("A version for this Lambda function exists ( %s ). Modify the function to create a new version.", arn[strings.LastIndex(arn, ":")+1:])
 		}
@@ -151,21 +165,36 @@ func (o *operationRun) create(made *statev1.StackResource, step *resource.Step, 
 	return nil
 }
 
-// updateResource makes a resource what the template says, in place or anew.
+// updateResource makes the existing resource r match the template, in place or by replacement. made is the
+// new record of the resource.
 func (o *operationRun) updateResource(made, r *statev1.StackResource, step *resource.Step, properties values) (ok bool) {
-	if r.GetReplaced() && resource.Compare(r.GetType(), r.GetState(), properties).Replaces && !resource.Compare(r.GetType(), r.GetBefore(), properties).Replaces {
-		r.State, r.Before = r.GetBefore(), r.GetState() // an update has failed without a rollback, and this one goes back
+	if r.GetReplaced() &&
+		resource.Compare(r.GetType(), r.GetState(), properties).Replaces &&
+		!resource.Compare(r.GetType(), r.GetBefore(), properties).Replaces {
+		// An earlier update replaced the resource and then failed without a rollback. This update returns
+		// to the original resource.
+		r.State, r.Before = r.GetBefore(), r.GetState()
 		o.dispose(r, false)
 	}
-	id, was, public := r.GetLogicalId(), r.GetState().GetPhysicalId(), made.GetState().GetDeclared()
-	made.State, made.Before, made.Replaced = r.GetState(), r.GetBefore(), r.GetReplaced()
-	if r.GetReplaced() { // by an update that has failed without a rollback
+	id := r.GetLogicalId()
+	was := r.GetState().GetPhysicalId()
+	public := made.GetState().GetDeclared()
+	made.State = r.GetState()
+	made.Before = r.GetBefore()
+	made.Replaced = r.GetReplaced()
+	// An earlier update replaced the resource and then failed without a rollback.
+	if r.GetReplaced() {
 		made.DependsOn = united(made.GetDependsOn(), r.GetDependsOn())
 	}
 	change := resource.Compare(r.GetType(), r.GetState(), properties)
-	if len(change.Properties) == 0 && r.GetType() != resource.NestedStack { // whose template may have changed under its URL
-		if r.GetDeletionPolicy() != made.GetDeletionPolicy() || r.GetUpdateReplacePolicy() != made.GetUpdateReplacePolicy() || !slices.Equal(r.GetDependsOn(), made.GetDependsOn()) {
-			made.Status, made.Timestamp, made.Operation = r.GetStatus(), r.GetTimestamp(), r.GetOperation()
+	// A nested stack is always updated, because the template at its URL may have changed.
+	if len(change.Properties) == 0 && r.GetType() != resource.NestedStack {
+		if r.GetDeletionPolicy() != made.GetDeletionPolicy() ||
+			r.GetUpdateReplacePolicy() != made.GetUpdateReplacePolicy() ||
+			!slices.Equal(r.GetDependsOn(), made.GetDependsOn()) {
+			made.Status = r.GetStatus()
+			made.Timestamp = r.GetTimestamp()
+			made.Operation = r.GetOperation()
 			o.save(made)
 		}
 		return true
@@ -178,11 +207,13 @@ func (o *operationRun) updateResource(made, r *statev1.StackResource, step *reso
 			made.Before = r.GetState()
 		}
 		if err := step.Update(r.GetState(), properties); err != nil {
-			made.State = step.State(r.GetState().GetDeclared()) // what is left of the change is for the rollback
+			// Store whatever remains of the failed change, so that the rollback can undo it.
+			made.State = step.State(r.GetState().GetDeclared())
 			made.DependsOn = united(made.GetDependsOn(), r.GetDependsOn())
 			return o.recordRefusal(made, made.GetState().GetPhysicalId(), status.UpdateInProgress, err)
 		}
-		if made.State = step.State(public); resource.IsCustom(r.GetType()) && made.GetState().GetPhysicalId() != was { // its function has made another one
+		// If the function of a custom resource returns a new physical ID, it has replaced the resource.
+		if made.State = step.State(public); resource.IsCustom(r.GetType()) && made.GetState().GetPhysicalId() != was {
 			made.Before, made.Replaced = r.GetState(), true
 		}
 		o.record(made, was, reached(status.UpdateInProgress), progress{status.UpdateComplete, step.Note()})
@@ -194,14 +225,19 @@ func (o *operationRun) updateResource(made, r *statev1.StackResource, step *reso
 	if change.KeepsName {
 		return o.recordFailure(r, id, invalid("CloudFormation cannot update a stack when a custom-named resource requires replacing. Rename %s and update the stack again.", was))
 	}
-	made.DependsOn = united(made.GetDependsOn(), r.GetDependsOn()) // until the cleanup has deleted one of the two
+	// The dependencies of both the old and the new resource apply until the cleanup has deleted one of
+	// them.
+	made.DependsOn = united(made.GetDependsOn(), r.GetDependsOn())
 	if err := o.create(made, step, properties); err != nil {
 		return o.recordRefusal(made, "", status.UpdateInProgress, err)
 	}
-	if r.GetReplaced() { // by an update that has failed without a rollback
-		_ = o.remove(r, r.GetState()) // it is no part of the stack any more
+	// An earlier update replaced the resource and then failed without a rollback. Delete that replacement.
+	if r.GetReplaced() {
+		// The error is ignored because the resource is no longer part of the stack.
+		_ = o.remove(r, r.GetState())
 	} else {
-		made.Before = r.GetState() // which is deleted when all else has succeeded
+		// The cleanup deletes the old resource after everything else has succeeded.
+		made.Before = r.GetState()
 	}
 	made.Replaced, made.State = true, step.State(public)
 	o.record(made, was, progress{status.UpdateInProgress, "Requested update requires the creation of a new physical resource; hence creating one."},
@@ -209,7 +245,8 @@ func (o *operationRun) updateResource(made, r *statev1.StackResource, step *reso
 	return true
 }
 
-// evaluated returns a resource as a template has it, its properties, and those that its type doesn't have.
+// evaluated evaluates the declaration of a resource. It returns a new record, the properties, and the paths
+// of the properties that the resource type does not have.
 func evaluated(s *template.Scope, id string) (made *statev1.StackResource, properties values, strange []string, err error) {
 	d := s.Template.Resources[id]
 	v, err := s.Evaluate(map[string]any{"deletion": d.DeletionPolicy, "replacement": d.UpdateReplacePolicy, "properties": d.Properties})
@@ -220,9 +257,19 @@ func evaluated(s *template.Scope, id string) (made *statev1.StackResource, prope
 	deletion, isText := all["deletion"].(string)
 	replacement, alsoText := all["replacement"].(string)
 	if !isText || !alsoText {
-		return nil, nil, nil, invalid("Template format error: Every %s member must be a string.", map[bool]string{false: "DeletionPolicy", true: "UpdateReplacePolicy"}[isText])
+		member := "DeletionPolicy"
+		if isText {
+			member = "UpdateReplacePolicy"
+		}
+		return nil, nil, nil, invalid("Template format error: Every %s member must be a string.", member)
 	}
-	made = &statev1.StackResource{LogicalId: id, Type: d.Type, DependsOn: s.Template.Dependencies(id), DeletionPolicy: deletion, UpdateReplacePolicy: replacement}
+	made = &statev1.StackResource{
+		LogicalId:           id,
+		Type:                d.Type,
+		DependsOn:           s.Template.Dependencies(id),
+		DeletionPolicy:      deletion,
+		UpdateReplacePolicy: replacement,
+	}
 	properties, strange, err = resource.SchemaOf(d.Type).Typed(tree.Map(all["properties"]))
 	return made, properties, strange, err
 }
@@ -230,30 +277,42 @@ func evaluated(s *template.Scope, id string) (made *statev1.StackResource, prope
 // publicOf returns the properties of a resource as events and change sets show them: without secrets.
 func publicOf(s *template.Scope, id string) values {
 	d := s.Template.Resources[id]
-	v, _ := s.Masked().Evaluate(d.Properties) // what can't be made of stars is left out
+	// If the properties cannot be evaluated with masked secrets, they are omitted.
+	v, _ := s.Masked().Evaluate(d.Properties)
 	public, _, _ := resource.SchemaOf(d.Type).Typed(tree.Map(v))
 	return public
 }
 
-// withTags returns the properties of a resource with the tags of its stack, and those of CloudFormation.
+// withTags adds the stack's tags and CloudFormation's own tags to the properties of a resource.
 func withTags(s *template.Scope, id string, properties values, tags []*cfnv1.Tag) values {
-	all := values{"aws:cloudformation:stack-name": s.Parameters["AWS::StackName"], "aws:cloudformation:stack-id": s.Parameters["AWS::StackId"], "aws:cloudformation:logical-id": id}
+	all := values{
+		"aws:cloudformation:stack-name": s.Parameters["AWS::StackName"],
+		"aws:cloudformation:stack-id":   s.Parameters["AWS::StackId"],
+		"aws:cloudformation:logical-id": id,
+	}
 	for _, t := range tags {
 		all[t.GetKey()] = t.GetValue()
 	}
 	return resource.Tagged(s.Template.Resources[id].Type, properties, all)
 }
 
-// step prepares the calls that a resource needs. unwanted is nil for those that go on whatever the caller does.
+// step returns a Step for the calls that a resource needs. unwanted is nil for a step that cannot be
+// cancelled.
 func (o *operationRun) step(r *statev1.StackResource, unwanted func() bool) *resource.Step {
 	stack, operation := o.stack.GetStack(), o.stack.GetOperation()
 	id := o.id
 	if status.OfStack(stack) == status.UpdateRollbackCleanup {
-		id += "/cleanup" // its calls must not get the answers of the update's
+		// Use other invocation IDs, or the cleanup's calls would be taken for retries of the update's
+		// calls.
+		id += "/cleanup"
 	}
 	return o.server.resources.Step(o.ctx, resource.Operation{
-		ID: id, StackName: stack.GetStackName(), StackID: stack.GetStackId(), Capabilities: cmp.Or(o.stack.GetNext(), o.stack.GetCurrent()).GetCapabilities(),
-		Undoable: o.stack.GetCurrent() != nil && status.OfStack(stack) != status.UpdateRollbackCleanup, DisableRollback: operation.GetDisableRollback(),
-		Skipped: operation.GetRetained(), Unwanted: unwanted, Remember: o.remember, Err: o.err,
+		ID:              id,
+		StackName:       stack.GetStackName(),
+		StackID:         stack.GetStackId(),
+		Capabilities:    cmp.Or(o.stack.GetNext(), o.stack.GetCurrent()).GetCapabilities(),
+		Undoable:        o.stack.GetCurrent() != nil && status.OfStack(stack) != status.UpdateRollbackCleanup,
+		DisableRollback: operation.GetDisableRollback(),
+		Skipped:         operation.GetRetained(), Unwanted: unwanted, Remember: o.remember, Err: o.err,
 	}, r.GetType(), r.GetLogicalId())
 }

@@ -25,7 +25,7 @@ import (
 
 const noChanges = "The submitted information didn't contain changes. Submit different information to create a change set."
 
-// changeSetOf returns a Finder of change sets by their ARN, or by their name and that of their stack.
+// changeSetOf returns a Finder that finds a change set by its ARN, or by its name within the given stack.
 func changeSetOf(stack string) service.Finder {
 	return func(v *state.View, c service.Caller, name string) (*statev1.Record, error) {
 		prefix := ""
@@ -41,8 +41,10 @@ func changeSetOf(stack string) service.Finder {
 		}
 		var newest *statev1.Record
 		for r := range v.List(statev1.Type_TYPE_CHANGE_SET, c.Account, c.Region, prefix) {
-			set := r.GetChangeSet().GetDescribed() // a name may be that of spent ones, too
-			if (prefix != "" || set.GetChangeSetId() == name) && set.GetCreationTime() >= newest.GetChangeSet().GetDescribed().GetCreationTime() {
+			// Executed and obsolete change sets can share a name, so the newest one wins.
+			set := r.GetChangeSet().GetDescribed()
+			if (prefix != "" || set.GetChangeSetId() == name) &&
+				set.GetCreationTime() >= newest.GetChangeSet().GetDescribed().GetCreationTime() {
 				newest = r
 			}
 		}
@@ -53,7 +55,7 @@ func changeSetOf(stack string) service.Finder {
 	}
 }
 
-// deployedScope returns the scope of what a stack is made of, nil if it has nothing.
+// deployedScope returns the scope of the stack's current version, or nil if nothing is deployed.
 func deployedScope(c service.Caller, stack *statev1.Stack) *template.Scope {
 	if stack.GetCurrent() == nil {
 		return nil
@@ -65,12 +67,21 @@ func deployedScope(c service.Caller, stack *statev1.Stack) *template.Scope {
 	return before
 }
 
-// changes returns what a version would change of a stack. none means nothing at all, not even of the
-// outputs, the tags, the metadata and the deletion policies, which make no change of their own.
-func (s *Server) changes(ctx context.Context, stack *statev1.Stack, existing map[string]*statev1.StackResource, scope *template.Scope, version *statev1.StackVersion) (changes []*cfnv1.Change, none bool, err error) {
+// changes returns the resource changes that deploying a version would cause. none is true if nothing would
+// change at all. That includes outputs, tags, metadata and deletion policies, which do not appear among the
+// resource changes.
+func (s *Server) changes(
+	ctx context.Context,
+	stack *statev1.Stack,
+	existing map[string]*statev1.StackResource,
+	scope *template.Scope,
+	version *statev1.StackVersion,
+) (changes []*cfnv1.Change, none bool, err error) {
 	maps.DeleteFunc(existing, func(id string, r *statev1.StackResource) bool {
 		anew := status.OfResource(r) == status.DeleteFailed && scope.Template.Resources[id] != nil
-		return anew || r.GetState().GetPhysicalId() == "" || status.OfResource(r) == status.DeleteComplete // its creation has failed, or a detection has found it gone
+		// The resource does not exist if its creation has failed, or if drift detection has found it
+		// deleted.
+		return anew || r.GetState().GetPhysicalId() == "" || status.OfResource(r) == status.DeleteComplete
 	})
 	before := deployedScope(service.CallerOf(ctx), stack)
 	if before != nil {
@@ -80,25 +91,29 @@ func (s *Server) changes(ctx context.Context, stack *statev1.Stack, existing map
 			if v, err := s.lookUp(envelope.ForCaller(ctx))(function, argument); err == nil {
 				return v, nil
 			}
-			return tree.Unknown{}, nil // the deployment tells why
+			// The deployment reports the error.
+			return tree.Unknown{}, nil
 		})
 		before.Outside = scope.Outside
 	}
-	for _, r := range existing { // whose template may have changed under its URL
+	// A nested stack may always change, because the template at its URL may have changed.
+	for _, r := range existing {
 		none = none && r.GetType() != resource.NestedStack
 	}
 	changes, err = plan(scope, before, existing, version.GetTags())
 	return changes, none && err == nil && len(changes) == 0 && status.OfStack(stack.GetStack()).IsComplete(), err
 }
 
-// besides returns what a template says besides properties, as far as it is known without its resources.
+// besides evaluates the outputs of a template and the policies and metadata of its resources, as far as
+// they are known before the resources exist.
 func besides(s *template.Scope) any {
 	all := []any{s.Template.Body["Outputs"]}
 	for _, id := range slices.Sorted(maps.Keys(s.Template.Resources)) {
 		d := s.Template.Resources[id]
 		all = append(all, d.DeletionPolicy, d.UpdateReplacePolicy, d.Metadata)
 	}
-	v, _ := s.Evaluate(all) // the deployment tells of mistakes
+	// The deployment reports any error.
+	v, _ := s.Evaluate(all)
 	return v
 }
 
@@ -153,7 +168,8 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 	version, scope, err := s.version(ctx, actor, stack, req)
 	var changes []*cfnv1.Change
 	var none bool
-	var failure error // which clients learn from the change set
+	// Clients learn of this failure from the status of the change set, and not from the response.
+	var failure error
 	if late, ok := errors.AsType[*transformError](err); ok {
 		failure, err = late.error, nil
 	} else if err == nil {
@@ -172,24 +188,46 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 		}
 	}
 	set := &cfnv1.DescribeChangeSetResponse{
-		ChangeSetName: req.ChangeSetName, ChangeSetId: new(partition.ARN("cloudformation", c.Region, c.Account, "changeSet/"+req.GetChangeSetName()+"/"+s.cfg.UUID())),
-		StackId: stack.GetStack().StackId, StackName: stack.GetStack().StackName, Description: req.Description, CreationTime: new(s.now()), Parameters: hidden(scope.Template, version.GetParameters()),
-		ExecutionStatus: new("AVAILABLE"), Status: new("CREATE_COMPLETE"), NotificationArns: req.GetNotificationArns(), RollbackConfiguration: &cfnv1.RollbackConfiguration{},
-		Capabilities: version.GetCapabilities(), Tags: version.GetTags(), IncludeNestedStacks: new(req.GetIncludeNestedStacks()), Changes: changes,
-		OnStackFailure: req.OnStackFailure, DeploymentMode: req.DeploymentMode,
+		ChangeSetName:         req.ChangeSetName,
+		ChangeSetId:           new(partition.ARN("cloudformation", c.Region, c.Account, "changeSet/"+req.GetChangeSetName()+"/"+s.cfg.UUID())),
+		StackId:               stack.GetStack().StackId,
+		StackName:             stack.GetStack().StackName,
+		Description:           req.Description,
+		CreationTime:          new(s.now()),
+		Parameters:            hidden(scope.Template, version.GetParameters()),
+		ExecutionStatus:       new("AVAILABLE"),
+		Status:                new("CREATE_COMPLETE"),
+		NotificationArns:      req.GetNotificationArns(),
+		RollbackConfiguration: &cfnv1.RollbackConfiguration{},
+		Capabilities:          version.GetCapabilities(),
+		Tags:                  version.GetTags(),
+		IncludeNestedStacks:   new(req.GetIncludeNestedStacks()),
+		Changes:               changes,
+		OnStackFailure:        req.OnStackFailure, DeploymentMode: req.DeploymentMode,
 	}
 	if failure != nil {
-		set.Status, set.ExecutionStatus, set.StatusReason = new("FAILED"), new("UNAVAILABLE"), new(apierr.FromGRPC(failure).Message)
+		set.Status = new("FAILED")
+		set.ExecutionStatus = new("UNAVAILABLE")
+		set.StatusReason = new(apierr.FromGRPC(failure).Message)
 	}
-	return service.Write(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller, req *cfnv1.CreateChangeSetRequest) (*service.Decision[*cfnv1.CreateChangeSetResponse], error) {
+	return service.Write(ctx, s.cfg.Config, req, func(
+		v *state.View, c service.Caller, req *cfnv1.CreateChangeSetRequest,
+	) (*service.Decision[*cfnv1.CreateChangeSetResponse], error) {
 		if r := v.Get(key); r != nil {
-			if other, err := changeSetOf(set.GetStackId())(v, c, req.GetChangeSetName()); err == nil && other.GetChangeSet().GetDescribed().GetExecutionStatus() == "AVAILABLE" {
+			if other, err := changeSetOf(set.GetStackId())(v, c, req.GetChangeSetName()); err == nil &&
+				other.GetChangeSet().GetDescribed().GetExecutionStatus() == "AVAILABLE" {
 				return nil, apierr.New(apierr.KindInvalid, "AlreadyExistsException", "ChangeSet %s cannot be created due to a mismatch with existing attribute Template", req.GetChangeSetName())
 			}
 		}
 		made := set.GetChangeSetId()
 		of := c.Key(statev1.Type_TYPE_CHANGE_SET, idOf(key)+"/"+req.GetChangeSetName()+"/"+made[strings.LastIndex(made, "/")+1:])
-		record := state.NewRecord(of, &statev1.ChangeSet{Described: set, Version: version, Type: kind, Imported: imported, RoleArn: req.GetRoleArn()})
+		record := state.NewRecord(of, &statev1.ChangeSet{
+			Described: set,
+			Version:   version,
+			Type:      kind,
+			Imported:  imported,
+			RoleArn:   req.GetRoleArn(),
+		})
 		answer := &cfnv1.CreateChangeSetResponse{Id: set.ChangeSetId, StackId: set.StackId}
 		if v.Get(key) == nil {
 			if find(v, c, req.GetStackName()) != nil {
@@ -213,7 +251,10 @@ func (s *Server) DescribeChangeSet(ctx context.Context, req *cfnv1.DescribeChang
 		for _, c := range set.GetChanges() {
 			c.ResourceChange.BeforeContext, c.ResourceChange.AfterContext = nil, nil
 			for _, d := range c.GetResourceChange().GetDetails() {
-				d.Target.Path, d.Target.BeforeValue, d.Target.AfterValue, d.Target.AttributeChangeType = nil, nil, nil, nil
+				d.Target.Path = nil
+				d.Target.BeforeValue = nil
+				d.Target.AfterValue = nil
+				d.Target.AttributeChangeType = nil
 			}
 		}
 	}
@@ -225,7 +266,9 @@ func (s *Server) ExecuteChangeSet(ctx context.Context, req *cfnv1.ExecuteChangeS
 	operation := s.operation(req.GetClientRequestToken())
 	operation.RetainExceptOnCreate = req.GetRetainExceptOnCreate()
 	defer s.wake()
-	return service.Change(ctx, s.cfg.Config, req, service.On(changeSetOf(req.GetStackName()), req.GetChangeSetName(), func(v *state.View, c service.Caller, r *statev1.Record) (*service.Decision[*cfnv1.ExecuteChangeSetResponse], error) {
+	return service.Change(ctx, s.cfg.Config, req, service.On(changeSetOf(req.GetStackName()), req.GetChangeSetName(), func(
+		v *state.View, c service.Caller, r *statev1.Record,
+	) (*service.Decision[*cfnv1.ExecuteChangeSetResponse], error) {
 		set := r.GetChangeSet()
 		if err := executable(set.GetDescribed()); err != nil {
 			return nil, err
@@ -271,11 +314,13 @@ func executable(set *cfnv1.DescribeChangeSetResponse) error {
 	case "UNAVAILABLE":
 		which, value = "status", set.GetStatus()
 	}
-	return apierr.New(apierr.KindInvalid, "InvalidChangeSetStatus", "ChangeSet [%s] cannot be executed in its current %s of [%s]", set.GetChangeSetId(), which, value)
+	return apierr.New(apierr.KindInvalid, "InvalidChangeSetStatus",
+		"ChangeSet [%s] cannot be executed in its current %s of [%s]", set.GetChangeSetId(), which, value)
 }
 
-// obsolete returns the change sets of a stack after another deployment: they were made for what the
-// stack was. That with the id executed was the deployment. Those that earlier deployments have left go.
+// obsolete returns the records to write when a deployment starts. It marks the change set with the ID
+// executed as executed, and all other open change sets as obsolete. Change sets that earlier deployments
+// have marked are deleted.
 func obsolete(v *state.View, stack state.Key, executed string) (puts []*statev1.Record, deletes []*statev1.Key) {
 	for r := range v.List(statev1.Type_TYPE_CHANGE_SET, stack.Account, stack.Region, idOf(stack)+"/") {
 		if isSpent(r.GetChangeSet().GetDescribed()) {
@@ -298,7 +343,9 @@ func isSpent(set *cfnv1.DescribeChangeSetResponse) bool {
 
 // DeleteChangeSet implements the service.
 func (s *Server) DeleteChangeSet(ctx context.Context, req *cfnv1.DeleteChangeSetRequest) (*cfnv1.DeleteChangeSetResponse, error) {
-	return service.Write(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller, req *cfnv1.DeleteChangeSetRequest) (*service.Decision[*cfnv1.DeleteChangeSetResponse], error) {
+	return service.Write(ctx, s.cfg.Config, req, func(
+		v *state.View, c service.Caller, req *cfnv1.DeleteChangeSetRequest,
+	) (*service.Decision[*cfnv1.DeleteChangeSetResponse], error) {
 		r, err := changeSetOf(req.GetStackName())(v, c, req.GetChangeSetName())
 		if e := apierr.FromGRPC(err); e != nil && e.Kind == apierr.KindNotFound {
 			return service.Decided[*cfnv1.DeleteChangeSetResponse](nil, &cfnv1.DeleteChangeSetResponse{}), nil

@@ -16,14 +16,16 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Control is AWS Cloud Control API for the resources of stacks: `cdk deploy --hotswap` changes them
-// by it. The stack doesn't notice, so that the next deployment changes them again.
+// Control implements AWS Cloud Control API for the resources of stacks. `cdk deploy --hotswap` uses it to
+// change resources. The stack does not learn of such a change, so the next deployment changes the resource
+// again.
 type Control struct {
 	ccv1.UnimplementedCloudControlServer
 	*Server
 }
 
-// resourceOf returns a Finder of resources of a type by their physical ids, or the names at the ends of ARNs.
+// resourceOf returns a Finder for resources of a type. It matches the physical ID, or the name at the end
+// of an ARN.
 func resourceOf(kind string) service.Finder {
 	return func(v *state.View, c service.Caller, id string) (*statev1.Record, error) {
 		for r := range resourcesWith(v, c, kind, nil) {
@@ -35,7 +37,7 @@ func resourceOf(kind string) service.Finder {
 	}
 }
 
-// resourcesWith returns the resources of all stacks that have a type, and some properties.
+// resourcesWith returns the resources, in any stack, that have the given type and property values.
 func resourcesWith(v *state.View, c service.Caller, kind string, with values) iter.Seq[*statev1.Record] {
 	return func(yield func(*statev1.Record) bool) {
 		for r := range v.List(statev1.Type_TYPE_STACK_RESOURCE, c.Account, c.Region, "") {
@@ -50,7 +52,8 @@ func resourcesWith(v *state.View, c service.Caller, kind string, with values) it
 	}
 }
 
-// propertiesOf returns those that a stack has given a resource, none if no stack has it with some of them.
+// propertiesOf returns the properties that a stack has given a resource. It returns none if no stack has a
+// resource with that physical ID and the property values in with.
 func (s *Server) propertiesOf(ctx context.Context, kind, physical string, with values) values {
 	for r := range resourcesWith(s.cfg.Cluster.StaleView(), service.CallerOf(ctx), kind, with) {
 		if found := r.GetStackResource().GetState(); found.GetPhysicalId() == physical {
@@ -85,11 +88,15 @@ func (c Control) GetResource(ctx context.Context, req *ccv1.GetResourceRequest) 
 		return nil, err
 	}
 	state := found.GetStackResource().GetState()
-	if gone, err := c.step(ctx, found.GetStackResource()).IsGone(state); gone || err != nil { // its service decides who may read it
+	// The read also checks the caller's permission: the resource's own service decides who may see it.
+	if gone, err := c.step(ctx, found.GetStackResource()).IsGone(state); gone || err != nil {
 		return nil, cmp.Or(err, noSuchResource(req.GetTypeName(), req.GetIdentifier()))
 	}
 	all := tree.String(tree.Merged(tree.Decode(state.GetAttributes()), tree.Decode(state.GetProperties())))
-	return &ccv1.GetResourceResponse{TypeName: req.TypeName, ResourceDescription: &ccv1.ResourceDescription{Identifier: req.Identifier, Properties: &all}}, nil
+	return &ccv1.GetResourceResponse{
+		TypeName:            req.TypeName,
+		ResourceDescription: &ccv1.ResourceDescription{Identifier: req.Identifier, Properties: &all},
+	}, nil
 }
 
 // UpdateResource implements the service.
@@ -138,6 +145,10 @@ func (c Control) UpdateResource(ctx context.Context, req *ccv1.UpdateResourceReq
 		return nil, err
 	}
 	return &ccv1.UpdateResourceResponse{ProgressEvent: &ccv1.ProgressEvent{
-		TypeName: req.TypeName, Identifier: req.Identifier, RequestToken: new(c.cfg.UUID()), Operation: new("UPDATE"), OperationStatus: new("SUCCESS"),
+		TypeName:        req.TypeName,
+		Identifier:      req.Identifier,
+		RequestToken:    new(c.cfg.UUID()),
+		Operation:       new("UPDATE"),
+		OperationStatus: new("SUCCESS"),
 	}}, nil
 }

@@ -1,14 +1,15 @@
-// Package cloudformation implements AWS CloudFormation: it makes, changes and deletes the
-// resources that templates declare.
+// Package cloudformation implements AWS CloudFormation: it creates, updates and deletes the resources that
+// templates declare.
 //
-// The package template has the language, and resource the calls for each type. This one has stacks:
+// The package template implements the template language, resource makes the calls for each resource type, and status
+// defines the state machine of a stack. This package manages the stacks:
 //
-//   - version.go: a template with its parameters, ready to be deployed
-//   - role.go: whose permissions an operation has
-//   - plan.go: what a deployment would change
-//   - run.go: operations. They run on the leader, write down each step, and go on where they were
-//     if another node leads. apply.go has the way forward, rollback.go and undo.go the way back, and delete.go
-//     deletions and cleanups.
+//   - version.go prepares a version, which is a template with its parameters, ready to be deployed.
+//   - role.go decides whose permissions an operation uses.
+//   - plan.go computes what a deployment would change.
+//   - run.go executes operations on the leader. An operation records each step, so a new leader can resume it.
+//   - apply.go creates and updates resources, rollback.go and undo.go revert that, and delete.go deletes
+//     resources and cleans up after an update.
 package cloudformation
 
 import (
@@ -42,22 +43,24 @@ func invalid(format string, args ...any) error {
 // Config configures the service.
 type Config struct {
 	service.Config
-	// Conn reaches the services that make resources.
+	// Conn is the connection to the services that own the resources.
 	Conn grpc.ClientConnInterface
-	// URL returns the address of this node's API, which functions reach.
+	// URL returns the address of this node's API. The functions of custom resources send their responses
+	// there.
 	URL func() string
 	// Object returns the content of an object in a bucket, for templates and definitions.
 	Object func(ctx context.Context, bucket, key, version string, limit int64) ([]byte, error)
 	APIs   resource.Checkpoints
 }
 
-// Server is the service. Run carries out what its operations begin.
+// Server implements the CloudFormation API. Its methods only start operations, and Run executes them.
 type Server struct {
 	cfnv1.UnimplementedCloudFormationServer
 	cfg       Config
 	resources *resource.Client
 
-	begun   chan struct{} // has a value after an operation has begun
+	// begun receives a value when an operation has started, to wake Run.
+	begun   chan struct{}
 	mu      sync.Mutex
 	running map[state.Key]bool
 }
@@ -66,11 +69,20 @@ type Server struct {
 func New(cfg Config) *Server {
 	cfg.Config = cfg.WithDefaults()
 	s := &Server{cfg: cfg, begun: make(chan struct{}, 1), running: map[state.Key]bool{}}
-	s.resources = &resource.Client{Config: cfg.Config, Conn: cfg.Conn, URL: cfg.URL, Read: cfg.Object, APIs: cfg.APIs, Stack: s.ended, Resume: s.resumePaused, Properties: s.propertiesOf}
+	s.resources = &resource.Client{
+		Config:     cfg.Config,
+		Conn:       cfg.Conn,
+		URL:        cfg.URL,
+		Read:       cfg.Object,
+		APIs:       cfg.APIs,
+		Stack:      s.ended,
+		Resume:     s.resumePaused,
+		Properties: s.propertiesOf,
+	}
 	return s
 }
 
-// step prepares calls of a request's caller for a resource.
+// step returns a Step that calls a resource's service on behalf of the request's caller.
 func (s *Server) step(ctx context.Context, r *statev1.StackResource) *resource.Step {
 	return s.resources.Step(envelope.ForCaller(ctx), resource.Operation{ID: s.cfg.UUID()}, r.GetType(), r.GetLogicalId())
 }
@@ -80,7 +92,7 @@ func (s *Server) now() string { return service.Timestamp(s.cfg.Now()) }
 // idOf returns the UUID of a stack.
 func idOf(key state.Key) string { return key.ID[strings.Index(key.ID, "/")+1:] }
 
-// find returns a stack by its name or its ARN. Deleted ones only have an ARN.
+// find returns a stack by name or ARN, or nil. A deleted stack can be found only by its ARN.
 func find(v *state.View, c service.Caller, name string) *statev1.Record {
 	arn, id := "", name
 	if _, rest, ok := strings.Cut(name, ":stack/"); ok {
@@ -96,7 +108,8 @@ func find(v *state.View, c service.Caller, name string) *statev1.Record {
 	return found
 }
 
-// missing returns a Finder of stacks with the words for one that isn't there: AWS has two.
+// missing returns a Finder for stacks that reports a missing stack with the given message. AWS uses two
+// different messages.
 func missing(words string) service.Finder {
 	return func(v *state.View, c service.Caller, name string) (*statev1.Record, error) {
 		if r := find(v, c, name); r != nil {
@@ -111,8 +124,10 @@ var (
 	stackNamed = missing("Stack [%s] does not exist")
 )
 
-// stackOf returns the stack that a request names, as awaitEnd finds it.
-func (s *Server) stackOf(ctx context.Context, name string, patience time.Duration, find service.Finder) (*state.View, *statev1.Record, error) {
+// stackOf returns the stack that a request names, after waiting up to patience for its operation to end.
+func (s *Server) stackOf(
+	ctx context.Context, name string, patience time.Duration, find service.Finder,
+) (*state.View, *statev1.Record, error) {
 	v, err := s.awaitEnd(ctx, name, patience)
 	if err != nil {
 		return nil, nil, err
@@ -125,11 +140,12 @@ func noResource(id, stack string) error {
 	return invalid("Resource %s does not exist for stack %s", id, stack)
 }
 
-// patience is how long a call that describes a stack waits for an operation to end: the AWS CLI
-// asks again only after 30 seconds.
+// patience is how long a request that describes a stack waits for a running operation to end. Waiting here
+// saves time, because the AWS CLI polls only every 30 seconds.
 const patience = 10 * time.Second
 
-// awaitEnd returns a View in which a stack has no operation under way, or the newest one.
+// awaitEnd waits until a stack has no running operation, but no longer than patience, and returns the
+// newest View.
 func (s *Server) awaitEnd(ctx context.Context, name string, patience time.Duration) (*state.View, error) {
 	v, err := service.View(ctx, s.cfg.Config)
 	patient, cancel := context.WithTimeout(ctx, patience)
@@ -147,11 +163,12 @@ func (s *Server) awaitEnd(ctx context.Context, name string, patience time.Durati
 	return v, err
 }
 
-// lastEvent returns when the last event of a stack was, in milliseconds.
+// lastEvent returns the time of a stack's latest event, in Unix milliseconds.
 func lastEvent(v *state.View, stack state.Key) (at int64) {
 	for r := range v.List(statev1.Type_TYPE_STACK_EVENT, stack.Account, stack.Region, idOf(stack)+"/") {
 		_, digits, _ := strings.Cut(r.GetKey().GetId(), "/")
-		at, _ = strconv.ParseInt(digits, 10, 64) // as event has written them
+		// The function event wrote these digits, so they always parse.
+		at, _ = strconv.ParseInt(digits, 10, 64)
 	}
 	return at
 }
@@ -164,9 +181,15 @@ func resourceRecord(stack state.Key, r *statev1.StackResource) *statev1.Record {
 	return state.NewRecord(resourceKey(stack, r.GetLogicalId()), proto.CloneOf(r))
 }
 
-// resourceEvent says what has happened to a resource, or to the one that it has replaced.
+// resourceEvent returns an event for a resource. physical may be the ID of the resource that r has
+// replaced.
 func resourceEvent(r *statev1.StackResource, physical string, s status.Status) *cfnv1.StackEvent {
-	e := &cfnv1.StackEvent{LogicalResourceId: new(r.GetLogicalId()), PhysicalResourceId: new(physical), ResourceType: new(r.GetType()), ResourceStatus: s.Proto()}
+	e := &cfnv1.StackEvent{
+		LogicalResourceId:  new(r.GetLogicalId()),
+		PhysicalResourceId: new(physical),
+		ResourceType:       new(r.GetType()),
+		ResourceStatus:     s.Proto(),
+	}
 	if declared := r.GetState().GetDeclared(); declared != "" {
 		e.ResourceProperties = new(declared)
 	}
@@ -176,5 +199,10 @@ func resourceEvent(r *statev1.StackResource, physical string, s status.Status) *
 // event returns a record of what happened to a stack or one of its resources.
 func event(key state.Key, at int64, e *cfnv1.StackEvent) *statev1.Record {
 	e.Timestamp = new(service.Timestamp(time.UnixMilli(at)))
-	return state.NewRecord(state.Key{Type: statev1.Type_TYPE_STACK_EVENT, Account: key.Account, Region: key.Region, ID: fmt.Sprintf("%s/%015d", idOf(key), at)}, e)
+	return state.NewRecord(state.Key{
+		Type:    statev1.Type_TYPE_STACK_EVENT,
+		Account: key.Account,
+		Region:  key.Region,
+		ID:      fmt.Sprintf("%s/%015d", idOf(key), at),
+	}, e)
 }

@@ -17,9 +17,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// creationOrder returns resources, each after those that it depends on.
+// creationOrder returns the logical IDs of the stack's resources, each after the resources that it depends
+// on.
 func (o *operationRun) creationOrder() []string {
-	// The dependencies of two templates may form a circle.
+	// A cycle is not an error here: after a failed update, the dependencies of two templates are combined.
 	order, _ := template.Ordered(slices.Sorted(maps.Keys(o.resources)), func(id string) []string { return o.resources[id].GetDependsOn() })
 	return order
 }
@@ -30,7 +31,7 @@ func (o *operationRun) deletionOrder() []string {
 	return order
 }
 
-// remove deletes a state of a resource by the call of its service.
+// remove asks a resource's service to delete the physical resource that state describes.
 func (o *operationRun) remove(r *statev1.StackResource, state *statev1.StackResourceState) error {
 	if state.GetPhysicalId() == "" {
 		return nil
@@ -39,8 +40,9 @@ func (o *operationRun) remove(r *statev1.StackResource, state *statev1.StackReso
 	return o.step(r, nil).Remove(state, others)
 }
 
-// discard deletes resources, and returns those that their services keep. What a service refuses is asked for again
-// when others have gone: the order knows only the dependencies that templates have declared.
+// discard deletes resources, except that it retains those for which kept is true. It returns the resources
+// that could not be deleted. A refused deletion is retried after other resources are gone, because the
+// order reflects only the dependencies that templates declare.
 func (o *operationRun) discard(ids []string, kept func(*statev1.StackResource) bool) (failed []string) {
 	refused := map[string]error{}
 	for count := 0; len(ids) != count; {
@@ -60,14 +62,16 @@ func (o *operationRun) discard(ids []string, kept func(*statev1.StackResource) b
 
 func (o *operationRun) discardOne(r *statev1.StackResource, kept bool) error {
 	physical := r.GetState().GetPhysicalId()
-	if r.GetReplaced() { // by an update that has failed
+	// A failed update has left both the old resource and its replacement.
+	if r.GetReplaced() {
 		o.dispose(r, kept)
 	}
 	switch {
 	case kept:
 		o.retain(r)
 		return nil
-	case physical == "": // it was never made
+	case physical == "":
+		// The resource was never created.
 		o.forget(r)
 		return nil
 	case status.OfResource(r) != status.DeleteInProgress:
@@ -82,7 +86,7 @@ func (o *operationRun) discardOne(r *statev1.StackResource, kept bool) error {
 	return nil
 }
 
-// failedTo returns the reason of a stack some of whose resources have failed, "" if none has.
+// failedTo returns the status reason for a stack whose given resources have failed, or "" if ids is empty.
 func failedTo(verb string, ids ...string) string {
 	if len(ids) == 0 {
 		return ""
@@ -96,7 +100,8 @@ func (o *operationRun) delete() {
 		return o.retains(r) || strings.HasPrefix(r.GetDeletionPolicy(), "Retain")
 	})
 	why := failedTo("delete", failed...)
-	if o.stack.GetOperation().GetDeleteOnFailure() { // in the place of a rollback
+	// The deletion takes the place of a rollback, so it must also restore overwritten settings.
+	if o.stack.GetOperation().GetDeleteOnFailure() {
 		why += o.putAllBack()
 	}
 	if why != "" {
@@ -108,12 +113,13 @@ func (o *operationRun) delete() {
 	o.finish(status.DeleteComplete, "")
 }
 
-// dispose deletes the one of a replacement that the stack doesn't go on with: r.Before. If its service
-// keeps it, it is no part of the stack any more.
+// dispose ends a replacement by deleting r.Before, the physical resource that the stack no longer uses. If
+// kept is true or the deletion fails, that resource stays in its service but leaves the stack.
 func (o *operationRun) dispose(r *statev1.StackResource, kept bool) (ok bool) {
 	eventOf := func(s status.Status) *cfnv1.StackEvent {
 		e := resourceEvent(r, r.GetBefore().GetPhysicalId(), s)
-		e.ResourceProperties = nil // which are those of the other one
+		// The declared properties belong to the resource that stays.
+		e.ResourceProperties = nil
 		return e
 	}
 	events := []*cfnv1.StackEvent{eventOf(status.DeleteSkipped)}
@@ -129,7 +135,8 @@ func (o *operationRun) dispose(r *statev1.StackResource, kept bool) (ok bool) {
 	return err == nil
 }
 
-// cleanUp deletes what an update, or its rollback, has left behind. What can't be deleted stays.
+// cleanUp deletes the resources that an update or its rollback has left over. A resource that cannot be
+// deleted does not fail the operation.
 func (o *operationRun) cleanUp() {
 	back, whole := o.status() == status.UpdateRollbackCleanup, true
 	o.stack.Current, o.stack.Next = cmp.Or(o.stack.GetNext(), o.stack.GetCurrent()), nil
@@ -145,7 +152,9 @@ func (o *operationRun) cleanUp() {
 			step := o.step(r, nil)
 			if err := step.CleanUp(r.GetState()); err != nil {
 				o.handleRefusal(err)
-				if whole = false; back { // its own rollback has failed, and goes on with this one
+				// During a rollback, the error means that the nested stack's own rollback has failed. It is
+				// retried when this stack's rollback is continued.
+				if whole = false; back {
 					r.Before, failed = r.GetState(), append(failed, id)
 				}
 			}
@@ -183,7 +192,9 @@ func (o *operationRun) cleanUp() {
 		o.finish(status.UpdateRollbackFailed, why)
 	case back:
 		show(o.stack.GetStack(), o.scope.Template, o.stack.GetCurrent())
-		_ = o.outputs() // which only a paused update has changed; they were evaluated before
+		// Only a paused update has changed the outputs. They were evaluated successfully before, so the
+		// error is ignored.
+		_ = o.outputs()
 		o.finish(status.UpdateRollbackComplete, "")
 	case !whole:
 		o.finish(status.UpdateComplete, "Update successful. One or more resources could not be deleted.")

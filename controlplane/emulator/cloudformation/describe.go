@@ -21,16 +21,18 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// like adds to a message the fields of another one that have the same names.
+// like copies the fields of from into the fields of to that have the same names, and returns to.
 func like[T proto.Message](to T, from proto.Message) T {
 	same := to.ProtoReflect().New().Interface()
-	text, _ := protojson.Marshal(from)                                         // which a client has got or sent
-	_ = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(text, same) // into fields of the same types
+	// The message came from a client or goes to one, so it can be marshalled.
+	text, _ := protojson.Marshal(from)
+	// Fields with the same name have the same type, so this cannot fail.
+	_ = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(text, same)
 	proto.Merge(to, same)
 	return to
 }
 
-// shownStack is a stack as it is described.
+// shownStack returns the part of a stack's record that DescribeStacks shows.
 func shownStack(r *statev1.Record) *cfnv1.Stack { return r.GetStack().GetStack() }
 
 // DescribeStacks implements the service.
@@ -43,7 +45,9 @@ func (s *Server) DescribeStacks(ctx context.Context, req *cfnv1.DescribeStacksRe
 	if err != nil {
 		return nil, err
 	}
-	all := slices.DeleteFunc(stacksOf(v, service.CallerOf(ctx)), func(stack *cfnv1.Stack) bool { return status.OfStack(stack) == status.DeleteComplete })
+	all := slices.DeleteFunc(stacksOf(v, service.CallerOf(ctx)), func(stack *cfnv1.Stack) bool {
+		return status.OfStack(stack) == status.DeleteComplete
+	})
 	return &cfnv1.DescribeStacksResponse{Stacks: all}, nil
 }
 
@@ -71,12 +75,15 @@ func (s *Server) ListStacks(ctx context.Context, req *cfnv1.ListStacksRequest) (
 	return answer, nil
 }
 
-// eventsAtOnce are more than one operation has. Some tools read the first page alone, and here a whole
-// operation may lie between two of their calls.
+// eventsAtOnce is the page size of DescribeStackEvents. It exceeds the number of events in one operation,
+// because some tools read only the first page, and here a whole operation can run between two of their
+// polls.
 const eventsAtOnce = 3000
 
 // DescribeStackEvents implements the service.
-func (s *Server) DescribeStackEvents(ctx context.Context, req *cfnv1.DescribeStackEventsRequest) (*cfnv1.DescribeStackEventsResponse, error) {
+func (s *Server) DescribeStackEvents(
+	ctx context.Context, req *cfnv1.DescribeStackEventsRequest,
+) (*cfnv1.DescribeStackEventsResponse, error) {
 	v, of, err := s.stackOf(ctx, req.GetStackName(), time.Second, stackNamed)
 	if err != nil {
 		return nil, err
@@ -86,7 +93,9 @@ func (s *Server) DescribeStackEvents(ctx context.Context, req *cfnv1.DescribeSta
 		answer.StackEvents = append(answer.StackEvents, r.GetStackEvent())
 	}
 	slices.Reverse(answer.StackEvents)
-	if last := slices.IndexFunc(answer.StackEvents, func(e *cfnv1.StackEvent) bool { return e.GetTimestamp() == req.GetNextToken() }); last >= 0 {
+	if last := slices.IndexFunc(answer.StackEvents, func(e *cfnv1.StackEvent) bool {
+		return e.GetTimestamp() == req.GetNextToken()
+	}); last >= 0 {
 		answer.StackEvents = answer.StackEvents[last+1:]
 	}
 	if len(answer.StackEvents) > eventsAtOnce {
@@ -95,7 +104,8 @@ func (s *Server) DescribeStackEvents(ctx context.Context, req *cfnv1.DescribeSta
 	return answer, nil
 }
 
-// details returns the resources of a stack in the order of their logical ids, or only the one with an id.
+// details returns the resources of a stack, sorted by logical ID. If id is not empty, it returns only that
+// resource.
 func (s *Server) details(ctx context.Context, name, physical, id string) ([]*cfnv1.StackResourceDetail, error) {
 	v, err := service.View(ctx, s.cfg.Config)
 	if err != nil {
@@ -127,14 +137,23 @@ func (s *Server) details(ctx context.Context, name, physical, id string) ([]*cfn
 		}
 		r, stack := all[logical], shownStack(r)
 		detail := &cfnv1.StackResourceDetail{
-			StackName: stack.StackName, StackId: stack.StackId, LogicalResourceId: new(logical), PhysicalResourceId: new(r.GetState().GetPhysicalId()), ResourceType: new(r.GetType()),
-			LastUpdatedTimestamp: new(r.GetTimestamp()), ResourceStatus: new(r.GetStatus()), DriftInformation: &cfnv1.StackResourceDriftInformation{StackResourceDriftStatus: new("NOT_CHECKED")},
+			StackName:            stack.StackName,
+			StackId:              stack.StackId,
+			LogicalResourceId:    new(logical),
+			PhysicalResourceId:   new(r.GetState().GetPhysicalId()),
+			ResourceType:         new(r.GetType()),
+			LastUpdatedTimestamp: new(r.GetTimestamp()),
+			ResourceStatus:       new(r.GetStatus()),
+			DriftInformation:     &cfnv1.StackResourceDriftInformation{StackResourceDriftStatus: new("NOT_CHECKED")},
 		}
 		if r.GetReason() != "" {
 			detail.ResourceStatusReason = new(r.GetReason())
 		}
 		if drift := r.GetDrift(); drift != nil {
-			detail.DriftInformation = &cfnv1.StackResourceDriftInformation{StackResourceDriftStatus: drift.StackResourceDriftStatus, LastCheckTimestamp: drift.Timestamp}
+			detail.DriftInformation = &cfnv1.StackResourceDriftInformation{
+				StackResourceDriftStatus: drift.StackResourceDriftStatus,
+				LastCheckTimestamp:       drift.Timestamp,
+			}
 		}
 		if id != "" {
 			detail.Metadata = new(metadataOf(c, kept, all, id))
@@ -144,19 +163,22 @@ func (s *Server) details(ctx context.Context, name, physical, id string) ([]*cfn
 	return out, nil
 }
 
-// metadataOf returns that of a resource as JSON.
+// metadataOf returns the Metadata attribute of a resource as JSON.
 func metadataOf(c service.Caller, stack *statev1.Stack, resources map[string]*statev1.StackResource, id string) string {
 	scope, err := stored(c, stack.GetStack(), cmp.Or(stack.GetNext(), stack.GetCurrent()))
 	if err != nil || scope.Template.Resources[id] == nil {
 		return "{}"
 	}
 	resolveAmong(scope, resources)
-	v, _ := scope.Evaluate(tree.Or(scope.Template.Resources[id].Metadata, values{})) // what it refers to may not be there yet
+	// The error is ignored, because the metadata may refer to resources that do not exist yet.
+	v, _ := scope.Evaluate(tree.Or(scope.Template.Resources[id].Metadata, values{}))
 	return tree.String(v)
 }
 
 // DescribeStackResource implements the service.
-func (s *Server) DescribeStackResource(ctx context.Context, req *cfnv1.DescribeStackResourceRequest) (*cfnv1.DescribeStackResourceResponse, error) {
+func (s *Server) DescribeStackResource(
+	ctx context.Context, req *cfnv1.DescribeStackResourceRequest,
+) (*cfnv1.DescribeStackResourceResponse, error) {
 	all, err := s.details(ctx, req.GetStackName(), "", req.GetLogicalResourceId())
 	if err != nil {
 		return nil, err
@@ -168,7 +190,9 @@ func (s *Server) DescribeStackResource(ctx context.Context, req *cfnv1.DescribeS
 }
 
 // DescribeStackResources implements the service.
-func (s *Server) DescribeStackResources(ctx context.Context, req *cfnv1.DescribeStackResourcesRequest) (*cfnv1.DescribeStackResourcesResponse, error) {
+func (s *Server) DescribeStackResources(
+	ctx context.Context, req *cfnv1.DescribeStackResourcesRequest,
+) (*cfnv1.DescribeStackResourcesResponse, error) {
 	all, err := s.details(ctx, req.GetStackName(), req.GetPhysicalResourceId(), req.GetLogicalResourceId())
 	answer := &cfnv1.DescribeStackResourcesResponse{}
 	for _, r := range all {
@@ -197,7 +221,11 @@ func (s *Server) ListExports(ctx context.Context, _ *cfnv1.ListExportsRequest) (
 	for _, stack := range stacksOf(v, service.CallerOf(ctx)) {
 		for _, o := range stack.GetOutputs() {
 			if o.ExportName != nil && status.OfStack(stack) != status.DeleteComplete {
-				answer.Exports = append(answer.Exports, &cfnv1.Export{ExportingStackId: stack.StackId, Name: o.ExportName, Value: o.OutputValue})
+				answer.Exports = append(answer.Exports, &cfnv1.Export{
+					ExportingStackId: stack.StackId,
+					Name:             o.ExportName,
+					Value:            o.OutputValue,
+				})
 			}
 		}
 	}
@@ -251,7 +279,7 @@ func (s *Server) GetTemplate(ctx context.Context, req *cfnv1.GetTemplateRequest)
 	return &cfnv1.GetTemplateResponse{TemplateBody: new(body), StagesAvailable: []string{"Original", "Processed"}}, nil
 }
 
-// summarized reads the template that a request passes, names, or that a stack has.
+// summarized reads a template from the body of a request, from a URL, or from an existing stack.
 func (s *Server) summarized(ctx context.Context, body, address, stack string) (*template.Template, error) {
 	if stack != "" {
 		found, err := s.GetTemplate(ctx, &cfnv1.GetTemplateRequest{StackName: &stack})
@@ -277,7 +305,9 @@ func optional(m map[string]any, key string) *string {
 // summary describes a template.
 func summary(t *template.Template) *cfnv1.GetTemplateSummaryResponse {
 	answer := &cfnv1.GetTemplateSummaryResponse{
-		Description: optional(t.Body, "Description"), Version: cmp.Or(optional(t.Body, "AWSTemplateFormatVersion"), new("2010-09-09")), DeclaredTransforms: t.Transforms,
+		Description:        optional(t.Body, "Description"),
+		Version:            cmp.Or(optional(t.Body, "AWSTemplateFormatVersion"), new("2010-09-09")),
+		DeclaredTransforms: t.Transforms,
 	}
 	if metadata := t.Body["Metadata"]; metadata != nil {
 		answer.Metadata = new(tree.String(metadata))
@@ -285,7 +315,11 @@ func summary(t *template.Template) *cfnv1.GetTemplateSummaryResponse {
 	for _, name := range slices.Sorted(maps.Keys(t.Parameters)) {
 		declared := t.Parameters[name]
 		p := &cfnv1.ParameterDeclaration{
-			ParameterKey: new(name), ParameterType: optional(declared, "Type"), DefaultValue: optional(declared, "Default"), Description: optional(declared, "Description"), NoEcho: new(t.IsSecret(name)),
+			ParameterKey:         new(name),
+			ParameterType:        optional(declared, "Type"),
+			DefaultValue:         optional(declared, "Default"),
+			Description:          optional(declared, "Description"),
+			NoEcho:               new(t.IsSecret(name)),
 			ParameterConstraints: &cfnv1.ParameterConstraints{},
 		}
 		if t.IsSecret(name) && p.DefaultValue != nil {
@@ -304,11 +338,16 @@ func summary(t *template.Template) *cfnv1.GetTemplateSummaryResponse {
 	for _, kind := range slices.Sorted(maps.Keys(ids)) {
 		answer.ResourceTypes = append(answer.ResourceTypes, kind)
 		if s := resource.SchemaOf(kind); len(s.Identifier) > 0 {
-			answer.ResourceIdentifierSummaries = append(answer.ResourceIdentifierSummaries, &cfnv1.ResourceIdentifierSummary{ResourceType: new(kind), LogicalResourceIds: ids[kind], ResourceIdentifiers: s.Identifier})
+			answer.ResourceIdentifierSummaries = append(answer.ResourceIdentifierSummaries, &cfnv1.ResourceIdentifierSummary{
+				ResourceType:        new(kind),
+				LogicalResourceIds:  ids[kind],
+				ResourceIdentifiers: s.Identifier,
+			})
 		}
 	}
 	if needed, kinds := capability(t); needed != "" {
-		answer.Capabilities, answer.CapabilitiesReason = []string{needed}, new("The following resource(s) require capabilities: ["+strings.Join(kinds, ", ")+"]")
+		answer.Capabilities = []string{needed}
+		answer.CapabilitiesReason = new("The following resource(s) require capabilities: [" + strings.Join(kinds, ", ") + "]")
 	}
 	return answer
 }
@@ -332,7 +371,9 @@ func (s *Server) ValidateTemplate(ctx context.Context, req *cfnv1.ValidateTempla
 		return nil, err
 	}
 	answer := like(&cfnv1.ValidateTemplateResponse{}, summary(t))
-	if req.TemplateUrl != nil { // as tools send it before they name the stack's tags, of which one may skip what Postern lacks
+	// Deployment tools validate a template by URL before they send the stack's tags. A tag may allow
+	// unsupported types, so the types are not checked here.
+	if req.TemplateUrl != nil {
 		return answer, nil
 	}
 	return answer, s.supported(ctx, s.foreseen(ctx, t, "stack", nil), nil)

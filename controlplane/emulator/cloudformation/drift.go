@@ -17,8 +17,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// detect detects the drift of some resources of a stack, all if none are named, and keeps what it finds.
-// It reads the resources as the given role, if there is one.
+// detect detects and stores the drift of the given resources, or of all resources if ids is empty. If role
+// is not empty, it reads the resources with that role.
 func (s *Server) detect(ctx context.Context, name, role string, ids []string) (id string, found []*cfnv1.StackResourceDrift, err error) {
 	v, r, err := s.stackOf(ctx, name, 0, existing)
 	if err != nil {
@@ -43,7 +43,8 @@ func (s *Server) detect(ctx context.Context, name, role string, ids []string) (i
 	all := resourcesOf(v, key)
 	if len(ids) == 0 {
 		ids = slices.Sorted(maps.Keys(all))
-		ids = slices.DeleteFunc(ids, func(id string) bool { return t.Resources[id] == nil }) // what an update could not delete
+		// Skip the resources that are no longer in the template because an update failed to delete them.
+		ids = slices.DeleteFunc(ids, func(id string) bool { return t.Resources[id] == nil })
 	}
 	for _, id := range ids {
 		if all[id] == nil || t.Resources[id] == nil {
@@ -74,7 +75,8 @@ func (s *Server) detect(ctx context.Context, name, role string, ids []string) (i
 		if drifted(resources) > 0 {
 			status = "DRIFTED"
 		}
-		stack.DriftDetection, stack.Stack.DriftInformation = id, &cfnv1.StackDriftInformation{StackDriftStatus: new(status), LastCheckTimestamp: new(s.now())}
+		stack.DriftDetection = id
+		stack.Stack.DriftInformation = &cfnv1.StackDriftInformation{StackDriftStatus: new(status), LastCheckTimestamp: new(s.now())}
 		return txn, nil
 	})
 	return id, found, err
@@ -89,18 +91,21 @@ func drifted(resources map[string]*statev1.StackResource) (n int32) {
 	return n
 }
 
-// revertDrift is the mode of a change set that begins with the resources as they are, not as the stack has left them.
+// revertDrift is the mode of a change set that starts from the actual state of the resources, and not from
+// their last deployed state.
 const revertDrift = "REVERT_DRIFT"
 
-// asFound makes resources what the last detection has found, and returns those that have drifted. A rollback
-// still goes back to what their template says.
+// asFound updates resources to the state that the last drift detection found, and returns the resources
+// that have drifted. A rollback still returns them to the values in their template.
 func asFound(resources map[string]*statev1.StackResource) (changed []*statev1.StackResource) {
 	for _, r := range resources {
 		switch r.GetDrift().GetStackResourceDriftStatus() {
 		case "DELETED":
 			r.Status = string(status.DeleteComplete)
 		case "MODIFIED":
-			properties, declared, actual := tree.Decode(r.GetState().GetProperties()), tree.Decode(r.GetState().GetDeclared()), tree.Decode(r.GetDrift().GetActualProperties())
+			properties := tree.Decode(r.GetState().GetProperties())
+			declared := tree.Decode(r.GetState().GetDeclared())
+			actual := tree.Decode(r.GetDrift().GetActualProperties())
 			for _, d := range r.GetDrift().GetPropertyDifferences() {
 				name := strings.Split(d.GetPropertyPath(), "/")[1]
 				for _, of := range []values{properties, declared} {
@@ -118,14 +123,16 @@ func asFound(resources map[string]*statev1.StackResource) (changed []*statev1.St
 	return changed
 }
 
-// DetectStackDrift implements the service. It answers when the detection has ended.
+// DetectStackDrift implements the service. It responds only after the detection has finished.
 func (s *Server) DetectStackDrift(ctx context.Context, req *cfnv1.DetectStackDriftRequest) (*cfnv1.DetectStackDriftResponse, error) {
 	id, _, err := s.detect(ctx, req.GetStackName(), "", req.GetLogicalResourceIds())
 	return &cfnv1.DetectStackDriftResponse{StackDriftDetectionId: &id}, err
 }
 
 // DetectStackResourceDrift implements the service.
-func (s *Server) DetectStackResourceDrift(ctx context.Context, req *cfnv1.DetectStackResourceDriftRequest) (*cfnv1.DetectStackResourceDriftResponse, error) {
+func (s *Server) DetectStackResourceDrift(
+	ctx context.Context, req *cfnv1.DetectStackResourceDriftRequest,
+) (*cfnv1.DetectStackResourceDriftResponse, error) {
 	_, found, err := s.detect(ctx, req.GetStackName(), "", []string{req.GetLogicalResourceId()})
 	if err != nil {
 		return nil, err
@@ -134,7 +141,9 @@ func (s *Server) DetectStackResourceDrift(ctx context.Context, req *cfnv1.Detect
 }
 
 // DescribeStackDriftDetectionStatus implements the service.
-func (s *Server) DescribeStackDriftDetectionStatus(ctx context.Context, req *cfnv1.DescribeStackDriftDetectionStatusRequest) (*cfnv1.DescribeStackDriftDetectionStatusResponse, error) {
+func (s *Server) DescribeStackDriftDetectionStatus(
+	ctx context.Context, req *cfnv1.DescribeStackDriftDetectionStatusRequest,
+) (*cfnv1.DescribeStackDriftDetectionStatusResponse, error) {
 	v, err := service.View(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
@@ -144,7 +153,10 @@ func (s *Server) DescribeStackDriftDetectionStatus(ctx context.Context, req *cfn
 		if r.GetStack().GetDriftDetection() == req.GetStackDriftDetectionId() {
 			drift := shownStack(r).GetDriftInformation()
 			return &cfnv1.DescribeStackDriftDetectionStatusResponse{
-				StackId: shownStack(r).StackId, StackDriftDetectionId: req.StackDriftDetectionId, StackDriftStatus: drift.StackDriftStatus, DetectionStatus: new("DETECTION_COMPLETE"),
+				StackId:                   shownStack(r).StackId,
+				StackDriftDetectionId:     req.StackDriftDetectionId,
+				StackDriftStatus:          drift.StackDriftStatus,
+				DetectionStatus:           new("DETECTION_COMPLETE"),
 				DriftedStackResourceCount: new(drifted(resourcesOf(v, state.KeyOf(r.GetKey())))), Timestamp: drift.LastCheckTimestamp,
 			}, nil
 		}
@@ -153,7 +165,9 @@ func (s *Server) DescribeStackDriftDetectionStatus(ctx context.Context, req *cfn
 }
 
 // DescribeStackResourceDrifts implements the service.
-func (s *Server) DescribeStackResourceDrifts(ctx context.Context, req *cfnv1.DescribeStackResourceDriftsRequest) (*cfnv1.DescribeStackResourceDriftsResponse, error) {
+func (s *Server) DescribeStackResourceDrifts(
+	ctx context.Context, req *cfnv1.DescribeStackResourceDriftsRequest,
+) (*cfnv1.DescribeStackResourceDriftsResponse, error) {
 	v, r, err := s.stackOf(ctx, req.GetStackName(), 0, existing)
 	if err != nil {
 		return nil, err
@@ -163,7 +177,8 @@ func (s *Server) DescribeStackResourceDrifts(ctx context.Context, req *cfnv1.Des
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		r := all[id]
 		status := r.GetDrift().GetStackResourceDriftStatus()
-		if filters := req.GetStackResourceDriftStatusFilters(); status != "" && (len(filters) == 0 && status != "NOT_CHECKED" || slices.Contains(filters, status)) {
+		if filters := req.GetStackResourceDriftStatusFilters(); status != "" &&
+			(len(filters) == 0 && status != "NOT_CHECKED" || slices.Contains(filters, status)) {
 			answer.StackResourceDrifts = append(answer.StackResourceDrifts, r.GetDrift())
 		}
 	}

@@ -14,7 +14,8 @@ import (
 // keptFor is how long a deleted stack can be described, as on AWS.
 const keptFor = 90 * 24 * time.Hour
 
-// ClearDeleted forgets the stacks that were deleted long ago. The leader calls it now and then.
+// ClearDeleted removes the records of stacks that were deleted more than keptFor ago. The leader calls it
+// periodically.
 func ClearDeleted(ctx context.Context, cfg service.Config) error {
 	cfg = cfg.WithDefaults()
 	v, before := cfg.Cluster.StaleView(), service.Timestamp(cfg.Now().Add(-keptFor))
@@ -32,7 +33,9 @@ func ClearDeleted(ctx context.Context, cfg service.Config) error {
 		if claim := v.Get(claimKey(key, stack.GetStackName())); claim.GetStackEvent().GetStackId() == stack.GetStackId() {
 			keys = append(keys, claim.GetKey())
 		}
-		for some := range slices.Chunk(append(keys, r.GetKey()), 500) { // the stack last, so that a next call finds the rest
+		// Delete the stack's own record last, so that the next call finds the remaining records if this
+		// call fails.
+		for some := range slices.Chunk(append(keys, r.GetKey()), 500) {
 			if _, err := cfg.Cluster.Propose(ctx, &statev1.Txn{Deletes: some}); err != nil {
 				return err
 			}

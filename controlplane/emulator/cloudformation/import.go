@@ -10,8 +10,8 @@ import (
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 )
 
-// imports returns the physical ids of resources that exist already and become those of a stack. The
-// template may change nothing else.
+// imports checks an import and returns the physical IDs of the existing resources that the stack adopts, by
+// logical ID. The template must not change anything else.
 func imports(t *template.Template, given []*cfnv1.ResourceToImport, changes []*cfnv1.Change) (map[string]string, error) {
 	physical := map[string]string{}
 	for _, r := range given {
@@ -25,12 +25,14 @@ func imports(t *template.Template, given []*cfnv1.ResourceToImport, changes []*c
 			return nil, invalid("The following resources to import [%s] must have DeletionPolicy attribute specified in the template.", id)
 		}
 		for name, value := range r.GetResourceIdentifier() {
-			if physical[id] == "" || name != "RestApiId" { // which names the API that has it
+			// RestApiId identifies the parent API, so any other identifier wins.
+			if physical[id] == "" || name != "RestApiId" {
 				physical[id] = value
 			}
 		}
 		if physical[id] == "" {
-			return nil, invalid("ResourceIdentifier of %s is missing; it is [%s]", id, strings.Join(resource.SchemaOf(kind).Identifier, ", "))
+			return nil, invalid("ResourceIdentifier of %s is missing; it is [%s]",
+				id, strings.Join(resource.SchemaOf(kind).Identifier, ", "))
 		}
 	}
 	var others []string
@@ -49,7 +51,8 @@ func imports(t *template.Template, given []*cfnv1.ResourceToImport, changes []*c
 	return physical, nil
 }
 
-// finishImport ends an import. One that has failed leaves the resources as they are, without the stack.
+// finishImport ends an import. why is empty on success. After a failure, the resources stay as they are,
+// outside the stack.
 func (o *operationRun) finishImport(why string) {
 	if why == "" {
 		o.stack.Current, o.stack.Next = o.stack.GetNext(), nil

@@ -14,10 +14,11 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// maxDepth ends a template that includes itself by a URL which only its deployment knows.
+// maxDepth limits the nesting of stacks. It stops a template that includes itself through a URL that is
+// computed during the deployment.
 const maxDepth = 20
 
-// nest makes a new stack one inside another, if it has a parent.
+// nest sets the parent and the root of a new stack. parent is nil for a top-level stack.
 func nest(v *state.View, c service.Caller, stack *cfnv1.Stack, parent *string) error {
 	stack.ParentId = parent
 	for depth := 0; parent != nil; depth++ {
@@ -34,8 +35,8 @@ func nest(v *state.View, c service.Caller, stack *cfnv1.Stack, parent *string) e
 	return nil
 }
 
-// isProtected reports whether a stack must not be deleted. The protection of a root holds for the stacks
-// inside it, except against its own operations.
+// isProtected reports whether termination protection forbids deleting a stack. A root's protection covers
+// its nested stacks, except during an operation of the root.
 func isProtected(v *state.View, c service.Caller, stack *cfnv1.Stack) bool {
 	if stack.RootId == nil {
 		return stack.GetEnableTerminationProtection()
@@ -44,12 +45,12 @@ func isProtected(v *state.View, c service.Caller, stack *cfnv1.Stack) bool {
 	return root.GetStack().GetEnableTerminationProtection() && root.GetOperation() == nil
 }
 
-// pauses reports whether an operation ends before its cleanup.
+// pauses reports whether the operation must pause before its cleanup, as the update of a nested stack does.
 func (o *operationRun) pauses() bool {
 	return o.stack.GetOperation().GetToken() == resource.Pausing && o.stack.GetStack().ParentId != nil
 }
 
-// ended returns a stack when its operation has ended or paused, or after some seconds.
+// ended returns a stack as soon as its operation has ended or paused, and at the latest after patience.
 func (s *Server) ended(ctx context.Context, id string) (*statev1.Stack, error) {
 	v, err := s.awaitEnd(ctx, id, patience)
 	if err != nil {
@@ -58,7 +59,7 @@ func (s *Server) ended(ctx context.Context, id string) (*statev1.Stack, error) {
 	return find(v, service.CallerOf(ctx), id).GetStack(), nil
 }
 
-// resumePaused gives a paused stack an operation.
+// resumePaused starts an operation, with the status next, on a nested stack that has paused or failed.
 func (s *Server) resumePaused(ctx context.Context, id string, next status.Status, token string, skipped []string) error {
 	defer s.wake()
 	_, err := service.Commit(ctx, s.cfg.Config, func(v *state.View) (*statev1.Txn, error) {
@@ -76,19 +77,25 @@ func (s *Server) resumePaused(ctx context.Context, id string, next status.Status
 	return err
 }
 
-// CDK shows the events of a nested stack, and so why it has failed, from the last event of the outer one that begins
-// something with it. Such an event is written only with the result, so it gets the earliest time that it can have,
-// and the operation of the nested stack begins later than that.
+// beginsNested reports whether an event of a parent stack says that work on a nested stack has started.
+//
+// CDK shows a nested stack's events, including the reason for a failure, from the time of the last such
+// event. The engine writes that event only together with the result, so it gives the event the earliest
+// possible time, and the nested stack's own events get later times.
 func beginsNested(e *cfnv1.StackEvent) bool {
-	return e.GetResourceType() == resource.NestedStack && e.GetPhysicalResourceId() != e.GetStackId() && status.Status(e.GetResourceStatus()).InProgress()
+	return e.GetResourceType() == resource.NestedStack &&
+		e.GetPhysicalResourceId() != e.GetStackId() &&
+		status.Status(e.GetResourceStatus()).InProgress()
 }
 
-// afterParent returns the earliest time for the first event of an operation, in milliseconds.
+// afterParent returns the earliest time, in Unix milliseconds, for the first event of a nested stack's
+// operation. It returns 0 for a top-level stack.
 func afterParent(v *state.View, key state.Key, stack *cfnv1.Stack) int64 {
 	_, id, ok := strings.Cut(stack.GetParentId(), ":stack/")
 	if !ok {
 		return 0
 	}
 	key.ID = id
-	return lastEvent(v, key) + 3 // a creation begins with two events
+	// Leave room for the two events with which the parent reports the start of a creation.
+	return lastEvent(v, key) + 3
 }

@@ -53,7 +53,8 @@ func (o *operationRun) outputs() error {
 				return invalid("Template format error: The Outputs section contains duplicate Export names: [%s]. Specify a unique name for each export.", word)
 			}
 			output.ExportName = new(word)
-			if other, _ := exporting(o.server.cfg.Cluster.StaleView(), service.CallerOf(o.ctx), word); other != nil && other.GetStackId() != o.stack.GetStack().GetStackId() {
+			if other, _ := exporting(o.server.cfg.Cluster.StaleView(), service.CallerOf(o.ctx), word); other != nil &&
+				other.GetStackId() != o.stack.GetStack().GetStackId() {
 				return invalid("Export with name %s is already exported by stack %s", word, other.GetStackName())
 			}
 		}
@@ -66,7 +67,8 @@ func (o *operationRun) outputs() error {
 	return nil
 }
 
-// exporting returns the stack that exports a name, nil if none does, and the value.
+// exporting returns the stack that exports a name, and the exported value. The stack is nil if there is no
+// such export.
 func exporting(v *state.View, of service.Caller, name string) (*cfnv1.Stack, string) {
 	for r := range v.List(statev1.Type_TYPE_STACK, of.Account, of.Region, "") {
 		stack := shownStack(r)
@@ -78,7 +80,8 @@ func exporting(v *state.View, of service.Caller, name string) (*cfnv1.Stack, str
 	return nil, ""
 }
 
-// inUse returns why the outputs of a stack can't become others, "" if they can.
+// inUse checks whether a stack's outputs may change from before to now. It returns the reason if another
+// stack imports an export that would change or disappear, and otherwise "".
 func (s *Server) inUse(v *state.View, c service.Caller, before, now []*cfnv1.Output) string {
 	for _, o := range before {
 		at := slices.IndexFunc(now, func(n *cfnv1.Output) bool { return n.GetExportName() == o.GetExportName() })
@@ -97,7 +100,8 @@ func (s *Server) inUse(v *state.View, c service.Caller, before, now []*cfnv1.Out
 func (s *Server) importing(v *state.View, c service.Caller, export string) (names []string) {
 	for r := range v.List(statev1.Type_TYPE_STACK, c.Account, c.Region, "") {
 		stack, current := shownStack(r), r.GetStack().GetCurrent()
-		if status.OfStack(stack) == status.DeleteComplete || !strings.Contains(cmp.Or(current.GetProcessed(), current.GetTemplate()), "ImportValue") {
+		if status.OfStack(stack) == status.DeleteComplete ||
+			!strings.Contains(cmp.Or(current.GetProcessed(), current.GetTemplate()), "ImportValue") {
 			continue
 		}
 		if scope, err := stored(c, stack, current); err == nil && slices.Contains(scope.Imports(), export) {
@@ -107,7 +111,7 @@ func (s *Server) importing(v *state.View, c service.Caller, export string) (name
 	return names
 }
 
-// exported checks that all that a template imports is there.
+// exported checks that every export that a template imports exists.
 func (s *Server) exported(ctx context.Context, scope *template.Scope) error {
 	for _, name := range scope.Imports() {
 		if _, err := s.lookUp(ctx)("Fn::ImportValue", name); err != nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/posternhq/postern/controlplane/service"
 )
 
-// lookUp answers the functions that look beyond a stack, with the permissions of a caller.
+// lookUp returns the evaluator for functions that read data outside the stack, such as Fn::ImportValue. It
+// uses the permissions of the caller in ctx.
 func (s *Server) lookUp(ctx context.Context) template.LookUp {
 	in := func(region any) context.Context {
 		if name, _ := tree.Text(region); name != "" {

@@ -16,7 +16,9 @@ import (
 )
 
 // parameters returns the value of each parameter, in the order of their names.
-func (s *Server) parameters(ctx context.Context, t *template.Template, given []*cfnv1.Parameter, previous *statev1.StackVersion) ([]*cfnv1.Parameter, error) {
+func (s *Server) parameters(
+	ctx context.Context, t *template.Template, given []*cfnv1.Parameter, previous *statev1.StackVersion,
+) ([]*cfnv1.Parameter, error) {
 	sent, before := map[string]*cfnv1.Parameter{}, map[string]*cfnv1.Parameter{}
 	for _, p := range previous.GetParameters() {
 		before[p.GetParameterKey()] = p

@@ -13,8 +13,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// plan returns what a template would change, sorted by logical ids. before is the scope of the
-// template that the resources are made of, nil if there are none.
+// plan returns the changes that deploying the template in s would cause, sorted by logical ID. before is
+// the scope of the deployed template, or nil if nothing is deployed.
 func plan(s, before *template.Scope, existing map[string]*statev1.StackResource, tags []*cfnv1.Tag) ([]*cfnv1.Change, error) {
 	t := s.Template
 	order, err := t.Order()
@@ -36,12 +36,14 @@ func plan(s, before *template.Scope, existing map[string]*statev1.StackResource,
 		changed := slices.ContainsFunc(c.GetDetails(), func(d *cfnv1.ResourceChangeDetail) bool {
 			return attribute != "" && d.GetTarget().GetName() == attribute
 		})
-		computed := c != nil && attribute != "" && (r.GetType() == resource.NestedStack || resource.IsCustom(r.GetType())) // by another template, or a function
+		// The attributes of nested stacks and custom resources are computed by another template or by a
+		// function.
+		computed := c != nil && attribute != "" && (r.GetType() == resource.NestedStack || resource.IsCustom(r.GetType()))
 		if r == nil || c.GetReplacement() == "True" || changed || computed {
 			return tree.Unknown{}, nil
 		}
 		v, err := resource.Attribute(existing, id, attribute)
-		// The deployment may bring other outputs under the same URL, or the blocks of a VPC.
+		// The deployment may add outputs to a nested stack whose URL is unchanged, or IPv6 blocks to a VPC.
 		if err != nil && r.GetType() == resource.NestedStack || attribute == "Ipv6CidrBlocks" && len(tree.List(v)) == 0 {
 			return tree.Unknown{}, nil
 		}
@@ -53,7 +55,8 @@ func plan(s, before *template.Scope, existing map[string]*statev1.StackResource,
 		if err != nil {
 			return nil, err
 		}
-		now, _, _ := resource.SchemaOf(d.Type).Typed(tree.Map(properties)) // the deployment tells of mistakes
+		// The deployment reports any error.
+		now, _, _ := resource.SchemaOf(d.Type).Typed(tree.Map(properties))
 		r := existing[id]
 		if r == nil {
 			changes[id] = &cfnv1.ResourceChange{Action: new("Add"), AfterContext: contextOf(publicOf(s, id))}
@@ -69,11 +72,17 @@ func plan(s, before *template.Scope, existing map[string]*statev1.StackResource,
 			if r.GetDeletionPolicy() != "Delete" {
 				action = r.GetDeletionPolicy()
 			}
-			changes[id] = &cfnv1.ResourceChange{Action: new("Remove"), PolicyAction: new(action), PhysicalResourceId: new(r.GetState().GetPhysicalId()), BeforeContext: contextOf(tree.Decode(r.GetState().GetDeclared()))}
+			changes[id] = &cfnv1.ResourceChange{
+				Action:             new("Remove"),
+				PolicyAction:       new(action),
+				PhysicalResourceId: new(r.GetState().GetPhysicalId()),
+				BeforeContext:      contextOf(tree.Decode(r.GetState().GetDeclared())),
+			}
 		}
 	}
 	var out []*cfnv1.Change
-	going := false // whether the resource that refers to another one goes
+	// going is true while the resource that contains the reference is itself being removed.
+	going := false
 	if before != nil {
 		before.Resolve = func(id, attribute string) (any, error) {
 			if c := changes[id]; going || existing[id] == nil || c.GetAction() == "Remove" || c.GetReplacement() == "True" {
@@ -106,8 +115,10 @@ func contextOf(properties any) *string {
 	return new(string(text))
 }
 
-// modification returns how a resource would change, nil if it wouldn't.
-func modification(t *template.Template, d *template.Resource, r *statev1.StackResource, declared, now map[string]any) *cfnv1.ResourceChange {
+// modification returns how a resource would change, or nil if it would not change.
+func modification(
+	t *template.Template, d *template.Resource, r *statev1.StackResource, declared, now map[string]any,
+) *cfnv1.ResourceChange {
 	before := tree.Decode(r.GetState().GetDeclared())
 	s := resource.SchemaOf(d.Type)
 	c := &cfnv1.ResourceChange{
@@ -126,10 +137,15 @@ func modification(t *template.Template, d *template.Resource, r *statev1.StackRe
 		case p.Replaces != "":
 			recreation, c.Replacement = "Conditionally", new(moreOf(c.GetReplacement(), "Conditional"))
 		}
-		was, is := before[name], declared[name] // without secrets, and without the tags that the stack adds
+		// Compare the declared values, which contain neither secrets nor the tags that the stack adds.
+		was, is := before[name], declared[name]
 		target := &cfnv1.ResourceTargetDefinition{
-			Attribute: new("Properties"), Name: new(name), RequiresRecreation: new(recreation), Path: new("/Properties/" + name), AttributeChangeType: new("Modify"),
-			BeforeValue: valueText(was), AfterValue: valueText(is),
+			Attribute:           new("Properties"),
+			Name:                new(name),
+			RequiresRecreation:  new(recreation),
+			Path:                new("/Properties/" + name),
+			AttributeChangeType: new("Modify"),
+			BeforeValue:         valueText(was), AfterValue: valueText(is),
 		}
 		scope := "Properties"
 		switch {
@@ -168,7 +184,8 @@ func moreOf(a, b string) string {
 	return b
 }
 
-// sources says why a property changes: by itself, or by what it refers to.
+// sources returns the causes of a property's change: a direct edit, or a change of something that the
+// property refers to.
 func sources(t *template.Template, v any, target *cfnv1.ResourceTargetDefinition) []*cfnv1.ResourceChangeDetail {
 	var out []*cfnv1.ResourceChangeDetail
 	_ = t.Mentions(v, func(r template.Reference) {
@@ -176,13 +193,16 @@ func sources(t *template.Template, v any, target *cfnv1.ResourceTargetDefinition
 		switch {
 		case t.Parameters[r.ID] != nil:
 			if kind, _ := tree.Text(t.Parameters[r.ID]["Type"]); strings.HasPrefix(kind, "AWS::SSM::") {
-				return // its value changes without the template
+				// The value of an SSM parameter can change although the template does not.
+				return
 			}
 			detail.ChangeSource = new("ParameterReference")
 		case t.Resources[r.ID] != nil && r.Attribute == "":
 			detail.ChangeSource, detail.Evaluation = new("ResourceReference"), new("Dynamic")
 		case t.Resources[r.ID] != nil:
-			detail.ChangeSource, detail.Evaluation, detail.CausingEntity = new("ResourceAttribute"), new("Dynamic"), new(r.ID+"."+r.Attribute)
+			detail.ChangeSource = new("ResourceAttribute")
+			detail.Evaluation = new("Dynamic")
+			detail.CausingEntity = new(r.ID + "." + r.Attribute)
 		default:
 			return
 		}

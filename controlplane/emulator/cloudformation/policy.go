@@ -14,8 +14,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// policyText returns the text of a stack policy that a request passes or names, "" without one. AWS's
-// error says when it applies.
+// policyText returns the stack policy that a request passes as body or by URL, or "" if there is none. when
+// is the part of AWS's error message that says when the policy applies.
 func (s *Server) policyText(ctx context.Context, body, address, when string) (string, error) {
 	text, err := s.sent(ctx, body, address, "Pass the stack policy as a body, or as the URL of an object in S3.")
 	if err == nil && text != "" {
@@ -28,7 +28,8 @@ func (s *Server) policyText(ctx context.Context, body, address, when string) (st
 
 const (
 	logicalResource = "LogicalResourceId/"
-	arnPrefix       = "arn:aws:cloudformation:::" // which the resources of other policies begin with
+	// arnPrefix turns the resources of a stack policy into ARNs, which the policy engine expects.
+	arnPrefix = "arn:aws:cloudformation:::"
 )
 
 func compiled(text string) (*policy.Program, error) {
@@ -39,7 +40,7 @@ func compiled(text string) (*policy.Program, error) {
 	return policy.Compile(document)
 }
 
-// forbidden returns why the stack policy denies an action of an update, nil if it allows it.
+// forbidden returns an error if the stack policy denies an update action on a resource.
 func (o *operationRun) forbidden(action string, r *statev1.StackResource) error {
 	text := cmp.Or(o.stack.GetOperation().GetPolicy(), o.stack.GetPolicy())
 	if text == "" {
@@ -59,14 +60,15 @@ func (o *operationRun) forbidden(action string, r *statev1.StackResource) error 
 		return invalid("Action denied by stack policy: no statement allows [%s] for resource [%s%s]", action, logicalResource, r.GetLogicalId())
 	}
 	var written struct{ Statement any }
-	_ = json.Unmarshal([]byte(text), &written) // which policy.Parse has read
+	// policy.Parse has already accepted the text, so this cannot fail.
+	_ = json.Unmarshal([]byte(text), &written)
 	s, _ := tree.List(written.Statement)[decision.Statement].(map[string]any)
 	return invalid("Action denied by stack policy: Statement [#%d] does not allow [%v] for resource [%v];",
 		decision.Statement+1, tree.Joined(tree.Or(s["Action"], s["NotAction"])), tree.Joined(tree.Or(s["Resource"], s["NotResource"])))
 }
 
-// undeletable returns why the stack policy denies to delete what the next version lacks, "" if it
-// doesn't.
+// undeletable checks that the stack policy allows deleting the resources that the next version omits. It
+// returns the reason for a denial, or "".
 func (o *operationRun) undeletable() string {
 	for _, id := range slices.Sorted(maps.Keys(o.resources)) {
 		if o.scope.Template.Resources[id] == nil {

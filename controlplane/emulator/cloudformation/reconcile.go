@@ -10,7 +10,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// noteOutdated notes which properties refer to a resource that has come back with another id or other attributes.
+// noteOutdated handles a resource whose physical ID or attributes differ after a rollback. It marks the
+// properties of other resources that refer to the changed values, so that reconcile evaluates them again.
 func (o *operationRun) noteOutdated(id string, was, now *statev1.StackResourceState) {
 	before, after := tree.Decode(was.GetAttributes()), tree.Decode(now.GetAttributes())
 	if was.GetPhysicalId() == now.GetPhysicalId() && tree.Same(before, after) {
@@ -19,7 +20,8 @@ func (o *operationRun) noteOutdated(id string, was, now *statev1.StackResourceSt
 	for other, d := range o.scope.Template.Resources {
 		var outdated []string
 		for name, v := range d.Properties {
-			_ = o.scope.Template.Mentions(v, func(to template.Reference) { // it has been deployed
+			// The template has been deployed before, so its references are valid.
+			_ = o.scope.Template.Mentions(v, func(to template.Reference) {
 				if to.ID == id && (was.GetPhysicalId() != now.GetPhysicalId() || !tree.Same(before[to.Attribute], after[to.Attribute])) {
 					outdated = append(outdated, name)
 				}
@@ -32,11 +34,13 @@ func (o *operationRun) noteOutdated(id string, was, now *statev1.StackResourceSt
 	}
 }
 
-// reconcile ends a rollback whose cleanup has deleted the new resources. It returns what keeps it from that.
+// reconcile completes a rollback after the cleanup has deleted the new resources. It returns the reason why
+// it failed, or "" on success.
 func (o *operationRun) reconcile() (why string) {
 	var failed []string
 	for _, id := range o.creationOrder() {
-		if r := o.resources[id]; r.GetBefore() != nil && o.restore(r) != nil { // a new one was in its way
+		// If Before is still set, a new resource blocked the first attempt to restore this one.
+		if r := o.resources[id]; r.GetBefore() != nil && o.restore(r) != nil {
 			failed = append(failed, id)
 		}
 	}
@@ -62,9 +66,12 @@ func (o *operationRun) reconcile() (why string) {
 	return ""
 }
 
-// follow evaluates the outdated properties of a resource again. It replaces nothing.
+// follow evaluates the outdated properties of a resource again and updates it in place. It skips a change
+// that would require a replacement.
 func (o *operationRun) follow(r *statev1.StackResource) error {
-	id, was, outdated := r.GetLogicalId(), r.GetState(), r.GetOutdated()
+	id := r.GetLogicalId()
+	was := r.GetState()
+	outdated := r.GetOutdated()
 	_, now, _, err := evaluated(o.scope, id)
 	if err != nil {
 		return err
@@ -77,7 +84,9 @@ func (o *operationRun) follow(r *statev1.StackResource) error {
 	if err := step.Update(was, now); err != nil {
 		return err
 	}
-	r.State, r.Outdated = step.State(tree.String(tree.Merged(tree.Decode(was.GetDeclared()), tree.Only(publicOf(o.scope, id), outdated...)))), nil
+	declared := tree.Merged(tree.Decode(was.GetDeclared()), tree.Only(publicOf(o.scope, id), outdated...))
+	r.State = step.State(tree.String(declared))
+	r.Outdated = nil
 	o.noteOutdated(id, was, r.GetState())
 	o.record(r, was.GetPhysicalId(), reached(status.UpdateInProgress), reached(status.UpdateComplete))
 	return nil

@@ -12,7 +12,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// The names under which CloudFormation assumes a service role.
+// CloudFormation assumes a service role under these names.
 const (
 	servicePrincipal = "cloudformation.amazonaws.com"
 	sessionName      = "AWSCloudFormation"
@@ -24,9 +24,9 @@ type actor struct {
 	caller map[string]string // The metadata of the calls to other services.
 }
 
-// actorOf returns the actor of a request about a stack, which may be nil. That is the first of: the role
-// that the request passes, the role of an outer stack that makes the request, the role of the stack, and
-// the caller. The guard has checked that the caller may pass the role.
+// actorOf returns the actor for a request. stack may be nil. The actor is the first of these that exists:
+// the role that the request passes, the role of the parent stack that makes the request, the stack's own
+// role, and the caller. Package auth has already checked that the caller may pass the role.
 func (s *Server) actorOf(ctx context.Context, v *state.View, passed string, stack *statev1.Stack) (actor, error) {
 	c := service.CallerOf(ctx)
 	arn := passed
@@ -73,14 +73,14 @@ func (a actor) context(ctx context.Context) context.Context {
 	return envelope.As(withoutValues{ctx}, a.caller)
 }
 
-// withoutValues is a context without the values of its parent. One of those is the authenticated caller of
-// the request, whom the guard would prefer to the role.
+// withoutValues is a context that hides the values of its parent. One of those values is the request's
+// authenticated caller, which package auth would use instead of the role.
 type withoutValues struct{ context.Context }
 
 // Value implements context.Context.
 func (withoutValues) Value(any) any { return nil }
 
-// assign makes the actor carry out an operation. The stack remembers the role for later operations.
+// assign records that an operation runs as the actor. The stack stores the role for later operations.
 func (a actor) assign(stack *statev1.Stack, operation *statev1.StackOperation) {
 	stack.Stack.RoleArn = a.role
 	operation.Caller = a.caller

@@ -9,7 +9,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// rollBack goes back to what there was before a creation or an update.
+// rollBack reverts a failed creation or update.
 func (o *operationRun) rollBack() {
 	stack := o.stack.GetStack()
 	if status.OfStack(stack) == status.RollbackInProgress {
@@ -32,7 +32,8 @@ func (o *operationRun) rollBack() {
 	var failed []string
 	for _, id := range o.creationOrder() {
 		r := o.resources[id]
-		if err := o.restore(r); err != nil && !resource.MayBeInTheWay(r.GetType(), err) { // else reconcile tries again
+		// If another resource may have caused the error, reconcile retries after the cleanup.
+		if err := o.restore(r); err != nil && !resource.MayBeInTheWay(r.GetType(), err) {
 			failed = append(failed, id)
 		}
 	}
@@ -43,18 +44,20 @@ func (o *operationRun) rollBack() {
 	o.startCleanup(status.UpdateRollbackCleanup)
 }
 
-// restore makes a resource what it was before an update.
+// restore returns a resource to its state before the update.
 func (o *operationRun) restore(r *statev1.StackResource) error {
 	before, now := r.GetBefore(), r.GetState()
 	switch {
-	case o.scope.Template.Resources[r.GetLogicalId()] == nil: // the cleanup deletes it
+	case o.scope.Template.Resources[r.GetLogicalId()] == nil:
+		// The resource is new, and the cleanup deletes it.
 		return nil
 	case before == nil:
 		if status.OfResource(r).IsFailed() && now.GetPhysicalId() != "" {
 			o.record(r, now.GetPhysicalId(), reached(status.UpdateComplete))
 		}
 		return nil
-	case r.GetReplaced(): // the cleanup goes back to the old one, when nothing needs the new one any more
+	case r.GetReplaced():
+		// The cleanup switches back to the old resource once nothing depends on the replacement.
 		o.record(r, before.GetPhysicalId(), reached(status.UpdateComplete))
 		return nil
 	case o.retains(r):
@@ -67,13 +70,18 @@ func (o *operationRun) restore(r *statev1.StackResource) error {
 		o.recordRefusal(r, before.GetPhysicalId(), status.UpdateInProgress, err)
 		return err
 	}
-	if r.GetType() == resource.RestAPI { // what depends on it needs the former definition; the end of the rollback tells of a failure
+	// Restore the API's former definition now, because dependent resources need it. A failure is reported
+	// at the end of the rollback.
+	if r.GetType() == resource.RestAPI {
 		o.putBack(o.entriesOf(r, o.key))
 	}
 	r.State, r.Before = step.State(before.GetDeclared()), nil
 	o.noteOutdated(r.GetLogicalId(), before, r.GetState())
-	r.DependsOn = united(r.GetDependsOn(), o.scope.Template.Dependencies(r.GetLogicalId())) // for a deletion before the cleanup
-	if r.GetType() == resource.NestedStack && status.OfResource(r) == status.UpdateFailed { // it has rolled itself back; see beginsNested
+	// Keep the dependencies of both templates, in case the stack is deleted before the cleanup.
+	r.DependsOn = united(r.GetDependsOn(), o.scope.Template.Dependencies(r.GetLogicalId()))
+	// The nested stack has already rolled itself back. Another in-progress event would hide its failure;
+	// see beginsNested.
+	if r.GetType() == resource.NestedStack && status.OfResource(r) == status.UpdateFailed {
 		o.record(r, before.GetPhysicalId(), reached(status.UpdateComplete))
 	} else {
 		o.record(r, before.GetPhysicalId(), reached(status.UpdateInProgress), reached(status.UpdateComplete))

@@ -25,7 +25,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// resumeEvery is how often the leader looks for operations that another node has begun.
+// resumeEvery is how often the leader looks for operations to resume, such as those that a previous leader
+// started.
 const resumeEvery = time.Second
 
 // Run executes the operations of all stacks while this node is the leader. An operation continues where the previous
@@ -77,29 +78,35 @@ func (s *Server) runOperation(ctx context.Context, key state.Key, leads func() b
 	}
 }
 
-// operationRun is an operation that this node carries out.
+// operationRun is the execution of one stack operation on this node.
 type operationRun struct {
-	server    *Server
-	ctx       context.Context // for the calls of the actor
-	own       context.Context // for writing the records of the stack
-	key       state.Key
-	leads     func() bool
-	id        string // of the operation
+	server *Server
+	// ctx carries the actor's identity for calls to other services.
+	ctx context.Context
+	// own is the context for writing the stack's own records.
+	own   context.Context
+	key   state.Key
+	leads func() bool
+	// id is the ID of the operation.
+	id        string
 	stack     *statev1.Stack
 	resources map[string]*statev1.StackResource
-	scope     *template.Scope // nil without a version
-	last      int64           // time of the last event, in milliseconds
-	err       error           // which has stopped it: nothing is called or written any more
+	// scope is nil until loadVersion is called.
+	scope *template.Scope
+	// last is the time of the latest event, in Unix milliseconds.
+	last int64
+	// err is the error that has stopped the run. Once it is set, the run makes no more calls or writes.
+	err error
 }
 
 var (
-	// errLost ends an operation that another node carries on.
+	// errLost stops a run on a node that has lost the leadership. The new leader resumes the operation.
 	errLost = apierr.New(apierr.KindUnavailable, "", "this node doesn't lead any more")
-	// errReplaced ends the creation of a stack that is deleted meanwhile.
+	// errReplaced stops the creation of a stack when a deletion has taken its place.
 	errReplaced = errors.New("the stack has another operation")
 )
 
-// run takes the steps of an operation, by the status of the stack, until it has ended.
+// run executes one phase after another, as the stack's status dictates, until the operation has ended.
 func (o *operationRun) run(ctx context.Context) error {
 	o.ctx = ctx
 	if err := o.load(); err != nil {
@@ -113,9 +120,10 @@ func (o *operationRun) run(ctx context.Context) error {
 	return o.err
 }
 
-// load reads what has been written of the stack.
+// load reads the stored state of the stack and its resources.
 func (o *operationRun) load() error {
-	v, err := o.server.cfg.Cluster.ReadView(o.ctx) // which has all that earlier leaders have done
+	// A linearizable read includes everything that previous leaders have written.
+	v, err := o.server.cfg.Cluster.ReadView(o.ctx)
 	if err != nil {
 		return err
 	}
@@ -123,7 +131,10 @@ func (o *operationRun) load() error {
 	if o.stack != nil && stack.GetOperation().GetId() != o.id {
 		return errReplaced
 	}
-	o.stack, o.id, o.resources, o.last = proto.CloneOf(stack), stack.GetOperation().GetId(), resourcesOf(v, o.key), lastEvent(v, o.key)
+	o.stack = proto.CloneOf(stack)
+	o.id = stack.GetOperation().GetId()
+	o.resources = resourcesOf(v, o.key)
+	o.last = lastEvent(v, o.key)
 	return nil
 }
 
@@ -172,7 +183,7 @@ func (o *operationRun) unwanted() bool {
 	return now.GetId() != o.id || now.GetCancelled() && o.status() == status.UpdateInProgress
 }
 
-// overdue reports whether a creation takes longer than its caller allows.
+// overdue reports whether a creation has exceeded the stack's TimeoutInMinutes.
 func (o *operationRun) overdue() bool {
 	stack := o.stack.GetStack()
 	began := service.Timestamp(o.server.cfg.Now().Add(-time.Duration(stack.GetTimeoutInMinutes()) * time.Minute))
@@ -187,7 +198,8 @@ func resourcesOf(v *state.View, key state.Key) map[string]*statev1.StackResource
 	return all
 }
 
-// commit commits events with what change returns. Whoever does it must still lead.
+// commit commits the transaction that change returns, together with the events. It does nothing if the run
+// has stopped or this node is no longer the leader. A failure sets o.err.
 func (o *operationRun) commit(events []*cfnv1.StackEvent, change func(*state.View) (*statev1.Txn, error)) {
 	if o.err == nil && !o.leads() {
 		o.err = errLost
@@ -198,7 +210,9 @@ func (o *operationRun) commit(events []*cfnv1.StackEvent, change func(*state.Vie
 	stack := o.stack.GetStack()
 	var records []*statev1.Record
 	for _, e := range events {
-		e.StackId, e.StackName, e.OperationId = stack.StackId, stack.StackName, o.stack.Attempt
+		e.StackId = stack.StackId
+		e.StackName = stack.StackName
+		e.OperationId = o.stack.Attempt
 		if o.last++; !beginsNested(e) {
 			o.last = max(o.last, o.server.cfg.Now().UnixMilli())
 		}
@@ -206,7 +220,8 @@ func (o *operationRun) commit(events []*cfnv1.StackEvent, change func(*state.Vie
 			e.ClientRequestToken = new(token)
 		}
 		if e.EventId == nil {
-			e.EventId = new(fmt.Sprintf("%s-%s-%s", e.GetLogicalResourceId(), e.GetResourceStatus(), service.Timestamp(time.UnixMilli(o.last))))
+			at := service.Timestamp(time.UnixMilli(o.last))
+			e.EventId = new(fmt.Sprintf("%s-%s-%s", e.GetLogicalResourceId(), e.GetResourceStatus(), at))
 		}
 		records = append(records, event(o.key, o.last, e))
 	}
@@ -303,8 +318,15 @@ func (o *operationRun) saveStack(e *cfnv1.StackEvent, spent []*statev1.Record, p
 func (s *Server) stackEvent(of *statev1.Stack) *cfnv1.StackEvent {
 	stack := of.GetStack()
 	e := &cfnv1.StackEvent{
-		EventId: new(s.cfg.UUID()), StackId: stack.StackId, StackName: stack.StackName, LogicalResourceId: stack.StackName, PhysicalResourceId: stack.StackId,
-		ResourceType: new("AWS::CloudFormation::Stack"), ResourceStatus: stack.StackStatus, ResourceStatusReason: stack.StackStatusReason, OperationId: of.Attempt,
+		EventId:              new(s.cfg.UUID()),
+		StackId:              stack.StackId,
+		StackName:            stack.StackName,
+		LogicalResourceId:    stack.StackName,
+		PhysicalResourceId:   stack.StackId,
+		ResourceType:         new("AWS::CloudFormation::Stack"),
+		ResourceStatus:       stack.StackStatus,
+		ResourceStatusReason: stack.StackStatusReason,
+		OperationId:          of.Attempt,
 	}
 	if token := of.GetOperation().GetToken(); token != "" {
 		e.ClientRequestToken = new(token)
@@ -353,7 +375,7 @@ func (o *operationRun) put(r *statev1.Record, events ...*cfnv1.StackEvent) {
 	o.commit(events, func(*state.View) (*statev1.Txn, error) { return &statev1.Txn{Puts: []*statev1.Record{r}}, nil })
 }
 
-// forget removes a resource that the stack has no more.
+// forget deletes the record of a resource that is no longer part of the stack.
 func (o *operationRun) forget(r *statev1.StackResource, events ...*cfnv1.StackEvent) {
 	delete(o.resources, r.GetLogicalId())
 	o.commit(events, func(*state.View) (*statev1.Txn, error) {
@@ -372,7 +394,7 @@ func (o *operationRun) loadVersion(version *statev1.StackVersion) error {
 	return nil
 }
 
-// resolveAmong lets references be those to resources that exist.
+// resolveAmong makes Ref and Fn::GetAtt in a scope resolve to the given resources.
 func resolveAmong(s *template.Scope, resources map[string]*statev1.StackResource) {
 	s.Resolve = func(id, attribute string) (any, error) {
 		if resources[id] == nil {
@@ -389,8 +411,8 @@ func (o *operationRun) recordRefusal(r *statev1.StackResource, physical string, 
 	return false
 }
 
-// handleRefusal returns the words of a service. If it could not even be asked, the operation stops here, and
-// another leader tries again.
+// handleRefusal returns the message of an error from a service. If the service was unavailable, it also
+// stops the run, so that the leader resumes the operation later.
 func (o *operationRun) handleRefusal(err error) string {
 	if o.err = cmp.Or(o.err, o.ctx.Err()); o.err == nil && resource.IsUnavailable(err) {
 		o.err = err

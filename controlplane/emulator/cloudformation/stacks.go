@@ -19,12 +19,14 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// newStack returns a stack that has nothing yet.
+// newStack returns the key and the record of an empty stack.
 func (s *Server) newStack(c service.Caller, name string) (state.Key, *statev1.Stack) {
 	id := s.cfg.UUID()
 	key := c.Key(statev1.Type_TYPE_STACK, name+"/"+id)
 	return key, &statev1.Stack{Stack: &cfnv1.Stack{
-		StackId: new(partition.ARN("cloudformation", c.Region, c.Account, "stack/"+name+"/"+id)), StackName: new(name), CreationTime: new(s.now()),
+		StackId:               new(partition.ARN("cloudformation", c.Region, c.Account, "stack/"+name+"/"+id)),
+		StackName:             new(name),
+		CreationTime:          new(s.now()),
 		RollbackConfiguration: &cfnv1.RollbackConfiguration{}, DisableRollback: new(false), EnableTerminationProtection: new(false),
 		DriftInformation: &cfnv1.StackDriftInformation{StackDriftStatus: new("NOT_CHECKED")},
 	}}
@@ -35,11 +37,12 @@ func (s *Server) operation(token string) *statev1.StackOperation {
 	return &statev1.StackOperation{Id: s.cfg.UUID(), Token: token}
 }
 
-// callerOf returns the metadata with which an operation makes calls for the caller of a request.
+// callerOf returns the metadata with which an operation calls services on behalf of a request's caller.
 func callerOf(ctx context.Context) map[string]string {
 	caller := map[string]string{}
 	for key, values := range envelope.Metadata(ctx) {
-		own := key == envelope.Invocation || key == envelope.RequestID || key == envelope.Forwarded // of this call alone
+		// These keys describe only the current request.
+		own := key == envelope.Invocation || key == envelope.RequestID || key == envelope.Forwarded
 		if strings.HasPrefix(key, "x-postern-") && !own && len(values) > 0 {
 			caller[key] = values[len(values)-1]
 		}
@@ -47,8 +50,11 @@ func callerOf(ctx context.Context) map[string]string {
 	return caller
 }
 
-// begin returns the transaction that gives a stack an operation.
-func (s *Server) begin(v *state.View, key state.Key, stack *statev1.Stack, next status.Status, puts ...*statev1.Record) (*statev1.Txn, error) {
+// begin returns the transaction that moves a stack to the status next at a caller's request. The
+// transaction also stores puts.
+func (s *Server) begin(
+	v *state.View, key state.Key, stack *statev1.Stack, next status.Status, puts ...*statev1.Record,
+) (*statev1.Txn, error) {
 	was := status.OfStack(stack.GetStack())
 	if !was.Accepts(next) {
 		return nil, illegalTransition(was, next)
@@ -69,14 +75,15 @@ func (s *Server) begin(v *state.View, key state.Key, stack *statev1.Stack, next 
 	return &statev1.Txn{Guards: []*statev1.Guard{{Key: guarded.Proto(), ModifyIndex: v.Get(guarded).GetModifyIndex()}}, Puts: puts}, nil
 }
 
-// claimKey is where the first event of a stack is also kept. Each new stack has a key of its own: this one
-// keeps two from taking one name at once.
+// claimKey returns the key of the record that reserves a stack's name. The record is a copy of the stack's
+// first event. Every stack has a unique key of its own, so a guard on this shared key is what prevents two
+// concurrent creations with the same name.
 func claimKey(stack state.Key, name string) state.Key {
 	stack.Type, stack.ID = statev1.Type_TYPE_STACK_EVENT, "name/"+name
 	return stack
 }
 
-// wake lets Run begin what was just committed.
+// wake tells Run that an operation has been committed.
 func (s *Server) wake() {
 	select {
 	case s.begun <- struct{}{}:
@@ -84,9 +91,16 @@ func (s *Server) wake() {
 	}
 }
 
-// deploy returns the transaction that begins to make of a stack what a version says. The change sets that
-// were made for what the stack was are obsolete then.
-func (s *Server) deploy(v *state.View, key state.Key, stack *statev1.Stack, version *statev1.StackVersion, operation *statev1.StackOperation, next status.Status) (*statev1.Txn, error) {
+// deploy returns the transaction that starts deploying a version to a stack. It makes the stack's other
+// change sets obsolete.
+func (s *Server) deploy(
+	v *state.View,
+	key state.Key,
+	stack *statev1.Stack,
+	version *statev1.StackVersion,
+	operation *statev1.StackOperation,
+	next status.Status,
+) (*statev1.Txn, error) {
 	t, err := templateOf(version)
 	if err != nil {
 		return nil, err
@@ -102,13 +116,16 @@ func (s *Server) deploy(v *state.View, key state.Key, stack *statev1.Stack, vers
 	return txn, nil
 }
 
-// show makes the description of a stack that of a version.
+// show copies a version's description, parameters, capabilities, tags and notification ARNs into the
+// description of a stack.
 func show(shown *cfnv1.Stack, t *template.Template, version *statev1.StackVersion) {
 	shown.Description, shown.Parameters = optional(t.Body, "Description"), hidden(t, version.GetParameters())
-	shown.Capabilities, shown.Tags, shown.NotificationArns = version.GetCapabilities(), version.GetTags(), version.GetNotificationArns()
+	shown.Capabilities = version.GetCapabilities()
+	shown.Tags = version.GetTags()
+	shown.NotificationArns = version.GetNotificationArns()
 }
 
-// hidden returns parameters without the values that nobody may see.
+// hidden returns a copy of the parameters in which NoEcho values are masked.
 func hidden(t *template.Template, all []*cfnv1.Parameter) []*cfnv1.Parameter {
 	var out []*cfnv1.Parameter
 	for _, p := range all {
@@ -144,10 +161,13 @@ func (s *Server) CreateStack(ctx context.Context, req *cfnv1.CreateStackRequest)
 		return nil, err
 	}
 	operation := s.operation(req.GetClientRequestToken())
-	operation.DisableRollback = req.GetDisableRollback() || req.GetDeploymentConfig().GetDisableRollback() || req.GetOnFailure() == "DO_NOTHING"
+	operation.DisableRollback = req.GetDisableRollback() || req.GetDeploymentConfig().GetDisableRollback() ||
+		req.GetOnFailure() == "DO_NOTHING"
 	operation.DeleteOnFailure, operation.RetainExceptOnCreate = req.GetOnFailure() == "DELETE", req.GetRetainExceptOnCreate()
 	defer s.wake()
-	return service.Write(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller, req *cfnv1.CreateStackRequest) (*service.Decision[*cfnv1.CreateStackResponse], error) {
+	return service.Write(ctx, s.cfg.Config, req, func(
+		v *state.View, c service.Caller, req *cfnv1.CreateStackRequest,
+	) (*service.Decision[*cfnv1.CreateStackResponse], error) {
 		stack, key := proto.CloneOf(stack), key
 		if r := find(v, c, req.GetStackName()); r != nil {
 			if status.OfStack(shownStack(r)) != status.ReviewInProgress {
@@ -155,7 +175,8 @@ func (s *Server) CreateStack(ctx context.Context, req *cfnv1.CreateStackRequest)
 			}
 			stack, key = proto.CloneOf(r.GetStack()), state.KeyOf(r.GetKey())
 		}
-		stack.Stack.DisableRollback, stack.Stack.EnableTerminationProtection = new(operation.DisableRollback), new(req.GetEnableTerminationProtection())
+		stack.Stack.DisableRollback = new(operation.DisableRollback)
+		stack.Stack.EnableTerminationProtection = new(req.GetEnableTerminationProtection())
 		stack.Policy, stack.Stack.TimeoutInMinutes = policy, req.TimeoutInMinutes
 		if err := nest(v, c, stack.Stack, req.ParentId); err != nil {
 			return nil, err
@@ -166,7 +187,7 @@ func (s *Server) CreateStack(ctx context.Context, req *cfnv1.CreateStackRequest)
 	})
 }
 
-// updatable returns a stack that an update may change.
+// updatable finds a stack, and returns an error if its status does not allow an update.
 func updatable(v *state.View, c service.Caller, name string) (*statev1.Record, error) {
 	r, err := stackNamed(v, c, name)
 	if err != nil {
@@ -204,14 +225,17 @@ func (s *Server) UpdateStack(ctx context.Context, req *cfnv1.UpdateStackRequest)
 	}
 	operation := s.operation(req.GetClientRequestToken())
 	operation.DisableRollback = req.GetDisableRollback() || req.GetDeploymentConfig().GetDisableRollback()
-	if operation.Policy, err = s.policyText(ctx, req.GetStackPolicyDuringUpdateBody(), req.GetStackPolicyDuringUpdateUrl(), ""); err != nil {
+	operation.Policy, err = s.policyText(ctx, req.GetStackPolicyDuringUpdateBody(), req.GetStackPolicyDuringUpdateUrl(), "")
+	if err != nil {
 		return nil, err
 	}
 	if operation.NextPolicy, err = s.policyText(ctx, req.GetStackPolicyBody(), req.GetStackPolicyUrl(), ""); err != nil {
 		return nil, err
 	}
 	defer s.wake()
-	return service.Change(ctx, s.cfg.Config, req, service.On(updatable, req.GetStackName(), func(v *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*cfnv1.UpdateStackResponse], error) {
+	return service.Change(ctx, s.cfg.Config, req, service.On(updatable, req.GetStackName(), func(
+		v *state.View, _ service.Caller, r *statev1.Record,
+	) (*service.Decision[*cfnv1.UpdateStackResponse], error) {
 		stack := proto.CloneOf(r.GetStack())
 		// Another update may have given the stack another role meanwhile.
 		actor, err := s.actorOf(ctx, v, req.GetRoleArn(), stack)
@@ -232,7 +256,9 @@ func (s *Server) DeleteStack(ctx context.Context, req *cfnv1.DeleteStackRequest)
 	operation := s.operation(req.GetClientRequestToken())
 	operation.Retained = req.GetRetainResources()
 	defer s.wake()
-	return service.Write(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller, req *cfnv1.DeleteStackRequest) (*service.Decision[*cfnv1.EmptyResponse], error) {
+	return service.Write(ctx, s.cfg.Config, req, func(
+		v *state.View, c service.Caller, req *cfnv1.DeleteStackRequest,
+	) (*service.Decision[*cfnv1.EmptyResponse], error) {
 		r := find(v, c, req.GetStackName())
 		answer := &cfnv1.EmptyResponse{}
 		if r == nil || status.OfStack(shownStack(r)) == status.DeleteComplete {
@@ -283,8 +309,12 @@ func (s *Server) DeleteStack(ctx context.Context, req *cfnv1.DeleteStackRequest)
 }
 
 // UpdateTerminationProtection implements the service.
-func (s *Server) UpdateTerminationProtection(ctx context.Context, req *cfnv1.UpdateTerminationProtectionRequest) (*cfnv1.UpdateTerminationProtectionResponse, error) {
-	return service.Edit(ctx, s.cfg.Config, req, existing, req.GetStackName(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*cfnv1.UpdateTerminationProtectionResponse, error) {
+func (s *Server) UpdateTerminationProtection(
+	ctx context.Context, req *cfnv1.UpdateTerminationProtectionRequest,
+) (*cfnv1.UpdateTerminationProtectionResponse, error) {
+	return service.Edit(ctx, s.cfg.Config, req, existing, req.GetStackName(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*cfnv1.UpdateTerminationProtectionResponse, error) {
 		if stack := shownStack(r); stack.RootId != nil {
 			return nil, invalid("Stack [%s] is a nested one: TerminationProtection is set on its root, %s", stack.GetStackName(), stack.GetRootId())
 		}
@@ -299,15 +329,20 @@ func (s *Server) SetStackPolicy(ctx context.Context, req *cfnv1.SetStackPolicyRe
 	if err != nil {
 		return nil, err
 	}
-	return service.Edit(ctx, s.cfg.Config, req, existing, req.GetStackName(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*cfnv1.EmptyResponse, error) {
+	return service.Edit(ctx, s.cfg.Config, req, existing, req.GetStackName(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*cfnv1.EmptyResponse, error) {
 		r.GetStack().Policy = policy
 		return &cfnv1.EmptyResponse{}, nil
 	})
 }
 
-// CancelUpdateStack implements the service. What is under way ends first, then all is rolled back.
+// CancelUpdateStack implements the service. The current step finishes first, and then the update is rolled
+// back.
 func (s *Server) CancelUpdateStack(ctx context.Context, req *cfnv1.CancelUpdateStackRequest) (*cfnv1.EmptyResponse, error) {
-	return service.Edit(ctx, s.cfg.Config, req, existing, req.GetStackName(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*cfnv1.EmptyResponse, error) {
+	return service.Edit(ctx, s.cfg.Config, req, existing, req.GetStackName(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*cfnv1.EmptyResponse, error) {
 		if status.OfStack(shownStack(r)) != status.UpdateInProgress {
 			return nil, invalid("CancelUpdateStack cannot be called from current stack status")
 		}
@@ -317,7 +352,9 @@ func (s *Server) CancelUpdateStack(ctx context.Context, req *cfnv1.CancelUpdateS
 }
 
 // ContinueUpdateRollback implements the service.
-func (s *Server) ContinueUpdateRollback(ctx context.Context, req *cfnv1.ContinueUpdateRollbackRequest) (*cfnv1.ContinueUpdateRollbackResponse, error) {
+func (s *Server) ContinueUpdateRollback(
+	ctx context.Context, req *cfnv1.ContinueUpdateRollbackRequest,
+) (*cfnv1.ContinueUpdateRollbackResponse, error) {
 	operation := s.operation(req.GetClientRequestToken())
 	operation.Retained = req.GetResourcesToSkip()
 	_, err := s.rollBack(ctx, req, operation, status.UpdateRollbackFailed)
@@ -338,10 +375,14 @@ type rollBackRequest interface {
 	GetRoleArn() string
 }
 
-// rollBack rolls back a stack whose operation has failed, with one of some statuses.
-func (s *Server) rollBack(ctx context.Context, req rollBackRequest, operation *statev1.StackOperation, from ...status.Status) (*cfnv1.RollbackStackResponse, error) {
+// rollBack starts the rollback of a failed stack. The stack must have one of the statuses in from.
+func (s *Server) rollBack(
+	ctx context.Context, req rollBackRequest, operation *statev1.StackOperation, from ...status.Status,
+) (*cfnv1.RollbackStackResponse, error) {
 	defer s.wake()
-	return service.Change(ctx, s.cfg.Config, req, service.On(stackNamed, req.GetStackName(), func(v *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*cfnv1.RollbackStackResponse], error) {
+	return service.Change(ctx, s.cfg.Config, req, service.On(stackNamed, req.GetStackName(), func(
+		v *state.View, _ service.Caller, r *statev1.Record,
+	) (*service.Decision[*cfnv1.RollbackStackResponse], error) {
 		stack := proto.CloneOf(r.GetStack())
 		current := status.OfStack(stack.Stack)
 		if !slices.Contains(from, current) {

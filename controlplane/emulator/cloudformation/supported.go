@@ -15,10 +15,10 @@ import (
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 )
 
-// skipUnknown is the tag of a stack that leaves out the resources that Postern lacks.
+// skipUnknown is the stack tag that tells Postern to skip resources of unsupported types.
 const skipUnknown = "postern:skip-unknown"
 
-// maxNested is the number of resources in a stack and all those inside it.
+// maxNested limits the total number of resources in a stack and its nested stacks.
 const maxNested = 2500
 
 // survey collects the resources and properties that a stack and its nested stacks cannot have.
@@ -52,8 +52,9 @@ func (f *typeFindings) message(reason string) string {
 		strings.Join(types, ", "), reason, strings.Join(f.resources, ", "))
 }
 
-// supported reports everything that a stack cannot have, before anything is created. A stack can
-// leave out the types that only Postern lacks. What AWS would refuse is always refused.
+// supported checks, before anything is created, that all resource types and properties can be deployed, and
+// reports all problems at once. With the tag skipUnknown, types that AWS has and Postern lacks are
+// accepted. Anything that AWS would refuse is always refused.
 func (s *Server) supported(ctx context.Context, scope *template.Scope, tags []*cfnv1.Tag) error {
 	found := &survey{server: s, ctx: ctx}
 	found.add(scope, "")
@@ -145,19 +146,21 @@ func (x *survey) withinLimits() bool {
 	return x.err == nil
 }
 
-// foreseen returns the scope of a template of whose parameters some are not known. It has only the resources that
-// are certain.
+// foreseen returns the scope of a template whose parameters are only partly known. The scope contains only
+// the resources that are certain to be created.
 func (s *Server) foreseen(ctx context.Context, t *template.Template, stack string, given values) *template.Scope {
 	scope := scopeOf(service.CallerOf(ctx), &cfnv1.Stack{StackName: &stack}, t, nil)
 	for name, declared := range t.Parameters {
 		scope.Parameters[name] = tree.Unknown{}
-		if value, known := tree.Text(tree.Or(given[name], declared["Default"])); known && !strings.HasPrefix(t.ParameterType(name), "AWS::SSM::") {
+		if value, known := tree.Text(tree.Or(given[name], declared["Default"])); known &&
+			!strings.HasPrefix(t.ParameterType(name), "AWS::SSM::") {
 			scope.Parameters[name] = t.ParameterValue(name, value)
 		}
 	}
 	if _, err := scope.Transform(s.included(ctx)); err != nil {
 		scope.Template = &template.Template{}
-	} else if scope.ApplyConditions() != nil { // which may depend on what isn't made yet
+	} else if scope.ApplyConditions() != nil {
+		// The conditions may depend on resources that have not been created yet.
 		maps.DeleteFunc(scope.Template.Resources, func(_ string, d *template.Resource) bool { return d.Condition != "" })
 	}
 	return scope

@@ -17,12 +17,14 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// The steps of a rollback undo resources, and so lose what one of them has taken over: an inline policy of the same
-// name, a stage, the parts of an API. So the value that such a setting has is written to an undo log before the first
-// call that changes it, and put back when all steps are taken. The log of a stack covers those inside it, too. It
-// outlasts failures, and ends with the first operation that doesn't fail.
+// A resource can overwrite a setting that existed before it: an inline policy with the same name, a stage,
+// or the parts of an API. Undoing the resource does not bring that setting back. So the engine writes the
+// setting's value to an undo log before the first call that changes it, and restores the value at the end
+// of a rollback. A stack's log also covers its nested stacks. The log survives failed operations, and is
+// deleted by the first operation that completes.
 
-// lineage returns the stack, and those around it whose operations its own is a part of.
+// lineage returns the stack, followed by the ancestors whose operations include this operation, from the
+// parent upwards.
 func (o *operationRun) lineage() []*statev1.Record {
 	v := o.server.cfg.Cluster.StaleView()
 	all := []*statev1.Record{v.Get(o.key)}
@@ -35,8 +37,9 @@ func (o *operationRun) lineage() []*statev1.Record {
 	}
 }
 
-// remember writes a setting to the logs of the stacks that are being deployed, unless they have it. With ofStep, it
-// also keeps and returns the value before this step: a leader that takes the step again would read what the step has set.
+// remember adds a setting to the undo log of each stack in the lineage, unless the log already contains it.
+// If ofStep is true, it also stores and returns the setting's value before this step. A new leader that
+// repeats the step needs that value, because the service already holds the changed one.
 func (o *operationRun) remember(u *resource.Undo, ofStep bool) (before []byte, err error) {
 	lineage := o.lineage()
 	for _, stack := range lineage {
@@ -55,7 +58,8 @@ func (o *operationRun) remember(u *resource.Undo, ofStep bool) (before []byte, e
 	return before, err
 }
 
-// log returns the value of an entry, which it makes if the stack is being deployed. A name tells it from others of its setting.
+// log returns the value in an undo entry, and creates the entry if it is missing. It does nothing unless
+// the stack is being created or updated. name distinguishes several entries for the same setting.
 func (o *operationRun) log(stack *statev1.Record, name string, u *resource.Undo) (value []byte, err error) {
 	if s := status.OfStack(shownStack(stack)); s != status.CreateInProgress && s != status.UpdateInProgress {
 		return nil, nil
@@ -72,13 +76,14 @@ func (o *operationRun) log(stack *statev1.Record, name string, u *resource.Undo)
 	return u.GetValue(), cmp.Or(err, o.err)
 }
 
-// undoLog returns the entries of a stack, the last one first.
+// undoLog returns the undo entries of a stack, newest first.
 func (o *operationRun) undoLog(stack state.Key) []*statev1.Record {
 	all := o.server.cfg.Cluster.StaleView().List(statev1.Type_TYPE_STACK_UNDO, stack.Account, stack.Region, idOf(stack)+"/")
 	return slices.SortedFunc(all, func(a, b *statev1.Record) int { return cmp.Compare(b.GetCreateIndex(), a.GetCreateIndex()) })
 }
 
-// entriesOf returns those in the log of a stack that a resource has made, or the stack that it is.
+// entriesOf returns the entries in a stack's undo log that the resource r has created. If r is a nested
+// stack, that includes the entries of its resources.
 func (o *operationRun) entriesOf(r *statev1.StackResource, stack state.Key) []*statev1.Record {
 	return slices.DeleteFunc(o.undoLog(stack), func(entry *statev1.Record) bool {
 		u := entry.GetStackUndo()
@@ -87,7 +92,8 @@ func (o *operationRun) entriesOf(r *statev1.StackResource, stack state.Key) []*s
 	})
 }
 
-// retain takes a resource from its stack, and leaves it what it has set.
+// retain removes a resource from the stack without deleting it. It drops the resource's undo entries, so
+// the settings that the resource has changed stay as they are.
 func (o *operationRun) retain(r *statev1.StackResource) {
 	var entries []*statev1.Record
 	for _, stack := range o.lineage() {
@@ -106,8 +112,12 @@ func keysOf(records []*statev1.Record) (keys []*statev1.Key) {
 	return keys
 }
 
-// putAllBack ends the way back. It returns what keeps it from that. A stack that goes back with an outer one takes its
-// part of the log of that, which has the last word: its own values may be of things that the outer one deletes.
+// putAllBack restores all settings in the undo log at the end of a rollback. It returns the reason why it
+// failed, or "" on success.
+//
+// If an ancestor is rolling back too, the stack uses its entries in the ancestor's log, and the ancestor
+// reports any failure. The stack's own log may contain values that refer to resources which the ancestor
+// deletes.
 func (o *operationRun) putAllBack() (why string) {
 	for _, outer := range slices.Backward(o.lineage()[1:]) {
 		if status.OfStack(shownStack(outer)).IsRollback() {
@@ -120,17 +130,21 @@ func (o *operationRun) putAllBack() (why string) {
 	return o.putBack(o.undoLog(o.key))
 }
 
-// putBack gives settings the values of their entries. It returns what keeps it from that.
+// putBack restores the settings in the given undo entries. It returns the reason why it failed, or "" on
+// success.
 func (o *operationRun) putBack(entries []*statev1.Record) (why string) {
 	for _, r := range entries {
 		u := r.GetStackUndo()
-		skipped := slices.ContainsFunc(o.stack.GetOperation().GetRetained(), func(id string) bool { return strings.HasSuffix("."+id, "."+u.GetLogicalId()) })
+		skipped := slices.ContainsFunc(o.stack.GetOperation().GetRetained(), func(id string) bool {
+			return strings.HasSuffix("."+id, "."+u.GetLogicalId())
+		})
 		if skipped || o.err != nil {
 			continue
 		}
 		physical, err := o.server.resources.PutBack(o.ctx, u)
 		if err != nil {
-			why += fmt.Sprintf("What [%s] has overwritten could not be put back: %s. ", u.GetLogicalId(), strings.TrimSuffix(o.handleRefusal(err), "."))
+			why += fmt.Sprintf("What [%s] has overwritten could not be put back: %s. ",
+				u.GetLogicalId(), strings.TrimSuffix(o.handleRefusal(err), "."))
 		} else if physical != "" {
 			o.reidentify(u.GetSetting(), tree.Decode(u.GetKey()), physical)
 		}
@@ -138,7 +152,8 @@ func (o *operationRun) putBack(entries []*statev1.Record) (why string) {
 	return why
 }
 
-// reidentify gives the resource of any stack that has a type and some properties another physical id.
+// reidentify stores a new physical ID for each resource, in any stack, that has the given type and property
+// values.
 func (o *operationRun) reidentify(kind string, with values, physical string) {
 	for record := range resourcesWith(o.server.cfg.Cluster.StaleView(), service.CallerOf(o.ctx), kind, with) {
 		key, was := state.KeyOf(record.GetKey()), record.GetStackResource().GetState()

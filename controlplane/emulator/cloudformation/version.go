@@ -18,7 +18,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// asked is what the requests that deploy a template have in common.
+// asked is the common part of the requests that deploy a template.
 type asked interface {
 	GetTemplateBody() string
 	GetTemplateUrl() string
@@ -28,7 +28,8 @@ type asked interface {
 	GetTags() *cfnv1.Tags
 }
 
-// templateOfRequest returns the text of the template that a request passes or names, or of the one before.
+// templateOfRequest returns the template that a request passes as its body or by URL, or the previous
+// template if the request asks for that.
 func (s *Server) templateOfRequest(ctx context.Context, in asked, previous *statev1.StackVersion) (string, error) {
 	if again, ok := in.(interface{ GetUsePreviousTemplate() bool }); ok && again.GetUsePreviousTemplate() {
 		return previous.GetTemplate(), nil
@@ -40,7 +41,7 @@ func (s *Server) templateOfRequest(ctx context.Context, in asked, previous *stat
 	return s.templateText(ctx, body, in.GetTemplateUrl())
 }
 
-// templateText returns the text of a template that a request passes or names.
+// templateText returns the template that a request passes as its body or by URL.
 func (s *Server) templateText(ctx context.Context, body, address string) (string, error) {
 	if (body == "") == (address == "") {
 		return "", invalid("Either Template URL or Template Body must be specified.")
@@ -54,7 +55,7 @@ func (s *Server) templateText(ctx context.Context, body, address string) (string
 	return text, err
 }
 
-// sent returns a text that a request passes, or names by the URL of an object.
+// sent returns a document that a request passes as its body or as the URL of an S3 object.
 func (s *Server) sent(ctx context.Context, body, address, mistake string) (string, error) {
 	if address == "" {
 		return body, nil
@@ -67,15 +68,16 @@ func (s *Server) sent(ctx context.Context, body, address, mistake string) (strin
 	return s.resources.Object(envelope.ForCaller(ctx), bucket, key, version)
 }
 
-// included reads what a template includes, for the caller.
+// included returns a function that reads the objects that a template includes, with the caller's
+// permissions.
 func (s *Server) included(ctx context.Context) func(bucket, key string) (string, error) {
 	return func(bucket, key string) (string, error) {
 		return s.resources.Object(envelope.ForCaller(ctx), bucket, key, "")
 	}
 }
 
-// objectOf returns the bucket and the key that a URL of S3 names: in its path or, but for the
-// bucket, in its host. The URL itself is never asked.
+// objectOf returns the bucket and the key in an S3 URL. The bucket may be in the path or in the host name.
+// The URL itself is never fetched.
 func objectOf(address string) (bucket, key string, ok bool) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" {
@@ -93,22 +95,31 @@ func objectOf(address string) (bucket, key string, ok bool) {
 	return bucket, key, ok && key != ""
 }
 
-// version prepares what a request makes of a stack. The caller reads the template, and the actor looks up
-// the values that the template refers to.
+// version validates a request and builds the stack version that it asks for. The template is read with the
+// caller's permissions, and the values that it refers to are read with the actor's.
 func (s *Server) version(ctx context.Context, actor actor, stack *statev1.Stack, in asked) (*statev1.StackVersion, *template.Scope, error) {
-	previous := cmp.Or(stack.GetNext(), stack.GetCurrent()) // as the stack is described, also after a failure without a rollback
+	// The previous version is the one that DescribeStacks shows. After a failure without a rollback, that
+	// is Next.
+	previous := cmp.Or(stack.GetNext(), stack.GetCurrent())
 	text, err := s.templateOfRequest(ctx, in, previous)
 	if err != nil {
 		return nil, nil, err
 	}
 	t, err := template.Parse(text)
-	if err == nil && t.IsFinal() { // so that a mistake in a parameter's declaration is not taken for one in its value
+	// Check the declarations first, so that an error in a parameter's declaration is not reported as an
+	// error in its value.
+	if err == nil && t.IsFinal() {
 		err = t.CheckDeclarations()
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	version := &statev1.StackVersion{Template: text, Tags: in.GetTags().GetItems(), Capabilities: in.GetCapabilities(), NotificationArns: in.GetNotificationArns()}
+	version := &statev1.StackVersion{
+		Template:         text,
+		Tags:             in.GetTags().GetItems(),
+		Capabilities:     in.GetCapabilities(),
+		NotificationArns: in.GetNotificationArns(),
+	}
 	if in.GetTags() == nil {
 		version.Tags = previous.GetTags()
 	}
@@ -124,7 +135,8 @@ func (s *Server) version(ctx context.Context, actor actor, stack *statev1.Stack,
 	for _, step := range []func() error{
 		scope.Template.Check,
 		scope.ApplyConditions,
-		func() error { return scope.Template.CheckReferences() }, // of which some may be to what the conditions have removed
+		// A reference may point to a resource that a condition has removed.
+		func() error { return scope.Template.CheckReferences() },
 		func() error { return s.supported(ctx, scope, version.GetTags()) },
 		func() error {
 			return acknowledged(in.GetCapabilities(), needed, version.GetProcessed() != "" && !reviewed)
@@ -142,12 +154,13 @@ func (s *Server) version(ctx context.Context, actor actor, stack *statev1.Stack,
 	return version, scope, nil
 }
 
-// transformError is a mistake that clients learn from the change set, not from the call.
+// transformError is an error that clients see in the status of the change set, and not in the response.
 type transformError struct{ error }
 
 func (e *transformError) Unwrap() error { return e.error }
 
-// capability returns the one that the resources of a template need, "" if none, and the types that need it.
+// capability returns the capability that a template's resources require, or "" if there is none, and the
+// types that require it.
 func capability(t *template.Template) (needed string, kinds []string) {
 	for _, d := range t.Resources {
 		if one := resource.Capability(d.Type, d.Properties); one != "" {
@@ -158,7 +171,8 @@ func capability(t *template.Template) (needed string, kinds []string) {
 	return needed, slices.Compact(kinds)
 }
 
-// acknowledged checks that the caller has named a capability, and that for transforms which no change set shows.
+// acknowledged checks that the caller has named the needed capability. If expands is true, a transform runs
+// without a change set, which also requires CAPABILITY_AUTO_EXPAND.
 func acknowledged(named []string, needed string, expands bool) error {
 	switch {
 	case expands && !slices.Contains(named, "CAPABILITY_AUTO_EXPAND"):
@@ -169,11 +183,16 @@ func acknowledged(named []string, needed string, expands bool) error {
 	return apierr.New(apierr.KindInvalid, "InsufficientCapabilitiesException", "Requires capabilities : [%s]", needed)
 }
 
-// scopeOf returns the scope of a template whose resources are not known.
+// scopeOf returns the scope of a template, without any deployed resources.
 func scopeOf(c service.Caller, stack *cfnv1.Stack, t *template.Template, version *statev1.StackVersion) *template.Scope {
 	of := partition.Of(c.Region)
 	values := map[string]any{
-		"AWS::AccountId": c.Account, "AWS::Region": c.Region, "AWS::Partition": of.ID, "AWS::URLSuffix": of.DNSSuffix, "AWS::StackName": stack.GetStackName(), "AWS::StackId": stack.GetStackId(),
+		"AWS::AccountId":        c.Account,
+		"AWS::Region":           c.Region,
+		"AWS::Partition":        of.ID,
+		"AWS::URLSuffix":        of.DNSSuffix,
+		"AWS::StackName":        stack.GetStackName(),
+		"AWS::StackId":          stack.GetStackId(),
 		"AWS::NotificationARNs": tree.Words(version.GetNotificationArns()),
 	}
 	for _, p := range version.GetParameters() {
@@ -182,7 +201,7 @@ func scopeOf(c service.Caller, stack *cfnv1.Stack, t *template.Template, version
 	return template.NewScope(t, values)
 }
 
-// stored returns the scope of a version that a stack has.
+// stored returns the scope of one of a stack's stored versions.
 func stored(c service.Caller, stack *cfnv1.Stack, version *statev1.StackVersion) (*template.Scope, error) {
 	t, err := templateOf(version)
 	if err != nil {
@@ -195,7 +214,8 @@ func stored(c service.Caller, stack *cfnv1.Stack, version *statev1.StackVersion)
 // templateOf returns the template of a version, after its transforms.
 func templateOf(version *statev1.StackVersion) (*template.Template, error) {
 	if text := version.GetProcessed(); text != "" {
-		return template.Read(tree.Decode(text)) // whose conditions may have left no resources
+		// Read accepts a template without resources, which the conditions may have produced.
+		return template.Read(tree.Decode(text))
 	}
 	return template.Parse(version.GetTemplate())
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// listings are those of the types of parameters that Postern has: the operation, the list in its answer, and the
-// member with the name.
+// listings says, for each supported AWS-specific parameter type, how to list the account's resources: the
+// operation, the list in its response, and the member that holds the name.
 var listings = map[string]struct{ operation, list, name string }{
 	"AWS::EC2::AvailabilityZone::Name":   {"ec2.DescribeAvailabilityZones", "availability_zones", "zone_name"},
 	"AWS::EC2::SecurityGroup::GroupName": {"ec2.DescribeSecurityGroups", "security_groups", "group_name"},
@@ -16,9 +16,12 @@ var listings = map[string]struct{ operation, list, name string }{
 	"AWS::EC2::VPC::Id":                  {"ec2.DescribeVpcs", "vpcs", "vpc_id"},
 }
 
-// OfAccount returns an attribute of all that the account has of a type of parameters, by their names.
+// OfAccount returns an attribute of each of the account's resources of an AWS-specific parameter type, by
+// resource name.
 func (c *Client) OfAccount(ctx context.Context, kind, attribute string) (values, error) {
-	all, of, s := values{}, listings[kind], c.Step(ctx, Operation{ID: c.UUID()}, "", "")
+	all := values{}
+	of := listings[kind]
+	s := c.Step(ctx, Operation{ID: c.UUID()}, "", "")
 	if of.operation == "" {
 		return all, nil
 	}

@@ -13,8 +13,8 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// Answer is a response of a service, or a structure in one, by the plain names of its members. Scalars
-// are texts. Members that aren't set are nil.
+// Answer is a service's response, or a structure within a response. The keys are member names as plainName
+// returns them. Scalars are strings, and unset members are nil.
 type Answer map[string]any
 
 func answerOf(m protoreflect.Message) Answer {
@@ -62,14 +62,14 @@ func answerValue(f protoreflect.FieldDescriptor, v protoreflect.Value) any {
 	return v.String()
 }
 
-// isTransparent reports whether a message only stands for its only field.
+// isTransparent reports whether a message is only a wrapper around its single field.
 func isTransparent(m protoreflect.Message) bool {
 	shape, _ := proto.GetExtension(m.Descriptor().Options(), awsv1.E_Shape).(*awsv1.Shape)
 	return shape.GetTransparent()
 }
 
-// Get returns a member as text; the path leads through structures, and a number into a list. It
-// is "" if there is none.
+// Get returns a member as a string, or "" if it is missing. path is a dotted path such as "vpcs.0.vpc_id",
+// in which a number is a list index.
 func (a Answer) Get(path string) string {
 	var v any = a
 	for name := range strings.SplitSeq(path, ".") {
@@ -99,7 +99,7 @@ func (a Answer) List(name string) (out []Answer) {
 	return out
 }
 
-// only returns those of some members that are set, by the names given.
+// only returns the named members that are set, under the given spelling of their names.
 func (a Answer) only(names ...string) values {
 	out := values{}
 	for _, name := range names {
@@ -110,7 +110,7 @@ func (a Answer) only(names ...string) values {
 	return out
 }
 
-// member returns a text, or a list of some, of an answer or of a structure in it.
+// member looks up a string or a list of strings, in the response itself or in a structure within it.
 func (a Answer) member(name string) (any, bool) {
 	in := []Answer{a}
 	for _, key := range slices.Sorted(maps.Keys(a)) {

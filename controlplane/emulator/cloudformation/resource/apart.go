@@ -25,7 +25,8 @@ func (s *Step) setApart() {
 		calls := func(operation string, of values) []any { return s.requests(operation, part.property, part.member, of) }
 		for _, in := range tree.Lacking(calls(unset, s.values), calls(unset, s.old)) {
 			if part.member == "IpPermissions" && s.undoing && !s.restoring && !s.authorized[unset+tree.String(in)] {
-				continue // the step has not come to this rule, or has found it there
+				// The failed step did not add this rule: it stopped earlier, or the rule already existed.
+				continue
 			}
 			s.runBut(s.service()+"."+unset, in.(values), s.isUndone)
 		}
@@ -44,7 +45,7 @@ func (s *Step) setApart() {
 	}
 }
 
-// requests returns what an operation takes for each value of a property.
+// requests returns one request to the operation for each value of a property.
 func (s *Step) requests(operation, property, member string, of values) (all []any) {
 	if operation == "" || of[property] == nil {
 		return nil
@@ -73,13 +74,15 @@ func (s *Step) requests(operation, property, member string, of values) (all []an
 	return all
 }
 
-// unset takes a resource from what uses it.
+// unset removes all the separately set properties of a resource, which detaches it from other resources.
 func unset(s *Step) {
-	s.old, s.values = s.values, tree.Only(s.values, "AssumeRolePolicyDocument") // which a role can't lack
+	// A role must always have a trust policy.
+	s.old, s.values = s.values, tree.Only(s.values, "AssumeRolePolicyDocument")
 	s.setApart()
 }
 
-// release removes a resource that nothing may use then.
+// release detaches a resource and then deletes it. It is for types that cannot be deleted while they are
+// attached.
 func release(s *Step) {
 	unset(s)
 	s.do("Delete"+s.noun(), nil)

@@ -8,7 +8,7 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// RestAPI is the type that has a Definition.
+// RestAPI is the resource type of a REST API, whose content is the setting Definition.
 const RestAPI = "AWS::ApiGateway::RestApi"
 
 func operation(op, path string, value any) any {
@@ -21,7 +21,7 @@ func operation(op, path string, value any) any {
 
 var escaped = strings.NewReplacer("~", "~0", "/", "~1")
 
-// patch returns the operations that make one value of another at a path.
+// patch returns the patch operations that change the value at a path from before to now.
 func patch(path string, before, now any) (out []any) {
 	switch {
 	case tree.Same(before, now):
@@ -43,7 +43,11 @@ func patch(path string, before, now any) (out []any) {
 	switch tree.Or(now, before).(type) {
 	case map[string]any:
 		a, b := tree.Map(before), tree.Map(now)
-		verbatim := name == "variables" || strings.HasSuffix(name, "Templates") || strings.HasSuffix(name, "Parameters") || strings.HasSuffix(name, "Overrides") // the user has chosen the keys
+		// The user chooses the keys of these maps, so they keep their spelling.
+		verbatim := name == "variables" ||
+			strings.HasSuffix(name, "Templates") ||
+			strings.HasSuffix(name, "Parameters") ||
+			strings.HasSuffix(name, "Overrides")
 		for _, key := range tree.Keys(a, b) {
 			switch at := path + "/" + escaped.Replace(key); {
 			case !verbatim:
@@ -72,8 +76,8 @@ func patch(path string, before, now any) (out []any) {
 	return out
 }
 
-// endpointPatches changes the type of an API between the removal and the addition of endpoints, which
-// only a private one can have.
+// endpointPatches returns the patches for an API's endpoint configuration. They remove VPC endpoints, then
+// change the type, then add endpoints, because only a private API can have endpoints.
 func endpointPatches(path string, before, now values) []any {
 	was, is := tree.List(before["VpcEndpointIds"]), tree.List(now["VpcEndpointIds"])
 	kept := tree.Common(was, is)
@@ -82,7 +86,8 @@ func endpointPatches(path string, before, now values) []any {
 	if !tree.Same(before["Types"], now["Types"]) {
 		out = append(out, operation("replace", path+"/types/0", kind))
 	}
-	if kind != "PRIVATE" { // which has no other one than dualstack
+	// A private API is always dualstack.
+	if kind != "PRIVATE" {
 		was := before["IpAddressType"]
 		if slices.Contains(tree.List(before["Types"]), "PRIVATE") {
 			was = "dualstack"
@@ -94,7 +99,7 @@ func endpointPatches(path string, before, now values) []any {
 	return append(out, patch(path+"/vpcEndpointIds", kept, is)...)
 }
 
-// stageNames returns the stages of an API key as its service names them.
+// stageNames returns the stages of an API key in the form that API Gateway's patches use.
 func stageNames(keys any) (names []any) {
 	for _, key := range tree.List(keys) {
 		names = append(names, fmt.Sprintf("%v/%v", tree.Map(key)["RestApiId"], tree.Map(key)["StageName"]))
@@ -106,7 +111,8 @@ func planStage(stage any) string {
 	return fmt.Sprintf("%v:%v", tree.Map(stage)["ApiId"], tree.Map(stage)["Stage"])
 }
 
-// stagePatches replaces the stages of a usage plan that differ, each with the limits of its methods.
+// stagePatches returns the patches that replace the changed stages of a usage plan, including their method
+// limits.
 func stagePatches(before, now any) (out []any) {
 	for _, stage := range tree.Lacking(tree.List(now), tree.List(before)) {
 		out = append(out, operation("remove", "/apiStages", planStage(stage)))
@@ -149,12 +155,15 @@ func (s *Step) definition() (text string) {
 }
 
 func updateAPI(s *Step) {
-	if s.old["Description"] != nil && s.values["Description"] == nil { // only that of an API can't be empty
+	// An API's description cannot be set to the empty string, unlike other descriptions.
+	if s.old["Description"] != nil && s.values["Description"] == nil {
 		s.do("UpdateRestApi", values{"PatchOperations": operation("remove", "/description", nil)})
 		s.old = tree.Merged(s.old, values{"Description": nil})
 	}
-	// The way back is the setting Definition: to import the former one would not undo a merge, and would delete the parts of others.
-	if changed := s.changed(); !s.restoring && !s.undoing && (slices.Contains(changed, "Body") || slices.Contains(changed, "BodyS3Location")) {
+	// A rollback restores the setting Definition instead. Importing the former document would not undo a
+	// merge, and would delete the parts that other resources have added.
+	if changed := s.changed(); !s.restoring && !s.undoing &&
+		(slices.Contains(changed, "Body") || slices.Contains(changed, "BodyS3Location")) {
 		if body := s.definition(); body != "" {
 			s.redefined(s.do("PutRestApi", values{"Body": body, "Mode": tree.Or(s.values["Mode"], "overwrite")}))
 		}
@@ -163,14 +172,16 @@ func updateAPI(s *Step) {
 	s.change("UpdateRestApi")
 }
 
-// The policy of an API and the role of the account are read as the patches that set them, since an empty one counts.
+// readPolicy returns an API's policy as the patch that sets it, so that an empty policy is restored too.
+// readLogRole does the same for the account's log role.
 func readPolicy(s *Step) string {
 	return tree.String(operation("replace", "/policy", s.do("GetRestApi", nil).Get("policy")))
 }
 
 func readLogRole(s *Step) string {
 	arn := s.do("GetAccount", nil).Get("cloudwatch_role_arn")
-	if arn != "" { // the account keeps the ARN of a role that is deleted, but can't be given it again
+	// The account keeps the ARN of a deleted role, but that ARN cannot be set again.
+	if arn != "" {
 		if _, err := s.call("iam.GetRole", values{"RoleName": arn[strings.LastIndex(arn, "/")+1:]}); IsNotFound(err) {
 			return ""
 		}
@@ -190,13 +201,15 @@ func readDefinition(s *Step) string {
 
 func writeDefinition(s *Step, was, _ string) {
 	empty := values{"openapi": "3.0.1", "info": values{"title": "", "version": ""}, "paths": values{}}
-	if s.do("PutRestApi", values{"Body": empty, "Mode": "merge"}); s.err == nil { // the caller may replace definitions
+	// Merging an empty document changes nothing, but checks that the caller may replace the definition.
+	if s.do("PutRestApi", values{"Body": empty, "Mode": "merge"}); s.err == nil {
 		s.err = s.client.APIs.Restore(s.ctx, s.text("RestApiId"), []byte(was))
 	}
 }
 
-// redefined takes the properties of an API after a new definition, which may have set any: those of the
-// template are to be set again. Of its lists, what only the definition has put there stays.
+// redefined resets s.old after a new definition has been imported. The definition may have set any
+// property, so the template's properties must all be set again. List elements that come only from the
+// definition are left alone.
 func (s *Step) redefined(is Answer) {
 	ours := func(name string, before, now values, of Answer) []any {
 		return tree.Common(tree.List(of[plainName(name)]), slices.Concat(tree.List(before[name]), tree.List(now[name])))
@@ -230,10 +243,12 @@ func createMethod(s *Step) {
 	}
 }
 
-// linked returns the stages of two lists that a plan has: it loses one that is deleted. If both name one, the former counts.
+// linked returns the stages in before and now that the usage plan actually has. A plan loses a stage when
+// the stage is deleted. If both lists contain a stage, the entry in before is used.
 func (s *Step) linked(before, now any) (all []any) {
 	plan, err := s.call("apigateway.GetUsagePlan", values{"UsagePlanId": s.physical})
-	if err != nil { // whatever is wrong shows in the next call
+	// The next call reports the problem.
+	if err != nil {
 		return tree.List(before)
 	}
 	has := map[string]bool{}

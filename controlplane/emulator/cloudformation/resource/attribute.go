@@ -8,7 +8,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Attribute returns what Fn::GetAtt gives for one of the resources of a stack or, without an attribute, what Ref gives.
+// Attribute returns the value of Fn::GetAtt for a resource of a stack. If attribute is empty, it returns
+// the value of Ref.
 func Attribute(all map[string]*statev1.StackResource, id, attribute string) (any, error) {
 	kind, state := all[id].GetType(), all[id].GetState()
 	if kind == "AWS::EC2::VPC" && attribute == "Ipv6CidrBlocks" {
@@ -29,7 +30,8 @@ func Attribute(all map[string]*statev1.StackResource, id, attribute string) (any
 		return v, nil
 	}
 	if kind == NestedStack {
-		return nil, apierr.BadRequest("Output '%s' not found in stack '%s'", strings.TrimPrefix(attribute, "Outputs."), state.GetPhysicalId())
+		return nil, apierr.BadRequest("Output '%s' not found in stack '%s'",
+			strings.TrimPrefix(attribute, "Outputs."), state.GetPhysicalId())
 	}
 	if IsCustom(kind) {
 		return nil, apierr.BadRequest("CustomResource attribute error: Vendor response doesn't contain %s attribute in object %s", attribute, id)

@@ -18,11 +18,12 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// Warning begins what a service says besides its answer. Events have it, the descriptions of resources don't.
+// Warning is the prefix of a service's warning in a status reason. Events include warnings, and
+// descriptions of resources do not.
 const Warning = "Warning: "
 
-// call calls an operation of a service, such as ec2.CreateVpc, as the one who began the
-// operation of the stack would. A repeated step gets the answer of the first one.
+// call calls an operation of a service, such as ec2.CreateVpc, as the actor of the stack operation. Each
+// call has a stable invocation ID, so a repeated step gets the original responses.
 func (s *Step) call(operation string, in values) (Answer, error) {
 	s.calls++
 	method, err := methodOf(operation)
@@ -43,7 +44,8 @@ func (s *Step) call(operation string, in values) (Answer, error) {
 	md.Set(envelope.Invocation, fmt.Sprintf("%s/%s/%d", s.operation.ID, s.id, s.calls))
 	ctx := metadata.NewOutgoingContext(s.ctx, md)
 	var said metadata.MD
-	if err := s.client.Conn.Invoke(ctx, fmt.Sprintf("/%s/%s", method.Parent().FullName(), method.Name()), request, response, grpc.Header(&said)); err != nil {
+	path := fmt.Sprintf("/%s/%s", method.Parent().FullName(), method.Name())
+	if err := s.client.Conn.Invoke(ctx, path, request, response, grpc.Header(&said)); err != nil {
 		return nil, apierr.FromGRPC(err)
 	}
 	for _, text := range said[envelope.Warning] {
@@ -53,7 +55,7 @@ func (s *Step) call(operation string, in values) (Answer, error) {
 	return answerOf(response), nil
 }
 
-// run calls an operation unless one before it has failed: err is the first failure.
+// run calls an operation unless an earlier call has failed. It stores the first failure in s.err.
 func (s *Step) run(operation string, in values) Answer {
 	if s.err != nil {
 		return nil
@@ -66,7 +68,7 @@ func (s *Step) run(operation string, in values) Answer {
 // drop calls an operation that removes something, which may be gone already.
 func (s *Step) drop(operation string, in values) { s.runBut(operation, in, IsNotFound) }
 
-// runBut is run for an operation of which some errors are none.
+// runBut is like run, but ignores the errors for which harmless returns true.
 func (s *Step) runBut(operation string, in values, harmless func(error) bool) {
 	if s.err != nil {
 		return
@@ -80,13 +82,15 @@ var reads = pattern.Lazy(`^(Get|List|Describe)`)
 
 func methodOf(operation string) (protoreflect.MethodDescriptor, error) {
 	service, name, _ := strings.Cut(operation, ".")
-	found, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName("postern." + service + ".v1." + serviceNames[service]))
+	fullName := protoreflect.FullName("postern." + service + ".v1." + serviceNames[service])
+	found, err := protoregistry.GlobalFiles.FindDescriptorByName(fullName)
 	if err != nil {
 		return nil, apierr.Unsupported("Postern has no service %s", service)
 	}
 	methods := found.(protoreflect.ServiceDescriptor).Methods()
 	for i := range methods.Len() {
-		if strings.EqualFold(string(methods.Get(i).Name()), name) { // the type VPC has the operation CreateVpc
+		// Ignore case: the type VPC, for example, has the operation CreateVpc.
+		if strings.EqualFold(string(methods.Get(i).Name()), name) {
 			return methods.Get(i), nil
 		}
 	}
@@ -94,10 +98,19 @@ func methodOf(operation string) (protoreflect.MethodDescriptor, error) {
 }
 
 var serviceNames = map[string]string{
-	"apigateway": "ApiGateway", "cloudformation": "CloudFormation", "ec2": "EC2", "ecr": "ECR", "iam": "IAM", "lambda": "Lambda", "logs": "Logs", "route53": "Route53", "s3": "S3", "ssm": "SSM",
+	"apigateway":     "ApiGateway",
+	"cloudformation": "CloudFormation",
+	"ec2":            "EC2",
+	"ecr":            "ECR",
+	"iam":            "IAM",
+	"lambda":         "Lambda",
+	"logs":           "Logs",
+	"route53":        "Route53",
+	"s3":             "S3",
+	"ssm":            "SSM",
 }
 
-// plainName is the same for the name of a property and for that of the field that has it.
+// plainName normalizes a name, so that the property VpcId and the protobuf field vpc_id compare equal.
 func plainName(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
 
 func fieldOf(d protoreflect.MessageDescriptor, name string) protoreflect.FieldDescriptor {
@@ -169,7 +182,9 @@ func valueOf(empty func() protoreflect.Value, f protoreflect.FieldDescriptor, v 
 		m := value.Message()
 		in, ok := v.(map[string]any)
 		_, isList := v.([]any)
-		if only := m.Descriptor().Fields().Get(0); isTransparent(m) || isList && only.IsList() || !ok && m.Descriptor().Fields().Len() == 1 { // it stands for its only field
+		// A wrapper message receives the value in its only field.
+		only := m.Descriptor().Fields().Get(0)
+		if isTransparent(m) || isList && only.IsList() || !ok && m.Descriptor().Fields().Len() == 1 {
 			return value, set(m, only, v)
 		}
 		if !ok {
@@ -178,7 +193,8 @@ func valueOf(empty func() protoreflect.Value, f protoreflect.FieldDescriptor, v 
 		return value, fill(m, in)
 	}
 	word, scalar := tree.Text(v)
-	if !scalar { // a document, which services take as text
+	// The value is a JSON document, such as a policy, which services take as a string.
+	if !scalar {
 		out, err := json.Marshal(v)
 		if err != nil {
 			return protoreflect.Value{}, err

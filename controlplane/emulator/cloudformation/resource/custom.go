@@ -20,7 +20,8 @@ import (
 
 const customResource = "AWS::CloudFormation::CustomResource"
 
-// patience returns how long an answer may take: the seconds of a property, or an hour, as on AWS.
+// patience returns how long to wait for a response: the number of seconds in the property, or one hour by
+// default, as on AWS.
 func (s *Step) patience(property string) time.Duration {
 	if n, err := strconv.Atoi(s.text(property)); err == nil {
 		return time.Duration(n) * time.Second
@@ -28,7 +29,7 @@ func (s *Step) patience(property string) time.Duration {
 	return time.Hour
 }
 
-// unwanted returns an error if nobody waits for the resource any more.
+// unwanted returns an error if the operation has been cancelled or has timed out.
 func (s *Step) unwanted() error {
 	if s.operation.Unwanted != nil && s.operation.Unwanted() {
 		return apierr.BadRequest("Resource creation cancelled")
@@ -36,7 +37,7 @@ func (s *Step) unwanted() error {
 	return nil
 }
 
-// asCluster makes a call that is not the caller's.
+// asCluster makes a call as the internal account that owns the letterboxes, and not as the caller.
 func (s *Step) asCluster(operation string, in values) Answer {
 	of := s.ctx
 	defer func() { s.ctx = of }()
@@ -48,19 +49,24 @@ func ownContext(ctx context.Context) context.Context {
 	return envelope.As(ctx, map[string]string{envelope.Account: s3.LetterboxAccount})
 }
 
-// letterbox makes a letterbox and returns its key and the URL for answers. It is gone when the
-// operation has ended.
+// letterbox creates a letterbox (see s3.Letterboxes) and returns its key and the URL to which responses are
+// sent. The letterbox is deleted when the operation ends.
 func (s *Step) letterbox(name string) (key, address string) {
 	if s.asCluster("s3.CreateBucket", values{"Bucket": s3.Letterboxes}); s.err != nil && strings.Contains(apierr.FromGRPC(s.err).Code, "Already") {
 		s.err = nil
 	}
 	key = s.operation.ID + "/" + s.id + name
 	secret := s.client.Pick("0123456789abcdef", 32)
-	made := s.asCluster("s3.PutObject", values{"Bucket": s3.Letterboxes, "Key": key, "Object": values{"Headers": values{s3.LetterboxSecret: secret}}})
+	made := s.asCluster("s3.PutObject", values{
+		"Bucket": s3.Letterboxes,
+		"Key":    key,
+		"Object": values{"Headers": values{s3.LetterboxSecret: secret}},
+	})
 	if s.err != nil {
 		return "", ""
 	}
-	secret = made.Get("object.headers." + s3.LetterboxSecret) // another node that led before may have made it
+	// Use the stored secret, because a previous leader may have created the letterbox.
+	secret = made.Get("object.headers." + s3.LetterboxSecret)
 	return key, s.client.URL() + s3.LetterboxPath + key + "/" + secret
 }
 
@@ -78,7 +84,7 @@ func (s *Step) readLetter(key string) ([]byte, error) {
 	return s.client.Read(ctx, s3.Letterboxes, key, "", 1<<20)
 }
 
-// letter reads an answer, if there is one.
+// letter decodes the response in a letterbox, and reports whether one has arrived.
 func (s *Step) letter(key string, into any) bool {
 	content, err := s.readLetter(key)
 	switch {
@@ -91,8 +97,8 @@ func (s *Step) letter(key string, into any) bool {
 	return s.err == nil && len(content) > 0
 }
 
-// custom has a function make, change or delete a resource. The function puts its answer where it is
-// told.
+// custom returns the step that asks the function of a custom resource to create, update or delete it. The
+// function sends its response to a letterbox.
 func custom(request string) func(*Step) {
 	return func(s *Step) {
 		if request == "Update" && !tree.Same(s.old["ServiceToken"], s.values["ServiceToken"]) {
@@ -114,7 +120,8 @@ func custom(request string) func(*Step) {
 		if request == "Update" {
 			event["OldResourceProperties"] = tree.Shown(s.old)
 		}
-		failure := s.handle(tree.String(event)) // after which there is no answer to wait for
+		// If the invocation fails, no response will arrive.
+		failure := s.handle(tree.String(event))
 		var said struct {
 			Status, Reason, PhysicalResourceId string //nolint:revive // as functions write it
 			Data                               values
@@ -134,7 +141,8 @@ func custom(request string) func(*Step) {
 		case said.Status != "SUCCESS" && said.Status != "FAILED":
 			s.err = apierr.BadRequest("Invalid Response object: '%s' is not a valid ResponseStatus", said.Status)
 		case said.Status == "FAILED":
-			s.physical = cmp.Or(s.physical, said.PhysicalResourceId) // which is deleted if this was to create it
+			// Keep the ID even on failure, so that a failed creation is followed by a Delete request.
+			s.physical = cmp.Or(s.physical, said.PhysicalResourceId)
 			s.err = apierr.BadRequest("Received response status [FAILED] from custom resource. Message returned: %s (RequestId: %s)", said.Reason, id)
 		case said.PhysicalResourceId == "":
 			s.err = apierr.BadRequest("Invalid PhysicalResourceId")
@@ -144,14 +152,15 @@ func custom(request string) func(*Step) {
 	}
 }
 
-// handle has the function of a custom resource handle an event.
+// handle invokes the function of a custom resource with an event.
 func (s *Step) handle(event string) error {
 	said, err := s.call("lambda.Invoke", values{"FunctionName": s.values["ServiceToken"], "Payload": event})
 	if err != nil || said.Get("function_error") == "" {
 		return err
 	}
 	var why struct{ ErrorMessage string }
-	_ = json.Unmarshal([]byte(said.Get("payload")), &why) // anything may be said of a failure
+	// The payload of a failed function can have any form, so the error is ignored.
+	_ = json.Unmarshal([]byte(said.Get("payload")), &why)
 	return apierr.BadRequest("The function of the custom resource failed: %s", why.ErrorMessage)
 }
 
@@ -160,7 +169,7 @@ func createHandle(s *Step) {
 	s.attributes = values{"Id": s.physical}
 }
 
-// awaitSignals waits for those that a condition needs.
+// awaitSignals waits until a wait condition has received the required number of signals.
 func awaitSignals(s *Step) {
 	_, key, ok := strings.Cut(s.text("Handle"), s3.LetterboxPath)
 	key, _, ends := strings.Cut(key, s3.Signals+"/")

@@ -15,18 +15,22 @@ import (
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 )
 
-// Drift compares a resource with what its template has made it. declared are the properties that
-// the template sets: only they count.
+// Drift compares a resource's actual state with its deployed state. Only the properties in declared, which
+// the template sets, are compared.
 func (s *Step) Drift(state *State, declared values) (*cfnv1.StackResourceDrift, error) {
 	found := &cfnv1.StackResourceDrift{
-		LogicalResourceId: new(s.id), PhysicalResourceId: new(state.GetPhysicalId()), ResourceType: new(s.kind), StackResourceDriftStatus: new("NOT_CHECKED"),
+		LogicalResourceId:        new(s.id),
+		PhysicalResourceId:       new(state.GetPhysicalId()),
+		ResourceType:             new(s.kind),
+		StackResourceDriftStatus: new("NOT_CHECKED"),
 	}
 	s.loadState(state)
 	if s.row.read == "" {
 		return found, nil
 	}
 	var is Answer
-	if s.physical != "" { // which one lacks whose creation has failed
+	// A resource whose creation has failed has no physical ID.
+	if s.physical != "" {
 		is = s.read()
 	}
 	if s.err != nil {
@@ -60,10 +64,11 @@ func (s *Step) Drift(state *State, declared values) (*cfnv1.StackResourceDrift, 
 	return found, nil
 }
 
-// aligned has what there is for each item of a property that is a list of structures, nil for one that is gone.
+// aligned holds the actual value for each element of a declared list of structures, in the same order. An
+// element is nil if it no longer exists.
 type aligned []any
 
-// byStatus aligns the responses that a method has with those of its template.
+// byStatus matches the actual responses of a method to the declared responses by status code.
 func byStatus(wanted, found any) (all aligned) {
 	for _, response := range tree.List(wanted) {
 		all = append(all, tree.Map(found)[tree.String(tree.Map(response)["StatusCode"])])
@@ -71,19 +76,22 @@ func byStatus(wanted, found any) (all aligned) {
 	return all
 }
 
-// readRest adds the properties that the description of a resource lacks, or has in another form.
+// readRest adds to a resource's description the properties that are missing from it or have a different
+// form.
 func (s *Step) readRest(is Answer) {
 	switch s.noun() {
 	case "Method":
 		is["methodresponses"] = byStatus(s.values["MethodResponses"], is["methodresponses"])
 		integration := tree.Or(is["methodintegration"], Answer{"type": nil}).(Answer)
-		integration["integrationresponses"] = byStatus(tree.Map(s.values["Integration"])["IntegrationResponses"], integration["integrationresponses"])
+		declared := tree.Map(s.values["Integration"])["IntegrationResponses"]
+		integration["integrationresponses"] = byStatus(declared, integration["integrationresponses"])
 		is["integration"] = integration
 	case "Stage":
 		var all aligned
 		for _, setting := range tree.List(s.values["MethodSettings"]) {
 			found := tree.Map(is["methodsettings"])[methodPath(setting)[1:]]
-			if len(settingPatches(nil, []any{setting})) == 0 { // it names a method, and sets nothing
+			// The setting names a method but sets nothing.
+			if len(settingPatches(nil, []any{setting})) == 0 {
 				found = Answer{}
 			}
 			all = append(all, found)
@@ -95,7 +103,8 @@ func (s *Step) readRest(is Answer) {
 		for _, name := range []string{"enableDnsHostnames", "enableDnsSupport"} {
 			is[plainName(name)] = s.do("DescribeVpcAttribute", values{"Attribute": name}).Get(name + ".value")
 		}
-	case "Role": // to which other resources may add policies
+	case "Role":
+		// Other resources may add policies to a role.
 		attached, inline := []any{}, aligned{}
 		for _, one := range s.run("iam.ListAttachedRolePolicies", values{"RoleName": s.physical}).List("attached_policies") {
 			if arn := one.Get("policy_arn"); slices.Contains(tree.List(s.values["ManagedPolicyArns"]), any(arn)) {
@@ -114,11 +123,12 @@ func (s *Step) readRest(is Answer) {
 	}
 }
 
-// comparison is that of one resource. Policies may name it.
+// comparison compares the properties of one resource. Target identifies the resource, because its policies
+// may refer to it.
 type comparison struct{ policy.Target }
 
-// shownLike returns a member of an answer in the form of the property that it is compared with. Some
-// can't be compared: services have no such member, or give lists of structures another form.
+// shownLike converts a member of a response to the form of the property want. comparable is false if the
+// service has no such member, or returns a list of structures in a different form.
 func (c comparison) shownLike(is Answer, name string, want any) (got any, comparable bool) {
 	word, scalar := tree.Text(want)
 	got, known := is[plainName(name)]
@@ -148,13 +158,15 @@ func (c comparison) shownLike(is Answer, name string, want any) (got any, compar
 		}
 		return out, true
 	case map[string]any:
-		for key, v := range got { // API Gateway keeps an empty template as null
+		// API Gateway stores an empty template as null.
+		for key, v := range got {
 			got[key] = tree.Or(v, "")
 		}
 		return got, !hasStructures(slices.Collect(maps.Values(got)))
 	case []any:
 		list, isList := want.([]any)
-		if len(tree.Lacking(got, list))+len(tree.Lacking(list, got)) == 0 { // services order lists as they like
+		// Services may return a list in any order.
+		if len(tree.Lacking(got, list))+len(tree.Lacking(list, got)) == 0 {
 			return want, isList
 		}
 		return got, isList && !hasStructures(got) && !slices.ContainsFunc(list, func(v any) bool { _, ok := v.(values); return ok })
@@ -162,10 +174,11 @@ func (c comparison) shownLike(is Answer, name string, want any) (got any, compar
 	return nil, known && word != "" && word != "false" && word != "0"
 }
 
-// document returns a document that a service has as text. A policy that means the same is the same:
-// services write it in a form of their own.
+// document decodes a document that a service stores as a string. Services rewrite policies in their own
+// form, so an equivalent policy counts as equal.
 func (c comparison) document(stored string, want any) (got any, comparable bool) {
-	if plain, err := url.PathUnescape(stored); err == nil && strings.HasPrefix(stored, "%") { // as IAM gives it
+	// IAM returns documents URL-encoded.
+	if plain, err := url.PathUnescape(stored); err == nil && strings.HasPrefix(stored, "%") {
 		stored = plain
 	}
 	stored = strings.ReplaceAll(stored, `\"`, `"`)
@@ -179,7 +192,7 @@ func (c comparison) document(stored string, want any) (got any, comparable bool)
 	return tree.Decode(stored), json.Valid([]byte(stored))
 }
 
-// differences returns those between two values at a path.
+// differences returns the differences between two values at a path.
 func differences(path string, want, got any) []*cfnv1.PropertyDifference {
 	if tree.Same(want, got) {
 		return nil
@@ -187,7 +200,12 @@ func differences(path string, want, got any) []*cfnv1.PropertyDifference {
 	a, isObject := want.(map[string]any)
 	b, alsoObject := got.(map[string]any)
 	if !isObject || !alsoObject {
-		d := &cfnv1.PropertyDifference{PropertyPath: new(path), ExpectedValue: new(tree.String(tree.Shown(want))), ActualValue: new(tree.String(tree.Shown(got))), DifferenceType: new("NOT_EQUAL")}
+		d := &cfnv1.PropertyDifference{
+			PropertyPath:   new(path),
+			ExpectedValue:  new(tree.String(tree.Shown(want))),
+			ActualValue:    new(tree.String(tree.Shown(got))),
+			DifferenceType: new("NOT_EQUAL"),
+		}
 		if got == nil {
 			d.DifferenceType, d.ActualValue = new("REMOVE"), new("null")
 		} else if want == nil {

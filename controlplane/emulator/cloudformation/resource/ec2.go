@@ -19,12 +19,15 @@ func vpcAttributes(s *Step) {
 	s.attributes["CidrBlockAssociations"] = []any{s.read().Get("cidr_block_associations.0.association_id")}
 }
 
-// defaultsOf returns what a VPC has from its beginning.
+// defaultsOf returns the IDs of a VPC's default security group and default network ACL.
 func (s *Step) defaultsOf(vpc string) values {
 	own := values{"Name": "vpc-id", "Values": []any{vpc}}
 	groups := s.run("ec2.DescribeSecurityGroups", values{"Filters": []any{own, values{"Name": "group-name", "Values": []any{"default"}}}})
 	acls := s.run("ec2.DescribeNetworkAcls", values{"Filters": []any{own, values{"Name": "default", "Values": []any{"true"}}}})
-	return values{"DefaultSecurityGroup": groups.Get("security_groups.0.group_id"), "DefaultNetworkAcl": acls.Get("network_acls.0.network_acl_id")}
+	return values{
+		"DefaultSecurityGroup": groups.Get("security_groups.0.group_id"),
+		"DefaultNetworkAcl":    acls.Get("network_acls.0.network_acl_id"),
+	}
 }
 
 func createBlock(s *Step) {
@@ -33,7 +36,7 @@ func createBlock(s *Step) {
 	s.attributes = values{"Id": s.physical, "Ipv6CidrBlock": made.Get("ipv6_cidr_block_association.ipv6_cidr_block")}
 }
 
-// ipv6Blocks returns those that other resources have given to a VPC.
+// ipv6Blocks returns the IPv6 blocks that other resources of the stack have added to a VPC.
 func ipv6Blocks(all map[string]*statev1.StackResource, vpc string) []any {
 	blocks := []any{}
 	for _, id := range slices.Sorted(maps.Keys(all)) {
@@ -46,14 +49,16 @@ func ipv6Blocks(all map[string]*statev1.StackResource, vpc string) []any {
 	return blocks
 }
 
-// subnetBlock gives a subnet the IPv6 block of its template, in the place of the one that it has. It keeps the id of
-// the association: a node that takes the step again would read that of the new one.
+// subnetBlock replaces a subnet's IPv6 block with the block in its template. It stores the association's ID
+// as an attribute. Otherwise a leader that repeats the step would look up the new association and remove
+// it.
 func subnetBlock(s *Step) {
 	const association = "Ipv6CidrBlockAssociation"
 	block := s.values["Ipv6CidrBlock"]
 	current := func() string { return s.read().Get("ipv6_cidr_block_associations.0.association_id") }
 	if !tree.Same(s.old["Ipv6CidrBlock"], block) {
-		if id := tree.Or(s.attributes[association], current()); id != "" { // an imported subnet lacks the attribute
+		// An imported subnet does not have the attribute yet.
+		if id := tree.Or(s.attributes[association], current()); id != "" {
 			s.drop("ec2.DisassociateSubnetCidrBlock", values{"AssociationId": id})
 		}
 		if block != nil {
@@ -68,7 +73,8 @@ func subnetBlock(s *Step) {
 	s.attributes["Ipv6CidrBlocks"], s.attributes["NetworkAclAssociationId"] = append([]any{}, tree.List(block)...), ""
 }
 
-// currentACL returns the association of a subnet with a network ACL, of which it always has one, and that ACL.
+// currentACL returns the ID of a subnet's network ACL association, and the ACL. Every subnet has exactly
+// one.
 func (s *Step) currentACL() (association string, acl Answer) {
 	filter := values{"Name": "association.subnet-id", "Values": []any{s.values["SubnetId"]}}
 	for _, acl := range s.run("ec2.DescribeNetworkAcls", values{"Filters": []any{filter}}).List("network_acls") {
@@ -78,7 +84,8 @@ func (s *Step) currentACL() (association string, acl Answer) {
 			}
 		}
 	}
-	s.run("ec2.DescribeSubnets", tree.Only(s.values, "SubnetId=SubnetIds")) // which says that there is no such subnet
+	// This call produces the error for a subnet that does not exist.
+	s.run("ec2.DescribeSubnets", tree.Only(s.values, "SubnetId=SubnetIds"))
 	return "", nil
 }
 
@@ -87,7 +94,8 @@ func readACL(s *Step) string {
 	return acl.Get("network_acl_id") + " " + association
 }
 
-// writeACL can't give the association its former id.
+// writeACL restores a subnet's network ACL. The association gets a new ID, because EC2 cannot reuse the
+// former ID.
 func writeACL(s *Step, was, now string) {
 	former, _, _ := strings.Cut(was, " ")
 	current, association, _ := strings.Cut(now, " ")
@@ -106,7 +114,9 @@ func associateACL(s *Step) {
 }
 
 func updateACL(s *Step) {
-	if tree.Same(s.old["SubnetId"], s.values["SubnetId"]) { // which has no moment with the default ACL, and nothing to take back
+	// Replace the association in one call. The subnet then never has the default ACL in between, and a
+	// failure leaves nothing to undo.
+	if tree.Same(s.old["SubnetId"], s.values["SubnetId"]) {
 		associateACL(s)
 	} else {
 		again(s)
@@ -115,7 +125,10 @@ func updateACL(s *Step) {
 
 func dissociateACL(s *Step) {
 	_, acl := s.currentACL()
-	s.drop("ec2.ReplaceNetworkAclAssociation", values{"AssociationId": s.physical, "NetworkAclId": s.defaultsOf(acl.Get("vpc_id"))["DefaultNetworkAcl"]})
+	s.drop("ec2.ReplaceNetworkAclAssociation", values{
+		"AssociationId": s.physical,
+		"NetworkAclId":  s.defaultsOf(acl.Get("vpc_id"))["DefaultNetworkAcl"],
+	})
 }
 
 func routeAttributes(s *Step) {
@@ -124,7 +137,8 @@ func routeAttributes(s *Step) {
 
 func releaseAddress(s *Step) { s.run("ec2.ReleaseAddress", tree.Only(s.attributes, "AllocationId")) }
 
-// gateway returns the end of the operations that attach a gateway, and what CloudFormation calls it.
+// gateway returns the suffix of the operations that attach the resource's gateway, and CloudFormation's
+// name for that kind of gateway.
 func (s *Step) gateway() (noun, kind string) {
 	if s.text("InternetGatewayId") == "" {
 		return "VpnGateway", "VGW"
@@ -145,7 +159,7 @@ func detach(s *Step) {
 
 func createEndpoint(s *Step) { s.make("CreateVpcEndpoint", addressing(s.values)) }
 
-// addressing returns those options of an endpoint for which CloudFormation has other words than EC2.
+// addressing translates the endpoint options whose values differ between CloudFormation and EC2.
 func addressing(of values) values {
 	words := values{"not-specified": nil, "NotSpecified": nil, "OnlyInboundResolver": true, "AllResolvers": false}
 	translated := func(from values) values {
@@ -182,7 +196,7 @@ func updateEndpoint(s *Step) {
 	s.run("ec2.ModifyVpcEndpoint", tree.Merged(in, addressing(in)))
 }
 
-// endpointAttributes reads those that an endpoint has only when clients can use it.
+// endpointAttributes reads the attributes that an endpoint has only after it has become available.
 func endpointAttributes(s *Step) {
 	is := s.read()
 	if is == nil {
@@ -196,10 +210,12 @@ func endpointAttributes(s *Step) {
 	s.attributes["DnsEntries"], s.attributes["NetworkInterfaceIds"] = entries, append([]any{}, tree.List(is["networkinterfaceids"])...)
 }
 
-// peer connects two VPCs. One of another account has to accept that itself.
+// peer creates a peering connection between two VPCs. If the peer VPC belongs to another account, that
+// account has to accept the connection.
 func peer(s *Step) {
 	s.make("CreateVpcPeeringConnection", nil)
-	if is := s.do("DescribeVpcPeeringConnections", nil).List("vpc_peering_connections"); len(is) > 0 && is[0].Get("status.code") == "failed" {
+	if is := s.do("DescribeVpcPeeringConnections", nil).List("vpc_peering_connections"); len(is) > 0 &&
+		is[0].Get("status.code") == "failed" {
 		s.err = apierr.BadRequest("%s", is[0].Get("status.message"))
 	} else if owner := s.text("PeerOwnerId"); owner == "" || owner == service.CallerOf(s.ctx).Account {
 		s.do("AcceptVpcPeeringConnection", nil)
@@ -224,19 +240,25 @@ func (s *Step) maxEntries() any {
 	return tree.Or(s.values["MaxEntries"], max(1, len(tree.List(s.values["Entries"]))))
 }
 
-// updatePrefixList first removes and last adds entries, so that they fit whatever becomes of MaxEntries. It asks
-// which there are, as it may have to take back a half of that.
+// updatePrefixList removes entries, then changes MaxEntries, then adds entries, so that the entries always
+// fit. It reads the current entries from EC2, because it may be undoing an update that stopped halfway.
 func updatePrefixList(s *Step) {
 	if !tree.Same(s.old["AddressFamily"], s.values["AddressFamily"]) {
 		s.err = apierr.BadRequest("AddressFamily can't be changed: give the list another logical id")
 	}
 	var gone []any
 	for _, entry := range s.do("GetManagedPrefixListEntries", nil).List("entries") {
-		if cidr := entry.Get("cidr"); !slices.ContainsFunc(tree.List(s.values["Entries"]), func(v any) bool { return tree.Map(v)["Cidr"] == cidr }) {
+		cidr := entry.Get("cidr")
+		isEntry := func(v any) bool { return tree.Map(v)["Cidr"] == cidr }
+		if !slices.ContainsFunc(tree.List(s.values["Entries"]), isEntry) {
 			gone = append(gone, values{"Cidr": cidr})
 		}
 	}
-	for _, in := range []values{{"RemoveEntries": gone}, {"PrefixListName": s.values["PrefixListName"], "MaxEntries": s.maxEntries()}, {"AddEntries": s.values["Entries"]}} {
+	for _, in := range []values{
+		{"RemoveEntries": gone},
+		{"PrefixListName": s.values["PrefixListName"], "MaxEntries": s.maxEntries()},
+		{"AddEntries": s.values["Entries"]},
+	} {
 		s.learnAttributes(s.run("ec2.ModifyManagedPrefixList", tree.Merged(in, values{"PrefixListId": s.physical})))
 	}
 }

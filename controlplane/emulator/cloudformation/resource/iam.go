@@ -13,13 +13,14 @@ func createInline(s *Step) {
 	nameOnly(s)
 }
 
-// movePath gives a user or a group another path, which is a part of its ARN.
+// movePath changes the path of a user or group, which also changes its ARN.
 func movePath(s *Step) {
 	s.do("Update"+s.noun(), values{"NewPath": tree.Or(s.values["Path"], "/")})
 	s.learn(s.do("Get"+s.noun(), nil))
 }
 
-// managedPolicy makes the document the default version. A policy has at most five, so the others go.
+// managedPolicy stores the policy document as the default version. It deletes the other versions, because a
+// policy can have at most five.
 func managedPolicy(s *Step) {
 	if document := s.values["PolicyDocument"]; document != nil && !tree.Same(s.old["PolicyDocument"], document) {
 		made := s.run("iam.CreatePolicyVersion", values{"PolicyArn": s.physical, "PolicyDocument": document, "SetAsDefault": true})

@@ -11,7 +11,7 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// What functions with inline code find beside it.
+// These modules are packaged with the inline code of a function.
 var (
 	//go:embed response.js
 	responseJS string
@@ -36,14 +36,15 @@ func createFunction(s *Step) { s.make("CreateFunction", values{"Code": s.code()}
 
 func updateFunction(s *Step) {
 	if changed := s.changed(); slices.Contains(changed, "Code") || slices.Contains(changed, "Architectures") {
-		s.do("UpdateFunctionCode", tree.Merged(s.code(), values{"Architectures": tree.Or(s.values["Architectures"], initial("Architectures", nil))}))
+		architectures := tree.Or(s.values["Architectures"], initial("Architectures", nil))
+		s.do("UpdateFunctionCode", tree.Merged(s.code(), values{"Architectures": architectures}))
 		s.old = tree.Merged(s.old, values{"Code": s.values["Code"], "Architectures": s.values["Architectures"]})
 	}
 	s.change("UpdateFunctionConfiguration")
 }
 
-// code returns where the code of a function is. A source text becomes an archive, with the module
-// that answers custom resources beside it.
+// code returns the request members that locate a function's code. Inline code becomes an archive that also
+// contains the cfn-response module.
 func (s *Step) code() values {
 	code, _ := s.values["Code"].(map[string]any)
 	source, ok := tree.Text(code["ZipFile"])

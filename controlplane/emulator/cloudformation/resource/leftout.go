@@ -9,8 +9,8 @@ import (
 	"github.com/posternhq/postern/controlplane/service"
 )
 
-// references are the forms of what Ref gives for types that Postern lacks, if other resources check them. "@" stands
-// for region and account.
+// references gives the format of Ref for the unsupported types whose IDs other resources validate. "@"
+// stands for the region and the account.
 var references = map[string]string{
 	"AWS::CertificateManager::Certificate":      "acm:@:certificate/{uuid}",
 	"AWS::ElasticLoadBalancingV2::Listener":     "elasticloadbalancing:@:listener/net/{word}/{word}/{word}",
@@ -23,10 +23,11 @@ var references = map[string]string{
 
 var leftOutRow = row{create: leftOut, update: nothing, remove: nothing}
 
-// leftOutMark is an attribute of what was left out. It stays so if a later Postern has its type.
+// leftOutMark is the attribute that marks a skipped resource. The resource stays skipped even if a later
+// version of Postern supports its type.
 const leftOutMark = "LeftOut"
 
-// leftOut invents an id and an ARN for a resource that Postern can't have.
+// leftOut invents an ID and an ARN for a skipped resource of an unsupported type.
 func leftOut(s *Step) {
 	s.learn(nil)
 	s.tell("Left out: Postern has no " + s.kind)
@@ -43,7 +44,8 @@ func leftOut(s *Step) {
 	s.attributes["Arn"], s.attributes[leftOutMark] = arn, true
 }
 
-// invented returns an attribute of a resource that was left out. What is no ARN can pass for the name of a host.
+// invented returns a made-up attribute of a skipped resource. An attribute that is not an ARN is valid as a
+// host name.
 func invented(id string, state *State, attribute string) any {
 	host := strings.ToLower(attribute+"."+id) + ".invalid"
 	switch lower := strings.ToLower(attribute); {

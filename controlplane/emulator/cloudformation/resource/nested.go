@@ -11,23 +11,28 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// The update of a stack inside another one pauses before its cleanup: until the outer one has succeeded,
-// that may still use, or go back to, what the cleanup deletes. A paused stack has the status of the cleanup,
-// but no operation.
+// The update of a nested stack pauses before its cleanup. Until the parent has succeeded, the parent may
+// still use the resources that the cleanup would delete, or roll back to them. A paused stack has a cleanup
+// status but no operation.
 const (
 	NestedStack = "AWS::CloudFormation::Stack"
 	// Pausing is the client token of an operation that pauses.
 	Pausing = "nested-stack"
 )
 
-// NoUpdates is the refusal of an update that changes nothing.
+// NoUpdates is AWS's error message for an update that changes nothing.
 const NoUpdates = "No updates are to be performed."
 
 // isPaused reports whether a nested stack that has no operation is waiting for its cleanup.
 func isPaused(s status.Status) bool { return s.Phase() == status.CleanUp }
 
 func createNested(s *Step) {
-	in := tree.Merged(s.nested(), values{"StackName": s.ownName(), "ParentId": s.operation.StackID, "TimeoutInMinutes": s.values["TimeoutInMinutes"], "DisableRollback": s.operation.DisableRollback})
+	in := tree.Merged(s.nested(), values{
+		"StackName":        s.ownName(),
+		"ParentId":         s.operation.StackID,
+		"TimeoutInMinutes": s.values["TimeoutInMinutes"],
+		"DisableRollback":  s.operation.DisableRollback,
+	})
 	s.physical = s.run("cloudformation.CreateStack", in).Get("stack_id")
 	s.nestedDone("created", status.CreateComplete)
 }
@@ -49,11 +54,12 @@ func updateNested(s *Step) {
 		s.nestedDone("updated", s.nestedStatus())
 		return
 	}
-	s.wrote = false // if it fails, it rolls itself back
+	// A nested stack whose update fails rolls itself back, so this step has nothing to undo.
+	s.wrote = false
 	s.nestedDone("updated", status.UpdateComplete, status.UpdateCleanup)
 }
 
-// CleanUp lets a nested stack that has paused go on, and takes the outputs that it has then.
+// CleanUp resumes the cleanup of a paused nested stack, waits for it, and reads the nested stack's outputs.
 func (s *Step) CleanUp(from *State) error {
 	s.loadState(from)
 	if current := s.nestedStatus(); isPaused(current) {
@@ -71,11 +77,13 @@ func removeNested(s *Step) {
 	s.nestedDone("deleted", status.DeleteComplete)
 }
 
-// nested returns the request for a stack inside this one, which acknowledges what this one has.
+// nested returns the common members of a request to create or update a nested stack. The nested stack
+// inherits the parent's capabilities.
 func (s *Step) nested() values {
 	var parameters []any
 	given := tree.Map(s.values["Parameters"])
-	for _, name := range tree.Keys(given) { // in an order, so that another leader repeats the same call
+	// Use a fixed order, so that a new leader repeats exactly the same call.
+	for _, name := range tree.Keys(given) {
 		value := given[name]
 		if list, ok := value.([]any); ok {
 			value = tree.Joined(list)
@@ -83,11 +91,12 @@ func (s *Step) nested() values {
 		parameters = append(parameters, values{"ParameterKey": name, "ParameterValue": value})
 	}
 	tags := maps.Clone(tree.Map(s.values["Tags"]))
-	maps.DeleteFunc(tags, func(key string, _ any) bool { return strings.HasPrefix(key, "aws:") }) // which would name this stack
+	// The aws: tags identify the parent stack. The nested stack adds its own.
+	maps.DeleteFunc(tags, func(key string, _ any) bool { return strings.HasPrefix(key, "aws:") })
 	return values{"TemplateURL": s.values["TemplateURL"], "Parameters": parameters, "Tags": tags, "Capabilities": s.operation.Capabilities}
 }
 
-// nestedEnd returns the stack inside this one when its operation has ended or paused.
+// nestedEnd waits until the nested stack's operation has ended or paused, and returns the stack.
 func (s *Step) nestedEnd() (stack *statev1.Stack) {
 	s.await(func() bool {
 		stack, s.err = s.client.Stack(s.ctx, s.physical)
@@ -98,7 +107,7 @@ func (s *Step) nestedEnd() (stack *statev1.Stack) {
 
 func (s *Step) nestedStatus() status.Status { return status.OfStack(s.nestedEnd().GetStack()) }
 
-// resumeNested gives a paused stack an operation.
+// resumeNested starts an operation, with the status next, on a nested stack that has paused or failed.
 func (s *Step) resumeNested(next status.Status, token string) {
 	stack := s.nestedEnd().GetStack()
 	var skipped []string
@@ -112,7 +121,8 @@ func (s *Step) resumeNested(next status.Status, token string) {
 	}
 }
 
-// nestedDone waits until the stack inside this one has one of some statuses, and takes its outputs.
+// nestedDone waits for the nested stack's operation to end. If the stack then has a wanted status, its
+// outputs become the resource's attributes. Otherwise the step fails.
 func (s *Step) nestedDone(verb string, wanted ...status.Status) {
 	stack := s.nestedEnd().GetStack()
 	if s.err != nil {
@@ -126,7 +136,8 @@ func (s *Step) nestedDone(verb string, wanted ...status.Status) {
 		return
 	}
 	why := stack.GetStackStatusReason()
-	if why == "" { // a rollback has followed
+	// After a rollback, the reason appears only in the event that started the rollback.
+	if why == "" {
 		for _, e := range s.run("cloudformation.DescribeStackEvents", values{"StackName": s.physical}).List("stack_events") {
 			if why == "" && status.Status(e.Get("resource_status")).Phase() == status.RollBack {
 				why = e.Get("resource_status_reason")

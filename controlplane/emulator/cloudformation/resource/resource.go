@@ -1,9 +1,10 @@
-// Package resource makes, changes and removes one resource of a stack, by calls of its own service and with the
-// permissions of whoever deploys: a stack can do nothing that its caller can't.
+// Package resource creates, updates and deletes one resource of a stack. It calls the resource's own
+// service with the permissions of the deploying actor, so a stack can do nothing that its actor could not.
 //
-// A type is a row in rows.go. Its operations follow from AWS's names (step.go), and get what they take of its
-// properties (call.go). The files named after services have what those names don't tell. setting.go has what calls
-// overwrite, and undo.go puts that back.
+// Each resource type is a row in rows.go. By default, the names of the operations are derived from the name
+// of the type (step.go), and each request is filled from the properties (call.go). The files named after
+// services contain the exceptions. setting.go defines the settings that calls can overwrite, and undo.go
+// restores them.
 package resource
 
 import (
@@ -24,35 +25,39 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// values are properties, or the members of a request, by the names that AWS has for them.
+// values holds properties or request members under their AWS names.
 type values = map[string]any
 
 // Client calls the services that resources belong to.
 type Client struct {
 	service.Config
 	Conn grpc.ClientConnInterface
-	// URL returns the address of this node's API, which functions reach.
+	// URL returns the address of this node's API. The functions of custom resources send their responses
+	// there.
 	URL func() string
 	// Read returns the content of an object in a bucket.
 	Read func(ctx context.Context, bucket, key, version string, limit int64) ([]byte, error)
 	APIs Checkpoints
 
-	// Stack returns a stack when its operation has ended or paused, or after some seconds.
+	// Stack returns a stack as soon as its operation has ended or paused, and at the latest after some
+	// seconds.
 	Stack func(ctx context.Context, id string) (*statev1.Stack, error)
-	// Resume gives a paused stack an operation, which begins with a status and skips some resources.
+	// Resume starts an operation with the status next on a paused or failed stack. A rollback leaves the
+	// skipped resources alone.
 	Resume func(ctx context.Context, id string, next status.Status, token string, skipped []string) error
-	// Properties returns those that a stack has given a resource, none if no stack has it. Some properties
-	// tell apart those with the same id.
+	// Properties returns the properties that a stack has given a resource, or none if the resource is in no
+	// stack. The property values in with distinguish resources that have the same physical ID.
 	Properties func(ctx context.Context, kind, physical string, with values) values
 }
 
-// Checkpoints save and restore what a definition can change of an API. They check no permission.
+// Checkpoints saves and restores the parts of an API that importing a definition can change. It checks no
+// permissions.
 type Checkpoints interface {
 	Save(ctx context.Context, api string) ([]byte, error)
 	Restore(ctx context.Context, api string, checkpoint []byte) error
 }
 
-// Object returns a text that is kept in a bucket, as UTF-8.
+// Object returns the content of an S3 object as UTF-8 text.
 func (c *Client) Object(ctx context.Context, bucket, key, version string) (string, error) {
 	content, err := c.Read(ctx, bucket, key, version, template.MaxSize)
 	if err != nil {
@@ -67,34 +72,40 @@ func (c *Client) Object(ctx context.Context, bucket, key, version string) (strin
 	return string(content), nil
 }
 
-// Call calls an operation of a service, such as ssm.GetParameter, for no resource.
+// Call calls an operation of a service, such as ssm.GetParameter, outside any resource's step.
 func (c *Client) Call(ctx context.Context, operation string, in values) (Answer, error) {
 	return c.Step(ctx, Operation{ID: c.UUID()}, "", "").call(operation, in)
 }
 
-// Operation is what the steps of one operation on a stack have in common.
+// Operation holds the data that all steps of one stack operation share.
 type Operation struct {
-	// ID makes calls repeatable: a node that takes a step again gets the answers of the first time.
+	// ID is the prefix of the calls' invocation IDs. A leader that repeats a step therefore gets the
+	// original responses.
 	ID                 string
 	StackName, StackID string
-	// Capabilities are those that the caller has acknowledged, which hold for stacks inside this one.
-	Capabilities    []string
-	Undoable        bool     // it may be rolled back
-	DisableRollback bool     // unless its caller asks for one later
-	Skipped         []string // by its rollback, as STACK.ID if they are those of a stack inside this one
-	// Unwanted, if it isn't nil, reports whether nobody waits for the resource any more.
+	// Capabilities lists the capabilities that the caller has acknowledged. Nested stacks inherit them.
+	Capabilities []string
+	// Undoable is true for an update that can still be rolled back.
+	Undoable bool
+	// DisableRollback is true if a failure causes no automatic rollback. The caller can still request one
+	// later.
+	DisableRollback bool
+	// Skipped lists the resources that a rollback leaves alone. A resource of a nested stack is written
+	// STACK.ID.
+	Skipped []string
+	// Unwanted, if not nil, reports whether the operation has been cancelled or has timed out.
 	Unwanted func() bool
-	// Remember, if it isn't nil, writes to the undo log a setting that a call is about to change. With ofStep, it
-	// returns its value before the step.
+	// Remember, if not nil, adds to the undo log a setting that a call is about to change. If ofStep is
+	// true, it returns the setting's value before the step.
 	Remember func(u *Undo, ofStep bool) ([]byte, error)
-	// Err has stopped it: its steps call nothing.
+	// Err is the error that has stopped the operation. If it is set, steps make no calls.
 	Err error
 }
 
-// State is a resource as a step has left it.
+// State is the stored state of a resource after a step.
 type State = statev1.StackResourceState
 
-// Step prepares the calls that a resource needs. It is for one of the methods that act on it.
+// Step returns a new Step for a resource. Use it for a single action, such as Create, Update or Remove.
 func (c *Client) Step(ctx context.Context, operation Operation, kind, id string) *Step {
 	return &Step{
 		client: c, ctx: ctx, operation: operation, kind: kind, id: id, row: rowOf(kind), err: operation.Err,
@@ -102,31 +113,38 @@ func (c *Client) Step(ctx context.Context, operation Operation, kind, id string)
 	}
 }
 
-// State returns what the step has made of the resource. declared are the properties as the template has them.
+// State returns the state of the resource after the step. declared holds the properties as the template
+// declares them.
 func (s *Step) State(declared string) *State {
 	return &State{PhysicalId: s.physical, Properties: tree.String(s.values), Attributes: tree.String(s.attributes), Declared: declared}
 }
 
-// Note returns what the event of the step is to say.
+// Note returns the text to add to the step's event, such as warnings.
 func (s *Step) Note() string { return s.note }
 
-// Create makes a resource, or nothing of it. Only a nested stack that is not to be rolled back stays half made.
+// Create creates a resource. If it fails, it deletes what it has created. The exception is a nested stack
+// with rollback disabled, which stays partly created.
 func (s *Step) Create(properties values) error {
 	s.values = properties
 	s.name()
 	err := s.create()
-	if err == nil || IsUnavailable(err) { // then another leader takes the step again, and counts on the calls that have succeeded
+	// If a service is unavailable, the leader repeats the step later and relies on the calls that have
+	// succeeded.
+	if err == nil || IsUnavailable(err) {
 		return err
 	}
 	if s.wrote && s.physical != "" && (s.kind != NestedStack || !s.operation.DisableRollback) {
-		s.err, s.calls, s.undoing = nil, s.calls+undoCalls, true
-		_ = s.remove() // the failure of the creation is what counts
+		s.err = nil
+		s.calls = s.calls + undoCalls
+		s.undoing = true
+		// The creation's error is the one to report.
+		_ = s.remove()
 	}
 	s.takeBack()
 	return err
 }
 
-// Adopt takes a resource that exists already, as it is.
+// Adopt imports an existing resource without changing it.
 func (s *Step) Adopt(physical string, properties values) error {
 	s.physical, s.values = physical, properties
 	is := s.read()
@@ -137,8 +155,8 @@ func (s *Step) Adopt(physical string, properties values) error {
 	return s.err
 }
 
-// Update changes a resource in place. Most updates are several calls, so one that fails takes back what it has
-// done. Then State has the properties of before, unless that has failed, too.
+// Update changes a resource in place. Most updates take several calls, so a failed update reverts its own
+// changes. State then returns the former properties, unless reverting has failed too.
 func (s *Step) Update(from *State, properties values) error {
 	s.loadUpdate(from, withName(s.kind, from, properties))
 	back := *s
@@ -146,7 +164,9 @@ func (s *Step) Update(from *State, properties values) error {
 	err := s.update()
 	back.calls, back.undoing = s.calls+undoCalls, true
 	if err != nil && !IsUnavailable(err) && (!s.wrote || back.update() == nil) {
-		s.values, s.physical, s.attributes = back.values, back.physical, back.attributes
+		s.values = back.values
+		s.physical = back.physical
+		s.attributes = back.attributes
 		s.takeBack()
 	}
 	if err != nil {
@@ -155,18 +175,24 @@ func (s *Step) Update(from *State, properties values) error {
 	return err
 }
 
-// Restore gives a resource the properties that it had before an update, which may have failed half way.
+// Restore returns a resource to the properties that it had before an update. failed is true if that update
+// failed, possibly halfway.
 func (s *Step) Restore(from, before *State, failed bool) error {
 	s.loadUpdate(from, tree.Decode(before.GetProperties()))
-	s.calls, s.restoring, s.undoing = restoreCalls, true, failed
+	s.calls = restoreCalls
+	s.restoring = true
+	s.undoing = failed
 	if err := s.update(); err != nil || !s.operation.Undoable {
 		return err
 	}
-	return s.duplicate // a rule that exists already may be that of a new resource, and go with it in the cleanup
+	// A rule that already exists may belong to a new resource, which the cleanup deletes. Report it, so
+	// that the restore is retried after the cleanup.
+	return s.duplicate
 }
 
-// Remove deletes a resource, which may be gone already. others are those that its stack has besides: if one is the
-// same setting, as when a template gives it another logical id, that gets its properties.
+// Remove deletes a resource. It succeeds if the resource is already gone. others are the stack's other
+// resources. If one of them is the same setting, as after a change of logical ID, Remove applies that
+// resource's properties instead of deleting the setting.
 func (s *Step) Remove(from *State, others []*statev1.StackResource) error {
 	s.calls = removeCalls
 	for _, other := range others {
@@ -182,25 +208,32 @@ func (s *Step) Remove(from *State, others []*statev1.StackResource) error {
 	return nil
 }
 
-// IsGone reports whether the service says that a resource doesn't exist. Not all types can be asked.
+// IsGone reports whether the service says that a resource does not exist. It returns false for types that
+// cannot be read.
 func (s *Step) IsGone(state *State) (bool, error) {
 	s.loadState(state)
 	return s.row.read != "" && s.read() == nil && s.err == nil, s.err
 }
 
-// Change is what other properties mean for a resource.
+// Change describes the effect of new properties on a resource.
 type Change struct {
-	Properties []string // that differ
-	Replaces   bool     // one of them can't be changed in place
-	// Sole resources can't be there beside their replacements, so Update replaces them.
+	// Properties lists the properties that differ.
+	Properties []string
+	// Replaces is true if one of those properties cannot be changed in place.
+	Replaces bool
+	// Sole is true if the resource cannot exist beside its replacement, so Update replaces it by deleting
+	// it first.
 	Sole bool
-	// KeepsName means that a replacement would have the name of what it replaces.
+	// KeepsName is true if a replacement would have the same name as the existing resource.
 	KeepsName bool
 }
 
-// Compare returns what other properties mean for a resource.
+// Compare returns the effect of new properties on a resource.
 func Compare(kind string, from *State, properties values) Change {
-	row, schema, old, now := rowOf(kind), SchemaOf(kind), tree.Decode(from.GetProperties()), withName(kind, from, properties)
+	row := rowOf(kind)
+	schema := SchemaOf(kind)
+	old := tree.Decode(from.GetProperties())
+	now := withName(kind, from, properties)
 	c := Change{Properties: differing(old, now), Sole: row.sole}
 	c.Replaces = slices.ContainsFunc(c.Properties, func(name string) bool { return schema.Properties[name].Replaces == "yes" })
 	c.KeepsName = slices.Equal(schema.Identifier, []string{row.name}) && tree.Same(old[row.name], properties[row.name]) && !row.scoped
@@ -211,8 +244,8 @@ func differing(old, now values) []string {
 	return slices.DeleteFunc(tree.Keys(old, now), func(name string) bool { return tree.Same(old[name], now[name]) })
 }
 
-// withName returns properties with the name that a resource has, if they give it none. But one that has had its
-// name from the template is replaced without it.
+// withName adds a resource's current name to properties that contain no name. The exception is a name that
+// the template used to declare and that cannot change in place: removing it replaces the resource.
 func withName(kind string, from *State, properties values) values {
 	name := rowOf(kind).name
 	if name == "" || properties[name] != nil || tree.Decode(from.GetDeclared())[name] != nil && SchemaOf(kind).Properties[name].Replaces == "yes" {
@@ -227,10 +260,13 @@ func IsNotFound(err error) bool {
 	return e != nil && (e.Kind == apierr.KindNotFound || strings.Contains(e.Code, "NotFound") || strings.Contains(e.Code, "NoSuch"))
 }
 
-// IsUnavailable reports whether a service could not even be asked.
+// IsUnavailable reports whether an error means that the service could not be reached, or could not commit.
 func IsUnavailable(err error) bool { return apierr.FromGRPC(err).Kind == apierr.KindUnavailable }
 
-// MayBeInTheWay reports whether an error may be due to another resource, so that it is worth asking again without that.
+// MayBeInTheWay reports whether another resource may have caused an error, so that a retry can succeed
+// after that resource is deleted.
 func MayBeInTheWay(kind string, err error) bool {
-	return !IsCustom(kind) && kind != NestedStack && !IsNotFound(err) && !IsUnavailable(err) && apierr.FromGRPC(err).Kind != apierr.KindAccessDenied
+	return !IsCustom(kind) && kind != NestedStack &&
+		!IsNotFound(err) && !IsUnavailable(err) &&
+		apierr.FromGRPC(err).Kind != apierr.KindAccessDenied
 }

@@ -10,22 +10,27 @@ import (
 
 func createZone(s *Step) {
 	vpcs := tree.List(s.values["VPCs"])
-	in := values{"CallerReference": s.operation.ID + s.id, "HostedZoneConfig": tree.Merged(values{"PrivateZone": len(vpcs) > 0}, s.values["HostedZoneConfig"])}
-	s.old = tree.Merged(s.values, values{"HostedZoneTags": nil}) // which an operation of its own sets
+	in := values{
+		"CallerReference":  s.operation.ID + s.id,
+		"HostedZoneConfig": tree.Merged(values{"PrivateZone": len(vpcs) > 0}, s.values["HostedZoneConfig"]),
+	}
+	// CreateHostedZone takes no tags, so leave them to the update that follows.
+	s.old = tree.Merged(s.values, values{"HostedZoneTags": nil})
 	if len(vpcs) > 0 {
 		in["VPC"], s.old["VPCs"] = vpcs[0], vpcs[:1]
 	}
 	made := s.do("CreateHostedZone", in)
 	s.physical = strings.TrimPrefix(made.Get("hosted_zone.id"), "/hostedzone/")
 	s.learn(made)
-	s.attributes["NameServers"] = append([]any{}, tree.List(s.attributes["NameServers"])...) // private zones have none
+	// A private zone has no name servers, so its attribute is an empty list.
+	s.attributes["NameServers"] = append([]any{}, tree.List(s.attributes["NameServers"])...)
 }
 
 func describeZone(s *Step) {
 	s.do("UpdateHostedZoneComment", values{"Comment": tree.Map(s.values["HostedZoneConfig"])["Comment"]})
 }
 
-// recordSets returns those of a resource: itself, or all of a group.
+// recordSets returns the record sets of a RecordSet or RecordSetGroup resource.
 func (s *Step) recordSets(of values) []any {
 	if s.noun() == "RecordSet" {
 		return []any{of}
@@ -42,7 +47,8 @@ func updateRecords(s *Step) { s.records(s.recordSets(s.old), s.recordSets(s.valu
 
 func removeRecords(s *Step) { s.records(s.recordSets(s.values), nil) }
 
-// records replaces some record sets by others, all at once, in the zone that a resource names. It overwrites none but those.
+// records replaces the record sets in before with those in now, in one change of the resource's zone. It
+// never overwrites any other record set.
 func (s *Step) records(before, now []any) {
 	identity := func(v any) string {
 		set := tree.Map(v)
@@ -56,7 +62,11 @@ func (s *Step) records(before, now []any) {
 		return slices.DeleteFunc(slices.Clone(from), func(v any) bool { return has[identity(v)] })
 	}
 	added := lacking(before, now)
-	changes := slices.Concat(recordChanges("DELETE", lacking(now, before)), recordChanges("CREATE", added), recordChanges("UPSERT", lacking(added, now)))
+	changes := slices.Concat(
+		recordChanges("DELETE", lacking(now, before)),
+		recordChanges("CREATE", added),
+		recordChanges("UPSERT", lacking(added, now)),
+	)
 	if len(changes) == 0 {
 		return
 	}
@@ -70,7 +80,10 @@ func (s *Step) records(before, now []any) {
 
 func recordChanges(action string, sets []any) (changes []any) {
 	for _, v := range sets {
-		set := tree.Only(tree.Map(v), "Name", "Type", "SetIdentifier", "Weight", "Region", "GeoLocation", "Failover", "MultiValueAnswer", "TTL", "HealthCheckId", "AliasTarget")
+		set := tree.Only(
+			tree.Map(v), "Name", "Type", "SetIdentifier", "Weight", "Region", "GeoLocation", "Failover",
+			"MultiValueAnswer", "TTL", "HealthCheckId", "AliasTarget",
+		)
 		if alias, ok := set["AliasTarget"].(map[string]any); ok {
 			set["AliasTarget"] = tree.Merged(values{"EvaluateTargetHealth": false}, alias)
 		}

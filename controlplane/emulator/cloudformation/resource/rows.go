@@ -4,41 +4,52 @@ import (
 	"strings"
 )
 
-// row says how the resources of a type are made, changed and removed. Most of it follows from AWS's
-// own names: AWS::EC2::Subnet has the operations CreateSubnet, UpdateSubnet and DeleteSubnet of EC2,
-// and each gets what it takes of the properties. See step.go.
+// row says how to create, update and delete the resources of a type. Most of this follows from AWS's names:
+// AWS::EC2::Subnet uses EC2's operations CreateSubnet, UpdateSubnet and DeleteSubnet, and each operation
+// receives the properties that its request has members for. See step.go.
 type row struct {
-	// id is the member by which requests name a resource, if it isn't the property name.
+	// id is the request member that identifies a resource. If id is empty, the property in the field name
+	// does.
 	id string
-	// ref is what Ref gives, if it isn't that: {Property} and {member_of_the_answer} in a text.
-	ref  string
-	noun string // by which operations call the type, if not by its own name
-	// name is the property with the name. It gets one of at most longest characters if the
-	// template has none.
+	// ref is the format of the value of Ref, if that value is not the ID. It may contain {Property} and
+	// {response_member}.
+	ref string
+	// noun is the type's name in operation names, if it differs from the last part of the resource type.
+	noun string
+	// name is the property that holds the resource's name. If the template omits it, a name of at most
+	// longest characters is generated.
 	name    string
 	longest int
-	lower   bool   // its names have no capitals
-	scoped  bool   // its name is unique only in another resource
-	iam     bool   // stacks with it need a capability
-	tag     string // what EC2 calls the type in requests with tags
-	// read is the operation that describes one, and where in the answer it does. Types without it
-	// can't be imported, and their drift is not checked.
+	// lower is true if names must be in lower case.
+	lower bool
+	// scoped is true if names are unique only within a parent resource.
+	scoped bool
+	// iam is true if a stack with this type requires an IAM capability.
+	iam bool
+	// tag is EC2's name for the type in TagSpecifications.
+	tag string
+	// read is the operation that describes a resource, optionally followed by a space and the response
+	// member that holds the description. Types without it cannot be imported, and their drift is not
+	// checked.
 	read string
-	// sole resources can't be there beside their replacements, so update removes them first.
+	// sole is true if a resource cannot exist beside its replacement, so an update deletes it first.
 	sole bool
-	// put resources are settings of another one: to make one that exists overwrites it.
-	put  bool
-	wait bool // making and removing one goes on after the answer
+	// put is true if the resource is a setting of another resource, so creating it overwrites an existing
+	// value.
+	put bool
+	// wait is true if creation and deletion continue after the service has responded.
+	wait bool
 	// idle lists the properties that have no effect in Postern. Events name them.
 	idle []string
 	// allIdle means that no property has an effect, except the name and the tags.
 	allIdle bool
-	// usual are the members of requests that a template need not give.
+	// usual holds default values for request members that a template may omit.
 	usual values
 
-	// These replace the usual operations.
+	// create, update and remove, if not nil, replace the default operations.
 	create, update, remove func(*Step)
-	// begin and finish do what else there is to do before and after an update, also the one that follows create.
+	// begin and finish, if not nil, run before and after each update, including the update that completes a
+	// creation.
 	begin, finish func(*Step)
 	// apart lists the properties that the create and update operations do not set.
 	apart []separate
@@ -55,7 +66,7 @@ type separate struct {
 	member string
 }
 
-// rows has all types that a stack can have.
+// rows contains all supported resource types.
 var rows = map[string]row{
 	"AWS::ApiGateway::Account": {create: nameOnly, remove: nothing},
 	"AWS::ApiGateway::ApiKey": {
@@ -499,22 +510,36 @@ var (
 	}
 )
 
-// otherNames are the properties that operations call otherwise.
+// otherNames maps property names to request member names, where the two differ.
 var otherNames = map[string]string{
 	"AccessLogSetting": "AccessLogSettings", "ApiKeySourceType": "ApiKeySource", "BucketName": "Bucket", "CanarySetting": "CanarySettings",
-	"CloudWatchRoleArn": "CloudwatchRoleArn", "Icmp": "IcmpTypeCode", "Id": "DomainNameId", "ManagedPolicyName": "PolicyName", "RestApiId": "RestapiId",
+	"CloudWatchRoleArn": "CloudwatchRoleArn",
+	"Icmp":              "IcmpTypeCode",
+	"Id":                "DomainNameId",
+	"ManagedPolicyName": "PolicyName",
+	"RestApiId":         "RestapiId",
 	"TargetFunctionArn": "FunctionName", "UsagePlanName": "Name",
 }
 
-// initials are the values that resources have without a property, by its plainName, where those
-// aren't empty, false or 0.
+// initials holds the default values of properties, by plainName. Defaults that are empty, false or 0 are
+// not listed.
 var initials = values{
-	"apikeysource": "HEADER", "minimumcompressionsize": "", "schema": "{}", "ipaddresstype": "ipv4", "authtype": "custom", "authorizerresultttlinseconds": "300",
-	"maxsessionduration": "3600", "enablednssupport": true, "timeout": "3", "memorysize": "128", "architectures": []any{"x86_64"}, "invokemode": "BUFFERED",
-	"tracingconfig": values{"Mode": "PassThrough"}, "ephemeralstorage": values{"Size": "512"}, "snapstart": values{"ApplyOn": "None"},
+	"apikeysource":                 "HEADER",
+	"minimumcompressionsize":       "",
+	"schema":                       "{}",
+	"ipaddresstype":                "ipv4",
+	"authtype":                     "custom",
+	"authorizerresultttlinseconds": "300",
+	"maxsessionduration":           "3600",
+	"enablednssupport":             true,
+	"timeout":                      "3",
+	"memorysize":                   "128",
+	"architectures":                []any{"x86_64"},
+	"invokemode":                   "BUFFERED",
+	"tracingconfig":                values{"Mode": "PassThrough"}, "ephemeralstorage": values{"Size": "512"}, "snapstart": values{"ApplyOn": "None"},
 }
 
-// IsCustom reports whether a function makes the resources of a type.
+// IsCustom reports whether a type is a custom resource, which a function implements.
 func IsCustom(kind string) bool { return strings.HasPrefix(kind, "Custom::") || kind == customResource }
 
 // IsSupported reports whether a stack can have resources of a type.
@@ -528,7 +553,7 @@ func IsImportable(kind string) bool {
 	return rows[kind].read != "" && rows[kind].id+rows[kind].name != ""
 }
 
-// Capability returns the one that a stack with a resource needs, "" if none.
+// Capability returns the capability that a stack needs for a resource, or "" if it needs none.
 func Capability(kind string, properties values) string {
 	switch row := rows[kind]; {
 	case !row.iam:
@@ -539,7 +564,8 @@ func Capability(kind string, properties values) string {
 	return "CAPABILITY_IAM"
 }
 
-// rowOf returns the row of a type. One that Postern can't have is left out, in stacks that ask for that.
+// rowOf returns the row of a type. For an unsupported type it returns leftOutRow, which only stacks that
+// skip such types ever use.
 func rowOf(kind string) row {
 	if IsCustom(kind) {
 		kind = customResource

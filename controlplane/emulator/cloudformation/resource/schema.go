@@ -22,41 +22,46 @@ import (
 //go:embed types.json
 var typesJSON []byte
 
-// Schema has the properties of a resource type, or of a structure in one.
+// Schema describes the properties of a resource type, or of a structure within a type.
 type Schema struct {
 	Properties map[string]property `json:"properties,omitempty"`
 	Attributes map[string]struct{} `json:"attributes,omitempty"`
-	Identifier []string            `json:"primaryIdentifier,omitempty"` // properties and attributes that name one
+	// Identifier lists the properties and attributes that identify a resource.
+	Identifier []string `json:"primaryIdentifier,omitempty"`
 	Tags       struct {
 		Property string `json:"tagPropertyName,omitempty"`
-		Variant  string `json:"variant,omitempty"` // "map", or else a list
+		// Variant is "map" if tags are a map. Otherwise they are a list.
+		Variant string `json:"variant,omitempty"`
 	} `json:"tagInformation,omitzero"`
 }
 
 type property struct {
-	Type     kind   `json:"type"`
-	Required bool   `json:"required,omitempty"`
-	Replaces string `json:"causesReplacement,omitempty"` // "yes" or "maybe"
+	Type     kind `json:"type"`
+	Required bool `json:"required,omitempty"`
+	// Replaces is "yes" or "maybe" if a change of the property can replace the resource.
+	Replaces string `json:"causesReplacement,omitempty"`
 }
 
 type kind struct {
-	Name      string `json:"type"`
-	Element   *kind  `json:"element,omitempty"` // of an array or a map
+	Name string `json:"type"`
+	// Element is the element type of an array or a map.
+	Element   *kind `json:"element,omitempty"`
 	Structure struct {
 		ID string `json:"$ref,omitempty"`
 	} `json:"reference,omitzero"`
 }
 
-// schemas are those of types.json, by the names of types and the ids of structures.
+// schemas returns the schemas in types.json, by type name and by structure ID.
 var schemas = sync.OnceValue(func() (all map[string]*Schema) {
 	if err := json.Unmarshal(typesJSON, &all); err != nil {
-		panic(err) // it is a part of this program
+		// The file is embedded, so an error is a bug.
+		panic(err)
 	}
 	return all
 })
 
-// SchemaOf returns the schema of a resource type. One without properties, as that of custom
-// resources, takes any.
+// SchemaOf returns the schema of a resource type. A schema without properties, such as that of a custom
+// resource, accepts any property.
 func SchemaOf(kind string) *Schema {
 	if s := schemas()[kind]; s != nil && kind != customResource {
 		return s
@@ -64,15 +69,16 @@ func SchemaOf(kind string) *Schema {
 	return &Schema{}
 }
 
-// Typed returns properties with the types that their schema says: templates write true as "true"
-// as often as not. Those that it doesn't have are left out, and their paths returned.
+// Typed converts properties to the types in their schema, because templates often write "true" for true. It
+// omits the properties that the schema does not have, and returns their paths in strange.
 func (s *Schema) Typed(v values) (out values, strange []string, err error) {
 	var t typing
 	out = t.structure(s, v, "")
 	return out, t.strange, t.err
 }
 
-// typing goes on after a mistake, so that it finds all strange properties.
+// typing holds the state of one call of Typed. It continues after an error, so that it finds all unknown
+// properties.
 type typing struct {
 	strange []string
 	err     error
@@ -114,7 +120,8 @@ func (t *typing) value(k kind, v any, path string) any {
 		"string", "date-time", "boolean", "integer", "number", "array", "ref", "map",
 	}, k.Name):
 		return quoteAccounts(v, false)
-	case strings.HasPrefix(path, "/BinaryMediaTypes/") && scalar: // templates may escape their slashes
+	case strings.HasPrefix(path, "/BinaryMediaTypes/") && scalar:
+		// Templates may escape the slash in a media type as ~1.
 		return strings.ReplaceAll(word, "~1", "/")
 	case (k.Name == "string" || k.Name == "date-time") && scalar:
 		return word
@@ -123,7 +130,8 @@ func (t *typing) value(k kind, v any, path string) any {
 	case (k.Name == "integer" || k.Name == "number") && notNumber == nil:
 		return json.Number(strings.TrimSuffix(word, ".0"))
 	case k.Name == "array":
-		out := slices.Clone(tree.List(v)) // one is taken for a list of one
+		// A single value counts as a list with one element.
+		out := slices.Clone(tree.List(v))
 		for i := range out {
 			out[i] = t.value(*k.Element, out[i], fmt.Sprintf("%s/%d", path, i))
 		}
@@ -141,7 +149,8 @@ func (t *typing) value(k kind, v any, path string) any {
 	return v
 }
 
-// quoteAccounts returns a document with the principals of its policies as texts: templates write accounts as numbers.
+// quoteAccounts converts the principals in a policy document to strings, because templates may write
+// account IDs as numbers.
 func quoteAccounts(v any, isPrincipal bool) any {
 	switch v := v.(type) {
 	case json.Number:

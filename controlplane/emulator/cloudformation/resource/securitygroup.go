@@ -48,7 +48,7 @@ func createRule(s *Step) {
 	s.attributes = values{"Id": s.physical}
 }
 
-// allEgress is the rule that each group begins with. Whatever rule a template gives the group takes its place.
+// allEgress is the default egress rule of a new security group. Any egress rule in a template replaces it.
 var allEgress = values{"IpProtocol": "-1", "CidrIp": "0.0.0.0/0"}
 
 func describeRule(s *Step) {
@@ -64,10 +64,11 @@ func removeRule(s *Step) {
 	s.run("ec2.Revoke"+noun, in)
 }
 
-// takeAllEgress revokes the first rule of a group, unless it is one that a template gives it.
+// takeAllEgress revokes a group's default egress rule, unless a template has declared that same rule.
 func (s *Step) takeAllEgress(group string) {
 	filter := values{"Name": "group-id", "Values": []any{group}}
-	found, _ := s.call("ec2.DescribeSecurityGroupRules", values{"Filters": []any{filter}}) // which AWS doesn't need the right for
+	// The error is ignored, because AWS does not require the permission for this call.
+	found, _ := s.call("ec2.DescribeSecurityGroupRules", values{"Filters": []any{filter}})
 	for _, rule := range found.List("security_group_rules") {
 		if rule.Get("is_egress") == "true" && rule.Get("ip_protocol") == "-1" && rule.Get("cidr_ipv4") == "0.0.0.0/0" &&
 			len(s.client.Properties(s.ctx, "AWS::EC2::SecurityGroupEgress", rule.Get("security_group_rule_id"), nil)) > 0 {
@@ -84,13 +85,15 @@ func beginGroup(s *Step) {
 }
 
 func createEgress(s *Step) {
-	if group := s.client.Properties(s.ctx, "AWS::EC2::SecurityGroup", s.text("GroupId"), nil); len(group) > 0 && group["SecurityGroupEgress"] == nil {
+	group := s.client.Properties(s.ctx, "AWS::EC2::SecurityGroup", s.text("GroupId"), nil)
+	if len(group) > 0 && group["SecurityGroupEgress"] == nil {
 		s.takeAllEgress(s.text("GroupId"))
 	}
 	createRule(s)
 }
 
-// readAllEgress returns that rule if a group has it. Only the undo log gives it back: the end of a rule must not open its group.
+// readAllEgress returns a group's default egress rule, or "" if the group does not have it. Only the undo
+// log restores that rule, because deleting an egress rule must not open the group.
 func readAllEgress(s *Step) string {
 	for _, group := range s.do("DescribeSecurityGroups", nil).List("security_groups") {
 		for _, rule := range group.List("ip_permissions_egress") {

@@ -9,23 +9,26 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// setting is something that calls overwrite or remove without asking whose it is, such as an inline policy of a role.
-// To undo the resource that has made the call doesn't bring it back: the undo log does.
+// setting is a value that a call overwrites or removes regardless of who set it, such as an inline policy
+// of a role. Undoing the resource that made the call does not bring the value back, so the undo log stores
+// it.
 type setting struct {
-	calls []string // the operations that change it
-	key   []string // the members of their requests, or else the properties, that say which one
-	// read returns its value, "" if it has none, and fails if what would have it is gone. Both functions find
-	// the key in the values of the step.
+	// calls lists the operations that change the setting.
+	calls []string
+	// key lists the request members, or else the properties, that identify one instance of the setting.
+	key []string
+	// read returns the setting's value, or "" if it is not set. It fails the step if the setting's owner is
+	// gone. Both read and write find the key in the step's values.
 	read  func(*Step) string
 	write func(s *Step, was, now string)
 }
 
-// Definition is the setting with all parts of an API.
+// Definition is the setting that contains all parts of an API.
 const Definition = "AWS::ApiGateway::Definition"
 
 const apiPolicy = "AWS::ApiGateway::Policy"
 
-// settings are named like types of resources.
+// settings contains all settings. Their names have the form of resource types.
 var settings = map[string]setting{
 	"AWS::ApiGateway::Account": {
 		calls: []string{"UpdateAccount"},
@@ -71,9 +74,11 @@ var settings = map[string]setting{
 		read:  readACL,
 		write: writeACL,
 	},
-	"AWS::IAM::GroupAttachment":              attachment("Group"),
-	"AWS::IAM::GroupPolicy":                  whole("GroupPolicy", "GroupName", "PolicyName"),
-	"AWS::IAM::Membership":                   item("AddUserToGroup", "RemoveUserFromGroup", "UserName", "GroupName", "ListGroupsForUser", "Groups"),
+	"AWS::IAM::GroupAttachment": attachment("Group"),
+	"AWS::IAM::GroupPolicy":     whole("GroupPolicy", "GroupName", "PolicyName"),
+	"AWS::IAM::Membership": item(
+		"AddUserToGroup", "RemoveUserFromGroup", "UserName", "GroupName", "ListGroupsForUser", "Groups",
+	),
 	"AWS::IAM::RoleAttachment":               attachment("Role"),
 	"AWS::IAM::RolePolicy":                   whole("RolePolicy", "RoleName", "PolicyName"),
 	"AWS::IAM::UserAttachment":               attachment("User"),
@@ -82,11 +87,13 @@ var settings = map[string]setting{
 	"AWS::S3::BucketSetting":                 whole("BucketSetting", "Bucket", "Setting"),
 }
 
-// whole returns a setting with operations of its own, of which Put takes what Get gives.
+// whole returns a setting that has its own Get, Put and Delete operations, where Put accepts what Get
+// returns.
 func whole(noun string, key ...string) setting {
 	read := func(s *Step) string {
 		is := s.do("Get"+noun, nil)
-		if IsNotFound(s.err) && (s.service() == "iam" || s.service() == "lambda") { // which have no other answer for none
+		// IAM and Lambda report a setting that is not set as not found.
+		if IsNotFound(s.err) && (s.service() == "iam" || s.service() == "lambda") {
 			s.err = nil
 		}
 		if s.err != nil || is.Get("default_response") == "true" {
@@ -111,7 +118,9 @@ func whole(noun string, key ...string) setting {
 // the member name identifies the element. The operation listing returns all elements in its member list.
 func item(add, remove, owner, name, listing, list string) setting {
 	read := func(s *Step) string {
-		if slices.ContainsFunc(s.do(listing, nil).List(list), func(one Answer) bool { return strings.EqualFold(one.Get(name), s.text(name)) }) {
+		if slices.ContainsFunc(s.do(listing, nil).List(list), func(one Answer) bool {
+			return strings.EqualFold(one.Get(name), s.text(name))
+		}) {
 			return "listed"
 		}
 		return ""

@@ -12,17 +12,18 @@ import (
 
 const stageType = "AWS::ApiGateway::Stage"
 
-// formerDeployment returns the name of a deployment's attribute with the one that its stage had before. Earlier
-// versions have stored it without the name of the stage.
+// formerDeployment returns the name of the attribute in which a deployment stores the previous deployment
+// of its stage. Earlier versions of Postern stored the attribute without the stage's name.
 func formerDeployment(of values) string { return fmt.Sprint("FormerDeployment/", of["StageName"]) }
 
 func createDeployment(s *Step) {
-	s.learn(s.do("CreateDeployment", tree.Merged(tree.Only(s.values, "DeploymentCanarySettings=CanarySettings"), values{"StageDescription": nil})))
+	canary := tree.Only(s.values, "DeploymentCanarySettings=CanarySettings")
+	s.learn(s.do("CreateDeployment", tree.Merged(canary, values{"StageDescription": nil})))
 	s.tookStage()
 	s.old = tree.Merged(s.values, values{"StageDescription": nil})
 }
 
-// tookStage notes which deployment the stage of this one has had.
+// tookStage stores which deployment the stage pointed to before this deployment took it over.
 func (s *Step) tookStage() {
 	before := s.touched[stageType+tree.String(tree.Only(s.values, "RestApiId", "StageName"))]
 	if former := tree.Decode(string(before.GetValue()))["DeploymentId"]; s.err == nil && former != nil && former != s.physical {
@@ -30,24 +31,26 @@ func (s *Step) tookStage() {
 	}
 }
 
-// stage returns the one that the properties of a deployment name, nil if there is none.
+// stage returns the stage that a deployment's properties name, or nil if it does not exist.
 func (s *Step) stage(of values) Answer {
 	at := tree.Only(of, "RestApiId", "StageName")
 	if len(at) < 2 {
 		return nil
 	}
-	stage, _ := s.call("apigateway.GetStage", at) // whatever else is wrong shows in the next call
+	// The next call reports any error other than a missing stage.
+	stage, _ := s.call("apigateway.GetStage", at)
 	return stage
 }
 
-// deploymentStage makes the stage of a deployment what its properties say.
+// deploymentStage creates or updates the stage that a deployment's properties describe.
 func deploymentStage(s *Step) {
 	before := s.old["StageDescription"]
 	if !tree.Same(s.old["StageName"], s.values["StageName"]) {
 		before = nil
 		s.leaveStage(s.old)
 		if stage := s.stage(s.values); stage != nil && (s.restoring || s.undoing) {
-			return // if the update has changed it, it is put back as a setting
+			// If the update changed this stage, the undo log restores it.
+			return
 		} else if stage != nil {
 			s.pointStage(s.values, s.physical)
 			s.tookStage()
@@ -58,20 +61,22 @@ func deploymentStage(s *Step) {
 	s.describeStage(s.values, before, s.values["StageDescription"])
 }
 
-// describeStage changes the stage that the properties of a deployment name from one description to another.
+// describeStage changes a deployment's stage from the StageDescription before to the StageDescription now.
 func (s *Step) describeStage(of values, before, now any) {
 	if of["StageName"] == nil || s.err != nil {
 		return
 	}
 	stage := *s
-	stage.kind, stage.row, stage.physical = stageType, row{id: "StageName"}, tree.String(of["StageName"])
+	stage.kind = stageType
+	stage.row = row{id: "StageName"}
+	stage.physical = tree.String(of["StageName"])
 	stage.old, stage.values = stageOf(of, before), stageOf(of, now)
 	s.err = stage.update()
 	s.calls, s.wrote = stage.calls, stage.wrote
 }
 
-// stageOf returns the properties of the stage that a deployment describes. The settings of all methods
-// stand among the others there.
+// stageOf converts a deployment's StageDescription to the properties of a stage. A StageDescription has the
+// settings for all methods at its top level.
 func stageOf(deployment values, description any) values {
 	stage := tree.Merged(tree.Only(deployment, "RestApiId", "StageName"), description)
 	if all := tree.Only(stage, slices.Collect(maps.Keys(settingPaths))...); len(all) > 0 {
@@ -82,15 +87,20 @@ func stageOf(deployment values, description any) values {
 }
 
 func (s *Step) pointStage(of values, deployment any) {
-	s.run("apigateway.UpdateStage", tree.Merged(tree.Only(of, "RestApiId", "StageName"), values{"PatchOperations": operation("replace", "/deploymentId", deployment)}))
+	stageKey := tree.Only(of, "RestApiId", "StageName")
+	s.run("apigateway.UpdateStage", tree.Merged(stageKey,
+		values{"PatchOperations": operation("replace", "/deploymentId", deployment)}))
 }
 
-// leaveStage gives the stage of a deployment back to the former one if that is still there, as in a
-// rollback, or else removes it. One that a newer deployment has taken over stays, without a canary of this one.
+// leaveStage detaches a deployment from its stage. It points the stage at the previous deployment if that
+// still exists, as in a rollback, and otherwise deletes the stage. A stage that a newer deployment has
+// taken over stays, and only loses a canary of this deployment.
 func (s *Step) leaveStage(of values) {
 	stage := s.stage(of)
 	if stage.Get("canary_settings.deployment_id") == s.physical {
-		s.run("apigateway.UpdateStage", tree.Merged(tree.Only(of, "RestApiId", "StageName"), values{"PatchOperations": operation("remove", "/canarySettings", nil)}))
+		stageKey := tree.Only(of, "RestApiId", "StageName")
+		s.run("apigateway.UpdateStage", tree.Merged(stageKey,
+			values{"PatchOperations": operation("remove", "/canarySettings", nil)}))
 		of = tree.Merged(of, values{"StageDescription": tree.Merged(tree.Map(of["StageDescription"]), values{"CanarySetting": nil})})
 	}
 	if stage.Get("deployment_id") != s.physical {
@@ -98,7 +108,9 @@ func (s *Step) leaveStage(of values) {
 	}
 	if former, _ := tree.Text(tree.Or(s.attributes[formerDeployment(of)], s.attributes["FormerDeployment"])); former != "" {
 		if _, err := s.call("apigateway.GetDeployment", values{"RestApiId": of["RestApiId"], "DeploymentId": former}); !IsNotFound(err) {
-			if s.pointStage(of, former); !s.undoing { // else it may never have got the description, and is put back as a setting
+			// While a failed step is undone, the stage may never have received the description. The undo
+			// log restores it then.
+			if s.pointStage(of, former); !s.undoing {
 				s.describeStage(of, of["StageDescription"], s.client.Properties(s.ctx, s.kind, former, nil)["StageDescription"])
 			}
 			return
@@ -114,10 +126,11 @@ func removeDeployment(s *Step) {
 	s.do("DeleteDeployment", nil)
 }
 
-// settingPatches replaces all settings of a stage's methods: a single one can't be removed.
+// settingPatches returns the patches that replace all method settings of a stage. API Gateway cannot remove
+// a single setting.
 func settingPatches(before, now any) (patches []any) {
 	for _, setting := range tree.List(before) {
-		// To remove settings that the stage lacks is an error, so one is set first.
+		// Removing settings that the stage does not have is an error, so set one first.
 		path := methodPath(setting)
 		patches = append(patches, operation("replace", path+"/metrics/enabled", false), operation("remove", path, nil))
 	}
@@ -131,10 +144,12 @@ func settingPatches(before, now any) (patches []any) {
 	return patches
 }
 
-// storedPath is the member of the settings of a method in the undo log, with their path as the stage has it.
+// storedPath is an extra member of method settings in the undo log. It holds their path exactly as the
+// stage stores it.
 const storedPath = "StoredPath"
 
-// methodPath returns where the settings of a method are. Templates write its resource as /a/b or /~1a~1b.
+// methodPath returns the patch path of a method's settings. Templates write the resource path as /a/b or as
+// /~1a~1b.
 func methodPath(setting any) string {
 	if path, ok := tree.Map(setting)[storedPath].(string); ok {
 		return path
@@ -146,15 +161,22 @@ func methodPath(setting any) string {
 	return fmt.Sprintf("/%s/%v", path, tree.Or(tree.Map(setting)["HttpMethod"], "*"))
 }
 
-// settingPaths are where a stage keeps the settings of its methods.
+// settingPaths maps each method setting to its patch path within a stage.
 var settingPaths = map[string]string{
-	"MetricsEnabled": "metrics/enabled", "LoggingLevel": "logging/loglevel", "DataTraceEnabled": "logging/dataTrace", "ThrottlingBurstLimit": "throttling/burstLimit",
-	"ThrottlingRateLimit": "throttling/rateLimit", "CachingEnabled": "caching/enabled", "CacheTtlInSeconds": "caching/ttlInSeconds", "CacheDataEncrypted": "caching/dataEncrypted",
-	// No template has these, but a stage in the undo log.
-	"RequireAuthorizationForCacheControl": "caching/requireAuthorizationForCacheControl", "UnauthorizedCacheControlHeaderStrategy": "caching/unauthorizedCacheControlHeaderStrategy",
+	"MetricsEnabled":       "metrics/enabled",
+	"LoggingLevel":         "logging/loglevel",
+	"DataTraceEnabled":     "logging/dataTrace",
+	"ThrottlingBurstLimit": "throttling/burstLimit",
+	"ThrottlingRateLimit":  "throttling/rateLimit",
+	"CachingEnabled":       "caching/enabled",
+	"CacheTtlInSeconds":    "caching/ttlInSeconds",
+	"CacheDataEncrypted":   "caching/dataEncrypted",
+	// These settings never occur in a template, but a stage in the undo log can have them.
+	"RequireAuthorizationForCacheControl":    "caching/requireAuthorizationForCacheControl",
+	"UnauthorizedCacheControlHeaderStrategy": "caching/unauthorizedCacheControlHeaderStrategy",
 }
 
-// readStage returns the properties that a template would give a stage.
+// readStage returns a stage's actual state in the form of template properties.
 func readStage(s *Step) string {
 	is := s.do("GetStage", nil)
 	if IsNotFound(s.err) {
@@ -162,7 +184,10 @@ func readStage(s *Step) string {
 		s.do("GetRestApi", nil)
 		return ""
 	}
-	stage := is.only("DeploymentId", "Description", "Variables", "Tags", "TracingEnabled", "CacheClusterEnabled", "CacheClusterSize", "ClientCertificateId", "DocumentationVersion")
+	stage := is.only(
+		"DeploymentId", "Description", "Variables", "Tags", "TracingEnabled", "CacheClusterEnabled",
+		"CacheClusterSize", "ClientCertificateId", "DocumentationVersion",
+	)
 	if log, ok := is["accesslogsettings"].(Answer); ok {
 		stage["AccessLogSetting"] = log.only("DestinationArn", "Format")
 	}
@@ -170,7 +195,8 @@ func readStage(s *Step) string {
 		stage["CanarySetting"] = canary.only("DeploymentId", "PercentTraffic", "StageVariableOverrides", "UseStageCache")
 	}
 	methods := tree.Map(is["methodsettings"])
-	for _, key := range slices.Backward(tree.Keys(methods)) { // */* last, or the others would begin as copies of it
+	// Put */* last. Otherwise the settings of the other methods would start as copies of it.
+	for _, key := range slices.Backward(tree.Keys(methods)) {
 		setting := tree.Merged(methods[key].(Answer).only(slices.Collect(maps.Keys(settingPaths))...), values{storedPath: "/" + key})
 		stage["MethodSettings"] = append(tree.List(stage["MethodSettings"]), setting)
 	}
@@ -188,17 +214,22 @@ func writeStage(s *Step, was, now string) {
 	}
 }
 
-// readPlans returns the usage plans of a stage, which lose it when it is deleted: what each says of it, by their ids.
+// readPlans returns the entry that each usage plan has for a stage, by plan ID. Deleting a stage removes
+// those entries.
 func readPlans(s *Step) string {
 	plans := values{}
-	for _, plan := range s.run("apigateway.GetUsagePlans", values{"Limit": "500"}).List("item") { // above the limit of an account
+	// An account cannot have 500 plans, so one page is enough.
+	for _, plan := range s.run("apigateway.GetUsagePlans", values{"Limit": "500"}).List("item") {
 		for _, stage := range plan.List("api_stages") {
 			if stage.Get("api_id") != s.text("RestApiId") || stage.Get("stage") != s.text("StageName") {
 				continue
 			}
 			one := stage.only("ApiId", "Stage", "Throttle")
 			for method, limits := range tree.Map(one["Throttle"]) {
-				tree.Map(one["Throttle"])[method] = values{"BurstLimit": json.Number(limits.(Answer).Get("burst_limit")), "RateLimit": json.Number(limits.(Answer).Get("rate_limit"))}
+				tree.Map(one["Throttle"])[method] = values{
+					"BurstLimit": json.Number(limits.(Answer).Get("burst_limit")),
+					"RateLimit":  json.Number(limits.(Answer).Get("rate_limit")),
+				}
 			}
 			plans[plan.Get("id")] = one
 		}

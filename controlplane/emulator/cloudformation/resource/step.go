@@ -20,26 +20,38 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// Step is what an operation does with one resource.
+// Step is the work that one stack operation does on one resource.
 type Step struct {
-	client      *Client
-	ctx         context.Context
-	operation   Operation
-	kind, id    string // the type and the logical id
-	row         row
-	old, values values // its properties, before and after
+	client    *Client
+	ctx       context.Context
+	operation Operation
+	// kind is the resource type, and id is the logical ID.
+	kind, id string
+	row      row
+	// old and values hold the properties before and after the step.
+	old, values values
 	physical    string
 	attributes  values
-	beforeWrite func(s *Step, operation string, in values) error // nil in a step for a setting
-	touched     map[string]*Undo                                 // settings as they were before it, by their names and keys
-	authorized  map[string]bool                                  // rules of a group, by the calls that revoke them
-	calls       int
-	wrote       bool   // a call has changed something
-	note        string // for the event: what the resource lacks
-	err         error  // of the first call that has failed
-	duplicate   error  // of a rule that was there already
-	undoing     bool   // what it takes back may not have been done
-	restoring   bool   // it is a part of a rollback
+	// beforeWrite runs before each call that writes. It is nil in a step that reads or restores a setting.
+	beforeWrite func(s *Step, operation string, in values) error
+	// touched holds the values that settings had before the step, by setting name and key.
+	touched map[string]*Undo
+	// authorized holds the security group rules that the step has added, by the call that would revoke
+	// them.
+	authorized map[string]bool
+	calls      int
+	// wrote is true once a call has changed something.
+	wrote bool
+	// note collects text for the step's event, such as properties without effect.
+	note string
+	// err is the error of the first call that failed.
+	err error
+	// duplicate is the error from adding a rule that already existed.
+	duplicate error
+	// undoing is true while reverting a failed change, which may have been applied only in part.
+	undoing bool
+	// restoring is true during a rollback.
+	restoring bool
 }
 
 func (s *Step) text(name string) string {
@@ -52,15 +64,17 @@ func (s *Step) arn(of, rest string) string {
 	return partition.ARN(of, c.Region, c.Account, rest)
 }
 
-// loadState takes a resource as it was left.
+// loadState loads the stored state of a resource into the step.
 func (s *Step) loadState(left *State) {
-	s.physical, s.attributes, s.values = left.GetPhysicalId(), tree.Merged(nil, tree.Decode(left.GetAttributes())), tree.Decode(left.GetProperties())
+	s.physical = left.GetPhysicalId()
+	s.attributes = tree.Merged(nil, tree.Decode(left.GetAttributes()))
+	s.values = tree.Decode(left.GetProperties())
 	if s.attributes[leftOutMark] != nil && !IsCustom(s.kind) {
 		s.row = leftOutRow
 	}
 }
 
-// loadUpdate takes a resource as it was left, and the properties that it is to get.
+// loadUpdate loads the stored state of a resource, and the properties that the step is to give it.
 func (s *Step) loadUpdate(left *State, properties values) {
 	s.loadState(left)
 	s.old, s.values = s.values, properties
@@ -75,28 +89,31 @@ func serviceOf(kind string) string {
 	return strings.ToLower(name)
 }
 
-// noun returns what operations call a type.
+// noun returns the type's name as it appears in operation names.
 func (s *Step) noun() string { return cmp.Or(s.row.noun, nounOf(s.kind)) }
 
 func nounOf(kind string) string { return kind[strings.LastIndex(kind, ":")+1:] }
 
-// random returns 12 characters for a name of the resource's own. They are the same if another node
-// repeats the step, so that it repeats the same calls.
+// random returns 12 characters for a generated name. They derive from the operation, so a leader that
+// repeats the step makes the same calls.
 func (s *Step) random() string {
 	sum := sha256.Sum256([]byte(s.operation.ID + "/" + s.id))
 	return base32.StdEncoding.EncodeToString(sum[:])[:12]
 }
 
-// name gives a resource a name of its own if the template has none.
+// name generates a name for a resource if the template gives it none.
 func (s *Step) name() {
-	if s.row.name != "" && s.values[s.row.name] == nil && s.values["Body"] == nil && s.values["BodyS3Location"] == nil { // the definition of an API names it
+	// An API with a definition takes its name from the definition.
+	if s.row.name != "" && s.values[s.row.name] == nil && s.values["Body"] == nil && s.values["BodyS3Location"] == nil {
 		s.values[s.row.name] = s.ownName()
 	}
 }
 
-// ownName returns the names of the stack and the resource with 12 random characters, as long as the type allows.
+// ownName returns a name of the form STACK-ID-RANDOM, shortened to the type's maximum length.
 func (s *Step) ownName() string {
-	stack, id, random := s.operation.StackName, s.id, "-"+s.random()
+	stack := s.operation.StackName
+	id := s.id
+	random := "-" + s.random()
 	if s.service() == "ssm" {
 		stack = "CFN"
 	}
@@ -111,7 +128,8 @@ func (s *Step) ownName() string {
 	return stack + "-" + id + random
 }
 
-// create makes the resource. What the creation can't set, an update does.
+// create creates the resource, and then updates it with the properties that the create operation does not
+// accept.
 func (s *Step) create() error {
 	s.old = nil
 	if s.row.create != nil {
@@ -125,13 +143,14 @@ func (s *Step) create() error {
 	return s.err
 }
 
-// update sets what differs between the properties before and after.
+// update applies the differences between s.old and s.values.
 func (s *Step) update() error {
 	if s.row.begin != nil {
 		s.row.begin(s)
 	}
 	switch {
-	case len(s.changes()) == 0 && s.kind != NestedStack: // whose template may have changed under its URL
+	case len(s.changes()) == 0 && s.kind != NestedStack:
+		// A nested stack is always updated, because the template at its URL may have changed.
 	case s.row.update != nil:
 		s.row.update(s)
 	default:
@@ -149,8 +168,8 @@ func (s *Step) update() error {
 	return s.err
 }
 
-// These are added to the numbers of calls, which are their invocation ids, to keep those apart that
-// one operation makes for one resource.
+// A call's sequence number is part of its invocation ID. These offsets keep the IDs distinct when one
+// operation runs several steps on the same resource.
 const (
 	undoCalls    = 500
 	removeCalls  = 1000
@@ -164,13 +183,14 @@ func (s *Step) remove() error {
 	} else {
 		s.do("Delete"+s.noun(), nil)
 	}
-	if s.row.wait { // others can't be removed while it is there
+	// Wait until the resource is gone, because it blocks the deletion of others.
+	if s.row.wait {
 		s.await(func() bool { return s.read().Get("state") != "deleting" })
 	}
 	return s.err
 }
 
-// tell adds a sentence to the event, once.
+// tell adds a sentence to the step's event, unless the event already contains it.
 func (s *Step) tell(sentence string) {
 	if !strings.Contains(s.note, sentence) {
 		s.note = strings.TrimSpace(s.note + " " + strings.TrimSuffix(sentence, ".") + ".")
@@ -203,7 +223,8 @@ func (s *Step) changes() []string {
 	return slices.DeleteFunc(s.changed(), func(name string) bool { return s.row.isApart(name) || s.isIdle(name) || name == tags })
 }
 
-// change has an operation change what differs: by patches if it takes some. What it doesn't take is refused.
+// change calls an operation to apply the changed properties, as patch operations if the request accepts
+// them. A property that the operation does not accept fails the step.
 func (s *Step) change(operation string) {
 	changes := s.changes()
 	more := values{}
@@ -216,7 +237,8 @@ func (s *Step) change(operation string) {
 		var patches []any
 		for _, name := range changes {
 			wire := cmp.Or(otherNames[name], name)
-			patches = append(patches, patch("/"+strings.ToLower(wire[:1])+wire[1:], s.old[name], tree.Or(s.values[name], s.row.usual[name]))...)
+			path := "/" + strings.ToLower(wire[:1]) + wire[1:]
+			patches = append(patches, patch(path, s.old[name], tree.Or(s.values[name], s.row.usual[name]))...)
 		}
 		if len(patches) > 0 {
 			s.learnAttributes(s.do(operation, values{"PatchOperations": patches}))
@@ -231,8 +253,9 @@ func (s *Step) change(operation string) {
 	}
 }
 
-// initial returns what a property becomes that the template has no more: operations leave alone
-// what they aren't told. was is its last value.
+// initial returns the default value for a property that was removed from the template. was is the
+// property's last value. The default must be sent explicitly, because operations leave omitted members
+// unchanged.
 func initial(name string, was any) any {
 	if v, ok := initials[plainName(name)]; ok {
 		return v
@@ -252,7 +275,7 @@ func initial(name string, was any) any {
 	return nil
 }
 
-// known returns what the step can tell an operation, by the names of members.
+// known returns all values that the step can pass to an operation, by request member name.
 func (s *Step) known() values {
 	all := maps.Clone(s.row.usual)
 	if all == nil {
@@ -267,17 +290,20 @@ func (s *Step) known() values {
 	if id := cmp.Or(s.row.id, s.row.name); id != "" && all[id] == nil && s.physical != "" {
 		all[id] = s.physical
 	}
-	if version := tree.Or(s.attributes["Version"], s.values["Name"]); all["Qualifier"] == nil { // of an alias or a version of a function
+	// The qualifier identifies a version or an alias of a function.
+	if version := tree.Or(s.attributes["Version"], s.values["Name"]); all["Qualifier"] == nil {
 		all["Qualifier"] = version
 	}
-	if arn := s.text("DomainNameArn"); arn != "" { // of a private domain name, which ends in NAME+ID
+	// The ARN of a private domain name ends in NAME+ID.
+	if arn := s.text("DomainNameArn"); arn != "" {
 		name, id, _ := strings.Cut(arn[strings.LastIndex(arn, "/")+1:], "+")
 		all["DomainName"], all["DomainNameId"] = name, id
 	}
 	return all
 }
 
-// input returns what an operation of the service takes, nil if there is no such operation.
+// input returns the request type of an operation of the resource's service, or nil if there is no such
+// operation.
 func (s *Step) input(operation string) protoreflect.MessageDescriptor {
 	method, err := methodOf(s.service() + "." + operation)
 	if err != nil {
@@ -287,7 +313,8 @@ func (s *Step) input(operation string) protoreflect.MessageDescriptor {
 	return method.Input()
 }
 
-// do calls an operation of the service with all that is known and that it takes, and some more.
+// do calls an operation of the resource's service. The request contains each known value for which it has a
+// member, and the values in more.
 func (s *Step) do(operation string, more values) Answer {
 	input := s.input(operation)
 	if s.err != nil {
@@ -295,7 +322,8 @@ func (s *Step) do(operation string, more values) Answer {
 	}
 	in := values{}
 	for name, v := range s.known() {
-		for _, member := range []string{name, name + "s", name + "Prefix"} { // some operations are about several resources
+		// Some operations take a list or a prefix, because they apply to several resources.
+		for _, member := range []string{name, name + "s", name + "Prefix"} {
 			if fieldOf(input, member) != nil && v != "" {
 				in[member] = v
 				break
@@ -317,7 +345,8 @@ func making(operation string) func(*Step) {
 	return func(s *Step) { s.make(operation, nil) }
 }
 
-// make has an operation make the resource. The properties that it doesn't take differ then.
+// make calls the operation that creates the resource. It sets s.old to the properties that the operation
+// accepted, so that the following update sets the rest.
 func (s *Step) make(operation string, more values) {
 	made := s.do(operation, more)
 	if s.err != nil {
@@ -333,7 +362,7 @@ func (s *Step) make(operation string, more values) {
 
 var placeholder = pattern.Lazy(`\{(\w+)\}`)
 
-// learn takes the physical id and the attributes of a resource from an answer that describes it.
+// learn reads the physical ID and the attributes of a resource from a response that describes it.
 func (s *Step) learn(is Answer) {
 	if s.physical == "" {
 		id := cmp.Or(s.row.id, s.row.name)
@@ -355,7 +384,7 @@ func (s *Step) learn(is Answer) {
 	s.learnAttributes(is)
 }
 
-// learnAttributes takes those that an answer has.
+// learnAttributes stores the attributes that a response contains.
 func (s *Step) learnAttributes(is Answer) {
 	schema := SchemaOf(s.kind)
 	for name := range schema.Attributes {
@@ -372,7 +401,7 @@ func (s *Step) learnAttributes(is Answer) {
 	}
 }
 
-// read asks the service of a resource what it is like. The answer is nil if it is gone.
+// read returns the service's description of the resource, or nil if the resource is gone.
 func (s *Step) read() Answer {
 	if s.err != nil {
 		return nil
@@ -389,7 +418,8 @@ func (s *Step) read() Answer {
 	if one, ok := is[plainName(where)].(Answer); ok {
 		return one
 	}
-	for _, one := range is.List(where) { // a log group is asked for by its prefix
+	// The response can list several resources. Log groups, for example, are looked up by prefix.
+	for _, one := range is.List(where) {
 		for _, v := range one {
 			if v == s.physical {
 				return one
@@ -399,7 +429,7 @@ func (s *Step) read() Answer {
 	return nil
 }
 
-// await asks again until something is so, or a call has failed.
+// await polls until done returns true or a call fails.
 func (s *Step) await(done func() bool) {
 	for s.err == nil && !done() && s.err == nil {
 		select {
@@ -410,7 +440,7 @@ func (s *Step) await(done func() bool) {
 	}
 }
 
-// again removes a resource and makes it anew, as one that operations can't change.
+// again updates a resource by deleting and recreating it. It is for types that have no update operation.
 func again(s *Step) {
 	before := *s
 	before.values = s.old
@@ -424,12 +454,12 @@ func again(s *Step) {
 	}
 }
 
-// isUndone reports whether the failure of a removal means that there was nothing to remove.
+// isUndone reports whether the error of a deletion means that there was nothing to delete.
 func (s *Step) isUndone(err error) bool { return IsNotFound(err) || s.undoing && !IsUnavailable(err) }
 
 func nothing(*Step) {}
 
-// nameOnly makes a resource that no operation makes.
+// nameOnly creates a resource that needs no call to a service, and only has a physical ID.
 func nameOnly(s *Step) {
 	s.learn(nil)
 	s.old = values{}

@@ -5,7 +5,12 @@ import (
 )
 
 func overwriteParameter(s *Step) {
-	s.do("PutParameter", values{"Overwrite": true, "Description": s.text("Description"), "AllowedPattern": s.text("AllowedPattern"), "Tags": nil}) // which only new ones can have
+	s.do("PutParameter", values{
+		"Overwrite":      true,
+		"Description":    s.text("Description"),
+		"AllowedPattern": s.text("AllowedPattern"),
+		"Tags":           nil, // PutParameter accepts tags only for a new parameter.
+	})
 }
 
 func groupAttributes(s *Step) { s.attributes["Arn"] = s.arn("logs", "log-group:"+s.physical+":*") }
@@ -13,8 +18,11 @@ func groupAttributes(s *Step) { s.attributes["Arn"] = s.arn("logs", "log-group:"
 func bucketAttributes(s *Step) {
 	region := service.CallerOf(s.ctx).Region
 	s.attributes = values{
-		"Arn": "arn:aws:s3:::" + s.physical, "DomainName": s.physical + ".s3.amazonaws.com", "RegionalDomainName": s.physical + ".s3." + region + ".amazonaws.com",
-		"DualStackDomainName": s.physical + ".s3.dualstack." + region + ".amazonaws.com", "WebsiteURL": "http://" + s.physical + ".s3-website-" + region + ".amazonaws.com",
+		"Arn":                 "arn:aws:s3:::" + s.physical,
+		"DomainName":          s.physical + ".s3.amazonaws.com",
+		"RegionalDomainName":  s.physical + ".s3." + region + ".amazonaws.com",
+		"DualStackDomainName": s.physical + ".s3.dualstack." + region + ".amazonaws.com",
+		"WebsiteURL":          "http://" + s.physical + ".s3-website-" + region + ".amazonaws.com",
 	}
 }
 

@@ -11,7 +11,8 @@ import (
 	"github.com/posternhq/postern/internal/aws/partition"
 )
 
-// Tagged adds the tags of the stack to the properties of a resource that can have some. Its own win.
+// Tagged adds a stack's tags to the properties of a resource, if its type supports tags. The resource's own
+// tags win.
 func Tagged(kind string, now, tags values) values {
 	property := SchemaOf(kind).Tags.Property
 	if property == "" {
@@ -24,7 +25,7 @@ func Tagged(kind string, now, tags values) values {
 	return out
 }
 
-// retag changes the tags of a resource by the operations that its service has for that.
+// retag updates a resource's tags with the tagging operations of its service.
 func (s *Step) retag() {
 	property := SchemaOf(s.kind).Tags.Property
 	before, now := tree.Map(s.old[property]), tree.Map(s.values[property])
@@ -39,7 +40,9 @@ func (s *Step) retag() {
 		}
 	}
 	add, remove := "TagResource", "UntagResource"
-	in, added, removed := values{}, values{"Tags": now}, values{"TagKeys": gone}
+	in := values{}
+	added := values{"Tags": now}
+	removed := values{"TagKeys": gone}
 	switch of {
 	case "apigateway":
 		in["ResourceArn"] = s.physical
@@ -83,7 +86,7 @@ func (s *Step) retag() {
 	}
 }
 
-// tagging returns the document with the tags of a bucket.
+// tagging returns the XML document that sets a bucket's tags.
 func tagging(tags map[string]any) string {
 	type tag struct{ Key, Value string }
 	document := struct {
@@ -94,6 +97,7 @@ func tagging(tags map[string]any) string {
 		value, _ := tree.Text(tags[key])
 		document.Tags = append(document.Tags, tag{key, value})
 	}
-	out, _ := xml.Marshal(document) // which has only texts
+	// The document contains only strings, so this cannot fail.
+	out, _ := xml.Marshal(document)
 	return string(out)
 }

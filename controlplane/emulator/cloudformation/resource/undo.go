@@ -31,7 +31,8 @@ func (s *Step) touches(operation string, in values) (all []*Undo) {
 		if kind == apiPolicy && name == "UpdateRestApi" {
 			changes = slices.ContainsFunc(tree.List(in["PatchOperations"]), func(p any) bool { return tree.Map(p)["Path"] == "/policy" })
 		}
-		// A definition may follow a change of the API's settings or, in a later attempt, of any part.
+		// Save the definition early if a later call may replace it. That can follow a change of the API
+		// itself or, if rollback is disabled, a change of any of its parts.
 		precedes := kind == Definition && (s.kind == RestAPI || s.operation.DisableRollback)
 		if serviceOf(kind) != of || !changes && !precedes {
 			continue
@@ -47,7 +48,8 @@ func (s *Step) touches(operation string, in values) (all []*Undo) {
 	return all
 }
 
-// remember notes the settings that a call is about to change, for the step and for its operation.
+// remember saves the settings that a call is about to change, both in the step and in the operation's undo
+// log.
 func (s *Step) remember(operation string, in values) (err error) {
 	for _, u := range s.touches(operation, in) {
 		name := u.GetSetting() + u.GetKey()
@@ -67,15 +69,18 @@ func (s *Step) remember(operation string, in values) (err error) {
 	return nil
 }
 
-// takeBack gives back what a step has taken that has failed and undone itself, since no rollback may follow.
+// takeBack restores the settings that a failed step has changed. The step does this itself, because no
+// rollback may follow.
 func (s *Step) takeBack() {
-	for _, name := range slices.Backward(slices.Sorted(maps.Keys(s.touched))) { // a stage before its plans
-		_, _ = s.client.PutBack(s.ctx, s.touched[name]) // the failure of the step is what counts
+	// The reverse order of names restores a stage before its usage plans.
+	for _, name := range slices.Backward(slices.Sorted(maps.Keys(s.touched))) {
+		// The step's own error is the one to report.
+		_, _ = s.client.PutBack(s.ctx, s.touched[name])
 	}
 }
 
-// Value returns that of a setting, if it has one. It needs no permission of the caller, who doesn't see it. exists is
-// false if what would have it doesn't, or if the key is one that the service refuses.
+// Value returns the current value of a setting. It needs no permission, because the caller never sees the
+// value. exists is false if the setting's owner does not exist, or if the service rejects the key.
 func (c *Client) Value(ctx context.Context, u *Undo) (value []byte, exists bool, err error) {
 	caller := service.CallerOf(ctx)
 	s := c.at(envelope.As(ctx, map[string]string{envelope.Account: caller.Account, envelope.Region: caller.Region}), u)
@@ -88,8 +93,8 @@ func (c *Client) Value(ctx context.Context, u *Undo) (value []byte, exists bool,
 	return nil, false, nil
 }
 
-// PutBack gives a setting its former value, unless what had it is gone. If the setting is named like a type, the
-// resource that has the properties of its key may get another physical id.
+// PutBack restores the former value of a setting, unless the setting's owner is gone. If restoring changes
+// the physical ID of the resource that the setting stands for, PutBack returns the new ID.
 func (c *Client) PutBack(ctx context.Context, u *Undo) (physical string, err error) {
 	if len(u.GetValue()) == 0 || u.GetDormant() {
 		return "", nil
@@ -105,7 +110,8 @@ func (c *Client) PutBack(ctx context.Context, u *Undo) (physical string, err err
 	return s.physical, s.err
 }
 
-// at prepares the calls for a setting. They need not be repeatable: PutBack compares first.
+// at returns a Step for reading or writing a setting. Its calls need no stable invocation IDs, because
+// PutBack compares before it writes.
 func (c *Client) at(ctx context.Context, u *Undo) *Step {
 	return &Step{client: c, ctx: ctx, operation: Operation{ID: c.UUID()}, kind: u.GetSetting(), values: tree.Decode(u.GetKey())}
 }
