@@ -14,16 +14,15 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 )
 
-// In a backup, content follows the state. Each file is a fileHeader and its bytes, in ascending
-// order of the digests, and a header of zeros ends the backup. The digest verifies both the size
-// and the bytes.
+// fileHeader precedes each content file in a backup. The files follow the state, in ascending order of
+// their digests, and a header of zeros ends the backup. The digest verifies both the size and the bytes.
 type fileHeader struct {
 	Digest digest
 	Size   int64
 }
 
-// Save writes a backup of a View with its content, and fetches what this node lacks for it. Content
-// of which no reachable node has an intact copy is left out; see Backup.Missing.
+// Save writes a backup of a View and its content. It first fetches any content that this node lacks.
+// Content that no reachable node has intact is omitted; see Backup.Missing.
 func (o *Objects) Save(ctx context.Context, w io.Writer, v *state.View, at time.Time) error {
 	return save(w, v, at, func(d digest) (*os.File, error) { return o.openContent(ctx, d) })
 }
@@ -33,7 +32,7 @@ func SaveStopped(w io.Writer, v *state.View, at time.Time, dirs []string) error 
 	return save(w, v, at, func(d digest) (*os.File, error) { return openIn(dirs, d) })
 }
 
-// openIn opens the first intact copy of content in some directories.
+// openIn opens the first intact copy of a content file that it finds in dirs.
 func openIn(dirs []string, d digest) (*os.File, error) {
 	for _, dir := range dirs {
 		if file, err := (&folder{dir: dir}).open(d); err == nil {
@@ -77,7 +76,7 @@ func writeFile(w io.Writer, d digest, file *os.File) error {
 // Backup is a backup that has been read and verified.
 type Backup struct {
 	View *state.View
-	// Saved is when the backup was saved. It is zero if the backup does not say.
+	// Saved is the time of the backup, or zero if the backup does not record it.
 	Saved time.Time
 	files digests
 }

@@ -34,7 +34,8 @@ func (c *call) listBuckets() error {
 }
 
 func (c *call) createBucket() error {
-	// A bucket is made in the region of the call, which is also the only one that its body may name.
+	// The bucket is created in the region of the request. That is also the only region that the body may
+	// name, so the body is not used.
 	if _, err := readDocument(c.r); err != nil {
 		return err
 	}
@@ -79,7 +80,7 @@ func (c *call) getLocation() error {
 	}{Region: region})
 }
 
-// maxKeys is how many keys a page of a list has.
+// maxKeys is the largest number of keys on one page of a listing.
 const maxKeys = 1000
 
 type listed struct {
@@ -94,8 +95,8 @@ type listed struct {
 
 type prefix struct{ Prefix string }
 
-// listed is the answer to both versions of ListObjects, and to ListObjectVersions, which has the
-// only version of each object.
+// listResult is the response to both versions of ListObjects, and to ListObjectVersions, which lists the
+// single version of each object.
 type listResult struct {
 	XMLName               xml.Name
 	Name                  string

@@ -21,9 +21,9 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 )
 
-// chunked reads a body in the content encoding aws-chunked: each chunk has its size in hexadecimal
-// digits, and after the last one come trailers. Signatures of chunks are not verified: the seed
-// that they begin with is, and the checksum tells whether the body is whole.
+// chunked decodes a body in the content encoding aws-chunked. Each chunk starts with its size in
+// hexadecimal, and trailers follow the last chunk. The signatures of chunks are not verified. The request's
+// seed signature is, and the checksum shows whether the body is intact.
 type chunked struct {
 	from    *bufio.Reader
 	left    int64
@@ -63,7 +63,8 @@ func (c *chunked) next() error {
 	if err != nil {
 		return err
 	}
-	size, _, _ := strings.Cut(line, ";") // before the signature
+	// The chunk's signature follows the semicolon.
+	size, _, _ := strings.Cut(line, ";")
 	if c.left, err = strconv.ParseInt(size, 16, 64); err != nil || c.left < 0 {
 		return badBody("%q is no size of a chunk", size)
 	}
@@ -74,7 +75,8 @@ func (c *chunked) next() error {
 	for {
 		line, err := c.line()
 		if line == "" {
-			return nil // some clients leave out the last line break
+			// Some clients omit the final line break.
+			return nil
 		}
 		name, value, _ := strings.Cut(line, ":")
 		c.trailer.Add(strings.TrimSpace(name), strings.TrimSpace(value))
@@ -96,7 +98,7 @@ func badBody(format string, args ...any) error {
 	return apierr.New(apierr.KindInvalid, "IncompleteBody", "The request body is malformed: "+format, args...)
 }
 
-// checksums are the algorithms that clients choose from, by the last part of their headers.
+// checksums contains the supported checksum algorithms, by the last part of their header names.
 var checksums = map[string]func() hash.Hash{
 	"Crc32":     func() hash.Hash { return crc32.NewIEEE() },
 	"Crc32c":    func() hash.Hash { return crc32.New(crc32.MakeTable(crc32.Castagnoli)) },
@@ -107,12 +109,14 @@ var checksums = map[string]func() hash.Hash{
 
 const checksumHeader = "X-Amz-Checksum-"
 
-// body is the body of a request, and what the client says about it.
+// body is the body of a request, together with the checksums that the client has declared for it.
 type body struct {
 	io.Reader
-	chunked  *chunked // nil: sent as it is
-	header   http.Header
-	checksum string // header of the client's checksum, "" if there is none
+	// chunked is nil unless the body is encoded as aws-chunked.
+	chunked *chunked
+	header  http.Header
+	// checksum is the name of the client's checksum header, or "" if there is none.
+	checksum string
 	sum      hash.Hash
 	sum5     hash.Hash
 	sum256   hash.Hash
@@ -136,7 +140,8 @@ func bodyOf(r *http.Request) *body {
 	return b
 }
 
-// Read fails at the end of a body that is not what the client says. So nothing of it is stored.
+// Read returns an error at the end of a body that does not match the client's declarations, so such a body
+// is never stored.
 func (b *body) Read(p []byte) (int, error) {
 	n, err := b.Reader.Read(p)
 	b.size += int64(n)
@@ -148,7 +153,7 @@ func (b *body) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// setChecksum gives the readers of an object the checksum that its writer chose.
+// setChecksum stores the client's checksum in the object's headers, so that readers receive it.
 func (b *body) setChecksum(headers map[string]string) {
 	if b.sum != nil {
 		headers[b.checksum] = base64.StdEncoding.EncodeToString(b.sum.Sum(nil))

@@ -16,18 +16,20 @@ import (
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
 
-// folder has content in files that are named for their SHA-256.
+// folder stores content in files that are named after their SHA-256.
 type folder struct {
 	dir string
-	// full returns why nothing more may be written, nil if something may.
+	// full returns an error if the disk must not take any more content.
 	full func() error
 
-	mu sync.Mutex // between the sweep and those who find a file that they need
+	// mu keeps the sweep from deleting a file at the moment when another goroutine starts to rely on it.
+	mu sync.Mutex
 	// verified maps a digest to the stamp that its file had when it was last found intact.
 	verified sync.Map
 }
 
-// stamp changes when a program writes a file. It does not when a disk corrupts the file.
+// stamp is a file's size and modification time. It changes when a program writes the file, but not when the
+// disk corrupts it.
 type stamp struct{ size, modified int64 }
 
 func stampOf(info fs.FileInfo) stamp { return stamp{info.Size(), info.ModTime().UnixNano()} }
@@ -40,8 +42,8 @@ type saved struct {
 	md5 []byte
 }
 
-// save stores what it reads, which must have the wanted digest unless that is nil. After an error
-// nothing is left.
+// save stores the content that it reads. If want is not nil, the content must have that digest. No file is
+// left after an error.
 func (f *folder) save(from io.Reader, want *digest) (_ *saved, err error) {
 	if err := f.create(); err != nil {
 		return nil, err
@@ -74,7 +76,7 @@ func (f *folder) save(from io.Reader, want *digest) (_ *saved, err error) {
 	s := &saved{Content: &s3v1.Content{Sha256: d[:], Size: size}, md5: sum5.Sum(nil)}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	// If the file exists, it is replaced by the same content, and is new for the sweep.
+	// An existing file is replaced by the same content, which restarts its grace period.
 	if err := errors.Join(file.Close(), os.Rename(file.Name(), f.path(d))); err != nil {
 		return nil, err
 	}
@@ -141,8 +143,8 @@ func (f *folder) check(d digest) error {
 	return file.Close()
 }
 
-// grace is how old a file must be to be deleted: its record is written after it, and an upload
-// that takes longer than this between two reads has failed.
+// grace is how old a file must be before the sweep deletes it. A file's record is written after the file,
+// and an upload that has stalled for this long has failed.
 const grace = time.Hour
 
 // sweep deletes the files that no record needs.
@@ -170,12 +172,13 @@ func (f *folder) remove(name string, now time.Time) error {
 	path := filepath.Join(f.dir, name)
 	info, err := os.Stat(path)
 	if err != nil || now.Sub(info.ModTime()) < grace {
-		return nil // it is gone, or new
+		// The file is already gone, or is too new to delete.
+		return nil
 	}
 	return os.Remove(path)
 }
 
-// writer writes as long as the disk has room for the node's own log.
+// writer writes to a file, and fails when the remaining disk space is needed for the node's Raft log.
 type writer struct {
 	io.Writer
 	full func() error

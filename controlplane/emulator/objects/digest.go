@@ -12,7 +12,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Dir returns the directory in which the node with this folder stores content.
+// Dir returns the content directory, given the data directory of a node.
 func Dir(node string) string { return filepath.Join(node, "objects") }
 
 // digest is the SHA-256 of content, and so the name of its file.
@@ -20,7 +20,7 @@ type digest [sha256.Size]byte
 
 func (d digest) String() string { return hex.EncodeToString(d[:]) }
 
-// digests is a set of content.
+// digests is a set of content files.
 type digests map[digest]bool
 
 // add adds a SHA-256. It ignores a value of another length, such as the code of a container function.
@@ -32,7 +32,7 @@ func (s digests) add(sums ...[]byte) {
 	}
 }
 
-// addRecord adds the content that a record names.
+// addRecord adds the content that a record refers to.
 func (s digests) addRecord(r *statev1.Record) {
 	for _, c := range r.GetObject().GetContents() {
 		s.add(c.GetSha256())
@@ -58,8 +58,8 @@ func (s digests) sorted() []digest {
 	return all
 }
 
-// ownerTypes are the types of the records that name content. Repair, backups, changes of the
-// membership and the sweep all go by this list and addRecord.
+// ownerTypes lists the types of records that refer to content. Repair, backups, membership changes and the
+// sweep all rely on this list and on addRecord.
 var ownerTypes = []statev1.Type{
 	statev1.Type_TYPE_OBJECT,
 	statev1.Type_TYPE_UPLOAD,
@@ -80,7 +80,7 @@ func ownerRecords(v *state.View) iter.Seq[*statev1.Record] {
 	}
 }
 
-// referenced returns all content that the records of a View name.
+// referenced returns all content that the records in a View refer to.
 func referenced(v *state.View) digests {
 	all := digests{}
 	for r := range ownerRecords(v) {
@@ -89,7 +89,7 @@ func referenced(v *state.View) digests {
 	return all
 }
 
-// owners describes, for an operator, each record that names content for which match is true.
+// owners describes, for an operator, each record that refers to content for which match is true.
 func owners(v *state.View, match func(digest) bool) []string {
 	names := []string{}
 	for r := range ownerRecords(v) {

@@ -17,9 +17,9 @@ import (
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
 
-// ServeLetterbox takes answers to a stack from those who have no credentials, but a URL: the functions
-// of custom resources, and whoever signals a wait condition. The URL has the secret of a letterbox, which
-// is there until the operation of the stack ends.
+// ServeLetterbox receives the responses of custom resources and the signals of wait conditions. The senders
+// have no credentials. Instead, their URL contains the secret of a letterbox, which exists until the
+// stack's operation ends.
 func (o *Objects) ServeLetterbox(w http.ResponseWriter, r *http.Request) {
 	at := strings.LastIndexByte(r.URL.Path, '/')
 	key, secret := strings.TrimPrefix(r.URL.Path[:at], s3.LetterboxPath), r.URL.Path[at+1:]

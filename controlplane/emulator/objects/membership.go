@@ -47,8 +47,9 @@ func (o *Objects) HoldContent(ctx context.Context, req *clusterv1.HoldContentReq
 	return response, ctx.Err()
 }
 
-// PrepareAddition returns nil once all content would survive the loss of any minority of the voters
-// after the node id has become one. The leader calls it, for one change of the membership at a time.
+// PrepareAddition copies content before the node id becomes a voter. It returns nil once all content would
+// survive the loss of any minority of the new voters. The leader calls it, for one membership change at a
+// time.
 func (o *Objects) PrepareAddition(ctx context.Context, id string) error {
 	members := o.cfg.Members(ctx)
 	if slices.ContainsFunc(members, func(m Member) bool { return m.ID == id && m.Voter }) {
@@ -69,7 +70,7 @@ func (o *Objects) PrepareAddition(ctx context.Context, id string) error {
 	return nil
 }
 
-// PrepareRemoval is like PrepareAddition, for the voters that remain without the node id.
+// PrepareRemoval is like PrepareAddition, for the voters that remain after the node id is removed.
 func (o *Objects) PrepareRemoval(ctx context.Context, id string) error {
 	members := o.cfg.Members(ctx)
 	at := slices.IndexFunc(members, func(m Member) bool { return m.ID == id })
@@ -107,14 +108,15 @@ type census struct {
 	content   []digest
 	view      *state.View
 	reachable map[string]bool
-	// need is the number of copies that outlasts the loss of any minority of the new voters.
+	// need is the number of copies that guarantees a surviving copy after the loss of any minority of the
+	// new voters.
 	need   int
 	verify bool
 	copies map[digest]int
 }
 
-// newCensus lists the content: that of recent uploads, and then that of the records. In this order,
-// an upload that is committed in between is in one of the lists.
+// newCensus lists the content of recent uploads, and then the content that records refer to. In this order,
+// an upload that is committed in between appears in at least one list.
 func (o *Objects) newCensus(ctx context.Context, members []Member, voters int) (*census, error) {
 	c := &census{Objects: o, reachable: map[string]bool{}, need: (voters-1)/2 + 1, copies: map[digest]int{}}
 	rollCall, cancel := context.WithTimeout(ctx, rollCallPatience)
@@ -207,7 +209,8 @@ func (c *census) hold(ctx context.Context, m Member, content []digest) (missing 
 	return missing, ctx.Err()
 }
 
-// short describes the content that matters and has too few copies. It is empty if there is none.
+// short describes the content for which matters is true and which has too few copies. It returns "" if
+// there is none.
 func (c *census) short(matters func(digest) bool) string {
 	isShort := func(d digest) bool { return c.copies[d] < c.need && matters(d) }
 	if !slices.ContainsFunc(c.content, isShort) {

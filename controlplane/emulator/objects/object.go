@@ -14,8 +14,12 @@ import (
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
 
-// kept are the headers that an object keeps as its writer sent them, beside X-Amz-Meta-....
-var kept = []string{"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language", "Content-Type", "Expires", s3.TagsHeader}
+// kept lists the headers that are stored with an object as its writer sent them, in addition to
+// X-Amz-Meta-*.
+var kept = []string{
+	"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language", "Content-Type",
+	"Expires", s3.TagsHeader,
+}
 
 func headersOf(r *http.Request) map[string]string {
 	headers := map[string]string{"Content-Type": "binary/octet-stream"}
@@ -29,7 +33,7 @@ func headersOf(r *http.Request) map[string]string {
 			headers[name] = value
 		}
 	}
-	// How the body was sent is no property of the object.
+	// aws-chunked describes how the body was transferred, and is not a property of the object.
 	encodings := strings.Split(headers["Content-Encoding"], ",")
 	encodings = slices.DeleteFunc(encodings, func(e string) bool { return strings.TrimSpace(e) == "aws-chunked" || e == "" })
 	if headers["Content-Encoding"] = strings.Join(encodings, ","); headers["Content-Encoding"] == "" {
@@ -45,7 +49,7 @@ func (c *call) receive(headers map[string]string) (*s3v1.Object, error) {
 			return nil, apierr.Unsupported("Postern has no conditional writes to S3: leave out the header %s", name)
 		}
 	}
-	// A client that may not write must not fill the disk, so ask first.
+	// Check the permission first, so that a client that may not write cannot fill the disk.
 	if _, err := c.s3.PutObject(c.ctx, &s3v1.PutObjectRequest{Bucket: c.bucket, Key: c.key}); err != nil {
 		return nil, err
 	}
@@ -69,14 +73,15 @@ func (c *call) putObject() error {
 	return err
 }
 
-// put gives the key of the request an object.
+// put stores an object under the request's key.
 func (c *call) put(object *s3v1.Object) (*s3v1.Object, error) {
 	answer, err := c.s3.PutObject(c.ctx, &s3v1.PutObjectRequest{Bucket: c.bucket, Key: c.key, Object: object})
 	c.tellVersion(answer.GetObject())
 	return answer.GetObject(), err
 }
 
-// get returns the object of the request, if it is the version that that names.
+// get returns the object that the request names. If the request names a version, the object must have that
+// version.
 func (c *call) get() (*s3v1.Object, error) {
 	answer, err := c.s3.GetObject(c.ctx, &s3v1.GetObjectRequest{Bucket: c.bucket, Key: c.key, VersionId: c.query.Get("versionId")})
 	c.tellVersion(answer.GetObject())
@@ -89,7 +94,7 @@ func (c *call) tellVersion(o *s3v1.Object) {
 	}
 }
 
-// confirm answers that content was stored.
+// confirm sets the response headers that confirm a stored object.
 func (c *call) confirm(o *s3v1.Object) {
 	c.w.Header().Set("ETag", quoted(o))
 	for name, value := range o.GetHeaders() {
@@ -124,7 +129,7 @@ func (c *call) copyObject() error {
 	}{LastModified: timestamp(object.GetModifiedMs()), ETag: quoted(object)})
 }
 
-// getObject answers HEAD, too. Ranges and conditions are net/http's business.
+// getObject serves GET and HEAD. net/http handles ranges and conditional requests.
 func (c *call) getObject() error {
 	object, err := c.get()
 	if err != nil {
@@ -140,19 +145,21 @@ func (c *call) getObject() error {
 		defer content.Close()
 	}
 	for name, value := range object.GetHeaders() {
-		// Clients compare a checksum with what they get, which a range is not.
+		// Omit the checksum from a range response, because clients would compare it with the partial body.
 		if strings.HasPrefix(name, checksumHeader) && (c.r.Header.Get("Range") != "" || c.r.Header.Get("X-Amz-Checksum-Mode") == "") {
 			continue
 		}
 		if strings.HasPrefix(name, "X-Amz-Meta-") {
-			name = strings.ToLower(name) // clients have the keys of metadata from here
+			// Clients derive metadata keys from these header names, so they must be in lower case.
+			name = strings.ToLower(name)
 		}
 		header[name] = []string{value}
 	}
 	header.Del(s3.TagsHeader)
 	for name := range c.query {
 		if as, found := strings.CutPrefix(name, "response-"); found {
-			header.Set(as, c.query.Get(name)) // as the one who presigned the URL wants it
+			// Query parameters such as response-content-type override headers, usually in a presigned URL.
+			header.Set(as, c.query.Get(name))
 		}
 	}
 	header.Set("ETag", quoted(object))
@@ -161,7 +168,8 @@ func (c *call) getObject() error {
 }
 
 func (c *call) deleteObject() error {
-	if _, err := c.s3.DeleteObjects(c.ctx, &s3v1.DeleteObjectsRequest{Bucket: c.bucket, Keys: []string{c.key}, VersionIds: []string{c.query.Get("versionId")}}); err != nil {
+	request := &s3v1.DeleteObjectsRequest{Bucket: c.bucket, Keys: []string{c.key}, VersionIds: []string{c.query.Get("versionId")}}
+	if _, err := c.s3.DeleteObjects(c.ctx, request); err != nil {
 		return err
 	}
 	c.write(http.StatusNoContent, nil)

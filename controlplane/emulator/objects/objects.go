@@ -1,11 +1,10 @@
-// Package objects is the object store for what tools upload to deploy APIs: it speaks Amazon S3's
-// protocol, and stores content.
+// Package objects is the object store for the files that deployment tools upload. It serves Amazon S3's
+// protocol and stores the content.
 //
-// Which buckets and objects there are is part of the replicated state, and the business of
-// service/s3, which also authorizes every call. Content, which includes the code of functions and
-// layers, is stored in files on the nodes' disks, named by its SHA-256. It reaches a majority of the
-// voters before its record is written, every read verifies it, and each node fetches the content
-// that it lacks. DESIGN.md has the reasons.
+// The records of buckets and objects are part of the replicated state. They belong to the package s3, which
+// also authorizes every call. Content, including the code of functions and layers, is stored in files on
+// the nodes' disks, named by its SHA-256. Content reaches a majority of the voters before its record is
+// written, every read verifies it, and each node fetches the content that it lacks. DESIGN.md explains why.
 //
 // Objects is safe for concurrent use.
 package objects
@@ -28,19 +27,19 @@ import (
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
 
-// Config of Objects.
+// Config configures the object store.
 type Config struct {
-	// Conn reaches the services.
+	// Conn is the connection to the node's services.
 	Conn grpc.ClientConnInterface
-	// Dir is the folder of this node's content.
+	// Dir is the directory for this node's content.
 	Dir string
-	// Full returns why the disk takes no more, nil if it does.
+	// Full returns an error if the disk must not take any more content.
 	Full func() error
 	// Members returns the nodes of the cluster, those most likely to respond first.
 	Members func(context.Context) []Member
 	// Store is this node's own state.
 	Store *state.Store
-	// View returns a View that holds every write acknowledged before.
+	// View returns a View that contains every write acknowledged before the call.
 	View   func(context.Context) (*state.View, error)
 	Logger *slog.Logger
 }
@@ -61,16 +60,16 @@ type Objects struct {
 	uploads uploads
 	// fetching contains a channel for each digest that is being fetched. It is closed afterwards.
 	fetching sync.Map
-	// missing contains each digest that a record names and of which this node has no intact copy.
-	// The value is true once that has been logged.
+	// missing contains each referenced digest of which this node has no intact copy. The value is true once
+	// the gap has been logged.
 	missing sync.Map
 	// audits carries requests for a pass over all content. Each channel is closed after the pass.
 	audits chan chan struct{}
-	// swept is the content that records named at the previous sweep.
+	// swept is the content that records referred to at the previous sweep.
 	swept digests
 }
 
-// New returns the object store. It makes its folder with the first object.
+// New returns the object store. The directory is created when the first object is stored.
 func New(cfg Config) *Objects {
 	return &Objects{
 		cfg:    cfg,
@@ -95,7 +94,7 @@ func (o *Objects) Run(ctx context.Context) error {
 	return nil
 }
 
-// sweep deletes content that no record has named at this sweep or the previous one. The delay
+// sweep deletes the content that no record referred to at this sweep or the previous one. The delay
 // protects a backup or a copy that began just before the last record was deleted.
 func (o *Objects) sweep(ctx context.Context, now time.Time) error {
 	v, err := o.cfg.View(ctx)
@@ -107,8 +106,8 @@ func (o *Objects) sweep(ctx context.Context, now time.Time) error {
 	return o.folder.sweep(now, func(d digest) bool { return o.swept[d] || previous[d] })
 }
 
-// Read returns the content of an object of up to limit bytes, for the caller of a service: the
-// context is that of the incoming call, and the guard decides whether its caller may.
+// Read returns the content of an object of up to limit bytes, on behalf of the caller of another service.
+// ctx is the context of the incoming call, and its caller needs permission to read the object.
 func (o *Objects) Read(ctx context.Context, bucket, key, version string, limit int64) ([]byte, error) {
 	ctx = envelope.ForCaller(ctx)
 	answer, err := o.s3.GetObject(ctx, &s3v1.GetObjectRequest{Bucket: bucket, Key: key, VersionId: version})
@@ -126,7 +125,7 @@ func (o *Objects) Read(ctx context.Context, bucket, key, version string, limit i
 	return readAll(content, answer.GetObject().GetSize())
 }
 
-// Keep stores content that is no object, but the code of a function, and returns its SHA-256.
+// Keep stores content that is not an S3 object, such as the code of a function, and returns its SHA-256.
 func (o *Objects) Keep(ctx context.Context, content []byte) ([]byte, error) {
 	object, err := o.store(ctx, bytes.NewReader(content), nil)
 	if err != nil {
@@ -135,7 +134,7 @@ func (o *Objects) Keep(ctx context.Context, content []byte) ([]byte, error) {
 	return object.GetContents()[0].GetSha256(), nil
 }
 
-// Kept returns what Keep has stored.
+// Kept returns the content that Keep has stored.
 func (o *Objects) Kept(ctx context.Context, sum []byte) ([]byte, error) {
 	if len(sum) != len(digest{}) {
 		return nil, lost(fmt.Errorf("%x is not a SHA-256", sum))

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// chunk is the size of the messages with content.
+	// chunk is the size of each message in a content transfer.
 	chunk = 256 << 10
 	// silence is how long a node may send nothing before a transfer is given up. A transfer that
 	// progresses has no time limit.
@@ -49,7 +49,8 @@ func (o *Objects) ReadContent(req *clusterv1.ReadContentRequest, stream grpc.Ser
 	if len(req.GetSha256()) != len(digest{}) {
 		return status.Error(codes.NotFound, "the request has no SHA-256")
 	}
-	// The caller verifies the content. Hashing a large file first would look like silence.
+	// The receiver verifies the content. Hashing a large file here first could exceed the receiver's
+	// silence timeout.
 	file, err := os.Open(o.folder.path(digest(req.GetSha256())))
 	if errors.Is(err, fs.ErrNotExist) {
 		return status.Error(codes.NotFound, "this node lacks the content")
@@ -61,7 +62,7 @@ func (o *Objects) ReadContent(req *clusterv1.ReadContentRequest, stream grpc.Ser
 	return send(file, func(data []byte) error { return stream.Send(&clusterv1.ReadContentResponse{Data: data}) })
 }
 
-// received reads the data of messages.
+// received is an io.Reader over the data in a stream of messages.
 type received struct {
 	next func() ([]byte, error)
 	rest []byte
@@ -81,7 +82,8 @@ func (r *received) Read(b []byte) (int, error) {
 
 func send(from io.Reader, message func([]byte) error) error {
 	for {
-		data := make([]byte, chunk) // gRPC may keep it
+		// Use a new buffer for each message, because gRPC may retain it.
+		data := make([]byte, chunk)
 		n, err := io.ReadFull(from, data)
 		if n > 0 {
 			if err := message(data[:n]); err != nil {

@@ -15,22 +15,23 @@ import (
 const (
 	// auditEvery is how often a node looks for files that have disappeared or were overwritten.
 	auditEvery = 30 * time.Second
-	// auditRetry is the same while the node lacks content.
+	// auditRetry replaces auditEvery while the node lacks content.
 	auditRetry = time.Second
-	// auditRest is how many times as long as an audit took a node waits before the next one, up to auditEvery.
+	// auditRest limits the cost of audits. After an audit, a node waits this many times the audit's
+	// duration, up to auditEvery.
 	auditRest = 10
 	// auditPatience is how long Missing waits for an audit.
 	auditPatience = 150 * time.Millisecond
 	// scrubEvery is how often a node reads all content again, to find what its disk has corrupted.
 	scrubEvery = 24 * time.Hour
-	// followEvery is the least time between two looks at the changed records.
+	// followEvery is the minimum interval between two scans of changed records.
 	followEvery = 20 * time.Millisecond
 	// fetchers is the number of files that a node fetches at once.
 	fetchers = 4
 )
 
-// repair keeps an intact copy of all content that this node's records name, until ctx ends. It
-// follows the changes of the records, and audits all files periodically and when asked.
+// repair keeps an intact copy of all content that this node's records refer to, until ctx is done. It
+// follows changes to the records, and audits all files periodically and on request.
 func (o *Objects) repair(ctx context.Context) {
 	var (
 		seen     uint64    // The records up to this index have been handled.
@@ -122,7 +123,7 @@ func (o *Objects) audit(ctx context.Context, v *state.View) {
 	}
 }
 
-// hold fetches the content that this node lacks, and returns the error for each that it could not get.
+// hold fetches the content that this node lacks, and returns an error for each file that it could not get.
 func (o *Objects) hold(ctx context.Context, all digests) map[digest]error {
 	var mu sync.Mutex
 	failed := map[digest]error{}
@@ -148,8 +149,8 @@ func (o *Objects) hold(ctx context.Context, all digests) map[digest]error {
 	return failed
 }
 
-// Missing returns the number of content files that records name and of which this node has no
-// intact copy. It asks for an audit first, but waits only briefly for it.
+// Missing returns the number of referenced content files of which this node has no intact copy. It requests
+// an audit first, but waits only briefly for the result.
 func (o *Objects) Missing(ctx context.Context) int {
 	ctx, cancel := context.WithTimeout(ctx, auditPatience)
 	defer cancel()

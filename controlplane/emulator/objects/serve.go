@@ -29,7 +29,8 @@ type call struct {
 	bucket, key string
 }
 
-// operations are those that have code of their own, by AWS's names.
+// operations contains the handlers of S3 operations, by AWS's names. Bucket settings share the handlers in
+// setting.go instead.
 var operations = map[string]func(*call) error{
 	"ListBuckets":             (*call).listBuckets,
 	"CreateBucket":            (*call).createBucket,
@@ -55,11 +56,12 @@ var operations = map[string]func(*call) error{
 	"AbortMultipartUpload":    (*call).abortUpload,
 }
 
-// Serve answers a request of an S3 client, whose context is that of a call of the services. If it
-// returns an error, it has written nothing.
+// Serve handles a request of an S3 client. The request's context must be ready for calls to the services.
+// If Serve returns an error, it has not written a response.
 func (o *Objects) Serve(w http.ResponseWriter, r *http.Request) *apierr.Error {
 	if bucket := bucketIn(r.Host); bucket != "" {
-		// From here on, the bucket is in the path, as clients also have it.
+		// Convert a virtual-hosted request to path style, so that the rest of the code finds the bucket in
+		// the path.
 		r = r.Clone(r.Context())
 		r.URL.Path, r.URL.RawPath = "/"+bucket+r.URL.Path, "/"+bucket+r.URL.EscapedPath()
 	}
@@ -67,7 +69,8 @@ func (o *Objects) Serve(w http.ResponseWriter, r *http.Request) *apierr.Error {
 	c := &call{Objects: o, s3: s3v1.NewS3Client(conn{o.cfg.Conn, w.Header()}), ctx: r.Context(), w: w, r: r, query: r.URL.Query()}
 	c.bucket, c.key, _ = strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	if c.key != "" && operation == "" && r.URL.RawQuery == "" {
-		operation = map[string]string{http.MethodGet: "GetObject", http.MethodPut: "PutObject"}[r.Method] // a key with empty segments
+		// No operation has matched, which happens for a key with empty path segments.
+		operation = map[string]string{http.MethodGet: "GetObject", http.MethodPut: "PutObject"}[r.Method]
 	}
 	if owner := r.Header.Get("X-Amz-Expected-Bucket-Owner"); owner != "" && owner != account(c.ctx) {
 		return apierr.New(apierr.KindAccessDenied, "", "Access Denied: the bucket does not belong to the account %s", owner)
@@ -120,7 +123,8 @@ func (c *call) write(status int, body []byte) {
 		c.w.Header().Set("Content-Type", "application/xml")
 	}
 	c.w.WriteHeader(status)
-	_, _ = c.w.Write(body) // the client may be gone
+	// The client may have disconnected.
+	_, _ = c.w.Write(body)
 }
 
 // answer writes an XML document.
@@ -133,7 +137,8 @@ func (c *call) answer(content any) error {
 	return nil
 }
 
-// conn reaches the services, and passes the version that they answer from on to the client.
+// conn is a connection to the services that copies the state version from their responses to the client's
+// response headers.
 type conn struct {
 	grpc.ClientConnInterface
 	header http.Header

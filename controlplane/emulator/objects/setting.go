@@ -14,17 +14,18 @@ import (
 
 const namespace = `xmlns="http://s3.amazonaws.com/doc/2006-03-01/"`
 
-// setting is a document that a bucket can have.
+// setting is a configuration document of a bucket, such as its policy.
 type setting struct {
-	// action is its noun in IAM actions, such as s3:GetBucketPolicy.
+	// action is the setting's name in IAM actions, such as BucketPolicy in s3:GetBucketPolicy.
 	action string
-	// kept is set if it can be written.
+	// kept is true if clients can write the setting.
 	kept bool
-	// initial is what a bucket without one has, "" if that is an error with this code.
+	// initial is the document of a bucket that has not set one. If initial is empty, reading the setting
+	// fails with the error code missing.
 	initial, missing string
 }
 
-// settings are those of AWS's operations whose names begin with Get, Put and Delete.
+// settings contains the bucket settings, by the rest of their operations' names after Get, Put or Delete.
 var settings = map[string]setting{
 	"BucketCors":              {"BucketCORS", true, "", "NoSuchCORSConfiguration"},
 	"BucketEncryption":        {"EncryptionConfiguration", true, `<ServerSideEncryptionConfiguration ` + namespace + `><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault><BucketKeyEnabled>false</BucketKeyEnabled></Rule></ServerSideEncryptionConfiguration>`, ""},
@@ -43,7 +44,7 @@ var settings = map[string]setting{
 	"ObjectLock":              {"BucketObjectLockConfiguration", false, "", "ObjectLockConfigurationNotFoundError"},
 }
 
-// settingOf returns the setting that an operation is about, and what is done with it.
+// settingOf splits the name of an operation into its verb and the setting that it applies to.
 func settingOf(operation string) (verb string, s setting, found bool) {
 	for _, verb := range []string{"Get", "Put", "Delete"} {
 		if name, ok := strings.CutPrefix(operation, verb); ok {
@@ -67,7 +68,7 @@ func readDocument(r *http.Request) ([]byte, error) {
 
 func (c *call) setting(verb string, s setting) error {
 	if s.action == "LifecycleConfiguration" {
-		// AWS's default, which Terraform waits for.
+		// This is AWS's default. Terraform polls until it sees the header.
 		c.w.Header().Set("X-Amz-Transition-Default-Minimum-Object-Size", "all_storage_classes_128K")
 	}
 	if verb == "Get" {

@@ -13,7 +13,7 @@ import (
 
 type tag struct{ Key, Value string }
 
-// tagging has the tags of an object, which Terraform gives to all with its default_tags.
+// tagging is the XML document with an object's tags. Terraform tags every object if default_tags is set.
 type tagging struct {
 	XMLName xml.Name `xml:"Tagging"`
 	TagSet  struct{ Tag []tag }
@@ -24,7 +24,8 @@ func (c *call) getTags() error {
 	if err != nil {
 		return err
 	}
-	tags, _ := url.ParseQuery(object.GetHeaders()[s3.TagsHeader]) // what can't be read is no tag
+	// Pairs that cannot be parsed are ignored.
+	tags, _ := url.ParseQuery(object.GetHeaders()[s3.TagsHeader])
 	var all tagging
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
 		all.TagSet.Tag = append(all.TagSet.Tag, tag{key, tags.Get(key)})

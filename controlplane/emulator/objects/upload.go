@@ -11,7 +11,11 @@ import (
 )
 
 func (c *call) createUpload() error {
-	answer, err := c.s3.CreateMultipartUpload(c.ctx, &s3v1.CreateMultipartUploadRequest{Bucket: c.bucket, Key: c.key, Headers: headersOf(c.r)})
+	answer, err := c.s3.CreateMultipartUpload(c.ctx, &s3v1.CreateMultipartUploadRequest{
+		Bucket:  c.bucket,
+		Key:     c.key,
+		Headers: headersOf(c.r),
+	})
 	if err != nil {
 		return err
 	}
@@ -35,7 +39,8 @@ func (c *call) uploadPart() error {
 		return err
 	}
 	part := &s3v1.Part{Number: int32(number), Object: object}
-	if _, err := c.s3.UploadPart(c.ctx, &s3v1.UploadPartRequest{Bucket: c.bucket, Key: c.key, UploadId: c.query.Get("uploadId"), Part: part}); err != nil {
+	request := &s3v1.UploadPartRequest{Bucket: c.bucket, Key: c.key, UploadId: c.query.Get("uploadId"), Part: part}
+	if _, err := c.s3.UploadPart(c.ctx, request); err != nil {
 		return err
 	}
 	c.confirm(object)
@@ -61,7 +66,12 @@ func (c *call) listParts() error {
 		Part        []part
 	}{Bucket: c.bucket, Key: c.key, UploadID: c.query.Get("uploadId")}
 	for _, p := range answer.GetParts() {
-		result.Part = append(result.Part, part{p.GetNumber(), timestamp(p.GetObject().GetModifiedMs()), quoted(p.GetObject()), p.GetObject().GetSize()})
+		result.Part = append(result.Part, part{
+			p.GetNumber(),
+			timestamp(p.GetObject().GetModifiedMs()),
+			quoted(p.GetObject()),
+			p.GetObject().GetSize(),
+		})
 	}
 	return c.answer(result)
 }
@@ -96,7 +106,8 @@ func (c *call) completeUpload() error {
 }
 
 func (c *call) abortUpload() error {
-	if _, err := c.s3.AbortMultipartUpload(c.ctx, &s3v1.AbortMultipartUploadRequest{Bucket: c.bucket, Key: c.key, UploadId: c.query.Get("uploadId")}); err != nil {
+	request := &s3v1.AbortMultipartUploadRequest{Bucket: c.bucket, Key: c.key, UploadId: c.query.Get("uploadId")}
+	if _, err := c.s3.AbortMultipartUpload(c.ctx, request); err != nil {
 		return err
 	}
 	c.write(http.StatusNoContent, nil)

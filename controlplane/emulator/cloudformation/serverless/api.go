@@ -51,7 +51,8 @@ func (r *resource) setEndpoint(api object) {
 		if r.partition == "aws" {
 			return
 		}
-		given = "REGIONAL" // other partitions have no edge-optimized APIs
+		// Other partitions have no edge-optimized APIs.
+		given = "REGIONAL"
 	}
 	endpoint := object{"Types": list{given}}
 	if o, ok := given.(object); ok && isSet(o["Type"]) {
@@ -66,7 +67,7 @@ func (r *resource) setEndpoint(api object) {
 	api["EndpointConfiguration"], api["Parameters"] = endpoint, object{"endpointConfigurationTypes": given}
 }
 
-// define completes the API's definition with what its other properties say.
+// define returns the API's OpenAPI definition, extended by its events and its other properties.
 func (r *resource) define() any {
 	p := r.properties
 	isOurs := !isSet(p["DefinitionBody"]) && !isSet(p["DefinitionUri"])
@@ -164,11 +165,16 @@ func (r *resource) addGatewayResponses(definition object) {
 		if status != nil {
 			status = fmt.Sprint(status)
 		}
-		child(definition, "x-amazon-apigateway-gateway-responses")[kind] = object{"responseParameters": made, "responseTemplates": templates, "statusCode": status}
+		child(definition, "x-amazon-apigateway-gateway-responses")[kind] = object{
+			"responseParameters": made,
+			"responseTemplates":  templates,
+			"statusCode":         status,
+		}
 	}
 }
 
-// deploy adds a deployment, whose id changes with the definition so that CloudFormation makes a new one, and the stage.
+// deploy adds the API's deployment and stage. The deployment's logical ID changes with the definition, so
+// that CloudFormation creates a new deployment.
 func (r *resource) deploy(source any) {
 	p := r.properties
 	var callees list
@@ -184,7 +190,8 @@ func (r *resource) deploy(source any) {
 	deployment := r.id + "Deployment" + sum[:idDigits]
 	d := object{"RestApiId": ref(r.id), "Description": "RestApi deployment id: " + sum}
 	if p["OpenApiVersion"] == nil {
-		d["StageName"] = "Stage" // a second stage, which SAM has always made
+		// SAM has always created this second stage, named Stage.
+		d["StageName"] = "Stage"
 	}
 	r.add(deployment, "AWS::ApiGateway::Deployment", r.inherited(), d)
 
@@ -220,16 +227,19 @@ func (r *resource) addUsagePlan() {
 	case "PER_API":
 		r.addPlan(r.id, plan, r.inherited(), []*resource{r})
 	case "SHARED":
-		maps.Copy(r.plan, plan) // AWS takes the settings of one API, in an order that nobody can foresee
+		// AWS uses the settings of one of the APIs, and which one is unpredictable.
+		maps.Copy(r.plan, plan)
 		r.sharing = append(r.sharing, r)
 	default:
 		r.fail("'CreateUsagePlan' accepts one of ['SHARED', 'PER_API', 'NONE'].")
 	}
 }
 
-// addPlan adds a usage plan for some APIs, and a key that belongs to it.
+// addPlan adds a usage plan for the given APIs, and an API key in that plan.
 func (r *resource) addPlan(prefix string, plan, attributes object, apis []*resource) {
-	id, key, member := prefix+"UsagePlan", prefix+"ApiKey", prefix+"UsagePlanKey"
+	id := prefix + "UsagePlan"
+	key := prefix + "ApiKey"
+	member := prefix + "UsagePlanKey"
 	var ids, stages, stageKeys list
 	for _, api := range apis {
 		stage := ref(r.derived[api.id+".Stage"])

@@ -8,7 +8,8 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// authorize writes who may call a method, where its event says something else than the API.
+// authorize adds to the method m the authorization settings in which its event overrides the API's
+// defaults.
 func (v *event) authorize(api, definition, m object) {
 	auth, _ := v.properties["Auth"].(object)
 	defaults, _ := api["Auth"].(object)
@@ -47,11 +48,12 @@ func (v *event) authorize(api, definition, m object) {
 	case !isSet(defaults["ApiKeyRequired"]):
 		v.fail("Unable to set ApiKeyRequired [False] on API method [%s] for path [%s] because the related API does not specify any ApiKeyRequired.", method, path)
 	default:
-		appendTo(m, "security", object{"api_key_false": list{}}) // kept from the API's default
+		// This marker keeps the API's default from requiring a key.
+		appendTo(m, "security", object{"api_key_false": list{}})
 	}
 }
 
-// schemes are the ways to prove who one is that need no authorizer.
+// schemes contains the security schemes that need no authorizer.
 var schemes = map[string]object{
 	"api_key": {"type": "apiKey", "name": "x-api-key", "in": "header"},
 	"AWS_IAM": {"x-amazon-apigateway-authtype": "awsSigv4", "type": "apiKey", "name": "Authorization", "in": "header"},
@@ -63,14 +65,14 @@ func define(definition object, name string) {
 	}
 }
 
-// defineIAM defines AWS_IAM if a method asks for it first.
+// defineIAM adds the security scheme AWS_IAM to the definition when the first method uses it.
 func defineIAM(definition, m object) {
 	if hasKey(first(tree.List(m["security"])), "AWS_IAM") {
 		define(definition, "AWS_IAM")
 	}
 }
 
-// addAuth writes who may call the API's methods: authorizers, keys and the resource policy.
+// addAuth adds the API's authorizers, API key requirement and resource policy to its definition.
 func (r *resource) addAuth(definition object) {
 	auth := r.properties["Auth"].(object)
 	if unknown(auth,
@@ -103,14 +105,16 @@ func (r *resource) addAuth(definition object) {
 	}
 }
 
-// secure gives the API's default authorizer and its demand for a key to the methods that say nothing of their own.
+// secure applies the API's default authorizer and API key requirement to the methods that do not override
+// them.
 func (r *resource) secure(definition, auth, authorizers object) {
 	name, isName := auth["DefaultAuthorizer"].(string)
 	byDefault, _ := authorizers[name].(object)
 	switch {
 	case !isSet(auth["DefaultAuthorizer"]):
 	case len(authorizers) == 0 && name != "AWS_IAM":
-		name = "" // so does AWS: the API is open
+		// AWS also ignores a default authorizer if the API defines no authorizers, so the API is open.
+		name = ""
 	case !isName:
 		r.fail("DefaultAuthorizer is not a string.")
 	case name == "AWS_IAM":
@@ -123,7 +127,8 @@ func (r *resource) secure(definition, auth, authorizers object) {
 		define(definition, "api_key")
 	}
 	isAuthorizer := func(s any) bool {
-		return hasKey(s, "AWS_IAM") || slices.ContainsFunc(slices.Collect(maps.Keys(authorizers)), func(name string) bool { return hasKey(s, name) })
+		return hasKey(s, "AWS_IAM") ||
+			slices.ContainsFunc(slices.Collect(maps.Keys(authorizers)), func(name string) bool { return hasKey(s, name) })
 	}
 	isOwnKey := func(s any) bool { return hasKey(s, "api_key") || hasKey(s, "api_key_false") }
 	for path := range pathsOf(definition) {
@@ -161,7 +166,7 @@ func hasKey(v any, name string) bool {
 	return ok
 }
 
-// authorizer returns an authorizer as a definition has it.
+// authorizer converts a SAM authorizer to a security scheme of the definition.
 func (r *resource) authorizer(name string, a object) object {
 	identity, ok := a["Identity"].(object)
 	r.failIf(!ok && isSet(a["Identity"]), "Auth.Authorizers.<Authorizer>.Identity must be a dict (LambdaTokenAuthorizationIdentity, LambdaRequestAuthorizationIdentity or CognitoAuthorizationIdentity).")
@@ -171,7 +176,9 @@ func (r *resource) authorizer(name string, a object) object {
 	scheme["x-amazon-apigateway-authorizer"] = set
 	payload := a["FunctionPayloadType"]
 	if isSet(a["UserPoolArn"]) {
-		scheme["x-amazon-apigateway-authtype"], set["type"], set["providerARNs"] = "cognito_user_pools", "cognito_user_pools", tree.List(a["UserPoolArn"])
+		scheme["x-amazon-apigateway-authtype"] = "cognito_user_pools"
+		set["type"] = "cognito_user_pools"
+		set["providerARNs"] = tree.List(a["UserPoolArn"])
 	} else {
 		set["authorizerUri"] = sub("arn:"+r.partition+":apigateway:${AWS::Region}:lambda:path/2015-03-31/functions/${__FunctionArn__}/invocations",
 			object{"__FunctionArn__": a["FunctionArn"]})
@@ -201,7 +208,10 @@ func (r *resource) authorizer(name string, a object) object {
 func (r *resource) identitySources(identity object) string {
 	var sources []string
 	for _, source := range [][2]string{
-		{"Headers", "method.request.header."}, {"QueryStrings", "method.request.querystring."}, {"StageVariables", "stageVariables."}, {"Context", "context."},
+		{"Headers", "method.request.header."},
+		{"QueryStrings", "method.request.querystring."},
+		{"StageVariables", "stageVariables."},
+		{"Context", "context."},
 	} {
 		for _, v := range tree.List(identity[source[0]]) {
 			name, ok := v.(string)
@@ -232,8 +242,9 @@ func addStatements(definition object, statements any) {
 	}
 }
 
-// addResourcePolicy writes the lists of a ResourcePolicy as statements for the methods of one path. As on AWS, a list
-// with a misspelt name, and an entry that is the id of no VPC or endpoint, are ignored.
+// addResourcePolicy converts the allow and deny lists of a ResourcePolicy to policy statements for the
+// methods of one path. As on AWS, it ignores a list with a misspelt name, and an entry that is neither a
+// VPC ID nor an endpoint ID.
 func (r *resource) addResourcePolicy(definition, given object, path string, stage any) {
 	resources := list{}
 	item, _ := pathsOf(definition)[path].(object)
@@ -252,7 +263,13 @@ func (r *resource) addResourcePolicy(definition, given object, path string, stag
 		if len(condition) > 0 {
 			addStatements(definition, list{
 				object{"Effect": "Allow", "Action": invokeAction, "Resource": resources, "Principal": "*"},
-				object{"Effect": "Deny", "Action": invokeAction, "Resource": resources, "Principal": "*", "Condition": object{operator: condition}},
+				object{
+					"Effect":    "Deny",
+					"Action":    invokeAction,
+					"Resource":  resources,
+					"Principal": "*",
+					"Condition": object{operator: condition},
+				},
 			})
 		}
 	}

@@ -15,7 +15,7 @@ const (
 	policyKey      = "x-amazon-apigateway-policy"
 )
 
-// emptyDefinition is where the definition of an API starts that is made from events.
+// emptyDefinition returns the initial definition of an API that is built from events.
 func emptyDefinition(version any) object {
 	definition := object{"info": object{"version": "1.0", "title": ref("AWS::StackName")}, "paths": object{}}
 	if isOpenAPI3(version) {
@@ -26,7 +26,7 @@ func emptyDefinition(version any) object {
 	return definition
 }
 
-// isDefinition tells whether a value is a definition in OpenAPI, 2 or 3, that can be added to.
+// isDefinition reports whether a value is an OpenAPI 2 or 3 definition that can be extended.
 func isDefinition(v any) bool {
 	d, _ := v.(object)
 	paths, ok := d["paths"].(object)
@@ -56,7 +56,7 @@ func isMethod(name string) bool {
 	return !slices.Contains([]string{"summary", "description", "parameters", "servers", "$ref"}, name)
 }
 
-// methodName returns how a definition names a method.
+// methodName returns the key of an HTTP method in a definition.
 func methodName(name string) string {
 	if name = strings.ToLower(name); name == "any" {
 		return anyMethod
@@ -78,7 +78,7 @@ func methods(definition object, path string) iter.Seq2[string, object] {
 	}
 }
 
-// child returns a map inside another one, made if it is absent.
+// child returns the map under a key, and creates it if it is absent.
 func child(o object, name string) object {
 	c, ok := o[name].(object)
 	if !ok {
@@ -92,7 +92,7 @@ func appendTo(o object, name string, v ...any) {
 	o[name] = append(slices.Clip(tree.List(o[name])), v...)
 }
 
-// toOpenAPI3 puts what SAM wrote as in OpenAPI 2 to its place in version 3.
+// toOpenAPI3 moves the parts that SAM generates in OpenAPI 2 form to their places in OpenAPI 3.
 func toOpenAPI3(definition object) {
 	for from, to := range map[string]string{"securityDefinitions": "securitySchemes", "definitions": "schemas"} {
 		if isSet(definition[from]) {
@@ -102,7 +102,7 @@ func toOpenAPI3(definition object) {
 	}
 }
 
-// addCORS answers preflight requests to each path that has no method OPTIONS of its own.
+// addCORS adds a method for preflight requests to each path that has no OPTIONS method of its own.
 func (r *resource) addCORS(definition object) {
 	cors, ok := r.properties["Cors"].(object)
 	if !ok || isFunction(cors) {
@@ -117,7 +117,8 @@ func (r *resource) addCORS(definition object) {
 	paths := pathsOf(definition)
 	for path, item := range paths {
 		if bare := strings.TrimRight(path, "/"); bare != path && bare != "" && paths[bare] != nil {
-			continue // API Gateway takes both for one resource
+			// API Gateway treats /a and /a/ as the same resource.
+			continue
 		}
 		if methods := item.(object); methods["options"] == nil {
 			methods["options"] = preflight(origin, cors, methods, definition["swagger"] == nil)

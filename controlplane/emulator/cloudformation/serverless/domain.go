@@ -6,7 +6,7 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// addDomain adds the API's own domain name, the paths on which it serves the API, and its records in Route 53.
+// addDomain adds the API's custom domain name, its base path mappings, and its Route 53 records.
 func (r *resource) addDomain() {
 	domain, ok := r.properties["Domain"].(object)
 	if !ok {
@@ -70,7 +70,8 @@ func (r *resource) addBasePaths(domain object, id, version string) {
 		}
 		r.add(r.id+part+"BasePathMapping", "AWS::ApiGateway::BasePathMapping"+version, r.inherited(), mapping)
 	}
-	if !isSet(domain["BasePath"]) || isFunction(domain["BasePath"]) { // which AWS takes for the root
+	// AWS maps the root path if BasePath is absent or is a function call.
+	if !isSet(domain["BasePath"]) || isFunction(domain["BasePath"]) {
 		add("", nil)
 		return
 	}
@@ -90,7 +91,8 @@ func (r *resource) addBasePaths(domain object, id, version string) {
 	}
 }
 
-const cloudFrontZone = "Z2FDTNDATAQYW2" // of all distributions
+// cloudFrontZone is the hosted zone ID that all CloudFront distributions share.
+const cloudFrontZone = "Z2FDTNDATAQYW2"
 
 func (r *resource) addRecords(domain, route53 object, id, endpoint string) {
 	zone := tree.Or(given(route53["HostedZoneId"]), route53["HostedZoneName"])
@@ -119,7 +121,8 @@ func (r *resource) addRecords(domain, route53 object, id, endpoint string) {
 	if isSet(route53["SeparateRecordSetGroup"]) {
 		group = "RecordSetGroup" + digest(list{zone, domain["DomainName"]})
 	}
-	if known, ok := r.made[group].(object); ok { // of another API in the same zone
+	// Another API has already added a record set group for the same zone.
+	if known, ok := r.made[group].(object); ok {
 		appendTo(known["Properties"].(object), "RecordSets", records...)
 		return
 	}

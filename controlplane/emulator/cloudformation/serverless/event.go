@@ -7,23 +7,27 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// event is one of those that call a function.
+// event is an entry in the Events of a function.
 type event struct {
 	*resource
-	name       string // in Events
-	id         string // of what it becomes
+	// name is the event's key in Events.
+	name string
+	// id is the logical ID of the resource that the event becomes.
+	id         string
 	properties object
 	to         callee
 
-	path, method, stage string // of an API
+	// path, method and stage are set only for an Api event.
+	path, method, stage string
 }
 
 func (v *event) fail(format string, args ...any) {
 	v.resource.fail("Event with id ["+v.name+"] is invalid. "+format, args...)
 }
 
-// addEvents lets APIs and buckets call the function. Postern has no other source of events: what belongs to
-// those is named, so that the engine treats it as all that Postern lacks.
+// addEvents expands the events through which APIs and buckets invoke the function. Postern has no other
+// event sources. Those events become resources of their AWS types, which the engine then treats like any
+// other unsupported type.
 func (r *resource) addEvents(to callee) {
 	events, _ := r.properties["Events"].(object)
 	for _, name := range slices.Sorted(maps.Keys(events)) {
@@ -47,7 +51,8 @@ func (r *resource) addEvents(to callee) {
 				r.expansion.fail(v.id, "Resource dict has missing or invalid value for key Type. Event Type is: %s.", kind)
 				return
 			}
-			if kind == "HttpApi" && properties["ApiId"] == nil { // which outputs may name
+			// Add the implicit HTTP API, because outputs may refer to it.
+			if kind == "HttpApi" && properties["ApiId"] == nil {
 				r.made["ServerlessHttpApi"] = object{"Type": foreignType(kind)}
 			}
 			r.add(v.id, foreignType(kind), r.inherited(), properties)
@@ -66,7 +71,8 @@ var (
 	}
 )
 
-// foreignType returns the type of what AWS makes of an event or a resource of SAM that Postern lacks.
+// foreignType returns the CloudFormation type that AWS generates for a SAM event or resource that Postern
+// does not support.
 func foreignType(kind string) string {
 	switch kind {
 	case "Schedule", "CloudWatchEvent", "EventBridgeRule":
@@ -81,7 +87,7 @@ func foreignType(kind string) string {
 	return typePrefix + kind
 }
 
-// permit lets a service call the function, and returns the id of the permission.
+// permit adds a permission for a service to invoke the function, and returns the permission's logical ID.
 func (v *event) permit(service, suffix string, source object) string {
 	if !isAlphanumeric(suffix) {
 		suffix = digest(suffix)
@@ -91,7 +97,7 @@ func (v *event) permit(service, suffix string, source object) string {
 	return id
 }
 
-// notify makes a bucket of the template call the function.
+// notify configures a bucket in the template to invoke the function.
 func (v *event) notify() {
 	bucket, ok := v.resources[idOf(v.properties["Bucket"])].(object)
 	if !ok {

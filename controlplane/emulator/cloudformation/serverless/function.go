@@ -9,10 +9,11 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// callee is what events call: a function, or its alias.
+// callee is the target of a function's events: the function itself, or its alias.
 type callee struct {
 	name, arn any
-	text      string // the ARN in an Fn::Sub
+	// text is the ARN in the syntax of Fn::Sub.
+	text string
 }
 
 func (r *resource) function() {
@@ -95,7 +96,8 @@ func (r *resource) code() object {
 
 var aliasName = pattern.Lazy(`^[a-zA-Z0-9_-]*[a-zA-Z_-][a-zA-Z0-9_-]*$`)
 
-// publish adds a version of the function, whose id changes with its code, and an alias for it.
+// publish adds a version of the function and an alias for that version. The version's logical ID changes
+// with the code.
 func (r *resource) publish(f object) callee {
 	p := r.properties
 	name, ok := r.resolve(p["AutoPublishAlias"]).(string)
@@ -104,13 +106,13 @@ func (r *resource) publish(f object) callee {
 	} else if !aliasName().MatchString(name) {
 		r.fail("AutoPublishAlias name ('%s') must contain only alphanumeric characters, hyphens, or underscores matching (?!^[0-9]+$)([a-zA-Z0-9-_]+) pattern.", name)
 	}
-	// With the code's parameters resolved, another value of them is another version.
+	// Resolve the parameters in Code, so that a new parameter value produces a new version.
 	f["Code"] = r.resolve(f["Code"])
 	version := r.id + "Version"
 	if given := p["AutoPublishCodeSha256"]; given != nil {
 		sum, ok := r.resolve(given).(string)
 		r.failIf(!ok, "AutoPublishCodeSha256 must be a string")
-		// The function must differ too, or Lambda publishes no version.
+		// The function itself must change too, or Lambda publishes no new version.
 		switch description := r.resolve(f["Description"]).(type) {
 		case nil:
 			f["Description"] = sum
@@ -140,7 +142,7 @@ func (r *resource) publish(f object) callee {
 	return callee{name: ref(alias), arn: ref(alias), text: "${" + alias + "}"}
 }
 
-// versioned returns what a new version is published for.
+// versioned returns the properties of a function whose change causes a new version to be published.
 func (r *resource) versioned(f object) object {
 	if !isSet(r.properties["AutoPublishAliasAllProperties"]) {
 		v := maps.Clone(f["Code"].(object))
@@ -166,7 +168,8 @@ func (r *resource) versioned(f object) object {
 	return v
 }
 
-// addInvokeConfig says what becomes of events whose function fails.
+// addInvokeConfig expands EventInvokeConfig, which configures the retries and destinations of asynchronous
+// invocations.
 func (r *resource) addInvokeConfig() {
 	config, _ := r.properties["EventInvokeConfig"].(object)
 	if len(config) == 0 {
@@ -188,10 +191,17 @@ func (r *resource) addInvokeConfig() {
 	})
 }
 
-// destination returns the ARN to which the outcome of events goes, and lets the function's role send it there.
+// destination returns the ARN that receives the results of asynchronous invocations, and allows the
+// function's role to send them there.
 func (r *resource) destination(id string, given object) any {
 	kind, arn := tree.String(given["Type"]), given["Destination"]
-	action := map[string]string{"SQS": "sqs:SendMessage", "SNS": "sns:publish", "EventBridge": "events:PutEvents", "Lambda": "lambda:InvokeFunction", "S3Bucket": "s3:ListBucket"}[kind]
+	action := map[string]string{
+		"SQS":         "sqs:SendMessage",
+		"SNS":         "sns:publish",
+		"EventBridge": "events:PutEvents",
+		"Lambda":      "lambda:InvokeFunction",
+		"S3Bucket":    "s3:ListBucket",
+	}[kind]
 	switch {
 	case action == "":
 		r.fail("'Type: %s' must be one of ['SQS', 'SNS', 'EventBridge', 'Lambda', 'S3Bucket']", kind)
@@ -207,9 +217,16 @@ func (r *resource) destination(id string, given object) any {
 	}
 	statements := list{object{"Action": action, "Effect": "Allow", "Resource": arn}}
 	if kind == "S3Bucket" {
-		statements = append(statements, object{"Action": "s3:PutObject", "Effect": "Allow", "Resource": object{"Fn::Join": list{"/", list{arn, "*"}}}})
+		statements = append(statements, object{
+			"Action":   "s3:PutObject",
+			"Effect":   "Allow",
+			"Resource": object{"Fn::Join": list{"/", list{arn, "*"}}},
+		})
 	}
-	r.policies = append(r.policies, object{"PolicyName": id + strings.TrimSuffix(kind, "Bucket") + "Policy", "PolicyDocument": object{"Statement": statements}})
+	r.policies = append(r.policies, object{
+		"PolicyName":     id + strings.TrimSuffix(kind, "Bucket") + "Policy",
+		"PolicyDocument": object{"Statement": statements},
+	})
 	return arn
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// notGlobal has the properties that the section Globals can't set.
+// notGlobal lists, by section, the properties that Globals cannot set.
 var notGlobal = map[string][]string{
 	"Function": {
 		"Role", "Policies", "FunctionName", "Events", "InlineCode", "ImageUri", "PackageType",
@@ -21,8 +21,8 @@ var notGlobal = map[string][]string{
 	},
 }
 
-// OverrideGlobals merges the globals into those properties that have AWS::NoValue somewhere, while they still
-// have it: it overrides a global, but leaves no trace when conditions are applied.
+// OverrideGlobals merges the globals into each property that contains AWS::NoValue. It must run before
+// conditions are applied, because AWS::NoValue overrides a global and is removed by that step.
 func OverrideGlobals(template map[string]any) {
 	sections, _ := template["Globals"].(object)
 	resources, _ := template["Resources"].(object)
@@ -40,7 +40,7 @@ func OverrideGlobals(template map[string]any) {
 	}
 }
 
-// applyGlobals gives each resource of SAM the properties that the section Globals has for its type.
+// applyGlobals gives each SAM resource the properties that Globals sets for its type.
 func (e *expansion) applyGlobals() {
 	sections, ok := e.template["Globals"].(object)
 	if !ok && e.template["Globals"] != nil {
@@ -85,7 +85,8 @@ func (e *expansion) applyGlobals() {
 	}
 }
 
-// merge puts a resource's own value over the global one: maps are united, lists joined, all else is replaced.
+// merge combines a global value with a resource's own value. Maps are merged, lists are concatenated, and
+// any other own value replaces the global value.
 func merge(global, own any) any {
 	switch g := global.(type) {
 	case list:

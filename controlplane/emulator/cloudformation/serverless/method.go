@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// addImplicitAPI gives events that name no API one of their own, ServerlessRestApi.
+// addImplicitAPI adds the API ServerlessRestApi for the events that name no API.
 func (e *expansion) addImplicitAPI() {
 	var callers []object
 	for _, id := range slices.Sorted(maps.Keys(e.resources)) {
@@ -32,14 +32,15 @@ func (e *expansion) addImplicitAPI() {
 	}
 }
 
-// inheritFrom gives the implicit API what the functions behind it have in common.
+// inheritFrom gives the implicit API the resource attributes that it inherits from its functions.
 func (e *expansion) inheritFrom(functions []object) {
 	api := e.resources[implicitAPI].(object)
 	globals, _ := e.template["Globals"].(object)
 	defaults, _ := globals["Function"].(object)
 	for _, f := range functions {
 		for _, name := range []string{"DeletionPolicy", "UpdateReplacePolicy"} {
-			order := list{nil, "Delete", "Snapshot", "Retain"} // the most careful one holds
+			// The policy that preserves the most wins.
+			order := list{nil, "Delete", "Snapshot", "Retain"}
 			if slices.Index(order, f[name]) > slices.Index(order, api[name]) {
 				api[name] = f[name]
 			}
@@ -67,7 +68,7 @@ func idOf(v any) string {
 
 var pathParameter = pattern.Lazy(`{[a-zA-Z0-9._-]+\+?}`)
 
-// resourceOf returns the end of the ARN of a method, in which "*" stands for what varies.
+// resourceOf returns the last part of a method's ARN, with "*" for ANY and for path parameters.
 func resourceOf(method, path string) string {
 	verb := strings.ToUpper(method)
 	if methodName(method) == anyMethod {
@@ -76,7 +77,8 @@ func resourceOf(method, path string) string {
 	return verb + pathParameter().ReplaceAllString(path, "*")
 }
 
-// addMethod lets a method of an API call the function. It is written into the API's definition when that is expanded.
+// addMethod allows a method of an API to invoke the function. The method itself is added to the API's
+// definition later, when the API is expanded.
 func (v *event) addMethod() {
 	p, id := v.properties, idOf(v.properties["RestApiId"])
 	path, isText := p["Path"].(string)
@@ -89,7 +91,9 @@ func (v *event) addMethod() {
 		v.fail("RestApiId must be a valid reference to an 'AWS::Serverless::Api' resource in same template.")
 		return
 	}
-	v.path, v.method, v.stage = path, strings.ToLower(method), "Stage"
+	v.path = path
+	v.method = strings.ToLower(method)
+	v.stage = "Stage"
 	if name, ok := child(r, "Properties")["StageName"].(string); ok {
 		if v.stage = name; name == "" {
 			v.expansion.fail(id, "StageName cannot be empty.")
@@ -106,8 +110,8 @@ func (v *event) addMethod() {
 	v.events[id] = append(v.events[id], v)
 }
 
-// addMethods writes the methods of events into the API's definition. In one that the template has, events can only
-// say who may call, unless the API has MergeDefinitions.
+// addMethods adds the methods of events to the API's definition. If the template supplies the definition,
+// events can only set authorization, unless the API has MergeDefinitions.
 func (r *resource) addMethods(definition object, isOurs bool) {
 	var restricted []*event
 	for _, v := range r.events[r.id] {
@@ -121,7 +125,8 @@ func (r *resource) addMethods(definition object, isOurs bool) {
 			}
 			m := object{integrationKey: v.integration(r.properties), "responses": object{}}
 			whole := definition
-			if !isOurs { // AWS merges the methods alone, without the validators and schemes that they name
+			// AWS merges only the methods, and not the validators and security schemes that they refer to.
+			if !isOurs {
 				whole = only(definition, "swagger")
 			}
 			v.authorize(r.properties, whole, m)
@@ -138,7 +143,8 @@ func (r *resource) addMethods(definition object, isOurs bool) {
 		}
 		restricted = append(restricted, v)
 	}
-	for _, v := range restricted { // when all methods of their paths are there
+	// Add resource policies last, when all methods of their paths exist.
+	for _, v := range restricted {
 		auth, _ := v.properties["Auth"].(object)
 		if policy, _ := auth["ResourcePolicy"].(object); len(policy) > 0 {
 			v.addResourcePolicy(definition, policy, v.path, v.stage)
@@ -180,7 +186,7 @@ func (v *event) integration(api object) object {
 
 var requestParameter = pattern.Lazy(`^method\.request\.(querystring|path|header)\.(.+)$`)
 
-// checkRequests writes the model and the parameters that requests must have.
+// checkRequests adds an event's request model, required parameters and request validator to the method m.
 func (v *event) checkRequests(api, definition, m object) {
 	if model, _ := v.properties["RequestModel"].(object); len(model) > 0 {
 		name, _ := model["Model"].(string)
@@ -192,15 +198,28 @@ func (v *event) checkRequests(api, definition, m object) {
 		}
 		name = strings.ToLower(name)
 		if definition["swagger"] != nil {
-			appendTo(m, "parameters", object{"in": "body", "name": name, "schema": object{"$ref": "#/definitions/" + name}, "required": model["Required"]})
+			appendTo(m, "parameters", object{
+				"in":       "body",
+				"name":     name,
+				"schema":   object{"$ref": "#/definitions/" + name},
+				"required": model["Required"],
+			})
 		} else {
 			content := object{"application/json": object{"schema": object{"$ref": "#/components/schemas/" + name}}}
 			m["requestBody"] = object{"content": content, "required": model["Required"]}
 		}
 		if model["ValidateBody"] != nil || model["ValidateParameters"] != nil {
 			body, parameters := isSet(model["ValidateBody"]), isSet(model["ValidateParameters"])
-			validator := map[[2]bool]string{{true, true}: "body-and-params", {true, false}: "body-only", {false, true}: "params-only", {}: "no-validation"}[[2]bool{body, parameters}]
-			child(definition, "x-amazon-apigateway-request-validators")[validator] = object{"validateRequestBody": body, "validateRequestParameters": parameters}
+			validator := map[[2]bool]string{
+				{true, true}:  "body-and-params",
+				{true, false}: "body-only",
+				{false, true}: "params-only",
+				{}:            "no-validation",
+			}[[2]bool{body, parameters}]
+			child(definition, "x-amazon-apigateway-request-validators")[validator] = object{
+				"validateRequestBody":       body,
+				"validateRequestParameters": parameters,
+			}
 			m["x-amazon-apigateway-request-validator"] = validator
 		}
 	}

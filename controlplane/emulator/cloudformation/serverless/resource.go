@@ -10,14 +10,17 @@ import (
 	"sync"
 )
 
-// resource is one resource of SAM while it is expanded.
+// resource is a SAM resource that is being expanded.
 type resource struct {
 	*expansion
-	id         string
-	attributes object // all of the resource: Type, Properties, DependsOn, …
+	id string
+	// attributes is the whole declaration: Type, Properties, DependsOn and so on.
+	attributes object
 	properties object
-	ids        []string // of what it became
-	policies   list     // that its role needs for that
+	// ids lists the logical IDs of the resources generated from this one.
+	ids []string
+	// policies lists the extra policies that a function's role needs for the generated resources.
+	policies list
 }
 
 func (r *resource) fail(format string, args ...any) { r.expansion.fail(r.id, format, args...) }
@@ -32,18 +35,18 @@ func (r *resource) refuse(format string, args ...any) { r.expansion.refuse(r.id,
 
 func (r *resource) hasFailed() bool { return r.failures[r.id] != "" }
 
-// own returns the attributes that the resource keeps when it becomes one of CloudFormation.
+// own returns the resource attributes that pass to the main generated resource.
 func (r *resource) own() object {
 	return only(r.attributes,
 		"DependsOn", "DeletionPolicy", "UpdateReplacePolicy", "UpdatePolicy", "Metadata")
 }
 
-// inherited returns the attributes that all have that are made besides it.
+// inherited returns the resource attributes that pass to all other generated resources.
 func (r *resource) inherited() object {
 	return only(r.attributes, "DeletionPolicy", "UpdateReplacePolicy")
 }
 
-// add puts a resource into the outcome.
+// add adds a resource to the output template.
 func (r *resource) add(id, kind string, attributes, properties object) {
 	if _, taken := r.resources[id]; taken && id != r.id {
 		r.failures[r.id] = "Transforming resource with id [" + r.id + "] attempts to create a new resource with id [" + id + `] and type "` + kind +
@@ -56,21 +59,21 @@ func (r *resource) add(id, kind string, attributes, properties object) {
 	r.ids = append(r.ids, id)
 }
 
-// permit lets somebody call a function on some conditions.
+// permit adds a permission for a principal to invoke a function under the given conditions.
 func (r *resource) permit(id string, function any, principal string, conditions object) {
 	p := object{"Action": "lambda:InvokeFunction", "FunctionName": function, "Principal": principal}
 	maps.Copy(p, conditions)
 	r.add(id, "AWS::Lambda::Permission", r.inherited(), p)
 }
 
-// resolveProperties puts the values of parameters into some properties.
+// resolveProperties replaces parameter references in the named properties by their values.
 func (r *resource) resolveProperties(names ...string) {
 	for name, v := range only(r.properties, names...) {
 		r.properties[name] = r.resolve(v)
 	}
 }
 
-// propagateTags gives the resource's tags to all that it became, if it says so.
+// propagateTags copies the resource's tags to the resources generated from it, if PropagateTags is set.
 func (r *resource) propagateTags() {
 	tags, _ := r.properties["Tags"].(object)
 	if !isSet(r.properties["PropagateTags"]) || len(tags) == 0 {
@@ -91,7 +94,8 @@ func (r *resource) propagateTags() {
 //go:embed properties.txt
 var propertyTable string
 
-// propertyTypes has the types of properties by "Resource.Property", and the required ones by "Resource".
+// propertyTypes returns the type of each property by "Resource.Property", and the required properties by
+// "Resource".
 var propertyTypes = sync.OnceValues(func() (types map[string]string, required map[string][]string) {
 	types, required = map[string]string{}, map[string][]string{}
 	for line := range strings.Lines(propertyTable) {
@@ -107,7 +111,8 @@ var propertyTypes = sync.OnceValues(func() (types map[string]string, required ma
 	return types, required
 })
 
-// check compares the properties with their types. In all types but "any" a function may stand.
+// check validates the types of the resource's properties. A function call is accepted for every type except
+// "any".
 func (r *resource) check() bool {
 	if text := check(r.attributes["Type"].(string), r.properties); text != "" {
 		r.fail("%s", text)
@@ -153,7 +158,8 @@ func typeName(v any) string {
 	return ""
 }
 
-// location returns where in S3 a property points to: "s3://bucket/key?versionId=v", or a map of Bucket, Key and Version.
+// location returns the S3 location in a property, which is either "s3://bucket/key?versionId=v" or a map of
+// Bucket, Key and Version.
 func (r *resource) location(name, bucket, key, version string) object {
 	switch v := r.properties[name].(type) {
 	case object:

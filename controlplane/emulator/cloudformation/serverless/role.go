@@ -17,7 +17,7 @@ func contains(l list, v any) bool {
 	return slices.ContainsFunc(l, func(each any) bool { return reflect.DeepEqual(each, v) })
 }
 
-// providedPaths has the paths of AWS's managed policies, which are part of their ARNs, by name.
+// providedPaths maps the name of each AWS managed policy to its path, which is part of its ARN.
 var providedPaths = sync.OnceValue(func() map[string]string {
 	paths := map[string]string{}
 	for _, p := range identity.Provided() {
@@ -26,7 +26,8 @@ var providedPaths = sync.OnceValue(func() map[string]string {
 	return paths
 })
 
-// managedPolicy returns the ARN of a policy of AWS that is given by name, and anything else as it is.
+// managedPolicy converts the name of an AWS managed policy to its ARN. It returns any other value
+// unchanged.
 func (e *expansion) managedPolicy(v any) any {
 	if name, ok := v.(string); ok {
 		if path, ok := providedPaths()[name]; ok {
@@ -36,7 +37,7 @@ func (e *expansion) managedPolicy(v any) any {
 	return v
 }
 
-// addRole makes the role of a function that names none.
+// addRole adds the execution role of a function that does not name a role.
 func (r *resource) addRole() {
 	managed, policies := list{r.managedPolicy("AWSLambdaBasicExecutionRole")}, list{}
 	if r.isTraced() {
@@ -74,7 +75,8 @@ func (r *resource) addRole() {
 	})
 }
 
-// policy returns a policy as a role has it: the ARN of a managed one, or an inline one with its name.
+// policy converts an entry of Policies to the form that a role takes: the ARN of a managed policy, or a
+// named inline policy.
 func (r *resource) policy(index int, v any) (policy any, inline bool) {
 	document, ok := v.(object)
 	if !ok || isFunction(v) {
@@ -109,7 +111,8 @@ var policyStatements = sync.OnceValue(func() map[string][]string {
 		name, statement, _ := strings.Cut(line, " ")
 		statements[name] = append(statements[name], statement)
 	}
-	delete(statements, "#") // comments
+	// Lines that begin with # are comments.
+	delete(statements, "#")
 	return statements
 })
 

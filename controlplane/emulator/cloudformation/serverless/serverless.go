@@ -1,10 +1,12 @@
-// Package serverless expands the transform AWS::Serverless-2016-10-31, AWS SAM: each resource of SAM
-// becomes the resources that AWS's translator makes of it, under the same logical ids. One id differs:
-// that of an API's Deployment ends in a hash of ours over the definition. AWS's covers the order in
-// which the keys of a template were written, which a decoded template no longer has.
+// Package serverless implements AWS SAM, the transform AWS::Serverless-2016-10-31. Each SAM resource
+// becomes the same resources, with the same logical IDs, as in AWS's translator.
 //
-// The package calls no service and knows no conditions: whoever uses it has settled them. What it doesn't
-// expand it refuses, with the names of resource and property. Resources that Postern can't have stay as they are.
+// One ID differs. The ID of an API's Deployment ends in a hash of the definition, and AWS's hash depends on
+// the order of the keys in the template, which is lost in decoding.
+//
+// The package calls no service and does not handle conditions, so the caller must apply them first. It
+// refuses any feature that it does not expand, and names the resource and the property. Resources of types
+// that Postern does not support stay unchanged.
 package serverless
 
 import (
@@ -26,26 +28,36 @@ const (
 	implicitAPI  = "ServerlessRestApi"
 )
 
-// expansion is the work on one template.
+// expansion holds the state of expanding one template.
 type expansion struct {
-	template   object // a copy, ours to change
-	resources  object // those of the template
-	made       object // those of the outcome
+	// template is a private copy, which the expansion modifies.
+	template object
+	// resources holds the resources of the input template.
+	resources object
+	// made holds the resources of the output template.
+	made       object
 	parameters object
 	partition  string
-	events     map[string][]*event // of each API, by its logical id
-	plan       object              // the usage plan that APIs share
-	sharing    []*resource
-	derived    map[string]string // "Function.Alias" → the alias's logical id
-	renamed    map[string]string // a layer's id changes with its content
-	failures   map[string]string // the first one of each resource
+	// events holds the events of each API, by the API's logical ID.
+	events map[string][]*event
+	// plan is the usage plan that APIs share.
+	plan    object
+	sharing []*resource
+	// derived maps a name such as "Function.Alias" to the logical ID of the generated resource.
+	derived map[string]string
+	// renamed maps a layer's declared ID to its generated ID, which changes with its content.
+	renamed map[string]string
+	// failures holds the first error of each resource.
+	failures map[string]string
 }
 
-// Expand returns a template without resources of SAM: each becomes what AWS's translator makes of it.
-// parameters has the values of the template's parameters and pseudo parameters. An error has the
-// translator's words, as CloudFormation shows them after "Transform AWS::Serverless-2016-10-31 failed with: ".
+// Expand returns a template in which each SAM resource is replaced by the resources that AWS's translator
+// generates. parameters holds the values of the template's parameters and pseudo parameters. An error has
+// the translator's message, which CloudFormation shows after "Transform AWS::Serverless-2016-10-31 failed
+// with: ".
 //
-// Call it once for an operation: an API with AlwaysDeploy gets another Deployment each second.
+// Call Expand only once per operation, because an API with AlwaysDeploy gets a different Deployment each
+// second.
 func Expand(template, parameters map[string]any) (map[string]any, error) {
 	e := &expansion{
 		template:   clone(template).(object),
@@ -76,7 +88,8 @@ func Expand(template, parameters map[string]any) (map[string]any, error) {
 			e.fail(id, "Attribute 'Properties' should be a map.")
 		}
 	}
-	// Each step relies on the one before it, and reads what it found to be well formed.
+	// Each step assumes that the previous step has validated its input, so stop after the first step that
+	// fails.
 	for _, step := range []func(){e.addImplicitAPI, e.applyGlobals, e.expandResources} {
 		if len(e.failures) > 0 {
 			break
@@ -97,7 +110,8 @@ func isServerless(r object) bool {
 	return strings.HasPrefix(kind, typePrefix)
 }
 
-// expandResources makes the outcome's resources. Functions come first: their events add to the APIs.
+// expandResources generates the resources of the output template. Functions come first, because their
+// events add methods to the APIs.
 func (e *expansion) expandResources() {
 	expand := map[string]func(*resource){
 		typeFunction:                (*resource).function,
@@ -146,7 +160,7 @@ func (e *expansion) fail(id, format string, args ...any) {
 	}
 }
 
-// refuse tells of what AWS's translator does and this package doesn't.
+// refuse records an error for a feature that AWS's translator supports and this package does not.
 func (e *expansion) refuse(id, format string, args ...any) {
 	e.fail(id, "Postern doesn't expand "+format+".", args...)
 }

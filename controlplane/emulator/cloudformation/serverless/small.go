@@ -23,7 +23,7 @@ func (r *resource) application() {
 	r.add(r.id, "AWS::CloudFormation::Stack", attributes, p)
 }
 
-// tagsOfSAM returns the resource's tags after the one by which SAM marks what it made.
+// tagsOfSAM returns SAM's own marker tag, followed by the resource's tags.
 func (r *resource) tagsOfSAM() list {
 	tags, _ := r.properties["Tags"].(object)
 	for _, reserved := range []string{"lambda:createdBy", "serverlessrepo:applicationId", "serverlessrepo:semanticVersion"} {
@@ -34,7 +34,8 @@ func (r *resource) tagsOfSAM() list {
 	return append(list{object{"Key": "lambda:createdBy", "Value": "SAM"}}, tagList(tags)...)
 }
 
-// layer makes a layer version, whose id changes with its content: a version can't be updated, and the old one is retained.
+// layer expands a layer version. Its logical ID changes with its content, because a version cannot be
+// updated, and the old version is retained.
 func (r *resource) layer() {
 	p := r.properties
 	if !r.check() {

@@ -25,7 +25,7 @@ func sub(text string, variables object) object {
 	return object{"Fn::Sub": list{text, variables}}
 }
 
-// isFunction tells whether a value is left to CloudFormation, such as {"Ref": "Name"}.
+// isFunction reports whether a value is an intrinsic function call, such as {"Ref": "Name"}.
 func isFunction(v any) bool {
 	o, ok := v.(object)
 	if !ok || len(o) != 1 {
@@ -37,7 +37,7 @@ func isFunction(v any) bool {
 	return false
 }
 
-// isSet is the translator's idea of a property that says something: neither absent, nor false, zero or empty.
+// isSet reports whether AWS's translator treats a property as set: it is not absent, false, zero or empty.
 func isSet(v any) bool {
 	switch v := v.(type) {
 	case list:
@@ -50,7 +50,7 @@ func isSet(v any) bool {
 	return v != nil && v != false && v != ""
 }
 
-// given returns a property that says something, or nil: what is nil isn't in the outcome.
+// given returns v if it is set, and otherwise nil. Nil members are omitted from the output template.
 func given(v any) any {
 	if isSet(v) {
 		return v
@@ -58,7 +58,7 @@ func given(v any) any {
 	return nil
 }
 
-// only returns the members with some names.
+// only returns the named members of an object.
 func only(from object, names ...string) object {
 	o := object{}
 	for _, name := range names {
@@ -69,7 +69,8 @@ func only(from object, names ...string) object {
 	return o
 }
 
-// rewrite returns a copy of a value in which each map is what change makes of it, inner ones first.
+// rewrite returns a copy of a value in which each map is replaced by the result of change, innermost maps
+// first.
 func rewrite(v any, change func(object) any) any {
 	switch v := v.(type) {
 	case list:
@@ -95,7 +96,7 @@ func withoutNil(o object) any {
 
 func clone(v any) any { return rewrite(v, func(o object) any { return o }) }
 
-// unknown returns the first key of a map that isn't among some names, or "".
+// unknown returns the first key of o that is not among names, or "".
 func unknown(o object, names ...string) string {
 	for _, name := range slices.Sorted(maps.Keys(o)) {
 		if !slices.Contains(names, name) {
@@ -114,9 +115,10 @@ func tagList(tags object) list {
 	return l
 }
 
-const idDigits = 10 // of a hash at the end of a logical id
+// idDigits is the number of hash digits at the end of a generated logical ID.
+const idDigits = 10
 
-// digest returns the end of a logical id that changes with a value.
+// digest returns the suffix for a logical ID that must change whenever v does.
 func digest(v any) string {
 	if !isSet(v) {
 		return ""
@@ -124,21 +126,22 @@ func digest(v any) string {
 	return hash(v)[:idDigits]
 }
 
-// hash is that of AWS's translator, but for letters that JSON can escape.
+// hash computes the same hash as AWS's translator, except for values with characters that JSON may escape.
 func hash(v any) string {
 	text, ok := v.(string)
 	if !ok {
 		var b bytes.Buffer
 		encoder := json.NewEncoder(&b)
 		encoder.SetEscapeHTML(false)
-		_ = encoder.Encode(rewrite(v, withoutNil)) // which JSON gave
+		// The value was decoded from JSON, so this cannot fail.
+		_ = encoder.Encode(rewrite(v, withoutNil))
 		text = strings.TrimSuffix(b.String(), "\n")
 	}
 	sum := sha1.Sum([]byte(text))
 	return hex.EncodeToString(sum[:])
 }
 
-// isAlphanumeric tells whether a name can be a part of a logical id.
+// isAlphanumeric reports whether a name can be part of a logical ID.
 func isAlphanumeric(s string) bool {
 	return s != "" && strings.IndexFunc(s, func(r rune) bool {
 		return (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
@@ -147,7 +150,7 @@ func isAlphanumeric(s string) bool {
 
 var variable = pattern.Lazy(`\$\{([A-Za-z0-9.]+|AWS::[A-Z][A-Za-z]*)\}`)
 
-// substitute replaces the variables in an Fn::Sub, if the map is one.
+// substitute renames the variables in o if o is an Fn::Sub call.
 func substitute(o object, change func(name string) string) {
 	replace := func(text string) string {
 		return variable().ReplaceAllStringFunc(text, func(found string) string { return change(found[2 : len(found)-1]) })
@@ -169,7 +172,7 @@ func first(l list) any {
 	return l[0]
 }
 
-// resolve puts the values of parameters in the place of their references.
+// resolve replaces parameter references in a value by the parameters' values.
 func (e *expansion) resolve(v any) any {
 	return rewrite(v, func(o object) any {
 		if name, ok := o["Ref"].(string); ok && len(o) == 1 && e.parameters[name] != nil {
@@ -185,7 +188,8 @@ func (e *expansion) resolve(v any) any {
 	})
 }
 
-// relink changes references to what SAM names otherwise than the outcome: "Function.Alias", or a layer.
+// relink rewrites references to names that differ in the output template, such as "Function.Alias" or a
+// layer's ID.
 func (e *expansion) relink(o object) any {
 	withoutNil(o)
 	if name, ok := o["Ref"].(string); ok {
@@ -213,7 +217,7 @@ func (e *expansion) relink(o object) any {
 	return o
 }
 
-// target returns what "Id", "Id.Attribute" or "Id.Property.Attribute" is called in the outcome.
+// target translates "Id", "Id.Attribute" or "Id.Property.Attribute" to its name in the output template.
 func (e *expansion) target(name string) string {
 	id, rest, _ := strings.Cut(name, ".")
 	if to := e.renamed[id]; to != "" {

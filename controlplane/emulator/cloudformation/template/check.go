@@ -10,8 +10,8 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// Check finds the mistakes of a template that need no values, when its transforms are done. Templates that
-// stacks have already are not checked again.
+// Check finds the errors in a transformed template that do not depend on parameter values. Templates that
+// are already stored in stacks are not checked again.
 func (t *Template) Check() error {
 	for _, check := range []func() error{t.checkHead, t.CheckDeclarations, t.CheckReferences} {
 		if err := check(); err != nil {
@@ -38,7 +38,8 @@ func (t *Template) checkHead() error {
 	return nil
 }
 
-// declarations are the sections that declare something, with their limits, and AWS's words for breaking them.
+// declarations describes the sections Parameters, Resources and Outputs: their limits, their allowed
+// members, and AWS's error messages.
 var declarations = []struct {
 	noun    string
 	most    int
@@ -81,7 +82,7 @@ var declarations = []struct {
 
 var alphanumeric = pattern.Lazy(`^[A-Za-z0-9]+$`)
 
-// CheckDeclarations finds mistakes in the members of parameters, resources and outputs.
+// CheckDeclarations validates the members of each parameter, resource and output.
 func (t *Template) CheckDeclarations() error {
 	for _, section := range declarations {
 		all := tree.Map(t.Body[section.noun+"s"])
@@ -173,13 +174,13 @@ func CheckExportName(output, name string) error {
 	return badFormat("Output %s is malformed. The Name field of every Export member must be specified and consist only of alphanumeric characters, colons, or hyphens.", output)
 }
 
-// pseudo are the names that need no declaration.
+// pseudo lists the pseudo parameters, which need no declaration.
 var pseudo = []string{
 	"AWS::AccountId", "AWS::NoValue", "AWS::NotificationARNs", "AWS::Partition", "AWS::Region",
 	"AWS::StackId", "AWS::StackName", "AWS::URLSuffix",
 }
 
-// CheckReferences finds what is mentioned but not declared, and mistakes in functions.
+// CheckReferences returns an error for a reference to an undeclared name, or for a malformed function call.
 func (t *Template) CheckReferences() (mistake error) {
 	for _, section := range []string{"Conditions", "Rules", "Resources", "Outputs"} {
 		all, missing := tree.Map(t.Body[section]), values{}

@@ -7,7 +7,8 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// ApplyConditions makes the template what its conditions make it: whatever follows needn't know them.
+// ApplyConditions evaluates the template's conditions and removes everything that they exclude, so that
+// later steps can ignore conditions.
 func (s *Scope) ApplyConditions() error {
 	s.err = nil
 	s.produced = 0
@@ -37,8 +38,9 @@ func (s *Scope) ApplyConditions() error {
 	return err
 }
 
-// pruned returns a value with the branches that each Fn::If chooses, and without what is AWS::NoValue. Other
-// functions decide themselves what that means among their arguments.
+// pruned returns a value in which each Fn::If is replaced by its chosen branch, and AWS::NoValue entries
+// are removed. AWS::NoValue stays in the arguments of other functions, because each function handles it in
+// its own way.
 func (s *Scope) pruned(v any, isArgument bool) any {
 	name, argument := function(v)
 	if name == "Fn::If" {
@@ -65,11 +67,13 @@ func (s *Scope) pruned(v any, isArgument bool) any {
 	return v
 }
 
-// dropDependencies removes those on resources that conditions have removed: they mean nothing.
+// dropDependencies removes the DependsOn entries that name resources which a condition has excluded.
 func dropDependencies(resources values, conditional func(id string) bool) {
 	for _, r := range resources {
 		if one := tree.Map(r); one["DependsOn"] != nil {
-			one["DependsOn"] = slices.DeleteFunc(tree.List(one["DependsOn"]), func(on any) bool { return resources[tree.String(on)] == nil && conditional(tree.String(on)) })
+			one["DependsOn"] = slices.DeleteFunc(tree.List(one["DependsOn"]), func(on any) bool {
+				return resources[tree.String(on)] == nil && conditional(tree.String(on))
+			})
 		}
 	}
 }

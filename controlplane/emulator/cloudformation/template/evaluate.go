@@ -10,18 +10,20 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// noValue is AWS::NoValue: whatever has it is as if it weren't there.
+// noValue represents AWS::NoValue. A property or list element with this value is treated as absent.
 type noValue struct{}
 
-// Scope has all that the functions of a template refer to.
+// Scope holds everything that the functions of a template can refer to.
 type Scope struct {
-	Template   *Template
-	Parameters map[string]any // their values, and those of pseudo parameters
-	// Resolve returns an attribute of a resource; "" is its reference.
+	Template *Template
+	// Parameters holds the values of parameters and pseudo parameters.
+	Parameters map[string]any
+	// Resolve returns an attribute of a resource, or the value of Ref if attribute is empty.
 	Resolve func(id, attribute string) (any, error)
 	Outside LookUp
 
-	// visit, if it isn't nil, is told of all that a value refers to. Whatever depends on that is unknown then.
+	// visit, if not nil, is called for each reference. References then evaluate to tree.Unknown, as does
+	// everything computed from them.
 	visit            func(Reference)
 	resourcesVisited int
 
@@ -31,18 +33,20 @@ type Scope struct {
 	produced int // produced is the Weight of all results of functions in this evaluation.
 	depth    int // depth counts the functions and conditions that are being evaluated.
 
-	conditions map[string]string // "true" or "false"
-	err        error             // the first mistake of what is being evaluated
+	// conditions caches the result of each condition as "true" or "false".
+	conditions map[string]string
+	// err is the first error of the current evaluation.
+	err error
 }
 
-// NewScope returns the scope of a template whose resources are not known.
+// NewScope returns the scope of a template, without any deployed resources.
 func NewScope(t *Template, parameters values) *Scope {
 	return &Scope{Template: t, Parameters: parameters, conditions: map[string]string{}, Resolve: notMade}
 }
 
 func notMade(_, _ string) (any, error) { return tree.Unknown{}, nil }
 
-// Evaluate returns a value without functions.
+// Evaluate returns a value in which all function calls are replaced by their results.
 func (s *Scope) Evaluate(v any) (any, error) {
 	s.err = nil
 	s.produced = 0
@@ -50,7 +54,7 @@ func (s *Scope) Evaluate(v any) (any, error) {
 	return result, s.err
 }
 
-// fail keeps the first mistake of what is being evaluated.
+// fail records an error, unless the current evaluation has already failed.
 func (s *Scope) fail(err error) any {
 	s.err = cmp.Or(s.err, err)
 	return nil
@@ -75,7 +79,8 @@ func (s *Scope) holds(condition string) bool {
 	if !s.enter() {
 		return false
 	}
-	s.conditions[condition] = "" // under way
+	// The empty string marks a condition that is being evaluated, which detects cycles.
+	s.conditions[condition] = ""
 	word, _ := tree.Text(s.truth(declared))
 	if word != "true" && word != "false" {
 		s.fail(badFormat("Conditions can only be boolean operations on parameters and other conditions"))
@@ -86,7 +91,7 @@ func (s *Scope) holds(condition string) bool {
 	return word == "true"
 }
 
-// truth evaluates an operand of a condition. Only there {Condition: NAME} is a function.
+// truth evaluates an operand of a condition. {Condition: NAME} is a function call only in this position.
 func (s *Scope) truth(v any) any {
 	if name, ok := tree.Map(v)["Condition"].(string); ok {
 		return s.holds(name)
@@ -94,7 +99,7 @@ func (s *Scope) truth(v any) any {
 	return s.value(v)
 }
 
-// function returns the name and the argument if a value is a call.
+// function returns the name and the argument of a function call. The name is empty if v is not a call.
 func function(v any) (name string, argument any) {
 	if m, ok := v.(map[string]any); ok && len(m) == 1 {
 		for key, argument := range m {
@@ -173,7 +178,8 @@ func (s *Scope) call(name string, argument any) any {
 			return tree.Unknown{}
 		}
 		return s.value(branch)
-	case "Fn::Equals": // in which no value is the empty text
+	case "Fn::Equals":
+		// Fn::Equals treats AWS::NoValue as the empty string.
 		if list := arguments(argument, 2); list[0] != nil {
 			argument = []any{orEmpty(s.truth(list[0])), orEmpty(s.truth(list[1]))}
 		}
@@ -211,7 +217,7 @@ func (s *Scope) call(name string, argument any) any {
 	return value
 }
 
-// branch returns the one that an Fn::If chooses.
+// branch returns the branch that an Fn::If chooses.
 func (s *Scope) branch(argument any) any {
 	list := arguments(argument, 3)
 	if list[0] == nil {
@@ -238,8 +244,8 @@ func unsupportedFunction(name string) error {
 	return invalid("Template Error: Encountered unsupported function: %s", name)
 }
 
-// tooLong fails the evaluation if a function makes more text than a template may have: functions inside each
-// other can double it at each level.
+// tooLong fails the evaluation if a function would produce a string longer than a template may be. Nested
+// functions can double a string at each level.
 func (s *Scope) tooLong(length int) bool {
 	if length > MaxSize {
 		s.fail(templateError("a function makes a text of more than %d bytes", MaxSize))
@@ -247,7 +253,7 @@ func (s *Scope) tooLong(length int) bool {
 	return length > MaxSize
 }
 
-// of returns an attribute of a resource that exists.
+// of returns an attribute of a resource, or the value of Ref if attribute is empty.
 func (s *Scope) of(id, attribute string) any {
 	if s.visit != nil {
 		if s.visit(Reference{id, attribute}); s.Template.Resources[id] != nil {
@@ -275,13 +281,16 @@ func (s *Scope) substitute(argument any) any {
 		return s.fail(templateError("One or more Fn::Sub intrinsic functions don't specify expected arguments. " +
 			"Specify a string as first argument, and an optional second argument to specify a mapping of values to replace in the string"))
 	}
-	own, open, length := values{}, false, 0
+	own := values{}
+	open := false
+	length := 0
 	for _, name := range tree.Keys(given) {
 		own[name] = s.value(given[name])
 	}
 	out := inText().ReplaceAllStringFunc(pattern, func(found string) string {
 		parts := inText().FindStringSubmatch(found)
-		if parts[1] != "" { // ${!Literal}
+		// ${!Literal} is the escape for the literal text ${Literal}.
+		if parts[1] != "" {
 			return "${" + parts[2] + "}"
 		}
 		var v any

@@ -11,8 +11,8 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// functions are those that need nothing but their argument, which is evaluated. Without a result, the
-// argument isn't what the usage says.
+// functions contains the functions that need nothing but their evaluated argument. A nil result means that
+// the argument does not match the function's usage.
 var functions = map[string]struct {
 	usage string
 	call  func(s *Scope, v any) any
@@ -92,7 +92,8 @@ var functions = map[string]struct {
 		at, err := strconv.Atoi(word)
 		from, ok := list[1].([]any)
 		switch {
-		case err != nil || !ok || s.visit != nil && at >= len(from): // AWS says no more of what is written so
+		case err != nil || !ok || s.visit != nil && at >= len(from):
+			// AWS reports only the usage for malformed arguments, and for a literal index that is out of range.
 			return nil
 		case at < 0 || at >= len(from):
 			return s.fail(templateError("Fn::Select cannot select nonexistent value at index %d", at))
@@ -104,7 +105,8 @@ var functions = map[string]struct {
 	"Fn::FindInMap": {"every Fn::FindInMap object requires three parameters, the map name, map key and the attribute for return value", findInMap},
 }
 
-// arguments returns the arguments of a function, each nil if there is another number of them.
+// arguments returns the n arguments of a function. If v is not a list of n elements, all returned arguments
+// are nil.
 func arguments(v any, n int) []any {
 	if list, _ := v.([]any); len(list) == n {
 		return list
@@ -140,8 +142,8 @@ func findInMap(s *Scope, v any) any {
 	return found
 }
 
-// all reports whether all conditions have a value (Fn::And), or not all have the other (Fn::Or). It is nil
-// if they are no conditions.
+// all implements Fn::And if value is true, and Fn::Or if value is false. It returns value if every operand
+// equals value, and otherwise the opposite. It returns nil unless v is a list of 2 to 10 booleans.
 func all(v any, value bool) any {
 	list, _ := v.([]any)
 	if len(list) < 2 || len(list) > 10 {
@@ -157,7 +159,7 @@ func all(v any, value bool) any {
 	return value
 }
 
-// cidr divides a block.
+// cidr implements Fn::Cidr, which divides an address block into subnets.
 func cidr(s *Scope, list []any) any {
 	words := make([]string, 3)
 	for i := range words {
@@ -170,7 +172,9 @@ func cidr(s *Scope, list []any) any {
 	count, countErr := strconv.Atoi(words[1])
 	hostBits, bitsErr := strconv.Atoi(words[2])
 	prefix := block.Addr().BitLen() - hostBits
-	if err != nil || countErr != nil || bitsErr != nil || hostBits < 1 || prefix < block.Bits() || count < 1 || count > 1<<min(prefix-block.Bits(), 8) {
+	if err != nil || countErr != nil || bitsErr != nil ||
+		hostBits < 1 || prefix < block.Bits() ||
+		count < 1 || count > 1<<min(prefix-block.Bits(), 8) {
 		return s.fail(templateError("Fn::Cidr can't take %s blocks with %s host bits from %s", words[1], words[2], words[0]))
 	}
 	address := block.Masked().Addr().AsSlice()

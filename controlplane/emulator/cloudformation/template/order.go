@@ -6,20 +6,24 @@ import (
 	"strings"
 )
 
-// Dependencies returns the resources that one must come after.
+// Dependencies returns the resources that must be created before the given resource.
 func (t *Template) Dependencies(id string) []string {
 	d := t.Resources[id]
 	found := map[string]bool{}
 	for _, on := range d.dependsOn {
 		found[on] = true
 	}
-	_ = t.Mentions(d.Properties, func(r Reference) { found[r.ID] = true }) // check tells of mistakes
+	// Check reports any error.
+	_ = t.Mentions(d.Properties, func(r Reference) { found[r.ID] = true })
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(found)), func(id string) bool { return t.Resources[id] == nil })
 }
 
-// Order returns all resources, each after those that it depends on. AWS makes them in parallel, and templates rely
-// on it: a gateway response is there before the deployment that waits for methods. So those with a shorter chain of
-// dependencies come first, and a wait condition counts as longer than any chain: whoever signals it must be there.
+// Order returns all resources, each after the resources that it depends on.
+//
+// AWS creates resources in parallel, and templates rely on the resulting order. A gateway response, for
+// example, exists before a deployment that waits for methods. So resources with a shorter chain of
+// dependencies come first. A wait condition counts as longer than any chain, because the resource that
+// signals it must exist by then.
 func (t *Template) Order() ([]string, error) {
 	order, err := Ordered(slices.Sorted(maps.Keys(t.Resources)), t.Dependencies)
 	if err != nil {
@@ -38,7 +42,8 @@ func (t *Template) Order() ([]string, error) {
 	return order, nil
 }
 
-// Ordered sorts ids so that each comes after its dependencies. A circle is an error, and broken where it closes.
+// Ordered sorts ids so that each comes after its dependencies. If there is a cycle, it returns an error
+// together with an order that ignores the dependency which closes the cycle.
 func Ordered(ids []string, dependencies func(string) []string) (order []string, err error) {
 	waiting, done := map[string]bool{}, map[string]bool{}
 	for _, id := range ids {

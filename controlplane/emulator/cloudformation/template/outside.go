@@ -9,18 +9,19 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// outsideFunctions are those that look beyond the template. The last three are for rules.
+// outsideFunctions lists the functions that read data outside the template. The last three are used only in
+// rules.
 var outsideFunctions = []string{
 	"Fn::GetAZs", "Fn::GetStackOutput", "Fn::ImportValue", "Fn::RefAll", "Fn::ValueOf",
 	"Fn::ValueOfAll",
 }
 
-// LookUp answers the functions that look beyond the stack.
+// LookUp evaluates a function that reads data outside the stack, such as Fn::ImportValue.
 type LookUp func(function string, argument any) (any, error)
 
 var dynamic = pattern.Lazy(`\{\{resolve:(ssm|ssm-secure|secretsmanager):([^}]+)\}\}`)
 
-// dynamic resolves the references to other services inside a text.
+// dynamic resolves the dynamic references, such as {{resolve:ssm:name}}, in a string.
 func (s *Scope) dynamic(text string) any {
 	if s.Outside == nil || !strings.Contains(text, "{{resolve:") {
 		return text
@@ -47,11 +48,13 @@ func (s *Scope) Imports() (names []string) {
 		}
 		return tree.Unknown{}, nil
 	}
-	_, _ = blind.Evaluate(tree.Only(s.Template.Body, "Resources", "Outputs")) // the deployment tells of mistakes
+	// The deployment reports any error.
+	_, _ = blind.Evaluate(tree.Only(s.Template.Body, "Resources", "Outputs"))
 	return names
 }
 
-// Discreet leaves references to secrets as they are written, for what is shown to others.
+// Discreet wraps a LookUp so that dynamic references to secrets stay unresolved. It is for values that are
+// shown to users.
 func Discreet(outside LookUp) LookUp {
 	return func(function string, argument any) (any, error) {
 		if function == "ssm-secure" || function == "secretsmanager" {
@@ -61,7 +64,8 @@ func Discreet(outside LookUp) LookUp {
 	}
 }
 
-// Masked returns the scope in which secrets are stars, and references to them stay as they are written.
+// Masked returns a scope in which NoEcho parameters evaluate to asterisks, and dynamic references to
+// secrets stay unresolved.
 func (s *Scope) Masked() *Scope {
 	masked := *s
 	masked.Parameters = maps.Clone(s.Parameters)

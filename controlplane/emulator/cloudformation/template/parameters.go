@@ -11,7 +11,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/selection"
 )
 
-// accountTypes are the types of parameters whose values name something of the account.
+// accountTypes lists the AWS-specific parameter types, whose values name a resource of the account.
 var accountTypes = []string{
 	"AWS::EC2::AvailabilityZone::Name", "AWS::EC2::Image::Id", "AWS::EC2::Instance::Id",
 	"AWS::EC2::KeyPair::KeyName", "AWS::EC2::SecurityGroup::GroupName", "AWS::EC2::SecurityGroup::Id",
@@ -32,7 +32,8 @@ func isParameterType(kind string) bool {
 // ParameterType returns the type that a parameter is declared with.
 func (t *Template) ParameterType(name string) string { return fmt.Sprint(t.Parameters[name]["Type"]) }
 
-// ParameterValue returns the value that a text is for a parameter: a list, if that is its type.
+// ParameterValue converts the string given for a parameter to its value, which is a list if the parameter
+// has a list type.
 func (t *Template) ParameterValue(name, value string) any {
 	if !strings.Contains(t.ParameterType(name), "List") {
 		return value
@@ -44,7 +45,7 @@ func (t *Template) ParameterValue(name, value string) any {
 	return list
 }
 
-// CheckValue checks the value of a parameter by the constraints of its declaration.
+// CheckValue checks the value of a parameter against the constraints in its declaration.
 func (t *Template) CheckValue(name, value string) error {
 	for _, one := range tree.List(t.ParameterValue(name, value)) {
 		if err := checkConstraints(name, t.Parameters[name], one.(string)); err != nil {
@@ -61,7 +62,11 @@ func checkConstraints(name string, declared map[string]any, value string) error 
 		}
 		return invalid("Parameter '"+name+"' "+usual, args...)
 	}
-	if allowed := tree.List(declared["AllowedValues"]); len(allowed) > 0 && !slices.ContainsFunc(allowed, func(v any) bool { word, _ := tree.Text(v); return word == value }) {
+	isValue := func(v any) bool {
+		word, _ := tree.Text(v)
+		return word == value
+	}
+	if allowed := tree.List(declared["AllowedValues"]); len(allowed) > 0 && !slices.ContainsFunc(allowed, isValue) {
 		return failed("must be one of AllowedValues")
 	}
 	if pattern, ok := tree.Text(declared["AllowedPattern"]); ok {
@@ -94,8 +99,8 @@ func checkConstraints(name string, declared map[string]any, value string) error 
 	return nil
 }
 
-// CheckRules checks the assertions of a template about its parameters. account returns an attribute of all that
-// the account has of a type of parameters, by their names.
+// CheckRules checks the assertions in a template's Rules section. account returns an attribute of each of
+// the account's resources of a parameter type, by resource name.
 func (s *Scope) CheckRules(account func(kind, attribute string) (values, error)) error {
 	scope := *s
 	scope.Outside = func(function string, argument any) (any, error) {
@@ -131,7 +136,8 @@ func (s *Scope) CheckRules(account func(kind, attribute string) (values, error))
 				holds, err = scope.Evaluate(tree.Map(assertion)["Assert"])
 			}
 			if err == nil && holds == false {
-				err = invalid("The rule %s doesn't hold: %v", name, tree.Or(tree.Map(assertion)["AssertDescription"], tree.String(tree.Map(assertion)["Assert"])))
+				description := tree.Or(tree.Map(assertion)["AssertDescription"], tree.String(tree.Map(assertion)["Assert"]))
+				err = invalid("The rule %s doesn't hold: %v", name, description)
 			}
 		}
 		if err != nil {

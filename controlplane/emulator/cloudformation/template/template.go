@@ -1,7 +1,8 @@
-// Package template is the language of CloudFormation's templates. It calls no service.
+// Package template implements CloudFormation's template language. It calls no service.
 //
-// Parse reads a template. A Scope joins it with the values of its parameters: Transform and ApplyConditions make
-// it what is deployed, Check finds its mistakes, and Evaluate gives the values of its functions.
+// Parse reads a template. A Scope combines the template with the values of its parameters. Transform and
+// ApplyConditions then produce the template that is deployed, Check validates it, and Evaluate computes the
+// results of its functions.
 package template
 
 import (
@@ -17,10 +18,10 @@ import (
 	"github.com/posternhq/postern/internal/file/document"
 )
 
-// values are a map of decoded JSON.
+// values is a decoded JSON object.
 type values = map[string]any
 
-// Template is a parsed template. Its values are as encoding/json has them, with json.Number
+// Template is a parsed template. Its values have the types that encoding/json decodes to, with json.Number
 // for numbers.
 type Template struct {
 	Body       map[string]any
@@ -34,10 +35,11 @@ type Template struct {
 
 // Resource is a resource as a template declares it.
 type Resource struct {
-	Type, Condition                     string
-	Properties                          map[string]any
-	dependsOn                           []string
-	DeletionPolicy, UpdateReplacePolicy any // which may depend on parameters
+	Type, Condition string
+	Properties      map[string]any
+	dependsOn       []string
+	// The policies are not evaluated yet, because they may depend on parameters.
+	DeletionPolicy, UpdateReplacePolicy any
 	Metadata                            any
 }
 
@@ -49,7 +51,7 @@ func badFormat(format string, args ...any) error {
 	return invalid("Template format error: "+format, args...)
 }
 
-// Parse reads a template and finds mistakes that need no values.
+// Parse reads a template and reports the errors that do not depend on parameter values.
 func Parse(text string) (*Template, error) {
 	root, err := document.ParseLax([]byte(text), MaxSize)
 	if errors.Is(err, document.ErrAliasesTooLarge) {
@@ -80,7 +82,7 @@ func errAliases() error {
 	return templateError("YAML aliases are not allowed in CloudFormation templates")
 }
 
-// aliases reports whether a value stands at more than one place, which only aliases do.
+// aliases reports whether a document uses YAML aliases, which make the same value appear in several places.
 func aliases(v *document.Value, seen map[*document.Value]bool) bool {
 	if seen[v] {
 		return true
@@ -90,7 +92,8 @@ func aliases(v *document.Value, seen map[*document.Value]bool) bool {
 		slices.ContainsFunc(v.Fields, func(f document.Field) bool { return aliases(f.Value, seen) })
 }
 
-// plain returns a value without its place, and short forms of functions as long ones.
+// plain converts a parsed value to plain JSON types, without source positions. It rewrites short forms such
+// as !Ref to their long forms.
 func plain(v *document.Value) any {
 	var out any
 	switch v.Kind {
@@ -104,7 +107,8 @@ func plain(v *document.Value) any {
 		m := make(map[string]any, len(v.Fields))
 		for _, f := range v.Fields {
 			key := f.Key
-			if f.At.Kind == document.Bool { // so that the value no finds the key no in a mapping
+			// Normalize a boolean key, so that the YAML value no finds the key no in a mapping.
+			if f.At.Kind == document.Bool {
 				key = fmt.Sprint(f.At.Any())
 			}
 			m[key] = plain(f.Value)
@@ -113,7 +117,8 @@ func plain(v *document.Value) any {
 	default:
 		out = v.Any()
 		if n, ok := out.(json.Number); ok && strings.Contains(v.Text, ".") && !strings.ContainsAny(n.String(), ".e") {
-			out = n + ".0" // on AWS, the version 1.0 stays that, while 1.10 becomes 1.1
+			// On AWS, the number 1.0 stays 1.0, while 1.10 becomes 1.1.
+			out = n + ".0"
 		}
 	}
 	switch v.Tag {
@@ -135,9 +140,14 @@ var sections = []string{
 	"Conditions", "Transform", "Resources", "Outputs", "Hooks",
 }
 
-// Read finds the parts of a template.
+// Read builds a Template from a decoded template body.
 func Read(body map[string]any) (*Template, error) {
-	t := &Template{Body: body, Resources: map[string]*Resource{}, Parameters: map[string]map[string]any{}, Outputs: map[string]map[string]any{}}
+	t := &Template{
+		Body:       body,
+		Resources:  map[string]*Resource{},
+		Parameters: map[string]map[string]any{},
+		Outputs:    map[string]map[string]any{},
+	}
 	for _, name := range tree.Keys(body) {
 		if !slices.Contains(sections, name) && (name != "Globals" || body["Transform"] == nil) {
 			return nil, invalid("Invalid template property or properties [%s]", name)
@@ -164,7 +174,8 @@ func Read(body map[string]any) (*Template, error) {
 		for _, name := range slices.Sorted(maps.Keys(all)) {
 			m, ok := all[name].(map[string]any)
 			switch {
-			case strings.HasPrefix(name, "Fn::"): // a loop, or an inclusion, which a transform resolves
+			case strings.HasPrefix(name, "Fn::"):
+				// This is a loop or an include, which a transform resolves later.
 				continue
 			case !ok:
 				return nil, badFormat("Every %s member must be an object.", section)
@@ -173,7 +184,8 @@ func Read(body map[string]any) (*Template, error) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(resources)) {
-		if strings.HasPrefix(id, "Fn::") { // a loop, or an inclusion, which a transform resolves
+		// This is a loop or an include, which a transform resolves later.
+		if strings.HasPrefix(id, "Fn::") {
 			continue
 		}
 		d, err := declared(id, resources[id])
@@ -188,13 +200,14 @@ func Read(body map[string]any) (*Template, error) {
 	return t, nil
 }
 
-// null returns the path of a value that is null, "" if none is.
+// null returns the path of the first null within a value, or "" if there is none.
 func null(v any, path string) string {
 	switch v := v.(type) {
 	case nil:
 		return path
 	case map[string]any:
-		if kind, _ := v["Type"].(string); path == "/Globals" || strings.HasPrefix(kind, "AWS::Serverless::") { // where null is no value
+		// SAM allows null, and treats it as an absent value.
+		if kind, _ := v["Type"].(string); path == "/Globals" || strings.HasPrefix(kind, "AWS::Serverless::") {
 			return ""
 		}
 		for _, key := range slices.Sorted(maps.Keys(v)) {
@@ -217,7 +230,11 @@ func declared(id string, v any) (*Resource, error) {
 	if !ok {
 		return nil, badFormat("[/Resources/%s] resource definition is malformed", id)
 	}
-	d := &Resource{Metadata: m["Metadata"], DeletionPolicy: tree.Or(m["DeletionPolicy"], "Delete"), UpdateReplacePolicy: tree.Or(m["UpdateReplacePolicy"], "Delete")}
+	d := &Resource{
+		Metadata:            m["Metadata"],
+		DeletionPolicy:      tree.Or(m["DeletionPolicy"], "Delete"),
+		UpdateReplacePolicy: tree.Or(m["UpdateReplacePolicy"], "Delete"),
+	}
 	if d.Type, ok = m["Type"].(string); !ok {
 		return nil, badFormat("[/Resources/%s] Every Resources object must contain a Type member.", id)
 	}
@@ -238,29 +255,32 @@ func (t *Template) IsFinal() bool {
 	return len(t.Transforms) == 0 && !strings.Contains(tree.String(t.Body), `"Fn::Transform"`)
 }
 
-// IsSecret reports whether nobody may see the value of a parameter.
+// IsSecret reports whether a parameter is declared with NoEcho.
 func (t *Template) IsSecret(parameter string) bool {
 	return strings.EqualFold(fmt.Sprint(t.Parameters[parameter]["NoEcho"]), "true")
 }
 
 func (t *Template) isResource(id string) bool { return t.Resources[id] != nil }
 
-// refersTo reports whether a value refers to a parameter or a resource of some kind.
+// refersTo reports whether a value refers to a parameter or resource for whose ID the function is returns
+// true.
 func (t *Template) refersTo(v any, is func(id string) bool) (refers bool) {
-	_ = t.Mentions(v, func(r Reference) { refers = refers || is(r.ID) }) // check tells of mistakes
+	// Check reports any error.
+	_ = t.Mentions(v, func(r Reference) { refers = refers || is(r.ID) })
 	return refers
 }
 
 // Reference is a mention of a parameter, a resource or an attribute.
 type Reference struct{ ID, Attribute string }
 
-// Mentions calls visit for all that a value refers to, and returns the first mistake in its functions.
+// Mentions calls visit for each reference in a value, and returns the first error in the value's function
+// calls.
 func (t *Template) Mentions(v any, visit func(Reference)) error {
 	_, err := (&Scope{Template: t, visit: visit}).Evaluate(v)
 	return err
 }
 
-// attributeOf returns the arguments of Fn::GetAtt. The name can be a reference.
+// attributeOf returns the arguments of Fn::GetAtt. The attribute's name can itself be a reference.
 func attributeOf(v any) (id string, name any, ok bool) {
 	switch v := v.(type) {
 	case string:

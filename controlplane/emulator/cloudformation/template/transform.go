@@ -15,11 +15,12 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// Transform applies the transforms of the template. processed is the outcome as JSON, "" if there are none.
-// object returns what AWS::Include names.
+// Transform applies the template's transforms. processed is the resulting template as JSON, or "" if there
+// are no transforms. object reads the files that AWS::Include names.
 func (s *Scope) Transform(object func(bucket, key string) (string, error)) (processed string, err error) {
 	x, t := expansion{object: object, scope: s}, s.Template
-	x.extended, x.sam = slices.Contains(t.Transforms, "AWS::LanguageExtensions"), slices.Contains(t.Transforms, "AWS::Serverless-2016-10-31")
+	x.extended = slices.Contains(t.Transforms, "AWS::LanguageExtensions")
+	x.sam = slices.Contains(t.Transforms, "AWS::Serverless-2016-10-31")
 	body := maps.Clone(t.Body)
 	for i, name := range t.Transforms {
 		if name == "AWS::Include" {
@@ -74,16 +75,19 @@ func serverlessKind(resourceType string) (kind string, ok bool) {
 	return strings.CutPrefix(resourceType, "AWS::Serverless::")
 }
 
-// expansion resolves what only exists before a template is processed: loops and inclusions.
+// expansion holds the state of expanding a template's loops and includes.
 type expansion struct {
 	object func(bucket, key string) (string, error)
 	scope  *Scope
 
-	extended  bool // by the transform AWS::LanguageExtensions
-	sam       bool // whose transform follows
-	changed   bool
-	includes  int
-	turns     int // of all loops
+	// extended is true if the template uses AWS::LanguageExtensions.
+	extended bool
+	// sam is true if the SAM transform runs after this expansion.
+	sam      bool
+	changed  bool
+	includes int
+	// turns counts the iterations of all loops.
+	turns     int
 	size      int // size counts the bytes that were read and written.
 	evaluated int // evaluated counts the bytes that functions have produced.
 	included  int // included counts the bytes of included files.
@@ -136,12 +140,14 @@ func (x *expansion) expand(v any, loop map[string]string) any {
 			switch {
 			case x.extended && strings.HasPrefix(key, "Fn::ForEach::"):
 				x.each(v[key], out, loop)
-			case key == "Fn::Transform": // follows below
+			case key == "Fn::Transform":
+				// Includes are handled below, after all other keys.
 			default:
 				out[x.named(key, loop)] = x.expand(v[key], loop)
 			}
 		}
-		for _, argument := range tree.List(v["Fn::Transform"]) { // what is included wins
+		// Included keys override the keys that the template itself has.
+		for _, argument := range tree.List(v["Fn::Transform"]) {
 			included := x.include(argument)
 			if _, isMap := included.(map[string]any); !isMap && len(out) == 0 {
 				return included
@@ -153,7 +159,8 @@ func (x *expansion) expand(v any, loop map[string]string) any {
 	return v
 }
 
-// names returns the argument of a function. The names in that of Ref and Fn::GetAtt may be computed.
+// names expands the argument of a function. In Ref and Fn::GetAtt, the names may themselves be computed by
+// functions.
 func (x *expansion) names(function string, argument any, loop map[string]string) any {
 	if argument = x.expand(argument, loop); function == "Ref" || function == "Fn::GetAtt" {
 		return x.resolved(argument)
@@ -161,7 +168,7 @@ func (x *expansion) names(function string, argument any, loop map[string]string)
 	return argument
 }
 
-// resolved returns a value without functions, or as it is if they need resources.
+// resolved evaluates the functions in a value. It returns the value unchanged if they depend on resources.
 func (x *expansion) resolved(v any) any {
 	value, err := x.evaluate(v)
 	if err != nil || tree.HasUnknown(value) || value == (noValue{}) {
@@ -203,7 +210,7 @@ func (x *expansion) named(text string, loop map[string]string) string {
 	return text
 }
 
-// each writes the body of a loop once for every value.
+// each expands an Fn::ForEach: it adds the loop's body to into once for each element of the collection.
 func (x *expansion) each(argument any, into map[string]any, loop map[string]string) {
 	x.changed = true
 	list := arguments(argument, 3)
@@ -236,7 +243,7 @@ const (
 	maxTurns    = 10_000
 )
 
-// include returns the content of an object.
+// include returns the parsed content of the S3 object that an AWS::Include names.
 func (x *expansion) include(argument any) any {
 	x.changed = true
 	var root *document.Value
@@ -291,8 +298,8 @@ func (x *expansion) read(argument any) (*document.Value, error) {
 	return root, nil
 }
 
-// expandSAM returns a template without resources of SAM. The expansion knows no conditions, so they are
-// applied first.
+// expandSAM returns the template with all SAM resources expanded. The package serverless does not handle
+// conditions, so they are applied first.
 func (s *Scope) expandSAM() (values, error) {
 	serverless.OverrideGlobals(s.Template.Body)
 	written := s.Template
@@ -303,9 +310,13 @@ func (s *Scope) expandSAM() (values, error) {
 	var removed []string
 	for id, r := range tree.Map(written.Body["Resources"]) {
 		if kind := tree.Map(r)["Type"]; resources[id] == nil && strings.HasPrefix(tree.String(kind), "AWS::Serverless::") {
-			removed = append(removed, id, "Serverless") // with which the ids of what it would have become begin
-		} else if resources[id] != nil && kind == "AWS::Serverless::Api" { // whose parts are named after what is written there
-			maps.Copy(tree.Map(tree.Map(resources[id])["Properties"]), tree.Only(tree.Map(tree.Map(r)["Properties"]), "StageName", "Domain"))
+			// The resources that SAM would have generated have IDs that begin with one of these prefixes.
+			removed = append(removed, id, "Serverless")
+		} else if resources[id] != nil && kind == "AWS::Serverless::Api" {
+			// SAM derives the IDs of an API's stage and domain from these properties as they are written,
+			// before conditions are applied.
+			asWritten := tree.Only(tree.Map(tree.Map(r)["Properties"]), "StageName", "Domain")
+			maps.Copy(tree.Map(tree.Map(resources[id])["Properties"]), asWritten)
 		}
 	}
 	if len(resources) == 0 {

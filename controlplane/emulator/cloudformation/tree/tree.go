@@ -1,5 +1,5 @@
-// Package tree works on the values of templates. They are as encoding/json decodes them, with json.Number for
-// numbers, and some of them may not be known yet.
+// Package tree contains helpers for the values in templates. The values have the types that encoding/json
+// decodes to, with json.Number for numbers, and may contain Unknown.
 package tree
 
 import (
@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// Only returns the values with these names. NAME=OTHER renames one.
+// Only returns the named members of a map. A name of the form NAME=OTHER returns the member NAME under the
+// key OTHER.
 func Only(from map[string]any, names ...string) map[string]any {
 	out := map[string]any{}
 	for _, name := range names {
@@ -25,7 +26,7 @@ func Only(from map[string]any, names ...string) map[string]any {
 	return out
 }
 
-// Merged returns the members of two maps. The latter's win.
+// Merged returns a new map with the members of both arguments. The members of more win.
 func Merged(at map[string]any, more any) map[string]any {
 	out := maps.Clone(at)
 	if out == nil {
@@ -36,7 +37,7 @@ func Merged(at map[string]any, more any) map[string]any {
 	return out
 }
 
-// Or returns a value, or another one if it is nil.
+// Or returns v, or other if v is nil.
 func Or(v, other any) any {
 	if v == nil {
 		return other
@@ -44,7 +45,7 @@ func Or(v, other any) any {
 	return v
 }
 
-// List returns a list as it is, and another value as a list of itself.
+// List returns a list unchanged, and wraps any other value in a list.
 func List(v any) []any {
 	if list, ok := v.([]any); ok {
 		return list
@@ -55,7 +56,7 @@ func List(v any) []any {
 	return []any{v}
 }
 
-// Words returns texts as a list.
+// Words converts a slice of strings to a list.
 func Words(words []string) []any {
 	out := make([]any, len(words))
 	for i := range words {
@@ -64,7 +65,7 @@ func Words(words []string) []any {
 	return out
 }
 
-// Map returns a map, also of a list of tags.
+// Map returns a map unchanged, and converts a list of Key and Value pairs to a map.
 func Map(v any) map[string]any {
 	if m, ok := v.(map[string]any); ok {
 		return m
@@ -91,16 +92,17 @@ func TagList(v any) []any {
 	return List(v)
 }
 
-// String returns a text as it is, and another value as JSON.
+// String returns a string unchanged, and encodes any other value as JSON.
 func String(v any) string {
 	if word, ok := v.(string); ok {
 		return word
 	}
-	out, _ := json.Marshal(v) // which came from JSON
+	// The value was decoded from JSON, so this cannot fail.
+	out, _ := json.Marshal(v)
 	return string(out)
 }
 
-// Joined writes a list as a text with commas, nil if it is empty.
+// Joined joins the elements of a list with commas. It returns nil for an empty list.
 func Joined(v any) any {
 	var words []string
 	for _, item := range List(v) {
@@ -113,8 +115,7 @@ func Joined(v any) any {
 	return strings.Join(words, ",")
 }
 
-// Same reports whether two values without functions are equal. Numbers and booleans equal
-// their texts.
+// Same reports whether two evaluated values are equal. A number or a boolean equals its string form.
 func Same(a, b any) bool {
 	x, isText := Text(a)
 	y, alsoText := Text(b)
@@ -132,7 +133,7 @@ func Same(a, b any) bool {
 	return a == b
 }
 
-// Keys returns the keys of some maps in their order, each once.
+// Keys returns the sorted union of the keys of the given maps.
 func Keys(all ...map[string]any) []string {
 	united := map[string]any{}
 	for _, m := range all {
@@ -141,17 +142,17 @@ func Keys(all ...map[string]any) []string {
 	return slices.Sorted(maps.Keys(united))
 }
 
-// Lacking returns the values that a list lacks.
+// Lacking returns the elements of from that are not in list.
 func Lacking(list, from []any) []any {
 	return slices.DeleteFunc(slices.Clone(from), func(v any) bool {
 		return slices.ContainsFunc(list, func(o any) bool { return Same(o, v) })
 	})
 }
 
-// Common returns the values of a list that another one has, too.
+// Common returns the elements of list that are also in other.
 func Common(list, other []any) []any { return Lacking(Lacking(other, list), list) }
 
-// Text writes a scalar as CloudFormation does.
+// Text formats a scalar as CloudFormation does. It returns false if v is not a scalar.
 func Text(v any) (string, bool) {
 	switch v := v.(type) {
 	case string:
@@ -164,8 +165,8 @@ func Text(v any) (string, bool) {
 	return "", false
 }
 
-// Unknown is what is not known before a resource is made. Whatever is computed from it is
-// unknown, too.
+// Unknown stands for a value that is known only after a resource is created. Anything computed from it is
+// Unknown too.
 type Unknown struct{}
 
 // HasUnknown reports whether a value, or a part of it, is Unknown.
@@ -181,10 +182,10 @@ func HasUnknown(v any) bool {
 	return false
 }
 
-// laterKnown stands in change sets for what is known only after a resource is made.
+// laterKnown is how change sets show an Unknown value.
 const laterKnown = "{{changeSet:KNOWN_AFTER_APPLY}}"
 
-// Shown replaces what is not known yet, and writes scalars as texts.
+// Shown prepares a value for display. It replaces Unknown by laterKnown, and formats scalars as strings.
 func Shown(v any) any {
 	switch v := v.(type) {
 	case Unknown:
@@ -213,6 +214,7 @@ func Decode(stored string) map[string]any {
 	out := map[string]any{}
 	d := json.NewDecoder(strings.NewReader(stored))
 	d.UseNumber()
-	_ = d.Decode(&out) // which json.Marshal has written
+	// The text was written by json.Marshal, so this cannot fail.
+	_ = d.Decode(&out)
 	return out
 }
