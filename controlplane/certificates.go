@@ -14,7 +14,7 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// Certificates asks all nodes for theirs.
+// Certificates asks every node which certificates it holds.
 func (m membership) Certificates(ctx context.Context) ([]*adminv1.HeldCertificates, error) {
 	peers, err := m.Node.Peers(ctx)
 	if err != nil {
@@ -46,8 +46,8 @@ func (m membership) Certificates(ctx context.Context) ([]*adminv1.HeldCertificat
 	return all, nil
 }
 
-// authorizePlaces lets edges and DNS servers subscribe, unless their certificate was revoked. Then
-// they are told that they were removed, so that they stop serving what they have.
+// authorizePlaces lets edges and DNS servers subscribe, unless their certificate has been revoked. A
+// revoked subscriber is told that it was removed, so that it stops serving its cached state.
 func (s *Server) authorizePlaces(ctx context.Context, domain syncv1.Domain, carrier string) error {
 	if err := auth.CheckPlaces(ctx, domain, carrier); err != nil {
 		return err

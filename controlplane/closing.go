@@ -21,23 +21,25 @@ const (
 	handOverPatience = 3 * time.Second
 	// drainPatience limits how long calls in flight may take at shutdown.
 	drainPatience = 10 * time.Second
-	// closeNotice is how long a node that stops asks its HTTP clients to close their
-	// connections, if they used them within that time. A request that is sent while
-	// the server closes its connection is lost, and the client can't know how far it got.
-	// Clients of a cluster that stops as a whole have nowhere to go.
+	// closeNotice is how long a stopping node asks its HTTP clients to close their connections. The node
+	// waits only if a client has sent a request within that time. The notice matters because a request that
+	// is sent while the server closes the connection is lost, and the client cannot know whether it was
+	// processed. It does not help when the whole cluster stops, because clients then have no other node.
 	closeNotice      = time.Second
 	briefCloseNotice = 200 * time.Millisecond
 )
 
 var errStopping = errors.New("this node is stopping")
 
-// closing is the end of a node's service. It lets calls finish, and ends the streams,
-// which would never end by themselves.
+// closing coordinates the shutdown of a node's servers. It lets calls finish, and ends the streams, which
+// would never end by themselves.
 type closing struct {
-	ctx     context.Context // ends when it begins
-	begin   context.CancelFunc
-	api     sync.Once
-	request atomic.Int64 // Unix time of the last HTTP request, in nanoseconds
+	// ctx is cancelled when the shutdown begins.
+	ctx   context.Context
+	begin context.CancelFunc
+	api   sync.Once
+	// request is the time of the last HTTP request, in Unix nanoseconds.
+	request atomic.Int64
 }
 
 func newClosing() *closing {
@@ -48,11 +50,12 @@ func newClosing() *closing {
 
 func (c *closing) begun() bool { return c.ctx.Err() != nil }
 
-// http asks clients to close their connections once the node stops.
+// http is a middleware that asks clients to close their connections once the node is stopping.
 func (c *closing) http(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c.request.Store(time.Now().UnixNano())
-		if r.ProtoMajor == 1 { // HTTP/2 has a message of its own
+		// HTTP/2 uses GOAWAY instead.
+		if r.ProtoMajor == 1 {
 			w = &closingWriter{ResponseWriter: w, closing: c}
 		}
 		next.ServeHTTP(w, r)
@@ -86,8 +89,8 @@ func (w *closingWriter) Write(b []byte) (int, error) {
 // Unwrap is for http.ResponseController.
 func (w *closingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// stream ends the context of a stream when the node stops. The client then opens it at
-// another node.
+// stream is an interceptor that cancels a stream's context when the node stops. The client then opens the
+// stream at another node.
 func (c *closing) stream(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
@@ -99,13 +102,13 @@ func (c *closing) stream(srv any, stream grpc.ServerStream, _ *grpc.StreamServer
 	return err
 }
 
-// CloseAPI stops serving the AWS-compatible API, and returns when the calls in flight
-// have finished. Run does it, too. Nodes that stop together close their APIs first.
+// CloseAPI stops serving the AWS-compatible API, and returns when the calls in flight have finished. Run
+// also does this when it stops. Call CloseAPI first on all nodes that are to stop together.
 func (s *Server) CloseAPI() {
 	s.closing.begin()
 	s.closing.api.Do(func() {
-		// First refuse new connections, then ask for the others to be closed: whoever is told
-		// to reconnect must not come back here.
+		// Refuse new connections before asking clients to close the existing ones. Otherwise a client could
+		// reconnect to this node.
 		netx.Refuse(s.cfg.API)
 		_ = s.cfg.API.Close()
 		wait := closeNotice
@@ -130,10 +133,9 @@ func (s *Server) CloseAPI() {
 	})
 }
 
-// drain ends the node's service. It hands over first: as a follower, the node can
-// finish every call that it has, and writes that other nodes forwarded to it are
-// either committed or refused in a way that makes those nodes send them to the next
-// leader.
+// drain shuts the node's servers down. It transfers the leadership first, because a follower can finish
+// every call that it has accepted. Writes that other nodes have forwarded are either committed, or refused
+// in a way that makes those nodes retry them at the next leader.
 func (s *Server) drain() {
 	s.node.ExpectStop()
 	ctx, cancel := context.WithTimeout(context.Background(), handOverPatience)

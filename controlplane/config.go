@@ -24,53 +24,57 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Config of a Server.
+// Config configures a Server.
 type Config struct {
 	// ID is the node's name in the cluster; Dir holds its log and raft snapshots.
 	ID  string
 	Dir string
-	// CA signs certificates for edges and seals secrets; Identity is this node's own (role server).
+	// CA signs certificates for edges and seals secrets. Identity is this node's own certificate, with the
+	// role server.
 	CA       *pki.CA
 	Identity *pki.Identity
-	// GRPC accepts gRPC and raft connections. The server makes the TLS handshake
-	// itself, and tells them apart by ALPN. API accepts AWS's protocols over HTTP:
-	// over TLS if its address is not on loopback or APITLS is set, else in the
-	// clear. Under AuthNone, both listeners must be on loopback, but for API if Open is set.
+	// GRPC accepts gRPC and raft connections. The server performs the TLS handshake itself, and tells the
+	// two protocols apart by ALPN.
+	//
+	// API accepts AWS's protocols over HTTP. It uses TLS if APITLS is set or its address is not on
+	// loopback. Under AuthNone, both listeners must be on loopback, except that Open lifts this rule for
+	// API.
 	GRPC   net.Listener
 	API    net.Listener
 	APITLS bool
-	// Open lets everyone who reaches API change everything, in the clear, wherever it
-	// listens. It is for AuthNone.
+	// Open serves API without TLS on any address, so anyone who can reach it can change everything. It
+	// applies only under AuthNone.
 	Open bool
-	// Connect serves CONNECT requests on API; nil refuses them.
+	// Connect serves CONNECT requests on API. If it is nil, they are refused.
 	Connect http.Handler
-	// Proxy returns the address of an HTTP proxy into VPCs, through which the console makes
-	// calls; nil: there is none.
+	// Proxy, if not nil, returns the address of the HTTP proxy through which the console sends requests
+	// into VPCs.
 	Proxy func() string
-	// Supervisor runs this node and the others of its cluster, and breaks them if the console's
-	// users want it; nil: nobody does. It authenticates no one, so it is for AuthNone.
+	// Supervisor, if not nil, runs the cluster's processes and injects the faults that the console's users
+	// request. It does not authenticate anyone, so it is only for AuthNone.
 	Supervisor console.Supervisor
-	// Ready is what /readyz on API reports; nil means Server.Ready.
+	// Ready computes the result of /readyz on API. The default is Server.Ready.
 	Ready func() error
-	// Network connects to other nodes; nil means the host's.
+	// Network is used to dial other nodes. The default is the host's network.
 	Network netx.Network
-	// Faults of this process, such as those of the disk with Dir; nil: there are none.
+	// Faults, if not nil, holds the faults injected into this process, such as those of the disk that
+	// contains Dir.
 	Faults *fault.Set
-	// Advertise is the address that other nodes and edges dial; GRPC's own if empty.
+	// Advertise is the address that other nodes and edges dial. The default is the address of GRPC.
 	Advertise string
 	// Bootstrap lists the first voters, identically on each of them. It is empty
 	// for a node that joins.
 	Bootstrap []cluster.Server
 	// Join lists addresses of running nodes, one of which will be asked to add this one.
 	Join []string
-	// Settings are committed once the node is up; nil leaves what is recorded.
+	// Settings are committed once the node is up. If Settings is nil, the stored settings stay unchanged.
 	Settings *adminv1.Settings
 	// Auth is AuthSigV4 or AuthNone.
 	Auth string
-	// Credentials sign the calls of functions that test invocations make.
+	// Credentials sign the requests that test invocations send to functions.
 	Credentials aws.Credentials
-	// OtherServices are the servers to which requests for services of AWS are passed on that
-	// Postern does not serve.
+	// OtherServices lists the servers that receive requests for the AWS services that Postern does not
+	// implement.
 	OtherServices forward.Targets
 	// RootKey is called with the first access key of a new cluster's first account,
 	// once, under AuthSigV4. The secret is stored nowhere in the clear.
@@ -80,7 +84,7 @@ type Config struct {
 	NewRootKey bool
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
-	// Cluster tunes consensus; zero values take the defaults of package cluster.
+	// HeartbeatTimeout and ElectionTimeout tune consensus. Zero selects the default of package cluster.
 	HeartbeatTimeout, ElectionTimeout time.Duration
 	KeepLeadership                    bool
 }
@@ -124,10 +128,10 @@ func loopback(a net.Addr) bool {
 // apiTLS reports whether the AWS-compatible API is served over TLS.
 func (cfg Config) apiTLS() bool { return cfg.APITLS || !cfg.Open && !loopback(cfg.API.Addr()) }
 
-// DataDir returns the folder of a node within a data folder.
+// DataDir returns the directory of a node within a data directory.
 func DataDir(data, id string) string { return filepath.Join(data, "nodes", id) }
 
-// NodesIn returns the ids of the nodes that have started with this data folder.
+// NodesIn returns the IDs of the nodes that have been started with this data directory.
 func NodesIn(data string) ([]string, error) {
 	folders, err := os.ReadDir(DataDir(data, ""))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -24,31 +24,34 @@ var errCutOff = errors.New("this node has lost the contact with the cluster's le
 // told to use another one. Over a slow link, a large write takes some seconds.
 const catchUpPatience = 10 * time.Second
 
-// contact knows whether this node can do what needs the leader. The test is to ask the
-// leader for its version. So it also notices a leader that hangs, and a network that
-// carries only one direction, neither of which raft tells a follower.
+// contact tracks whether this node can serve requests that need the leader. It tests that by asking the
+// leader for its version. So it also detects a leader that hangs and a network that works in only one
+// direction, which raft does not report to a follower.
 //
-// A node without contact says so to all that could use another one: to edges and
-// DNS servers on their streams, to clients by gRPC's health service, to load
-// balancers by /readyz, and to callers by a quick refusal.
+// A node without contact tells every client that could use another node: edges and DNS servers on their
+// streams, gRPC clients through the health service, load balancers through /readyz, and other callers by
+// refusing their calls at once.
 type contact struct {
-	// lost is set once the contact was missing for longer than an election takes.
+	// lost is true once the contact has been missing for longer than an election takes.
 	lost atomic.Bool
-	// Server reports every service as SERVING while there is contact. The empty name
-	// stands for the process, which serves stale reads and its status in any case.
+	// Server reports every service as SERVING while there is contact. The empty service name stands for the
+	// process itself, which always serves stale reads and its status.
 	*health.Server
 	// test makes a linearizable read.
 	test func(ctx context.Context, patience time.Duration) error
 }
 
-// checkPatience limits the test of a health check.
+// checkPatience limits the read that a health check makes.
 const checkPatience = 500 * time.Millisecond
 
-// Check implements gRPC's health service. It tests the contact anew: if all nodes lose
-// each other, those that don't know yet must attract no clients of the others.
+// Check implements gRPC's health service. It tests the contact on every call. Otherwise, if all nodes are
+// partitioned from each other, a node that has not noticed yet would attract the clients of the other
+// nodes.
 func (c *contact) Check(ctx context.Context, req *healthv1.HealthCheckRequest) (*healthv1.HealthCheckResponse, error) {
 	answer, err := c.Server.Check(ctx, req)
-	if err == nil && req.GetService() != "" && answer.GetStatus() == healthv1.HealthCheckResponse_SERVING && c.test(ctx, checkPatience) != nil {
+	if err == nil && req.GetService() != "" &&
+		answer.GetStatus() == healthv1.HealthCheckResponse_SERVING &&
+		c.test(ctx, checkPatience) != nil {
 		answer = &healthv1.HealthCheckResponse{Status: healthv1.HealthCheckResponse_NOT_SERVING}
 	}
 	return answer, err
@@ -72,7 +75,7 @@ func (s *Server) testContact(ctx context.Context, patience time.Duration) error 
 	return err
 }
 
-// keepContact watches the contact until ctx ends.
+// keepContact monitors the contact with the leader until ctx is done.
 func (s *Server) keepContact(ctx context.Context) error {
 	patience := startPatience
 	services := s.rpc.Services()
@@ -111,8 +114,8 @@ func (s *Server) keepContact(ctx context.Context) error {
 	}
 }
 
-// catchUp returns an error if this node does not reach an index, such as when its disk
-// hangs. Reads and writes still wait for it, but edges and DNS servers should not.
+// catchUp returns an error if this node does not reach an index in time, for example because its disk
+// hangs. Reads and writes keep waiting for the node, but edges and DNS servers should move to another one.
 func (s *Server) catchUp(ctx context.Context, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, catchUpPatience)
 	defer cancel()

@@ -28,7 +28,7 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// The protocols that a node's TLS listener tells apart.
+// These are the ALPN protocols that a node's TLS listener accepts.
 const (
 	alpnRaft = "postern-raft"
 	alpnGRPC = "h2"
@@ -37,19 +37,23 @@ const (
 const (
 	// handshakeTimeout bounds a TLS handshake on the node's listener.
 	handshakeTimeout = 5 * time.Second
-	// maxRequest and maxCalls limit incoming calls, which are read before
-	// interceptors authenticate the caller. The largest request is an import.
+	// maxRequest and maxCalls limit incoming calls, because a request is read before its caller is
+	// authenticated. The largest request is the import of an API.
 	maxRequest = 8 << 20
-	// maxForwardedRequest is the same between nodes, where it is the code of a function.
+	// maxForwardedRequest replaces maxRequest between nodes, where the largest request contains the code of
+	// a function.
 	maxForwardedRequest = 64 << 20
-	maxCalls            = 1024 // in flight on one connection
-	// maxForwarded is the same between nodes, which have proved who they are: more than the writes
-	// that a node has at a time. The reads beside them would have to wait.
+	// maxCalls limits the calls in flight on one connection.
+	maxCalls = 1024
+	// maxForwarded replaces maxCalls between nodes, which are authenticated. It exceeds the number of
+	// writes that a node handles at once, so that reads on the same connection never wait behind them.
 	maxForwarded = 64 << 10
-	maxHeaders   = 128 << 10 // of one call; the gateway allows less, and says so in the caller's protocol
-	maxIdle      = 2 * time.Minute
-	// callWorkers is how many goroutines of each server take calls. More calls get goroutines of
-	// their own. Those that idle take 2 KB each.
+	// maxHeaders limits the headers of one call. Package awshttp has a lower limit, and reports it in the
+	// caller's protocol.
+	maxHeaders = 128 << 10
+	maxIdle    = 2 * time.Minute
+	// callWorkers is the number of worker goroutines in each gRPC server. Further calls get new goroutines.
+	// An idle worker takes 2 KB.
 	callWorkers = 32
 )
 
@@ -58,12 +62,13 @@ func (s *Server) listen() error {
 	all := append([]grpc.ServerOption{
 		grpc.MaxRecvMsgSize(maxRequest),
 		grpc.MaxSendMsgSize(channel.MaxMessage),
-		// Calls go through deep stacks, which new goroutines would have to grow first.
+		// Reuse workers, because calls need deep stacks, which a new goroutine would have to grow first.
 		grpc.NumStreamWorkers(callWorkers),
 		grpc.ChainUnaryInterceptor(s.guard.Unary),
 		grpc.ChainStreamInterceptor(s.closing.stream, s.guard.Stream),
 	}, s.rpc.ServerOptions()...)
-	// Servers with connections of their own, not those of an HTTP server.
+	// These options are for the gRPC servers that own their connections, unlike the one behind the HTTP
+	// server.
 	connected := append(slices.Clip(all),
 		grpc.InTapHandle(s.guard.Tap),
 		channel.AllowPings(),
@@ -77,7 +82,7 @@ func (s *Server) listen() error {
 		// would take most of its memory. Buffers for writing are shared.
 		grpc.ReadBufferSize(8<<10),
 	)...)
-	// For operators and clients, on the listener that also speaks HTTP.
+	// This server is for operators and clients, on the listener that also serves HTTP.
 	s.apiGRPC = grpc.NewServer(append(slices.Clip(connected),
 		grpc.MaxHeaderListSize(maxHeaders),
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: maxIdle}),
@@ -170,10 +175,15 @@ func (s *Server) serveAPI() error {
 	return nil
 }
 
-// signatures is the guard as the gateway sees it.
+// signatures adapts auth.Guard to the interface that package awshttp expects.
 type signatures struct{ guard *auth.Guard }
 
-func (s signatures) AuthenticateHTTP(ctx context.Context, r *http.Request, body func(accessKeyID string) ([]byte, *apierr.Error), protocol awsv1.Protocol_Kind) (awshttp.Signed, *apierr.Error) {
+func (s signatures) AuthenticateHTTP(
+	ctx context.Context,
+	r *http.Request,
+	body func(accessKeyID string) ([]byte, *apierr.Error),
+	protocol awsv1.Protocol_Kind,
+) (awshttp.Signed, *apierr.Error) {
 	signed := auth.Request{Request: r, Body: body, Protocol: protocol, Stored: body == nil}
 	signed.AsksFor(r.Header.Get(envelope.Consistency), r.Header.Get(envelope.MinIndex))
 	c, scope, refused := s.guard.Authenticate(ctx, signed)
@@ -185,8 +195,8 @@ func (s signatures) AuthenticateHTTP(ctx context.Context, r *http.Request, body 
 	}, nil
 }
 
-// addressed is a listener whose connections print the address of their client only once:
-// every call on them says where it came from.
+// addressed is a listener whose connections format their remote address only once. Every call on a
+// connection needs that string.
 type addressed struct{ net.Listener }
 
 func (l addressed) Accept() (net.Conn, error) {

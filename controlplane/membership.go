@@ -33,7 +33,7 @@ import (
 type membership struct {
 	*cluster.Node
 	peer func(address string) (grpc.ClientConnInterface, error)
-	// certificates are this node's own.
+	// certificates returns this node's own certificates.
 	certificates func() []*syncv1.Certificate
 	objects      *objectStore
 	// changing has capacity 1, and is full while a change of the membership is under way.
@@ -43,7 +43,8 @@ type membership struct {
 const (
 	// progressPatience limits how long a node may take to report what it has applied.
 	progressPatience = 500 * time.Millisecond
-	// removalPatience is the same before a removal. A busy node is not taken for a dead one.
+	// removalPatience replaces progressPatience before a removal. It is longer, so that a busy node is not
+	// mistaken for a dead one.
 	removalPatience = 2 * time.Second
 )
 
@@ -73,7 +74,8 @@ func (m membership) peers(ctx context.Context, patience time.Duration) ([]*admin
 		case !p.Voter:
 			node.Role = "nonvoter"
 		}
-		if p.ID != m.ID() { // also one that raft lost: a disk that hangs stops raft, not the node
+		// Also ask a node that raft cannot reach: a hung disk stops raft, but the node still responds.
+		if p.ID != m.ID() {
 			asked.Go(func() { m.progress(ctx, node, patience) })
 		}
 	}
@@ -97,7 +99,7 @@ func (m membership) progress(ctx context.Context, node *adminv1.Node, patience t
 	node.Divergence = answer.GetDivergence()
 }
 
-// problem returns why a node accepts no writes, empty if it does.
+// problem returns the reason why a node cannot accept writes, or "" if it can.
 func problem(n *cluster.Node) string {
 	if err := n.DiskError(); err != nil {
 		return err.Error()
@@ -105,8 +107,8 @@ func problem(n *cluster.Node) string {
 	return ""
 }
 
-// lock waits until no other change of the membership is under way. Each change is checked against
-// the voters that the previous one has left.
+// lock waits until no other membership change is running. Each change is therefore checked against the
+// voters that the previous change has left.
 func (m membership) lock(ctx context.Context) (unlock func(), err error) {
 	select {
 	case m.changing <- struct{}{}:
@@ -155,9 +157,10 @@ func (m membership) RemovePeer(ctx context.Context, id string, force bool) error
 	return asStatus(m.Node.RemovePeer(ctx, id))
 }
 
-// affords returns an error if the voters that work are no majority without a node.
+// affords returns an error if, without the node id, the working voters would not be a majority.
 func affords(nodes []*adminv1.Node, id string) error {
-	voters, working, member := 0, 0, false
+	var voters, working int
+	member := false
 	var down []string
 	for _, n := range nodes {
 		switch {
@@ -185,7 +188,8 @@ func (m membership) TransferLeader(ctx context.Context, id string) error {
 	return asStatus(m.Node.TransferLeader(ctx, id))
 }
 
-// members returns the nodes of the cluster: first those known to be reachable, last those known not to be.
+// members returns the nodes of the cluster. Reachable nodes come first, and nodes that are known to be
+// unreachable come last.
 func (s *Server) members(ctx context.Context) []objectMember {
 	peers, _ := s.node.Peers(ctx) // There are none before the node has started.
 	var reachable, unknown, gone []objectMember
@@ -209,8 +213,8 @@ func (s *Server) members(ctx context.Context) []objectMember {
 	return slices.Concat(reachable, unknown, gone)
 }
 
-// peerServer serves the calls between nodes: those about consensus come from the
-// cluster node, those about places from the publisher, and content from the object store.
+// peerServer serves the calls between nodes. The cluster node handles consensus, the publisher handles
+// places, and the object store handles content.
 type peerServer struct {
 	*cluster.PeerServer
 	*objectStore
@@ -218,14 +222,16 @@ type peerServer struct {
 	group     membership
 	barrier   *publish.Barrier
 	publisher *publish.Publisher
-	usage     service.Config // writes what edges have counted
-	// sealingKeys are the ids of this node's keys.
+	// usage configures the writes that record the API key usage which edges have counted.
+	usage service.Config
+	// sealingKeys lists the IDs of this node's sealing keys.
 	sealingKeys  []string
 	certificates func() []*syncv1.Certificate
 }
 
 func (p peerServer) ReportPlaces(stream grpc.BidiStreamingServer[clusterv1.ReportPlacesRequest, clusterv1.ReportPlacesResponse]) error {
-	// The barrier waits for the next report, which can take longer than this node runs.
+	// Run the barrier in a goroutine, because it waits for the next report, which may not arrive before
+	// this node stops.
 	ended := make(chan error, 1)
 	go func() { ended <- p.barrier.ReportPlaces(stream) }()
 	select {
@@ -278,8 +284,8 @@ func (p peerServer) Ask(ctx context.Context, req *clusterv1.AskRequest) (*cluste
 
 var _ syncv1.EdgeSyncServer = (*publish.Publisher)(nil)
 
-// join asks running nodes to add this node, until one does. It asks none if the
-// node is ready, as when a member restarts.
+// join asks running nodes to add this node, until one does. It does nothing if the node is already ready,
+// as when a member restarts.
 func (s *Server) join(ctx context.Context) error {
 	if len(s.cfg.Join) == 0 {
 		return nil
@@ -306,7 +312,7 @@ func (s *Server) join(ctx context.Context) error {
 			if channel.Permanent(err) {
 				return err
 			}
-			// Each cause is logged once: this repeats until there is a leader.
+			// Log each cause only once, because this loop repeats until there is a leader.
 			if old := s.joining.Swap(&err); old == nil || (*old).Error() != err.Error() {
 				s.cfg.Logger.Warn("could not join the cluster yet; retrying", "component", "cluster", "node", s.cfg.ID, "error", err)
 			}
@@ -320,7 +326,7 @@ func (s *Server) join(ctx context.Context) error {
 // removalEvery is how often a node without a leader asks whether it was removed.
 const removalEvery = time.Second
 
-// belong lets the node join, and then ends it with an error if the cluster removes it.
+// belong joins the cluster, and then returns an error, which stops the node, if the cluster removes it.
 func (s *Server) belong(ctx context.Context) error {
 	if err := s.join(ctx); err != nil {
 		return err
@@ -344,12 +350,17 @@ func (s *Server) tryJoin(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
-	_, err = clusterv1.NewPeerClient(conn).Join(ctx, &clusterv1.JoinRequest{Id: s.cfg.ID, Address: s.cfg.Advertise, Voter: true, Instance: s.node.Instance()})
+	_, err = clusterv1.NewPeerClient(conn).Join(ctx, &clusterv1.JoinRequest{
+		Id:       s.cfg.ID,
+		Address:  s.cfg.Advertise,
+		Voter:    true,
+		Instance: s.node.Instance(),
+	})
 	return err
 }
 
-// checkCluster returns an error if this node has data of another cluster than the one
-// that it is to join. It would be ready, and never join.
+// checkCluster returns an error if this node's data belongs to a different cluster than the one it is to
+// join. Such a node would report itself ready, and never join.
 func (s *Server) checkCluster(ctx context.Context) error {
 	for _, address := range s.cfg.Join {
 		if err := s.node.CheckCluster(ctx, address); errors.Is(err, cluster.ErrRefused) {
@@ -359,10 +370,9 @@ func (s *Server) checkCluster(ctx context.Context) error {
 	return nil
 }
 
-// checkKeys returns an error if the node at an address has another CA than this one,
-// so that neither can ever trust the other, or another sealing key, so that neither
-// can use access keys that the other creates. done is false if the node doesn't
-// answer.
+// checkKeys returns an error if the node at an address has a different CA or a different sealing key. With
+// different CAs, the nodes cannot trust each other. With different sealing keys, neither can use the access
+// keys that the other creates. done is false if the node does not respond.
 func (s *Server) checkKeys(ctx context.Context, address string) (done bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -384,16 +394,17 @@ func (s *Server) checkKeys(ctx context.Context, address string) (done bool, err 
 		return false, nil
 	}
 	theirs := answer.GetSealingKeys()
-	// During a rotation they share some keys. Nodes of the first version don't tell.
+	// During a key rotation, the nodes share only some of their keys. Nodes of the first release do not
+	// report their keys.
 	if len(theirs) > 0 && !slices.ContainsFunc(theirs, func(id string) bool { return slices.Contains(s.sealingKeys, id) }) {
 		return true, differs("pki/sealing.key")
 	}
 	return true, nil
 }
 
-// checkPeers compares this node's keys with those of the other first voters. While
-// the cluster has no data, a difference ends the node. Later, it may be another one
-// that has to be corrected.
+// checkPeers compares this node's keys with those of the other bootstrap voters. While the cluster has no
+// data, a difference stops the node. Later it is only logged, because the other node may be the one that is
+// wrong.
 func (s *Server) checkPeers(ctx context.Context) error {
 	if len(s.cfg.Bootstrap) < 2 {
 		return nil

@@ -20,17 +20,24 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// publish assembles the publisher, which carries Views to the places, and the
-// barrier.
+// publish creates the barrier and the publisher, which sends Views to the places.
 func (s *Server) publish(keyring *pki.Keyring) error {
-	s.barrier = publish.NewBarrier(publish.BarrierConfig{View: s.leaderView, Store: s.node.Store(), Term: s.node.Term, Faults: s.cfg.Faults})
+	s.barrier = publish.NewBarrier(publish.BarrierConfig{
+		View:   s.leaderView,
+		Store:  s.node.Store(),
+		Term:   s.node.Term,
+		Faults: s.cfg.Faults,
+	})
 	var err error
 	s.publisher, err = publish.New(publish.Config{
 		Node:  s.cfg.ID,
 		Store: s.node.Store(),
 		Sources: map[syncv1.Domain]snapshot.Source{
-			syncv1.Domain_DOMAIN_EDGE: snapshot.NewBuilder(snapshot.Config{Keyring: keyring, Logger: s.cfg.Logger.With("component", "snapshot", "node", s.cfg.ID)}),
-			syncv1.Domain_DOMAIN_DNS:  dnsfeed.NewBuilder(),
+			syncv1.Domain_DOMAIN_EDGE: snapshot.NewBuilder(snapshot.Config{
+				Keyring: keyring,
+				Logger:  s.cfg.Logger.With("component", "snapshot", "node", s.cfg.ID),
+			}),
+			syncv1.Domain_DOMAIN_DNS: dnsfeed.NewBuilder(),
 		},
 		Signer:          s.cfg.Identity,
 		Register:        s.register,
@@ -53,7 +60,7 @@ func (s *Server) register(ctx context.Context, req *adminv1.RegisterPlacesReques
 	return err
 }
 
-// recordUsage commits what edges have counted, through the leader.
+// recordUsage commits, through the leader, the API key usage that edges have counted.
 func (s *Server) recordUsage(ctx context.Context, req *clusterv1.RecordUsageRequest) error {
 	conn, self := s.leaderConn()
 	switch {
@@ -101,8 +108,8 @@ func (s *Server) followLeadership(ctx context.Context) error {
 	}
 }
 
-// leaderConn returns a connection to the leader, or nil if there is none. self
-// reports whether this node leads.
+// leaderConn returns a connection to the leader, or nil if there is none. self reports whether this node is
+// the leader.
 func (s *Server) leaderConn() (conn grpc.ClientConnInterface, self bool) {
 	if s.node.IsLeader() {
 		return nil, true

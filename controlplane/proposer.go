@@ -25,8 +25,8 @@ type proposer struct {
 
 func (s *Server) proposer() proposer { return proposer{s.node, s.contact.lost.Load, s.sealer} }
 
-// cutOffPatience is how long a read may look for a leader on a node that has lost
-// the contact. The caller may have other nodes to ask.
+// cutOffPatience is how long a read waits for a leader on a node that has lost contact. It is short,
+// because the caller may be able to use another node.
 const cutOffPatience = 500 * time.Millisecond
 
 func (p proposer) Propose(ctx context.Context, txn *statev1.Txn) (state.Result, error) {
@@ -58,9 +58,9 @@ func (p proposer) WaitIndex(ctx context.Context, index uint64) (*state.View, err
 	return v, asStatus(err)
 }
 
-// asStatus converts an error of a node to a form that other nodes and clients can
-// act on. Only if the node is not the leader may a write be retried on another
-// node. All other errors leave its outcome open.
+// asStatus converts an error of the cluster node to a form that other nodes and clients can act on. A write
+// may be retried on another node only after ErrNotLeader. All other errors leave the write's outcome
+// unknown.
 func asStatus(err error) error {
 	switch {
 	case err == nil:

@@ -18,7 +18,7 @@ import (
 // askerPatience limits how long a node may take to ask its edges and DNS servers.
 const askerPatience = 3 * time.Second
 
-// asker asks the clients that are connected to one node.
+// asker sends a query to the edges or DNS servers that are connected to one node.
 type asker func(context.Context, *clusterv1.AskRequest) (*clusterv1.AskResponse, error)
 
 // questions sends questions to edges and DNS servers, whichever nodes they are

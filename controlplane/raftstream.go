@@ -42,7 +42,7 @@ func (s *raftStream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Con
 	if err != nil {
 		return nil, err
 	}
-	// Over a slow link, a handshake takes as long as it takes.
+	// A handshake over a slow link has no fixed time limit, as long as it makes progress.
 	progress := netx.NewProgress(1)
 	ctx, cancel := netx.WhileHeard(context.Background(), timeout, progress.Heard, errSilentPeer)
 	defer cancel()

@@ -37,7 +37,7 @@ const (
 	sealRetry = time.Second
 	// versionPatience is how long a member may take to report its version.
 	versionPatience = 2 * time.Second
-	// resealBytes is the size from which a transaction takes no more records to seal.
+	// resealBytes is the size at which a transaction that seals old records is full.
 	resealBytes = 256 << 10
 )
 
@@ -57,8 +57,8 @@ type sealer struct {
 // propose commits a transaction like cluster.Node.Propose.
 func (s *sealer) propose(ctx context.Context, txn *statev1.Txn) (state.Result, error) {
 	if v := s.node.StaleView(); putsStack(txn) && !sealsRecords(v) && !hasStacks(v) {
-		// A member that is down must not delay the sealing of the first stack. During an upgrade, the
-		// stack is written in clear text, and sealed when the upgrade is complete.
+		// Do not wait for every member: one that is down must not delay sealing the first stack. During an
+		// upgrade, the stack is written in clear text, and is sealed when the upgrade is complete.
 		if err := s.begin(ctx, false); err != nil && !errors.Is(err, errOlderMember) {
 			return state.Result{}, err
 		}
@@ -88,8 +88,9 @@ func putsStack(txn *statev1.Txn) bool {
 	return slices.ContainsFunc(txn.GetPuts(), func(r *statev1.Record) bool { return r.GetStack() != nil })
 }
 
-// begin commits the Sealing record, unless it exists. Members of older versions stop at that record, so
-// a majority of the voters, or with everyMember all members, must first report that they know it.
+// begin commits the Sealing record, unless it exists. A member of an older version stops when it applies
+// that record. So a majority of the voters, or all members if everyMember is true, must first report that
+// they support it.
 func (s *sealer) begin(ctx context.Context, everyMember bool) error {
 	members, err := s.node.Peers(ctx)
 	if err != nil {
@@ -101,7 +102,8 @@ func (s *sealer) begin(ctx context.Context, everyMember bool) error {
 		asking.Go(func() { problems[i] = s.checkVersion(ctx, member) })
 	}
 	asking.Wait()
-	lead := 0 // Voters that know the record count for it, and the others against it.
+	// lead is the number of voters that support the record, minus the number that do not.
+	lead := 0
 	for i, member := range members {
 		switch {
 		case member.Voter && problems[i] == nil:
@@ -126,7 +128,8 @@ func (s *sealer) checkVersion(ctx context.Context, member cluster.Peer) error {
 	defer cancel()
 	opens, err := s.opens(ctx, member.Address)
 	if err != nil {
-		// The error's own code is dropped: it is not the outcome of the write that waits for the answer.
+		// Drop the error's status code, because it does not describe the outcome of the write that is
+		// waiting for this check.
 		return fmt.Errorf("node %s does not report its version: %s", member.ID, err.Error())
 	}
 	if !opens {
@@ -169,8 +172,9 @@ func (s *sealer) complete(ctx context.Context) error {
 	}
 }
 
-// reseal seals the records of a View that are not sealed with the current key, and reports whether it
-// found any. A transaction is refused if one of its records has changed; the next call finds the others.
+// reseal seals the records of a View that are not sealed with the current key, and reports whether it found
+// any. A transaction is refused if one of its records has changed meanwhile. The next call then finds the
+// records that remain.
 func (s *sealer) reseal(ctx context.Context, v *state.View) (found bool, err error) {
 	txn := &statev1.Txn{Reseals: true}
 	size := 0
@@ -192,8 +196,8 @@ func (s *sealer) reseal(ctx context.Context, v *state.View) (found bool, err err
 	return found, err
 }
 
-// forBackup returns a View with the records of v that is safe to save. A backup does not wait for the
-// cluster to seal the records that an older version has written: it contains a sealed copy of them.
+// forBackup returns a View with the records of v that is safe to save. If an older version has left records
+// in clear text, the View contains sealed copies, so the backup need not wait for the cluster to seal them.
 func (s *sealer) forBackup(v *state.View) (*state.View, error) {
 	if !hasStacks(v) || v.Get(state.SealingKey()).GetSealing().GetKeyId() != "" {
 		return v, nil

@@ -1,10 +1,11 @@
-// Package controlplane assembles one control-plane node from its parts: the cluster
-// node, the services on it, the guard and the gateway in front of them, and the publisher
-// behind them. New and Server.Run read from top to bottom as a node starts.
+// Package controlplane assembles one control-plane node from its parts: the cluster node, the services on
+// top of it, authentication and the HTTP front end before them, and the publisher behind them. Read New and
+// Server.Run from top to bottom to follow how a node starts. emulator.go adds the services that only
+// deployment tools need.
 //
-// It owns the node's two listeners. One serves AWS-compatible HTTP and gRPC, in the clear
-// only on loopback; the other serves gRPC and raft over mutual TLS. All other decisions are
-// left to the packages that it composes.
+// The package owns the node's two listeners. One serves AWS-compatible HTTP and gRPC, by default without
+// TLS only on loopback. The other serves gRPC and raft over mutual TLS. All other decisions are left to the
+// packages that it composes.
 package controlplane
 
 import (
@@ -50,30 +51,38 @@ import (
 
 // Server is one control-plane node.
 type Server struct {
-	cfg         Config
-	splitter    *netx.ALPNSplitter // of Config.GRPC
-	peers       *rpc.Peers
-	node        *cluster.Node
-	sealingKeys []string // ids of the keys in the node's sealing.key
+	cfg Config
+	// splitter divides the connections on Config.GRPC between raft and gRPC.
+	splitter *netx.ALPNSplitter
+	peers    *rpc.Peers
+	node     *cluster.Node
+	// sealingKeys lists the IDs of the keys in the node's sealing.key.
+	sealingKeys []string
 	sealer      *sealer
 	guard       *auth.Guard
 	invoker     *testinvoke.Invoker
-	writes      service.Config // of the services, and for what the node writes by itself
-	rpc         *rpc.Server
-	barrier     *publish.Barrier
-	publisher   *publish.Publisher
-	servers     *vpcserver.Servers
+	// writes configures the services, and the writes that the node makes on its own.
+	writes    service.Config
+	rpc       *rpc.Server
+	barrier   *publish.Barrier
+	publisher *publish.Publisher
+	servers   *vpcserver.Servers
 	emulator
 
-	grpc     *grpc.Server // for nodes, edges and DNS servers
-	apiGRPC  *grpc.Server // for clients, with connections of its own on the API's listener
-	httpGRPC *grpc.Server // the same, behind the HTTP server
+	// grpc serves other nodes, edges and DNS servers.
+	grpc *grpc.Server
+	// apiGRPC serves the gRPC clients whose connections it takes directly from the API listener.
+	apiGRPC *grpc.Server
+	// httpGRPC serves the gRPC clients whose requests arrive through the HTTP server.
+	httpGRPC *grpc.Server
 	http     *http.Server
 
-	contact    *contact
-	closing    *closing
-	configured atomic.Bool           // Config.Settings are committed
-	joining    atomic.Pointer[error] // why the node could not join yet
+	contact *contact
+	closing *closing
+	// configured is true once Config.Settings are committed.
+	configured atomic.Bool
+	// joining holds the reason why the node has not been able to join yet.
+	joining atomic.Pointer[error]
 }
 
 // New assembles a node. Nothing starts before Run.
@@ -112,7 +121,7 @@ func New(cfg Config) (*Server, error) {
 		return nil, fmt.Errorf("cluster node %s: %w", cfg.ID, err)
 	}
 
-	// Whoever calls, and whatever the services do, goes by the state of the cluster node.
+	// Authentication and all services work on the state of the cluster node, so they are created after it.
 	s.sealer = &sealer{node: s.node, keys: keyring, opens: s.opensSealedRecords}
 	s.sealingKeys = keyring.KeyIDs()
 	s.guard = auth.New(auth.Config{
@@ -127,7 +136,9 @@ func New(cfg Config) (*Server, error) {
 		return netx.ParseAssigned(state.AssignedAddresses(s.node.StaleView()))
 	})
 	backends := fenced
-	if cfg.Auth == AuthSigV4 { // else edges are on this machine, too, and can reach all that it can
+	// Restrict the backends only with authentication. Without it, edges run on this machine and can reach
+	// everything that the node can.
+	if cfg.Auth == AuthSigV4 {
 		backends = testinvoke.Network{Network: fenced}
 	}
 	s.invoker = testinvoke.New(testinvoke.Config{
@@ -144,8 +155,8 @@ func New(cfg Config) (*Server, error) {
 		TestInvoker: s.invoker,
 	}.WithDefaults()
 
-	// All calls of the services pass one chain, wherever they come from. So the chain is there
-	// before the services, and these before the listeners, which copy their list.
+	// Every call to a service passes through one chain of interceptors. Create the chain before the
+	// services, and the services before the listeners, which copy the list of services.
 	s.rpc = rpc.New(rpc.Config{
 		Leadership: s.node,
 		Blocked:    func() error { return asStatus(s.node.Blocked()) },
@@ -222,7 +233,7 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	g.Go(s.serveGRPC)
 	g.Go(s.serveAPI)
-	// What a node does when it starts. All of it waits for a leader.
+	// These tasks run when a node starts. Each of them waits for a leader.
 	for _, start := range []func(context.Context) error{s.belong, s.checkPeers, s.createFirstAccount, s.replaceRootKeys, s.commitSettings} {
 		g.Go(func() error { return start(gctx) })
 	}
@@ -267,7 +278,7 @@ func (s *Server) URL() string {
 	return scheme + s.cfg.API.Addr().String()
 }
 
-// Node is the cluster node, for tests and for the one-process laboratory.
+// Node returns the cluster node. It is for tests and for clusters that run in one process.
 func (s *Server) Node() *cluster.Node { return s.node }
 
 // Conn returns a connection to the node's services in this process.

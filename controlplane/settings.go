@@ -18,9 +18,9 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// commitSettings commits the settings that were given at start, through whichever node leads. It
-// leaves out those with which this node was started before: whatever the cluster has in their place
-// is newer. So does a node that joins a cluster.
+// commitSettings commits the settings that were given at startup, through the leader. It skips each setting
+// that is unchanged since this node's previous start, because the cluster's value may be newer. A node that
+// is joining a cluster skips all settings.
 func (s *Server) commitSettings(ctx context.Context) error {
 	given := s.cfg.Settings
 	if given == nil {
@@ -39,7 +39,8 @@ func (s *Server) commitSettings(ctx context.Context) error {
 	if !proto.Equal(given, &adminv1.Settings{}) {
 		var now *adminv1.Settings
 		err := retry(ctx, func() error {
-			answer, err := adminv1.NewAdminClient(s.rpc.Conn()).UpdateSettings(s.as(ctx), &adminv1.UpdateSettingsRequest{Settings: since(before, given)})
+			request := &adminv1.UpdateSettingsRequest{Settings: since(before, given)}
+			answer, err := adminv1.NewAdminClient(s.rpc.Conn()).UpdateSettings(s.as(ctx), request)
 			now = answer.GetSettings()
 			return err
 		})
@@ -50,7 +51,7 @@ func (s *Server) commitSettings(ctx context.Context) error {
 			return nil
 		}
 		if kept := differences(given, now); len(kept) > 0 {
-			s.cfg.Logger.Warn("the cluster keeps its settings, which were changed after this node was first started with others: `postern admin settings` changes them", "node", s.cfg.ID, "settings", strings.Join(kept, "; "))
+			s.cfg.Logger.Warn("the cluster keeps its settings, which differ from this node's startup settings: change them with `postern admin settings`", "node", s.cfg.ID, "settings", strings.Join(kept, "; "))
 		}
 	}
 	s.configured.Store(true)
@@ -58,13 +59,14 @@ func (s *Server) commitSettings(ctx context.Context) error {
 	if err == nil {
 		err = durable.WriteFile(durable.Host{}, file, text)
 	}
-	if err != nil { // a full disk, say: the next start commits them again
+	// If saving fails, for example on a full disk, the next start commits the settings again.
+	if err != nil {
 		s.cfg.Logger.Warn("can't remember the settings of this start", "node", s.cfg.ID, "error", err)
 	}
 	return nil
 }
 
-// since returns the settings that are not as before.
+// since returns the settings in given that differ from before.
 func since(before, given *adminv1.Settings) *adminv1.Settings {
 	changed := proto.CloneOf(given)
 	given.ProtoReflect().Range(func(name protoreflect.FieldDescriptor, value protoreflect.Value) bool {
@@ -74,12 +76,13 @@ func since(before, given *adminv1.Settings) *adminv1.Settings {
 		return true
 	})
 	if changed.CustomDnsProfile != nil {
-		changed.DnsProfile = given.DnsProfile // they belong together
+		// A custom profile and the profile name must be committed together.
+		changed.DnsProfile = given.DnsProfile
 	}
 	return changed
 }
 
-// differences says which settings of the cluster are not those that were given.
+// differences describes each of the cluster's current settings that differs from the given one.
 func differences(given, now *adminv1.Settings) (list []string) {
 	given.ProtoReflect().Range(func(name protoreflect.FieldDescriptor, value protoreflect.Value) bool {
 		if has := now.ProtoReflect().Get(name); name.Kind() != protoreflect.MessageKind && !value.Equal(has) {

@@ -33,7 +33,8 @@ func (s *Server) createFirstAccount(ctx context.Context) error {
 		return nil
 	}
 	client := adminv1.NewAdminClient(s.rpc.Conn())
-	// If the answer is lost, only the repetition of the same call still gets the secret.
+	// Use one invocation ID for all attempts. If a response is lost, only a retry of the same call can
+	// still get the secret.
 	ctx = metadata.AppendToOutgoingContext(ctx, envelope.Invocation, rand.Text())
 	tried := false
 	err := retry(ctx, func() error {
@@ -97,7 +98,8 @@ func replaceKeys(ctx context.Context, client iamv1.IAMClient) (*iamv1.AccessKey,
 	return made.GetAccessKey(), err
 }
 
-// retry repeats a call until it succeeds or ctx ends. It returns only an error that won't go away.
+// retry repeats a call until it succeeds or ctx is done. It returns an error only if that error is
+// permanent.
 func retry(ctx context.Context, call func() error) error {
 	for {
 		err := call()
@@ -110,8 +112,8 @@ func retry(ctx context.Context, call func() error) error {
 	}
 }
 
-// as returns a context for calling the services in this process as a role of the
-// cluster: the role that holds the stream of ctx, or else this node.
+// as returns a context for calling the services in this process under a cluster role. The role is that of
+// the peer whose stream ctx belongs to, or else this node's own.
 func (s *Server) as(ctx context.Context) context.Context {
 	name := pki.Name(pki.RoleServer, s.cfg.ID)
 	if role, id, ok := auth.RoleOf(ctx); ok {

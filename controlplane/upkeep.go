@@ -17,18 +17,18 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// upkeepEvery is how often a leader looks for work. It need not be often: edges
-// have the signing keys of the next days, and expired sessions do no harm.
+// upkeepEvery is how often the leader runs upkeep. It can be rare, because edges already have the signing
+// keys for the next days, and expired sessions do no harm.
 const upkeepEvery = time.Minute
 
-// forgetEvery is how often a leader deletes history, which limits how much of it
-// accumulates in between.
+// forgetEvery is how often the leader deletes old DNS changes. It limits how many of them accumulate.
 const forgetEvery = 10 * time.Second
 
 // expireEvery is how often a leader looks for servers in VPCs whose programs are gone.
 const expireEvery = 2 * time.Second
 
-// expireServers removes the servers in VPCs that were not kept, while this node leads.
+// expireServers removes the servers in VPCs whose leases have not been renewed, while this node is the
+// leader.
 func (s *Server) expireServers(ctx context.Context) error {
 	self := envelope.With(ctx, metadata.Pairs(envelope.Role, pki.Name(pki.RoleServer, s.cfg.ID)))
 	for {
@@ -43,8 +43,8 @@ func (s *Server) expireServers(ctx context.Context) error {
 	}
 }
 
-// forgetChanges deletes the DNS changes that nobody needs any more, while this node leads. If its
-// clock jumps ahead, name servers still need changes that are over by that clock.
+// forgetChanges deletes the DNS changes that are no longer needed, while this node is the leader. It uses a
+// steady clock: if the wall clock jumps ahead, name servers still need changes that would look finished.
 func (s *Server) forgetChanges(ctx context.Context) error {
 	began, cfg := time.Now(), s.writes
 	cfg.Now = clock.Steady(cfg.Now, func() time.Duration { return time.Since(began) })
@@ -62,10 +62,10 @@ func (s *Server) forgetChanges(ctx context.Context) error {
 	}
 }
 
-// upkeep does the periodic work of the leader. It records the day for which edges
-// get signing keys. That is a version like any other, so edges change at an index
-// and not at midnight by their own clocks. It also deletes old sessions, the
-// usage of API keys on old days, stacks deleted long ago, and the answers that no client will ask for again.
+// upkeep does the leader's periodic work. It records the day for which edges get signing keys. That record
+// is a version like any other, so edges switch keys at an index, and not at midnight by their own clocks.
+// It also deletes expired sessions, old API key usage, stacks that were deleted long ago, and stored
+// responses that no client will request again.
 func (s *Server) upkeep(ctx context.Context) error {
 	self := envelope.With(ctx, metadata.Pairs(envelope.Role, pki.Name(pki.RoleServer, s.cfg.ID)))
 	for {

@@ -187,9 +187,10 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 			return nil, err
 		}
 	}
+	arn := partition.ARN("cloudformation", c.Region, c.Account, "changeSet/"+req.GetChangeSetName()+"/"+s.cfg.UUID())
 	set := &cfnv1.DescribeChangeSetResponse{
 		ChangeSetName:         req.ChangeSetName,
-		ChangeSetId:           new(partition.ARN("cloudformation", c.Region, c.Account, "changeSet/"+req.GetChangeSetName()+"/"+s.cfg.UUID())),
+		ChangeSetId:           &arn,
 		StackId:               stack.GetStack().StackId,
 		StackName:             stack.GetStack().StackName,
 		Description:           req.Description,

@@ -124,7 +124,7 @@ func (c Control) UpdateResource(ctx context.Context, req *ccv1.UpdateResourceReq
 		name := strings.TrimPrefix(p.Path, "/")
 		switch {
 		case strings.Contains(name, "/"):
-			return nil, apierr.Unsupported("Postern changes properties as a whole, not %s", p.Path)
+			return nil, apierr.Unsupported("Postern can patch only top-level properties, and not the path %s", p.Path)
 		case p.Op == "remove":
 			delete(now, name)
 		default:

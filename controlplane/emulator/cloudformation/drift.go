@@ -29,7 +29,7 @@ func (s *Server) detect(ctx context.Context, name, role string, ids []string) (i
 		return "", nil, invalid("Stack with id %s does not exist", name)
 	}
 	if current := status.OfStack(stack); current.InProgress() || current == status.ReviewInProgress {
-		return "", nil, invalid("Stack [%s] is in %s state; its drift can be detected when that has ended", stack.GetStackName(), stack.GetStackStatus())
+		return "", nil, invalid("Stack [%s] is in %s state. Detect its drift after the operation has finished.", stack.GetStackName(), stack.GetStackStatus())
 	}
 	t, err := templateOf(cmp.Or(r.GetStack().GetCurrent(), r.GetStack().GetNext()))
 	if err != nil {

@@ -31,7 +31,7 @@ func imports(t *template.Template, given []*cfnv1.ResourceToImport, changes []*c
 			}
 		}
 		if physical[id] == "" {
-			return nil, invalid("ResourceIdentifier of %s is missing; it is [%s]",
+			return nil, invalid("ResourceIdentifier of %s is missing. It must contain [%s].",
 				id, strings.Join(resource.SchemaOf(kind).Identifier, ", "))
 		}
 	}

@@ -134,7 +134,7 @@ func TestNestedStackIsProtected(t *testing.T) {
 	s.deploy("shop", "Resources: {Inner: {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: 'https://templates.s3.amazonaws.com/inner'}}}", "CREATE_COMPLETE")
 	inner := s.physical("shop", "Inner")
 	_, err := s.UpdateTerminationProtection(t.Context(), &cloudformationv1.UpdateTerminationProtectionRequest{StackName: &inner, EnableTerminationProtection: new(true)})
-	s.refuses(err, "is set on its root")
+	s.refuses(err, "Set TerminationProtection on its root")
 	s.must(s.UpdateTerminationProtection(t.Context(), &cloudformationv1.UpdateTerminationProtectionRequest{StackName: new("shop"), EnableTerminationProtection: new(true)}))
 	_, err = s.DeleteStack(t.Context(), &cloudformationv1.DeleteStackRequest{StackName: &inner})
 	s.refuses(err, "while TerminationProtection is enabled")

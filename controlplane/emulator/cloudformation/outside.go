@@ -33,7 +33,7 @@ func (s *Server) lookUp(ctx context.Context) template.LookUp {
 		case "Fn::GetStackOutput":
 			m := tree.Map(argument)
 			if role := m["RoleArn"]; role != nil && !strings.Contains(tree.String(role), ":"+service.CallerOf(ctx).Account+":") {
-				return nil, invalid("Fn::GetStackOutput: Postern reads no stacks of other accounts, as that of %v", role)
+				return nil, invalid("Fn::GetStackOutput: Postern cannot read stacks of other accounts, and the role %v belongs to another account", role)
 			}
 			found, err := s.resources.Call(in(m["Region"]), "cloudformation.DescribeStacks", tree.Only(m, "StackName"))
 			for _, stack := range found.List("stacks") {

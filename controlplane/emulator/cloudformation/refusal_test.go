@@ -205,7 +205,7 @@ func TestTemplateWithAnotherEncoding(t *testing.T) {
 	s.put("/templates/latin", "Description: caf\xe9\nResources:"+aParameter)
 	const outer = "Resources: {Inner: {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: 'https://templates.s3.amazonaws.com/%s'}}}"
 	s.deploy("wide", fmt.Sprintf(outer, "wide"), "CREATE_COMPLETE")
-	if s.deploy("latin", fmt.Sprintf(outer, "latin"), "ROLLBACK_COMPLETE"); !strings.Contains(s.reasons("latin"), "s3://templates/latin is no text") {
+	if s.deploy("latin", fmt.Sprintf(outer, "latin"), "ROLLBACK_COMPLETE"); !strings.Contains(s.reasons("latin"), "s3://templates/latin is not a text file") {
 		t.Error(s.reasons("latin"))
 	}
 }

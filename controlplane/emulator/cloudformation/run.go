@@ -101,7 +101,7 @@ type operationRun struct {
 
 var (
 	// errLost stops a run on a node that has lost the leadership. The new leader resumes the operation.
-	errLost = apierr.New(apierr.KindUnavailable, "", "this node doesn't lead any more")
+	errLost = apierr.New(apierr.KindUnavailable, "", "this node is no longer the leader")
 	// errReplaced stops the creation of a stack when a deletion has taken its place.
 	errReplaced = errors.New("the stack has another operation")
 )

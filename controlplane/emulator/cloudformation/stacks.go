@@ -316,7 +316,7 @@ func (s *Server) UpdateTerminationProtection(
 		_ *state.View, _ service.Caller, r *statev1.Record,
 	) (*cfnv1.UpdateTerminationProtectionResponse, error) {
 		if stack := shownStack(r); stack.RootId != nil {
-			return nil, invalid("Stack [%s] is a nested one: TerminationProtection is set on its root, %s", stack.GetStackName(), stack.GetRootId())
+			return nil, invalid("Stack [%s] is a nested stack. Set TerminationProtection on its root stack, %s", stack.GetStackName(), stack.GetRootId())
 		}
 		shownStack(r).EnableTerminationProtection = req.EnableTerminationProtection
 		return &cfnv1.UpdateTerminationProtectionResponse{StackId: shownStack(r).StackId}, nil

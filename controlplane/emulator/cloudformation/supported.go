@@ -139,7 +139,7 @@ func (x *survey) withinLimits() bool {
 	switch {
 	case x.err != nil:
 	case x.count > maxNested:
-		x.err = invalid("The stack and those inside it have more than %d resources: does one include itself?", maxNested)
+		x.err = invalid("The stack and its nested stacks have more than %d resources: does one include itself?", maxNested)
 	case x.weight > template.MaxEvaluated:
 		x.err = invalid("The templates of the stack and its nested stacks exceed %d MiB: does one include itself?", template.MaxEvaluated>>20)
 	}

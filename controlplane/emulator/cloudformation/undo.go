@@ -143,7 +143,7 @@ func (o *operationRun) putBack(entries []*statev1.Record) (why string) {
 		}
 		physical, err := o.server.resources.PutBack(o.ctx, u)
 		if err != nil {
-			why += fmt.Sprintf("What [%s] has overwritten could not be put back: %s. ",
+			why += fmt.Sprintf("A setting that [%s] overwrote could not be restored: %s. ",
 				u.GetLogicalId(), strings.TrimSuffix(o.handleRefusal(err), "."))
 		} else if physical != "" {
 			o.reidentify(u.GetSetting(), tree.Decode(u.GetKey()), physical)

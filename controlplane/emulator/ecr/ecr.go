@@ -1,5 +1,5 @@
-// Package ecr implements the repositories of Amazon Elastic Container Registry, which CDK makes when it
-// prepares an account. They hold no images: nothing can be pushed or pulled.
+// Package ecr implements the repositories of Amazon Elastic Container Registry, which CDK creates when it
+// bootstraps an account. The repositories hold no images: nothing can be pushed or pulled.
 //
 // The server is safe for concurrent use.
 package ecr
@@ -43,7 +43,9 @@ func find(v *state.View, c service.Caller, name string) (*statev1.Record, error)
 }
 
 func (s *server) CreateRepository(ctx context.Context, req *ecrv1.CreateRepositoryRequest) (*ecrv1.CreateRepositoryResponse, error) {
-	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*ecrv1.CreateRepositoryResponse], error) {
+	return service.Change(ctx, s.cfg, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*ecrv1.CreateRepositoryResponse], error) {
 		name := req.GetRepositoryName()
 		key := c.Key(statev1.Type_TYPE_IMAGE_REPOSITORY, name)
 		if v.Get(key) != nil {
@@ -51,21 +53,28 @@ func (s *server) CreateRepository(ctx context.Context, req *ecrv1.CreateReposito
 				"The repository with name '%s' already exists in the registry with id '%s'", name, c.Account)
 		}
 		r := &ecrv1.Repository{
-			RepositoryArn:              new(arnOf(c, name)),
-			RegistryId:                 &c.Account,
-			RepositoryName:             &name,
-			RepositoryUri:              new(c.Account + ".dkr.ecr." + c.Region + "." + partition.Of(c.Region).DNSSuffix + "/" + name),
-			CreatedAt:                  new(float64(s.cfg.Now().Unix())),
-			ImageTagMutability:         new(cmp.Or(req.GetImageTagMutability(), "MUTABLE")),
-			ImageScanningConfiguration: &ecrv1.ImageScanningConfiguration{ScanOnPush: new(req.GetImageScanningConfiguration().GetScanOnPush())},
-			EncryptionConfiguration:    cmp.Or(req.GetEncryptionConfiguration(), &ecrv1.EncryptionConfiguration{EncryptionType: new("AES256")}),
-			Tags:                       req.GetTags(),
+			RepositoryArn:      new(arnOf(c, name)),
+			RegistryId:         &c.Account,
+			RepositoryName:     &name,
+			RepositoryUri:      new(c.Account + ".dkr.ecr." + c.Region + "." + partition.Of(c.Region).DNSSuffix + "/" + name),
+			CreatedAt:          new(float64(s.cfg.Now().Unix())),
+			ImageTagMutability: new(cmp.Or(req.GetImageTagMutability(), "MUTABLE")),
+			ImageScanningConfiguration: &ecrv1.ImageScanningConfiguration{
+				ScanOnPush: new(req.GetImageScanningConfiguration().GetScanOnPush()),
+			},
+			EncryptionConfiguration: cmp.Or(
+				req.GetEncryptionConfiguration(),
+				&ecrv1.EncryptionConfiguration{EncryptionType: new("AES256")},
+			),
+			Tags: req.GetTags(),
 		}
 		return service.Decided(service.Added(key, r), &ecrv1.CreateRepositoryResponse{Repository: r}), nil
 	})
 }
 
-func (s *server) DescribeRepositories(ctx context.Context, req *ecrv1.DescribeRepositoriesRequest) (*ecrv1.DescribeRepositoriesResponse, error) {
+func (s *server) DescribeRepositories(
+	ctx context.Context, req *ecrv1.DescribeRepositoriesRequest,
+) (*ecrv1.DescribeRepositoriesResponse, error) {
 	v, err := service.View(ctx, s.cfg)
 	if err != nil {
 		return nil, err
@@ -85,27 +94,38 @@ func (s *server) DescribeRepositories(ctx context.Context, req *ecrv1.DescribeRe
 	for r := range v.List(statev1.Type_TYPE_IMAGE_REPOSITORY, c.Account, c.Region, "") {
 		all = append(all, r.GetImageRepository())
 	}
-	answer.Repositories, answer.NextToken = service.Page(all, (*ecrv1.Repository).GetRepositoryName, req.GetNextToken(), int(cmp.Or(req.GetMaxResults(), 100)))
+	limit := int(cmp.Or(req.GetMaxResults(), 100))
+	answer.Repositories, answer.NextToken = service.Page(all, (*ecrv1.Repository).GetRepositoryName, req.GetNextToken(), limit)
 	return answer, nil
 }
 
 func (s *server) DeleteRepository(ctx context.Context, req *ecrv1.DeleteRepositoryRequest) (*ecrv1.DeleteRepositoryResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(find, req.GetRepositoryName(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*ecrv1.DeleteRepositoryResponse], error) {
+	return service.Change(ctx, s.cfg, req, service.On(find, req.GetRepositoryName(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*service.Decision[*ecrv1.DeleteRepositoryResponse], error) {
 		return service.Decided(service.Removed(r), &ecrv1.DeleteRepositoryResponse{Repository: r.GetImageRepository()}), nil
 	}))
 }
 
-// change changes a repository, and answers with what how returns.
-func change[A proto.Message](ctx context.Context, s *server, req proto.Message, name string, how func(*ecrv1.Repository) (A, error)) (A, error) {
+// change updates a repository by calling how, and returns the result of how as the response.
+func change[A proto.Message](
+	ctx context.Context, s *server, req proto.Message, name string, how func(*ecrv1.Repository) (A, error),
+) (A, error) {
 	return service.Edit(ctx, s.cfg, req, find, name, func(_ *state.View, _ service.Caller, r *statev1.Record) (A, error) {
 		return how(r.GetImageRepository())
 	})
 }
 
-func (s *server) PutImageTagMutability(ctx context.Context, req *ecrv1.PutImageTagMutabilityRequest) (*ecrv1.PutImageTagMutabilityResponse, error) {
+func (s *server) PutImageTagMutability(
+	ctx context.Context, req *ecrv1.PutImageTagMutabilityRequest,
+) (*ecrv1.PutImageTagMutabilityResponse, error) {
 	return change(ctx, s, req, req.GetRepositoryName(), func(r *ecrv1.Repository) (*ecrv1.PutImageTagMutabilityResponse, error) {
 		r.ImageTagMutability = req.ImageTagMutability
-		return &ecrv1.PutImageTagMutabilityResponse{RegistryId: r.RegistryId, RepositoryName: r.RepositoryName, ImageTagMutability: r.ImageTagMutability}, nil
+		return &ecrv1.PutImageTagMutabilityResponse{
+			RegistryId:         r.RegistryId,
+			RepositoryName:     r.RepositoryName,
+			ImageTagMutability: r.ImageTagMutability,
+		}, nil
 	})
 }
 
@@ -116,17 +136,27 @@ func checkPolicy(member, text string) error {
 	return apierr.New(apierr.KindInvalid, "InvalidParameterException", "Invalid parameter at '%s' failed to satisfy constraint: 'Invalid JSON'", member)
 }
 
-func (s *server) SetRepositoryPolicy(ctx context.Context, req *ecrv1.SetRepositoryPolicyRequest) (*ecrv1.SetRepositoryPolicyResponse, error) {
+func (s *server) SetRepositoryPolicy(
+	ctx context.Context, req *ecrv1.SetRepositoryPolicyRequest,
+) (*ecrv1.SetRepositoryPolicyResponse, error) {
 	return change(ctx, s, req, req.GetRepositoryName(), func(r *ecrv1.Repository) (*ecrv1.SetRepositoryPolicyResponse, error) {
 		r.Policy = req.PolicyText
-		return &ecrv1.SetRepositoryPolicyResponse{RegistryId: r.RegistryId, RepositoryName: r.RepositoryName, PolicyText: r.Policy}, checkPolicy("PolicyText", req.GetPolicyText())
+		return &ecrv1.SetRepositoryPolicyResponse{
+			RegistryId:     r.RegistryId,
+			RepositoryName: r.RepositoryName,
+			PolicyText:     r.Policy,
+		}, checkPolicy("PolicyText", req.GetPolicyText())
 	})
 }
 
 func (s *server) PutLifecyclePolicy(ctx context.Context, req *ecrv1.PutLifecyclePolicyRequest) (*ecrv1.PutLifecyclePolicyResponse, error) {
 	return change(ctx, s, req, req.GetRepositoryName(), func(r *ecrv1.Repository) (*ecrv1.PutLifecyclePolicyResponse, error) {
 		r.LifecyclePolicy = req.LifecyclePolicyText
-		return &ecrv1.PutLifecyclePolicyResponse{RegistryId: r.RegistryId, RepositoryName: r.RepositoryName, LifecyclePolicyText: r.LifecyclePolicy}, checkPolicy("LifecyclePolicyText", req.GetLifecyclePolicyText())
+		return &ecrv1.PutLifecyclePolicyResponse{
+			RegistryId:          r.RegistryId,
+			RepositoryName:      r.RepositoryName,
+			LifecyclePolicyText: r.LifecyclePolicy,
+		}, checkPolicy("LifecyclePolicyText", req.GetLifecyclePolicyText())
 	})
 }
 
@@ -140,7 +170,9 @@ func noLifecyclePolicy(r *ecrv1.Repository) error {
 		"Lifecycle policy does not exist for the repository with name '%s' in the registry with id '%s'", r.GetRepositoryName(), r.GetRegistryId())
 }
 
-func (s *server) DeleteRepositoryPolicy(ctx context.Context, req *ecrv1.DeleteRepositoryPolicyRequest) (*ecrv1.DeleteRepositoryPolicyResponse, error) {
+func (s *server) DeleteRepositoryPolicy(
+	ctx context.Context, req *ecrv1.DeleteRepositoryPolicyRequest,
+) (*ecrv1.DeleteRepositoryPolicyResponse, error) {
 	return change(ctx, s, req, req.GetRepositoryName(), func(r *ecrv1.Repository) (*ecrv1.DeleteRepositoryPolicyResponse, error) {
 		if r.Policy == nil {
 			return nil, noPolicy(r)
@@ -151,12 +183,18 @@ func (s *server) DeleteRepositoryPolicy(ctx context.Context, req *ecrv1.DeleteRe
 	})
 }
 
-func (s *server) DeleteLifecyclePolicy(ctx context.Context, req *ecrv1.DeleteLifecyclePolicyRequest) (*ecrv1.DeleteLifecyclePolicyResponse, error) {
+func (s *server) DeleteLifecyclePolicy(
+	ctx context.Context, req *ecrv1.DeleteLifecyclePolicyRequest,
+) (*ecrv1.DeleteLifecyclePolicyResponse, error) {
 	return change(ctx, s, req, req.GetRepositoryName(), func(r *ecrv1.Repository) (*ecrv1.DeleteLifecyclePolicyResponse, error) {
 		if r.LifecyclePolicy == nil {
 			return nil, noLifecyclePolicy(r)
 		}
-		answer := &ecrv1.DeleteLifecyclePolicyResponse{RegistryId: r.RegistryId, RepositoryName: r.RepositoryName, LifecyclePolicyText: r.LifecyclePolicy}
+		answer := &ecrv1.DeleteLifecyclePolicyResponse{
+			RegistryId:          r.RegistryId,
+			RepositoryName:      r.RepositoryName,
+			LifecyclePolicyText: r.LifecyclePolicy,
+		}
 		r.LifecyclePolicy = nil
 		return answer, nil
 	})
@@ -181,7 +219,9 @@ func (s *server) read(ctx context.Context, name string) (*ecrv1.Repository, erro
 	return r.GetImageRepository(), err
 }
 
-func (s *server) GetRepositoryPolicy(ctx context.Context, req *ecrv1.GetRepositoryPolicyRequest) (*ecrv1.GetRepositoryPolicyResponse, error) {
+func (s *server) GetRepositoryPolicy(
+	ctx context.Context, req *ecrv1.GetRepositoryPolicyRequest,
+) (*ecrv1.GetRepositoryPolicyResponse, error) {
 	r, err := s.read(ctx, req.GetRepositoryName())
 	if err == nil && r.Policy == nil {
 		err = noPolicy(r)
@@ -200,10 +240,16 @@ func (s *server) GetLifecyclePolicy(ctx context.Context, req *ecrv1.GetLifecycle
 	if err != nil {
 		return nil, err
 	}
-	return &ecrv1.GetLifecyclePolicyResponse{RegistryId: r.RegistryId, RepositoryName: r.RepositoryName, LifecyclePolicyText: r.LifecyclePolicy}, nil
+	return &ecrv1.GetLifecyclePolicyResponse{
+		RegistryId:          r.RegistryId,
+		RepositoryName:      r.RepositoryName,
+		LifecyclePolicyText: r.LifecyclePolicy,
+	}, nil
 }
 
-func (s *server) ListTagsForResource(ctx context.Context, req *ecrv1.ListTagsForResourceRequest) (*ecrv1.ListTagsForResourceResponse, error) {
+func (s *server) ListTagsForResource(
+	ctx context.Context, req *ecrv1.ListTagsForResourceRequest,
+) (*ecrv1.ListTagsForResourceResponse, error) {
 	r, err := s.read(ctx, req.GetResourceArn())
 	return &ecrv1.ListTagsForResourceResponse{Tags: r.GetTags()}, err
 }

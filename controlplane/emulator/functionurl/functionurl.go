@@ -1,5 +1,5 @@
-// Package functionurl serves the URLs of functions: a request becomes an event, and what the function
-// answers becomes the response. service/lambda keeps what each URL is.
+// Package functionurl serves Lambda function URLs. It converts a request to an event, and the function's
+// result to the response. The package lambda stores the configuration of each URL.
 package functionurl
 
 import (
@@ -27,14 +27,14 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Handler serves them. The context of a request is that of a call of the services; it
-// names a caller if the request was signed.
+// Handler serves function URLs. A request's context must be ready for calls to the services, and names a
+// caller if the request was signed.
 type Handler struct {
 	cfg    service.Config
 	lambda lambdav1.LambdaClient
 }
 
-// New returns the handler. conn reaches the services.
+// New returns the handler. conn is the connection to the node's services.
 func New(cfg service.Config, conn grpc.ClientConnInterface) *Handler {
 	return &Handler{cfg.WithDefaults(), lambdav1.NewLambdaClient(conn)}
 }
@@ -42,7 +42,8 @@ func New(cfg service.Config, conn grpc.ClientConnInterface) *Handler {
 func say(w http.ResponseWriter, status int, message string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(map[string]string{"Message": message}) // a client that has gone
+	// The client may have disconnected.
+	_ = json.NewEncoder(w).Encode(map[string]string{"Message": message})
 }
 
 const forbidden = "Forbidden. For troubleshooting Function URL authorization issues, see: https://docs.aws.amazon.com/lambda/latest/dg/urls-auth.html"
@@ -58,8 +59,13 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var s *statev1.QualifierSettings
 	var account string
 	for of := range v.All(statev1.Type_TYPE_FUNCTION) {
-		if i := slices.IndexFunc(of.GetFunction().GetSettings(), func(s *statev1.QualifierSettings) bool { return s.GetUrl().GetFunctionUrl() == id }); i >= 0 && of.GetKey().GetRegion() == region {
-			f, s, account = of.GetFunction(), of.GetFunction().GetSettings()[i], of.GetKey().GetAccount()
+		i := slices.IndexFunc(of.GetFunction().GetSettings(), func(s *statev1.QualifierSettings) bool {
+			return s.GetUrl().GetFunctionUrl() == id
+		})
+		if i >= 0 && of.GetKey().GetRegion() == region {
+			f = of.GetFunction()
+			s = of.GetFunction().GetSettings()[i]
+			account = of.GetKey().GetAccount()
 		}
 	}
 	md, _ := metadata.FromOutgoingContext(r.Context())
@@ -85,14 +91,21 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var payload []byte
 	failed := false
 	if signed { // The caller's policies decide.
-		answer, refused := h.lambda.Invoke(envelope.ForFunctionURL(r.Context()), &lambdav1.InvokeRequest{FunctionName: s.GetUrl().FunctionArn, Payload: event})
+		answer, refused := h.lambda.Invoke(envelope.ForFunctionURL(r.Context()), &lambdav1.InvokeRequest{
+			FunctionName: s.GetUrl().FunctionArn,
+			Payload:      event,
+		})
 		if refused != nil {
 			say(w, http.StatusForbidden, forbidden)
 			return
 		}
 		payload, failed = answer.GetPayload(), answer.FunctionError != nil
 	} else {
-		answer, err := h.cfg.TestInvoker.Function(r.Context(), v.Settings(), lambda.Call{ARN: s.GetUrl().GetFunctionArn(), Payload: event, Time: h.cfg.Now()})
+		answer, err := h.cfg.TestInvoker.Function(r.Context(), v.Settings(), lambda.Call{
+			ARN:     s.GetUrl().GetFunctionArn(),
+			Payload: event,
+			Time:    h.cfg.Now(),
+		})
 		payload, failed = answer.Payload, err != nil || answer.Failed
 	}
 	w.Header().Set("X-Amzn-Requestid", caller.RequestID)
@@ -103,16 +116,17 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	reply(w, payload)
 }
 
-// open reports whether the policy of a function lets everybody call its URL.
+// open reports whether a function's policy allows anyone to invoke its URL.
 func open(f *statev1.Function, qualifier string) bool {
 	return slices.ContainsFunc(f.GetPermissions(), func(p *statev1.Permission) bool {
 		var s struct{ Action, Principal any }
-		return p.GetQualifier() == qualifier && json.Unmarshal([]byte(p.GetStatement()), &s) == nil && s.Action == "lambda:InvokeFunctionUrl" && s.Principal == "*"
+		return p.GetQualifier() == qualifier &&
+			json.Unmarshal([]byte(p.GetStatement()), &s) == nil &&
+			s.Action == "lambda:InvokeFunctionUrl" && s.Principal == "*"
 	})
 }
 
-// share adds the headers by which browsers let other sites read the answer. It reports whether the
-// request only asked for them.
+// share adds the CORS headers to a response. It reports whether the request is a preflight request.
 func share(to http.Header, r *http.Request, cors *lambdav1.Cors) (asked bool) {
 	origin := r.Header.Get("Origin")
 	if cors == nil || origin == "" || !slices.Contains(cors.GetAllowOrigins(), "*") && !slices.Contains(cors.GetAllowOrigins(), origin) {
@@ -140,9 +154,11 @@ func share(to http.Header, r *http.Request, cors *lambdav1.Cors) (asked bool) {
 	return true
 }
 
-// event returns what a function gets of a request, in version 2.0 of the format.
+// event converts a request to the event that the function receives, in payload format 2.0.
 func (h *Handler) event(r *http.Request, body []byte, caller service.Caller, account string, signed bool, id string) map[string]any {
-	headers, parameters, cookies := map[string]string{"host": r.Host}, map[string]string{}, []string{}
+	headers := map[string]string{"host": r.Host}
+	parameters := map[string]string{}
+	cookies := []string{}
 	for name, values := range r.Header {
 		if name == "Cookie" {
 			for _, line := range values {
@@ -159,19 +175,41 @@ func (h *Handler) event(r *http.Request, body []byte, caller service.Caller, acc
 	host, _, _ := strings.Cut(r.Host, ":")
 	source, _, _ := net.SplitHostPort(r.RemoteAddr)
 	context := map[string]any{
-		"accountId": "anonymous", "apiId": id, "domainName": host, "domainPrefix": id, "requestId": caller.RequestID, "routeKey": "$default", "stage": "$default",
-		"time": now.Format("02/Jan/2006:15:04:05 +0000"), "timeEpoch": now.UnixMilli(),
-		"http": map[string]any{"method": r.Method, "path": r.URL.EscapedPath(), "protocol": r.Proto, "sourceIp": source, "userAgent": r.UserAgent()},
+		"accountId":    "anonymous",
+		"apiId":        id,
+		"domainName":   host,
+		"domainPrefix": id,
+		"requestId":    caller.RequestID,
+		"routeKey":     "$default",
+		"stage":        "$default",
+		"time":         now.Format("02/Jan/2006:15:04:05 +0000"), "timeEpoch": now.UnixMilli(),
+		"http": map[string]any{
+			"method":    r.Method,
+			"path":      r.URL.EscapedPath(),
+			"protocol":  r.Proto,
+			"sourceIp":  source,
+			"userAgent": r.UserAgent(),
+		},
 	}
 	if signed {
 		context["accountId"] = account
 		context["authorizer"] = map[string]any{"iam": map[string]any{
-			"accessKey": caller.AccessKeyID, "accountId": caller.Account, "callerId": caller.UserID, "cognitoIdentity": nil, "principalOrgId": nil,
-			"userArn": cmp.Or(caller.ARN, partition.ARN("iam", "", caller.Account, "root")), "userId": caller.UserID,
+			"accessKey":       caller.AccessKeyID,
+			"accountId":       caller.Account,
+			"callerId":        caller.UserID,
+			"cognitoIdentity": nil,
+			"principalOrgId":  nil,
+			"userArn":         cmp.Or(caller.ARN, partition.ARN("iam", "", caller.Account, "root")), "userId": caller.UserID,
 		}}
 	}
 	event := map[string]any{
-		"version": "2.0", "routeKey": "$default", "rawPath": r.URL.EscapedPath(), "rawQueryString": r.URL.RawQuery, "headers": headers, "requestContext": context, "isBase64Encoded": false,
+		"version":         "2.0",
+		"routeKey":        "$default",
+		"rawPath":         r.URL.EscapedPath(),
+		"rawQueryString":  r.URL.RawQuery,
+		"headers":         headers,
+		"requestContext":  context,
+		"isBase64Encoded": false,
 	}
 	if len(cookies) > 0 {
 		event["cookies"] = cookies
@@ -189,10 +227,12 @@ func (h *Handler) event(r *http.Request, body []byte, caller service.Caller, acc
 
 func isText(contentType string) bool {
 	kind, _, _ := mime.ParseMediaType(contentType)
-	return strings.HasPrefix(kind, "text/") || slices.Contains([]string{"application/json", "application/xml", "application/javascript"}, kind)
+	return strings.HasPrefix(kind, "text/") ||
+		slices.Contains([]string{"application/json", "application/xml", "application/javascript"}, kind)
 }
 
-// reply sends what a function has answered: a response if it has a statusCode, else the content of one.
+// reply sends a function's result. A result with a statusCode describes the whole response, and any other
+// result is the body.
 func reply(w http.ResponseWriter, payload []byte) {
 	var said struct {
 		StatusCode      *int
@@ -207,7 +247,8 @@ func reply(w http.ResponseWriter, payload []byte) {
 			payload = []byte(words)
 		}
 		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write(payload) // a client that has gone
+		// The client may have disconnected.
+		_, _ = w.Write(payload)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
@@ -220,7 +261,8 @@ func reply(w http.ResponseWriter, payload []byte) {
 	content, ok := said.Body.(string)
 	body := []byte(content)
 	if !ok && said.Body != nil {
-		body, _ = json.Marshal(said.Body) // which came from JSON
+		// The value was decoded from JSON, so this cannot fail.
+		body, _ = json.Marshal(said.Body)
 	}
 	if said.IsBase64Encoded {
 		decoded, err := base64.StdEncoding.DecodeString(content)
@@ -235,5 +277,6 @@ func reply(w http.ResponseWriter, payload []byte) {
 		return
 	}
 	w.WriteHeader(*said.StatusCode)
-	_, _ = w.Write(body) // a client that has gone
+	// The client may have disconnected.
+	_, _ = w.Write(body)
 }

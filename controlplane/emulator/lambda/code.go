@@ -9,10 +9,10 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 )
 
-// maxUnzipped is the size of the files of a function with its layers, on AWS and here.
+// maxUnzipped is AWS's limit on the unzipped size of a function together with its layers.
 const maxUnzipped = 250 << 20
 
-// source is where a request has an archive.
+// source is the part of a request that contains or locates a code archive.
 type source interface {
 	GetZipFile() []byte
 	GetS3Bucket() string
@@ -20,7 +20,7 @@ type source interface {
 	GetS3ObjectVersion() string
 }
 
-// archive is a kept one.
+// archive describes a stored code archive.
 type archive struct {
 	sha256 []byte
 	size   int64
@@ -28,7 +28,7 @@ type archive struct {
 
 func (a *archive) sum() *string { return new(base64.StdEncoding.EncodeToString(a.sha256)) }
 
-// keep keeps the archive of a request.
+// keep stores the code archive of a request.
 func (s *server) keep(ctx context.Context, from source) (*archive, error) {
 	content := from.GetZipFile()
 	switch {

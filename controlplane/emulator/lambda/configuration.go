@@ -16,7 +16,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// settings are the members that the requests to create and to configure a function share.
+// settings is the common part of the requests that create and configure a function.
 type settings interface {
 	proto.Message
 	GetEnvironment() *lambdav1.Environment
@@ -32,9 +32,16 @@ const (
 	minMemory  = 128
 )
 
-// configure sets the members that a request has. It returns warnings about those that are recorded
-// without effect, although a function can depend on them.
-func (s *server) configure(v *state.View, c service.Caller, f *statev1.Function, from settings, layers []string, mounts []*lambdav1.FileSystemConfig) (warnings []string, err error) {
+// configure applies the members that a request sets. It returns warnings for members that Postern stores
+// without effect, although a function may depend on them.
+func (s *server) configure(
+	v *state.View,
+	c service.Caller,
+	f *statev1.Function,
+	from settings,
+	layers []string,
+	mounts []*lambdav1.FileSystemConfig,
+) (warnings []string, err error) {
 	to := f.GetConfiguration()
 	in, out := from.ProtoReflect(), to.ProtoReflect()
 	for _, name := range []string{
@@ -46,7 +53,7 @@ func (s *server) configure(v *state.View, c service.Caller, f *statev1.Function,
 			out.Set(out.Descriptor().Fields().ByName(protoreflect.Name(name)), in.Get(given))
 		}
 	}
-	// Empty ones remove what was there.
+	// An empty value removes the previous value.
 	if len(to.GetVpcConfig().GetSubnetIds()) == 0 {
 		to.VpcConfig = nil
 	}
@@ -123,7 +130,7 @@ func (s *server) configure(v *state.View, c service.Caller, f *statev1.Function,
 	return warnings, nil
 }
 
-// shown returns the configuration of a function with its variables.
+// shown returns the configuration of a function, including its environment variables.
 func (s *server) shown(c service.Caller, f *statev1.Function) (*lambdav1.FunctionConfiguration, error) {
 	cfg := proto.CloneOf(f.GetConfiguration())
 	if f.GetEnvironment() == nil {
@@ -140,14 +147,20 @@ func (s *server) shown(c service.Caller, f *statev1.Function) (*lambdav1.Functio
 	return cfg, nil
 }
 
-// answered returns the Decision of an operation that answers with a configuration.
-func (s *server) answered(txn *statev1.Txn, c service.Caller, f *statev1.Function, warnings ...string) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
+// answered returns the Decision of an operation whose response is a function's configuration.
+func (s *server) answered(
+	txn *statev1.Txn, c service.Caller, f *statev1.Function, warnings ...string,
+) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
 	cfg, err := s.shown(c, f)
 	return service.Decided(txn, cfg, warnings...), err
 }
 
-func (s *server) UpdateFunctionConfiguration(ctx context.Context, req *lambdav1.UpdateFunctionConfigurationRequest) (*lambdav1.FunctionConfiguration, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetFunctionName(), func(v *state.View, c service.Caller, r *statev1.Record) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
+func (s *server) UpdateFunctionConfiguration(
+	ctx context.Context, req *lambdav1.UpdateFunctionConfigurationRequest,
+) (*lambdav1.FunctionConfiguration, error) {
+	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetFunctionName(), func(
+		v *state.View, c service.Caller, r *statev1.Record,
+	) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
 		f := proto.CloneOf(r.GetFunction())
 		if err := checkRevision(req.RevisionId, f.GetConfiguration().GetRevisionId()); err != nil {
 			return nil, err

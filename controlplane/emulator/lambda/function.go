@@ -20,7 +20,7 @@ import (
 func (s *server) CreateFunction(ctx context.Context, req *lambdav1.CreateFunctionRequest) (*lambdav1.FunctionConfiguration, error) {
 	code := &archive{}
 	if image := req.GetCode().GetImageUri(); (req.GetPackageType() == "Image") != (image != "") {
-		return nil, invalid("A function with PackageType Image needs Code.ImageUri, and others can't have it.")
+		return nil, invalid("A function with PackageType Image requires Code.ImageUri, and other functions must not set it.")
 	} else if image == "" {
 		if req.GetRuntime() == "" || req.GetHandler() == "" {
 			return nil, invalid("Runtime and Handler are mandatory parameters for functions created with deployment packages.")
@@ -30,7 +30,9 @@ func (s *server) CreateFunction(ctx context.Context, req *lambdav1.CreateFunctio
 			return nil, err
 		}
 	}
-	return service.Change(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
+	return service.Change(ctx, s.cfg.Config, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
 		return s.createFunction(v, c, req, code)
 	})
 }
@@ -49,10 +51,11 @@ func (s *server) createFunction(
 	cfg := &lambdav1.FunctionConfiguration{
 		FunctionName: &name, FunctionArn: new(arnOf(c, name, "")), Version: new(latest),
 		Description: new(""), Timeout: new(int32(3)), MemorySize: new(int32(128)), PackageType: new("Zip"), Architectures: []string{"x86_64"},
-		TracingConfig: &lambdav1.TracingConfig{Mode: new("PassThrough")}, EphemeralStorage: &lambdav1.EphemeralStorage{Size: new(int32(512))},
-		SnapStart:     &lambdav1.SnapStart{ApplyOn: new("None"), OptimizationStatus: new("Off")},
-		LoggingConfig: &lambdav1.LoggingConfig{LogFormat: new("Text"), LogGroup: new("/aws/lambda/" + name)},
-		State:         new("Active"), LastUpdateStatus: new("Successful"),
+		TracingConfig:    &lambdav1.TracingConfig{Mode: new("PassThrough")},
+		EphemeralStorage: &lambdav1.EphemeralStorage{Size: new(int32(512))},
+		SnapStart:        &lambdav1.SnapStart{ApplyOn: new("None"), OptimizationStatus: new("Off")},
+		LoggingConfig:    &lambdav1.LoggingConfig{LogFormat: new("Text"), LogGroup: new("/aws/lambda/" + name)},
+		State:            new("Active"), LastUpdateStatus: new("Successful"),
 	}
 	if req.PackageType != nil {
 		cfg.PackageType = req.PackageType
@@ -75,7 +78,7 @@ func (s *server) createFunction(
 	return s.answered(txn, c, answer, warnings...)
 }
 
-// supply gives a function other code.
+// supply replaces the code of a function.
 func (s *server) supply(f *statev1.Function, code *archive) {
 	f.Code = code.sha256
 	f.Configuration.CodeSha256, f.Configuration.CodeSize = code.sum(), &code.size
@@ -94,13 +97,15 @@ func (s *server) UpdateFunctionCode(ctx context.Context, req *lambdav1.UpdateFun
 			return nil, err
 		}
 	}
-	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetFunctionName(), func(_ *state.View, c service.Caller, r *statev1.Record) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
+	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetFunctionName(), func(
+		_ *state.View, c service.Caller, r *statev1.Record,
+	) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
 		f := proto.CloneOf(r.GetFunction())
 		if err := checkRevision(req.RevisionId, f.GetConfiguration().GetRevisionId()); err != nil {
 			return nil, err
 		}
 		if (f.GetImageUri() != "") != (req.ImageUri != nil) {
-			return nil, invalid("The code of a function stays what it was at first: an archive or an image.")
+			return nil, invalid("A function cannot change between a .zip archive and a container image.")
 		}
 		if len(req.GetArchitectures()) > 0 {
 			f.Configuration.Architectures = req.GetArchitectures()
@@ -134,7 +139,8 @@ func (s *server) GetFunction(ctx context.Context, req *lambdav1.GetFunctionReque
 		return nil, err
 	}
 	answer := &lambdav1.GetFunctionResponse{Configuration: cfg, Code: &lambdav1.FunctionCodeLocation{RepositoryType: new("S3")}}
-	if version == root { // versions have no tags
+	// Published versions have no tags.
+	if version == root {
 		answer.Tags = root.GetFunction().GetTags()
 	}
 	if len(f.GetCode()) > 0 && s.cfg.URL != nil {
@@ -173,7 +179,7 @@ func (s *server) GetFunction(ctx context.Context, req *lambdav1.GetFunctionReque
 	return answer, nil
 }
 
-// qualified returns the configuration of a version, with the ARN by which it was asked for.
+// qualified returns the configuration of a version, with the ARN qualified as in the request.
 func (s *server) qualified(c service.Caller, f *statev1.Function, function, qualifier string) (*lambdav1.FunctionConfiguration, error) {
 	name, qualifier, err := named(c, function, qualifier)
 	if err != nil {
@@ -184,14 +190,18 @@ func (s *server) qualified(c service.Caller, f *statev1.Function, function, qual
 		return nil, err
 	}
 	cfg.FunctionArn = new(arnOf(c, name, qualifier))
-	if cfg.Runtime != nil { // here, one of a name is always the same: the one of the machine
+	// Postern always uses the machine's own runtime, so the runtime version depends only on the runtime's
+	// name.
+	if cfg.Runtime != nil {
 		arn := partition.ARN("lambda", c.Region, "", fmt.Sprintf("runtime:%x", sha256.Sum256([]byte(cfg.GetRuntime()))))
 		cfg.RuntimeVersionConfig = &lambdav1.RuntimeVersionConfig{RuntimeVersionArn: &arn}
 	}
 	return cfg, nil
 }
 
-func (s *server) GetFunctionConfiguration(ctx context.Context, req *lambdav1.GetFunctionConfigurationRequest) (*lambdav1.FunctionConfiguration, error) {
+func (s *server) GetFunctionConfiguration(
+	ctx context.Context, req *lambdav1.GetFunctionConfigurationRequest,
+) (*lambdav1.FunctionConfiguration, error) {
 	v, err := service.View(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
@@ -214,12 +224,14 @@ func (s *server) ListFunctions(ctx context.Context, req *lambdav1.ListFunctionsR
 	if req.GetFunctionVersion() == "ALL" {
 		records = slices.AppendSeq(records, v.List(statev1.Type_TYPE_FUNCTION_VERSION, c.Account, c.Region, ""))
 	}
-	some, next := page(records, func(r *statev1.Record) string { return r.GetFunction().GetConfiguration().GetFunctionArn() }, req.GetMarker(), req.MaxItems)
+	some, next := page(records, func(r *statev1.Record) string {
+		return r.GetFunction().GetConfiguration().GetFunctionArn()
+	}, req.GetMarker(), req.MaxItems)
 	all, err := s.list(c, some)
 	return &lambdav1.ListFunctionsResponse{Functions: all, NextMarker: next}, err
 }
 
-// list returns configurations as AWS lists them, without states.
+// list returns configurations in the form of AWS's listings, which omit the state fields.
 func (s *server) list(c service.Caller, records []*statev1.Record) (all []*lambdav1.FunctionConfiguration, err error) {
 	for _, r := range records {
 		cfg, err := s.shown(c, r.GetFunction())
@@ -249,10 +261,14 @@ func (s *server) DeleteFunction(ctx context.Context, req *lambdav1.DeleteFunctio
 			return nil, invalid("%s cannot be deleted without deleting the function, and aliases are deleted by DeleteAlias.", qualifier)
 		}
 		number := version.GetFunction().GetConfiguration().GetVersion()
-		if i := slices.IndexFunc(root.GetFunction().GetAliases(), func(a *lambdav1.AliasConfiguration) bool { return a.GetFunctionVersion() == number }); i >= 0 {
+		if i := slices.IndexFunc(root.GetFunction().GetAliases(), func(a *lambdav1.AliasConfiguration) bool {
+			return a.GetFunctionVersion() == number
+		}); i >= 0 {
 			return nil, conflict("Unable to delete version because the following aliases reference it: [%s]", root.GetFunction().GetAliases()[i].GetName())
 		}
-		txn.Puts = service.Replaced(root, without(root.GetFunction(), qualifier)).GetPuts() // so that new aliases of the version conflict
+		// Write the function's record too, so that a concurrent request for an alias of this version
+		// conflicts.
+		txn.Puts = service.Replaced(root, without(root.GetFunction(), qualifier)).GetPuts()
 		return service.Decided(txn, &lambdav1.Empty{}), nil
 	})
 }

@@ -11,7 +11,7 @@ import (
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 )
 
-// Invoke calls a function where edges call it, so that also those can be called that run elsewhere
+// Invoke calls a function at the same address as edges do. So it also reaches functions that run elsewhere
 // and have no record.
 func (s *server) Invoke(ctx context.Context, req *lambdav1.InvokeRequest) (*lambdav1.InvokeResponse, error) {
 	v, err := service.View(ctx, s.cfg.Config)
@@ -32,7 +32,11 @@ func (s *server) Invoke(ctx context.Context, req *lambdav1.InvokeRequest) (*lamb
 	if len(call.Payload) == 0 {
 		call.Payload = []byte("{}")
 	}
-	for header, value := range map[string]*string{"X-Amz-Invocation-Type": req.InvocationType, "X-Amz-Client-Context": req.ClientContext, "X-Amz-Log-Type": req.LogType} {
+	for header, value := range map[string]*string{
+		"X-Amz-Invocation-Type": req.InvocationType,
+		"X-Amz-Client-Context":  req.ClientContext,
+		"X-Amz-Log-Type":        req.LogType,
+	} {
 		if value != nil {
 			call.Header[header] = []string{*value}
 		}

@@ -1,9 +1,9 @@
-// Package lambda implements functions of AWS Lambda: their code, configuration, versions, aliases,
-// layers and permissions.
+// Package lambda implements AWS Lambda functions: their code, configuration, versions, aliases, layers and
+// permissions.
 //
-// A function is a record, which also has its aliases, permissions and tags. Each published version
-// and each version of a layer is a record of its own. Archives are kept by Config.Code. The package
-// runs nothing: Invoke calls a function where edges do.
+// A function is one record, which also contains its aliases, permissions and tags. Each published version
+// and each layer version is a separate record. Config.Code stores the archives. The package runs no code:
+// Invoke calls a function at the same address as edges do.
 //
 // The server is safe for concurrent use.
 package lambda
@@ -26,20 +26,20 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Config of the service.
+// Config configures the service.
 type Config struct {
 	service.Config
 	Code Code
-	// URL is that of the node.
+	// URL returns the address of this node's API.
 	URL func() string
 }
 
-// Code keeps the archives of functions and layers outside of the replicated state.
+// Code stores the archives of functions and layers outside the replicated state.
 type Code interface {
-	// Keep stores an archive and returns its SHA-256, Kept returns it.
+	// Keep stores an archive and returns its SHA-256. Kept returns the archive with that hash.
 	Keep(ctx context.Context, archive []byte) (sha256 []byte, err error)
 	Kept(ctx context.Context, sha256 []byte) ([]byte, error)
-	// Read returns an object of S3 with up to limit bytes, if the caller may read it.
+	// Read returns an S3 object of up to limit bytes, if the caller may read it.
 	Read(ctx context.Context, bucket, key, version string, limit int64) ([]byte, error)
 }
 
@@ -78,7 +78,8 @@ func arnOf(c service.Caller, name, qualifier string) string {
 
 var nameOf = pattern.Lazy(`^[a-zA-Z0-9-_]{1,64}$`)
 
-// named returns the function that a request names, and its qualifier, which can be in either member.
+// named returns the name and the qualifier of the function in a request. The qualifier can be part of
+// FunctionName, or be given separately.
 func named(c service.Caller, function, qualifier string) (name, q string, err error) {
 	name, q = lambda.Split(function)
 	owner, _, hasOwner := strings.Cut(function, ":function:")
@@ -111,8 +112,8 @@ func find(v *state.View, c service.Caller, function string) (*statev1.Record, er
 
 func versionID(name string, version int64) string { return fmt.Sprintf("%s:%010d", name, version) }
 
-// findVersion returns the record of the function, and that of the version that a qualifier names:
-// the same one for the latest.
+// findVersion returns the record of a function, and the record of the version that the qualifier names. For
+// $LATEST, they are the same record.
 func findVersion(v *state.View, c service.Caller, function, qualifier string) (root, version *statev1.Record, err error) {
 	name, qualifier, err := named(c, function, qualifier)
 	if err != nil {
@@ -139,16 +140,18 @@ func findVersion(v *state.View, c service.Caller, function, qualifier string) (r
 func (s *server) revision() *string {
 	id, err := uuid.NewRandomFromReader(s.cfg.Rand)
 	if err != nil {
-		panic(fmt.Sprintf("random source: %v", err)) // revisions that aren't random would pass for each other
+		// Without randomness, two different revisions could get the same ID.
+		panic(fmt.Sprintf("random source: %v", err))
 	}
 	return new(id.String())
 }
 
-// checkRevision refuses a change that was made for another revision.
+// checkRevision returns an error if a request expects a revision other than the current one.
 func checkRevision(wanted *string, is string) error {
 	if wanted != nil && *wanted != is {
-		return apierr.New(apierr.KindConflict, "PreconditionFailedException", "The Revision Id provided does not match the latest Revision Id. "+
-			"Call the GetFunction/GetAlias API to retrieve the latest Revision Id")
+		return apierr.New(apierr.KindConflict, "PreconditionFailedException",
+			"The Revision Id provided does not match the latest Revision Id. "+
+				"Call the GetFunction/GetAlias API to retrieve the latest Revision Id")
 	}
 	return nil
 }
@@ -157,7 +160,7 @@ func (s *server) now() *string {
 	return new(s.cfg.Now().UTC().Format("2006-01-02T15:04:05.000-0700"))
 }
 
-// page returns the things of a page after a marker, and the marker of the next one.
+// page returns the items that follow a marker, up to the page size, and the marker of the next page.
 func page[T any](all []T, key func(T) string, marker string, size *int32) ([]T, *string) {
 	const most = 50
 	n := most

@@ -18,18 +18,18 @@ func layerARN(c service.Caller, name string) string {
 	return partition.ARN("lambda", c.Region, c.Account, "layer:"+name)
 }
 
-// layerName returns the name of a layer, which requests can also name by its ARN.
+// layerName returns the name of a layer, given its name or its ARN.
 func layerName(c service.Caller, text string) string {
 	return strings.TrimPrefix(text, layerARN(c, ""))
 }
 
-// isForeign reports whether a layer is another account's, as those that AWS publishes are.
+// isForeign reports whether a layer belongs to another account, as the layers that AWS publishes do.
 func isForeign(c service.Caller, arn string) bool {
 	parts := strings.Split(arn, ":")
 	return len(parts) == 8 && parts[5] == "layer" && parts[4] != c.Account
 }
 
-// findLayer returns the version of a layer with an ARN.
+// findLayer returns the layer version with the given ARN.
 func findLayer(v *state.View, c service.Caller, arn string) (*lambdav1.LayerVersion, error) {
 	name, version, _ := strings.Cut(layerName(c, arn), ":")
 	n, err := strconv.ParseInt(version, 10, 64)
@@ -40,7 +40,8 @@ func findLayer(v *state.View, c service.Caller, arn string) (*lambdav1.LayerVers
 	return r.GetLayerVersion(), nil
 }
 
-// layers returns the versions of the layers whose ids begin with a prefix, the oldest of each first.
+// layers returns the layer versions whose IDs begin with a prefix. Each layer's versions are sorted oldest
+// first.
 func layers(v *state.View, c service.Caller, prefix string) []*lambdav1.LayerVersion {
 	var all []*lambdav1.LayerVersion
 	for r := range v.List(statev1.Type_TYPE_LAYER_VERSION, c.Account, c.Region, prefix) {
@@ -63,9 +64,11 @@ func (s *server) PublishLayerVersion(ctx context.Context, req *lambdav1.PublishL
 			version += all[len(all)-1].GetVersion()
 		}
 		l := &lambdav1.LayerVersion{
-			LayerArn: new(layerARN(c, name)), LayerVersionArn: new(layerARN(c, name) + ":" + strconv.FormatInt(version, 10)), Version: &version,
-			Content:     &lambdav1.LayerVersionContentOutput{CodeSha256: code.sum(), CodeSize: &code.size},
-			Description: new(req.GetDescription()), CreatedDate: s.now(), LicenseInfo: req.LicenseInfo,
+			LayerArn:        new(layerARN(c, name)),
+			LayerVersionArn: new(layerARN(c, name) + ":" + strconv.FormatInt(version, 10)),
+			Version:         &version,
+			Content:         &lambdav1.LayerVersionContentOutput{CodeSha256: code.sum(), CodeSize: &code.size},
+			Description:     new(req.GetDescription()), CreatedDate: s.now(), LicenseInfo: req.LicenseInfo,
 			CompatibleRuntimes: req.GetCompatibleRuntimes(), CompatibleArchitectures: req.GetCompatibleArchitectures(),
 		}
 		key := c.Key(statev1.Type_TYPE_LAYER_VERSION, versionID(name, version))
@@ -81,7 +84,8 @@ func (s *server) GetLayerVersion(ctx context.Context, req *lambdav1.GetLayerVers
 	return findLayer(v, service.CallerOf(ctx), req.GetLayerName()+":"+req.GetVersionNumber())
 }
 
-// compatible returns the versions for a runtime and an architecture; "" is any.
+// compatible returns the versions that support a runtime and an architecture. An empty string matches
+// anything.
 func compatible(all []*lambdav1.LayerVersion, runtime, architecture string) []*lambdav1.LayerVersion {
 	return slices.DeleteFunc(all, func(l *lambdav1.LayerVersion) bool {
 		return runtime != "" && !slices.Contains(l.GetCompatibleRuntimes(), runtime) || architecture != "" && !slices.Contains(l.GetCompatibleArchitectures(), architecture)
@@ -95,13 +99,19 @@ func (s *server) ListLayers(ctx context.Context, req *lambdav1.ListLayersRequest
 	}
 	c, newest := service.CallerOf(ctx), map[string]*lambdav1.LayersListItem{}
 	for _, l := range compatible(layers(v, c, ""), req.GetCompatibleRuntime(), req.GetCompatibleArchitecture()) {
-		newest[l.GetLayerArn()] = &lambdav1.LayersListItem{LayerName: new(layerName(c, l.GetLayerArn())), LayerArn: l.LayerArn, LatestMatchingVersion: l}
+		newest[l.GetLayerArn()] = &lambdav1.LayersListItem{
+			LayerName:             new(layerName(c, l.GetLayerArn())),
+			LayerArn:              l.LayerArn,
+			LatestMatchingVersion: l,
+		}
 	}
 	some, next := page(slices.Collect(maps.Values(newest)), (*lambdav1.LayersListItem).GetLayerName, req.GetMarker(), req.MaxItems)
 	return &lambdav1.ListLayersResponse{Layers: some, NextMarker: next}, nil
 }
 
-func (s *server) ListLayerVersions(ctx context.Context, req *lambdav1.ListLayerVersionsRequest) (*lambdav1.ListLayerVersionsResponse, error) {
+func (s *server) ListLayerVersions(
+	ctx context.Context, req *lambdav1.ListLayerVersionsRequest,
+) (*lambdav1.ListLayerVersionsResponse, error) {
 	v, err := service.View(ctx, s.cfg.Config)
 	if err != nil {
 		return nil, err
@@ -109,7 +119,8 @@ func (s *server) ListLayerVersions(ctx context.Context, req *lambdav1.ListLayerV
 	c := service.CallerOf(ctx)
 	all := compatible(layers(v, c, layerName(c, req.GetLayerName())+":"), req.GetCompatibleRuntime(), req.GetCompatibleArchitecture())
 	some, next := page(all, func(l *lambdav1.LayerVersion) string {
-		return versionID("", 1<<32-l.GetVersion()) // the newest comes first
+		// Invert the number, so that the newest version sorts first.
+		return versionID("", 1<<32-l.GetVersion())
 	}, req.GetMarker(), req.MaxItems)
 	return &lambdav1.ListLayerVersionsResponse{LayerVersions: some, NextMarker: next}, nil
 }

@@ -27,7 +27,9 @@ type statement struct {
 }
 
 func (s *server) AddPermission(ctx context.Context, req *lambdav1.AddPermissionRequest) (*lambdav1.AddPermissionResponse, error) {
-	return service.Change(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[*lambdav1.AddPermissionResponse], error) {
+	return service.Change(ctx, s.cfg.Config, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*lambdav1.AddPermissionResponse], error) {
 		r, qualifier, err := permitted(v, c, req.GetFunctionName(), req.GetQualifier(), req.RevisionId)
 		if err != nil {
 			return nil, err
@@ -87,7 +89,7 @@ func conditions(req *lambdav1.AddPermissionRequest) map[string]map[string]string
 	return all
 }
 
-// permitted returns the function whose policy a request is about, and the qualifier.
+// permitted returns the record of the function whose policy a request refers to, and the qualifier.
 func permitted(v *state.View, c service.Caller, function, qualifier string, revision *string) (*statev1.Record, string, error) {
 	r, _, err := findVersion(v, c, function, qualifier)
 	if err != nil {

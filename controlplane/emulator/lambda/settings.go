@@ -21,8 +21,8 @@ type qualified interface {
 	GetQualifier() string
 }
 
-// about returns the name and the qualifier of what a request is about: "" for the latest version,
-// whether the request names it or not.
+// about returns the function name and the qualifier of a request. The qualifier is "" for $LATEST, whether
+// or not the request names it.
 func about(c service.Caller, req qualified) (name, qualifier string, err error) {
 	if name, qualifier, err = named(c, req.GetFunctionName(), req.GetQualifier()); qualifier == latest {
 		qualifier = ""
@@ -30,7 +30,7 @@ func about(c service.Caller, req qualified) (name, qualifier string, err error) 
 	return name, qualifier, err
 }
 
-// settingsOf returns the settings that a function has for a qualifier, nil if it has none.
+// settingsOf returns a function's settings for a qualifier, or nil if there are none.
 func settingsOf(f *statev1.Function, qualifier string) *statev1.QualifierSettings {
 	for _, s := range f.GetSettings() {
 		if s.GetQualifier() == qualifier {
@@ -47,8 +47,15 @@ func without(f *statev1.Function, qualifier string) *statev1.Function {
 	return f
 }
 
-// changeSettings changes the settings of what a request is about. how gets its ARN, too.
-func changeSettings[R qualified, A proto.Message](ctx context.Context, s *server, req R, how func(to *statev1.QualifierSettings, arn string) (A, error), warnings ...string) (A, error) {
+// changeSettings updates the settings of the version or alias that a request names. how receives the
+// settings and the qualified ARN.
+func changeSettings[R qualified, A proto.Message](
+	ctx context.Context,
+	s *server,
+	req R,
+	how func(to *statev1.QualifierSettings, arn string) (A, error),
+	warnings ...string,
+) (A, error) {
 	return service.Change(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[A], error) {
 		root, _, err := findVersion(v, c, req.GetFunctionName(), req.GetQualifier())
 		if err != nil {
@@ -72,7 +79,8 @@ func changeSettings[R qualified, A proto.Message](ctx context.Context, s *server
 	})
 }
 
-// readSettings returns the settings of what a request is about, nil if there are none, and its ARN.
+// readSettings returns the settings of the version or alias that a request names, or nil if there are none,
+// and its ARN.
 func (s *server) readSettings(ctx context.Context, req qualified) (*statev1.QualifierSettings, string, error) {
 	f, err := s.read(ctx, req.GetFunctionName())
 	if err != nil {
@@ -83,7 +91,7 @@ func (s *server) readSettings(ctx context.Context, req qualified) (*statev1.Qual
 	return settingsOf(f, qualifier), arnOf(c, name, qualifier), err
 }
 
-// eventInvokeRequest is a request to set what becomes of events.
+// eventInvokeRequest is a request that configures asynchronous invocation.
 type eventInvokeRequest interface {
 	qualified
 	GetMaximumRetryAttempts() int32
@@ -91,17 +99,25 @@ type eventInvokeRequest interface {
 	GetDestinationConfig() *lambdav1.DestinationConfig
 }
 
-func (s *server) PutFunctionEventInvokeConfig(ctx context.Context, req *lambdav1.PutFunctionEventInvokeConfigRequest) (*lambdav1.FunctionEventInvokeConfig, error) {
+func (s *server) PutFunctionEventInvokeConfig(
+	ctx context.Context, req *lambdav1.PutFunctionEventInvokeConfigRequest,
+) (*lambdav1.FunctionEventInvokeConfig, error) {
 	return setEvents(ctx, s, req, req.MaximumRetryAttempts, req.MaximumEventAgeInSeconds, false)
 }
 
-func (s *server) UpdateFunctionEventInvokeConfig(ctx context.Context, req *lambdav1.UpdateFunctionEventInvokeConfigRequest) (*lambdav1.FunctionEventInvokeConfig, error) {
+func (s *server) UpdateFunctionEventInvokeConfig(
+	ctx context.Context, req *lambdav1.UpdateFunctionEventInvokeConfigRequest,
+) (*lambdav1.FunctionEventInvokeConfig, error) {
 	return setEvents(ctx, s, req, req.MaximumRetryAttempts, req.MaximumEventAgeInSeconds, true)
 }
 
-func setEvents[R eventInvokeRequest](ctx context.Context, s *server, req R, attempts, age *int32, keep bool) (*lambdav1.FunctionEventInvokeConfig, error) {
+func setEvents[R eventInvokeRequest](
+	ctx context.Context, s *server, req R, attempts, age *int32, keep bool,
+) (*lambdav1.FunctionEventInvokeConfig, error) {
 	return changeSettings(ctx, s, req, func(to *statev1.QualifierSettings, arn string) (*lambdav1.FunctionEventInvokeConfig, error) {
-		now := &lambdav1.FunctionEventInvokeConfig{DestinationConfig: &lambdav1.DestinationConfig{OnSuccess: &lambdav1.Destination{}, OnFailure: &lambdav1.Destination{}}}
+		now := &lambdav1.FunctionEventInvokeConfig{
+			DestinationConfig: &lambdav1.DestinationConfig{OnSuccess: &lambdav1.Destination{}, OnFailure: &lambdav1.Destination{}},
+		}
 		if keep && to.GetEvents() == nil {
 			return nil, noEvents(arn)
 		} else if keep {
@@ -120,7 +136,7 @@ func setEvents[R eventInvokeRequest](ctx context.Context, s *server, req R, atte
 	}, "The configuration is recorded, but an event whose function fails is neither tried again nor sent to a destination")
 }
 
-// ofVersion returns an ARN that names the latest version if it names none.
+// ofVersion appends $LATEST to an ARN that has no qualifier.
 func ofVersion(arn string) string {
 	if strings.Count(arn, ":") == 6 {
 		return arn + ":" + latest
@@ -132,7 +148,9 @@ func noEvents(arn string) error {
 	return notFound("The function %s doesn't have an EventInvokeConfig", ofVersion(arn))
 }
 
-func (s *server) GetFunctionEventInvokeConfig(ctx context.Context, req *lambdav1.GetFunctionEventInvokeConfigRequest) (*lambdav1.FunctionEventInvokeConfig, error) {
+func (s *server) GetFunctionEventInvokeConfig(
+	ctx context.Context, req *lambdav1.GetFunctionEventInvokeConfigRequest,
+) (*lambdav1.FunctionEventInvokeConfig, error) {
 	settings, arn, err := s.readSettings(ctx, req)
 	if err == nil && settings.GetEvents() == nil {
 		err = noEvents(arn)
@@ -140,7 +158,9 @@ func (s *server) GetFunctionEventInvokeConfig(ctx context.Context, req *lambdav1
 	return settings.GetEvents(), err
 }
 
-func (s *server) DeleteFunctionEventInvokeConfig(ctx context.Context, req *lambdav1.DeleteFunctionEventInvokeConfigRequest) (*lambdav1.Empty, error) {
+func (s *server) DeleteFunctionEventInvokeConfig(
+	ctx context.Context, req *lambdav1.DeleteFunctionEventInvokeConfigRequest,
+) (*lambdav1.Empty, error) {
 	return changeSettings(ctx, s, req, func(to *statev1.QualifierSettings, arn string) (*lambdav1.Empty, error) {
 		if to.GetEvents() == nil {
 			return nil, noEvents(arn)
@@ -150,7 +170,9 @@ func (s *server) DeleteFunctionEventInvokeConfig(ctx context.Context, req *lambd
 	})
 }
 
-func (s *server) ListFunctionEventInvokeConfigs(ctx context.Context, req *lambdav1.ListFunctionEventInvokeConfigsRequest) (*lambdav1.ListFunctionEventInvokeConfigsResponse, error) {
+func (s *server) ListFunctionEventInvokeConfigs(
+	ctx context.Context, req *lambdav1.ListFunctionEventInvokeConfigsRequest,
+) (*lambdav1.ListFunctionEventInvokeConfigsResponse, error) {
 	f, err := s.read(ctx, req.GetFunctionName())
 	if err != nil {
 		return nil, err
@@ -165,31 +187,43 @@ func (s *server) ListFunctionEventInvokeConfigs(ctx context.Context, req *lambda
 	return &lambdav1.ListFunctionEventInvokeConfigsResponse{FunctionEventInvokeConfigs: some, NextMarker: next}, nil
 }
 
-func (s *server) PutProvisionedConcurrencyConfig(ctx context.Context, req *lambdav1.PutProvisionedConcurrencyConfigRequest) (*lambdav1.ProvisionedConcurrencyConfig, error) {
+func (s *server) PutProvisionedConcurrencyConfig(
+	ctx context.Context, req *lambdav1.PutProvisionedConcurrencyConfigRequest,
+) (*lambdav1.ProvisionedConcurrencyConfig, error) {
 	return changeSettings(ctx, s, req, func(to *statev1.QualifierSettings, _ string) (*lambdav1.ProvisionedConcurrencyConfig, error) {
 		if to.GetQualifier() == "" {
 			return nil, invalid("Provisioned Concurrency Configs cannot be applied to unpublished function versions.")
 		}
 		n := req.ProvisionedConcurrentExecutions
 		to.Provisioned = &lambdav1.ProvisionedConcurrencyConfig{
-			RequestedProvisionedConcurrentExecutions: n, AvailableProvisionedConcurrentExecutions: n, AllocatedProvisionedConcurrentExecutions: n,
-			Status: new("READY"), LastModified: s.now(),
+			RequestedProvisionedConcurrentExecutions: n,
+			AvailableProvisionedConcurrentExecutions: n,
+			AllocatedProvisionedConcurrentExecutions: n,
+			Status:                                   new("READY"), LastModified: s.now(),
 		}
 		return &lambdav1.ProvisionedConcurrencyConfig{
-			RequestedProvisionedConcurrentExecutions: n, AllocatedProvisionedConcurrentExecutions: new(int32(0)), Status: new("IN_PROGRESS"), LastModified: to.Provisioned.LastModified,
+			RequestedProvisionedConcurrentExecutions: n,
+			AllocatedProvisionedConcurrentExecutions: new(int32(0)),
+			Status:                                   new("IN_PROGRESS"),
+			LastModified:                             to.Provisioned.LastModified,
 		}, nil
 	}, "The configuration is recorded, but functions start when they are called first")
 }
 
-func (s *server) GetProvisionedConcurrencyConfig(ctx context.Context, req *lambdav1.GetProvisionedConcurrencyConfigRequest) (*lambdav1.ProvisionedConcurrencyConfig, error) {
+func (s *server) GetProvisionedConcurrencyConfig(
+	ctx context.Context, req *lambdav1.GetProvisionedConcurrencyConfigRequest,
+) (*lambdav1.ProvisionedConcurrencyConfig, error) {
 	settings, _, err := s.readSettings(ctx, req)
 	if err == nil && settings.GetProvisioned() == nil {
-		err = apierr.New(apierr.KindNotFound, "ProvisionedConcurrencyConfigNotFoundException", "No Provisioned Concurrency Config found for this function")
+		err = apierr.New(apierr.KindNotFound, "ProvisionedConcurrencyConfigNotFoundException",
+			"No Provisioned Concurrency Config found for this function")
 	}
 	return settings.GetProvisioned(), err
 }
 
-func (s *server) DeleteProvisionedConcurrencyConfig(ctx context.Context, req *lambdav1.DeleteProvisionedConcurrencyConfigRequest) (*lambdav1.Empty, error) {
+func (s *server) DeleteProvisionedConcurrencyConfig(
+	ctx context.Context, req *lambdav1.DeleteProvisionedConcurrencyConfigRequest,
+) (*lambdav1.Empty, error) {
 	return changeSettings(ctx, s, req, func(to *statev1.QualifierSettings, _ string) (*lambdav1.Empty, error) {
 		to.Provisioned = nil
 		return &lambdav1.Empty{}, nil

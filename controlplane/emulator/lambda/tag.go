@@ -12,8 +12,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// change changes a function beside its configuration.
-func change[A proto.Message](ctx context.Context, s *server, req proto.Message, function string, answer A, how func(*statev1.Function)) (A, error) {
+// change updates a part of a function that is outside its configuration, such as its tags.
+func change[A proto.Message](
+	ctx context.Context, s *server, req proto.Message, function string, answer A, how func(*statev1.Function),
+) (A, error) {
 	return service.Edit(ctx, s.cfg.Config, req, find, function, func(_ *state.View, _ service.Caller, r *statev1.Record) (A, error) {
 		how(r.GetFunction())
 		return answer, nil
@@ -37,7 +39,7 @@ func (s *server) UntagResource(ctx context.Context, req *lambdav1.UntagResourceR
 	})
 }
 
-// read returns a function as it is.
+// read returns the current record of a function.
 func (s *server) read(ctx context.Context, function string) (*statev1.Function, error) {
 	_, _, r, err := service.Read(ctx, s.cfg.Config, find, function)
 	return r.GetFunction(), err
@@ -49,7 +51,8 @@ func (s *server) ListTags(ctx context.Context, req *lambdav1.ListTagsRequest) (*
 }
 
 func (s *server) PutFunctionConcurrency(ctx context.Context, req *lambdav1.PutFunctionConcurrencyRequest) (*lambdav1.Concurrency, error) {
-	return change(ctx, s, req, req.GetFunctionName(), &lambdav1.Concurrency{ReservedConcurrentExecutions: req.ReservedConcurrentExecutions}, func(f *statev1.Function) {
+	answer := &lambdav1.Concurrency{ReservedConcurrentExecutions: req.ReservedConcurrentExecutions}
+	return change(ctx, s, req, req.GetFunctionName(), answer, func(f *statev1.Function) {
 		f.ReservedConcurrency, f.Configuration.RevisionId = req.ReservedConcurrentExecutions, s.revision()
 	})
 }
@@ -68,8 +71,11 @@ func (s *server) DeleteFunctionConcurrency(ctx context.Context, req *lambdav1.De
 	})
 }
 
-// GetFunctionCodeSigningConfig answers without a configuration: no function has one.
-func (s *server) GetFunctionCodeSigningConfig(ctx context.Context, req *lambdav1.GetFunctionCodeSigningConfigRequest) (*lambdav1.GetFunctionCodeSigningConfigResponse, error) {
+// GetFunctionCodeSigningConfig always responds without a configuration, because Postern does not support
+// code signing.
+func (s *server) GetFunctionCodeSigningConfig(
+	ctx context.Context, req *lambdav1.GetFunctionCodeSigningConfigRequest,
+) (*lambdav1.GetFunctionCodeSigningConfigResponse, error) {
 	f, err := s.read(ctx, req.GetFunctionName())
 	return &lambdav1.GetFunctionCodeSigningConfigResponse{FunctionName: f.GetConfiguration().FunctionName}, err
 }

@@ -14,8 +14,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// addressOf returns the URL of a function. On a node that listens on loopback, it is one that leads
-// there from the same machine; elsewhere it is AWS's, which somebody has to make lead to a node.
+// addressOf returns the URL of a function. If the node listens on loopback, the URL is a name under
+// localhost that reaches the node. Otherwise it has AWS's form, and the operator must make that name
+// resolve to a node.
 func (s *server) addressOf(id, region string) string {
 	host := id + ".lambda-url." + region
 	if s.cfg.URL != nil {
@@ -28,7 +29,7 @@ func (s *server) addressOf(id, region string) string {
 	return "https://" + host + ".on.aws/"
 }
 
-// shownURL returns the URL of a function as clients see it: its record has the id alone.
+// shownURL returns a URL configuration as clients see it. The record stores only the URL's ID.
 func (s *server) shownURL(c service.Caller, u *lambdav1.FunctionUrlConfig) *lambdav1.FunctionUrlConfig {
 	if u == nil {
 		return nil
@@ -40,14 +41,20 @@ func (s *server) shownURL(c service.Caller, u *lambdav1.FunctionUrlConfig) *lamb
 
 func noURL() error { return notFound("The resource you requested does not exist.") }
 
-func (s *server) CreateFunctionUrlConfig(ctx context.Context, req *lambdav1.CreateFunctionUrlConfigRequest) (*lambdav1.FunctionUrlConfig, error) {
+func (s *server) CreateFunctionUrlConfig(
+	ctx context.Context, req *lambdav1.CreateFunctionUrlConfigRequest,
+) (*lambdav1.FunctionUrlConfig, error) {
 	return changeSettings(ctx, s, req, func(to *statev1.QualifierSettings, arn string) (*lambdav1.FunctionUrlConfig, error) {
 		if to.GetUrl() != nil {
 			return nil, conflict("Failed to create function url config for [functionArn = %s]. Error message:  FunctionUrlConfig exists for this Lambda function", arn)
 		}
 		now := s.now()
 		to.Url = &lambdav1.FunctionUrlConfig{
-			FunctionUrl: new(s.cfg.Alphanumeric(32)), FunctionArn: &arn, AuthType: req.AuthType, Cors: req.GetCors(), InvokeMode: cmp.Or(req.InvokeMode, new("BUFFERED")),
+			FunctionUrl:  new(s.cfg.Alphanumeric(32)),
+			FunctionArn:  &arn,
+			AuthType:     req.AuthType,
+			Cors:         req.GetCors(),
+			InvokeMode:   cmp.Or(req.InvokeMode, new("BUFFERED")),
 			CreationTime: now, LastModifiedTime: now,
 		}
 		answer := s.shownURL(service.CallerOf(ctx), to.GetUrl())
@@ -56,15 +63,17 @@ func (s *server) CreateFunctionUrlConfig(ctx context.Context, req *lambdav1.Crea
 	}, atOnce(req.GetInvokeMode())...)
 }
 
-// atOnce returns the warnings about a way of answering.
+// atOnce returns a warning if the invoke mode asks for streaming, which Postern does not implement.
 func atOnce(mode string) []string {
 	if mode == "RESPONSE_STREAM" {
-		return []string{"InvokeMode RESPONSE_STREAM is recorded, but the whole answer comes at once"}
+		return []string{"InvokeMode RESPONSE_STREAM is recorded, but the response is not streamed"}
 	}
 	return nil
 }
 
-func (s *server) UpdateFunctionUrlConfig(ctx context.Context, req *lambdav1.UpdateFunctionUrlConfigRequest) (*lambdav1.FunctionUrlConfig, error) {
+func (s *server) UpdateFunctionUrlConfig(
+	ctx context.Context, req *lambdav1.UpdateFunctionUrlConfigRequest,
+) (*lambdav1.FunctionUrlConfig, error) {
 	return changeSettings(ctx, s, req, func(to *statev1.QualifierSettings, _ string) (*lambdav1.FunctionUrlConfig, error) {
 		if to.GetUrl() == nil {
 			return nil, noURL()
@@ -99,7 +108,9 @@ func (s *server) DeleteFunctionUrlConfig(ctx context.Context, req *lambdav1.Dele
 	})
 }
 
-func (s *server) ListFunctionUrlConfigs(ctx context.Context, req *lambdav1.ListFunctionUrlConfigsRequest) (*lambdav1.ListFunctionUrlConfigsResponse, error) {
+func (s *server) ListFunctionUrlConfigs(
+	ctx context.Context, req *lambdav1.ListFunctionUrlConfigsRequest,
+) (*lambdav1.ListFunctionUrlConfigsResponse, error) {
 	f, err := s.read(ctx, req.GetFunctionName())
 	if err != nil {
 		return nil, err

@@ -16,7 +16,9 @@ import (
 )
 
 func (s *server) PublishVersion(ctx context.Context, req *lambdav1.PublishVersionRequest) (*lambdav1.FunctionConfiguration, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetFunctionName(), func(v *state.View, c service.Caller, r *statev1.Record) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
+	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetFunctionName(), func(
+		v *state.View, c service.Caller, r *statev1.Record,
+	) (*service.Decision[*lambdav1.FunctionConfiguration], error) {
 		f := proto.CloneOf(r.GetFunction())
 		cfg := f.GetConfiguration()
 		if err := checkRevision(req.RevisionId, cfg.GetRevisionId()); err != nil {
@@ -26,15 +28,18 @@ func (s *server) PublishVersion(ctx context.Context, req *lambdav1.PublishVersio
 			return nil, invalid("CodeSHA256 (%s) is different from current CodeSHA256 in $LATEST (%s). Please try again with the CodeSHA256 in $LATEST.",
 				req.GetCodeSha256(), cfg.GetCodeSha256())
 		}
-		if last := v.Get(c.Key(statev1.Type_TYPE_FUNCTION_VERSION, versionID(cfg.GetFunctionName(), f.GetLastVersion()))); last != nil && f.GetPublishedRevision() == cfg.GetRevisionId() {
-			return s.answered(nil, c, last.GetFunction()) // nothing has changed since
+		last := v.Get(c.Key(statev1.Type_TYPE_FUNCTION_VERSION, versionID(cfg.GetFunctionName(), f.GetLastVersion())))
+		if last != nil && f.GetPublishedRevision() == cfg.GetRevisionId() {
+			// The function has not changed since that version was published.
+			return s.answered(nil, c, last.GetFunction())
 		}
 		txn := service.Replaced(r, f)
 		return s.answered(txn, c, s.publish(c, txn, f, req.GetDescription()))
 	}))
 }
 
-// publish adds a version of the function, as it is, to a Txn that also puts the function.
+// publish adds a snapshot of the function, as a new version, to a transaction that also writes the
+// function.
 func (s *server) publish(c service.Caller, txn *statev1.Txn, f *statev1.Function, description string) *statev1.Function {
 	f.LastVersion++
 	f.PublishedRevision = f.GetConfiguration().GetRevisionId()
@@ -53,7 +58,9 @@ func (s *server) publish(c service.Caller, txn *statev1.Txn, f *statev1.Function
 	return version
 }
 
-func (s *server) ListVersionsByFunction(ctx context.Context, req *lambdav1.ListVersionsByFunctionRequest) (*lambdav1.ListVersionsByFunctionResponse, error) {
+func (s *server) ListVersionsByFunction(
+	ctx context.Context, req *lambdav1.ListVersionsByFunctionRequest,
+) (*lambdav1.ListVersionsByFunctionResponse, error) {
 	v, c, r, err := service.Read(ctx, s.cfg.Config, find, req.GetFunctionName())
 	if err != nil {
 		return nil, err
@@ -61,7 +68,8 @@ func (s *server) ListVersionsByFunction(ctx context.Context, req *lambdav1.ListV
 	name := r.GetFunction().GetConfiguration().GetFunctionName()
 	records := append([]*statev1.Record{r}, slices.Collect(v.List(statev1.Type_TYPE_FUNCTION_VERSION, c.Account, c.Region, name+":"))...)
 	some, next := page(records, func(r *statev1.Record) string {
-		n, _ := strconv.ParseInt(r.GetFunction().GetConfiguration().GetVersion(), 10, 64) // the latest comes first
+		// $LATEST parses as 0, so it sorts first.
+		n, _ := strconv.ParseInt(r.GetFunction().GetConfiguration().GetVersion(), 10, 64)
 		return versionID("", n)
 	}, req.GetMarker(), req.MaxItems)
 	all, err := s.list(c, some)
@@ -71,7 +79,7 @@ func (s *server) ListVersionsByFunction(ctx context.Context, req *lambdav1.ListV
 	return &lambdav1.ListVersionsByFunctionResponse{Versions: all, NextMarker: next}, err
 }
 
-// aliasOf returns an alias, nil if there is none with that name.
+// aliasOf returns the alias with the given name, or nil.
 func aliasOf(f *statev1.Function, name string) *lambdav1.AliasConfiguration {
 	if i, found := findAlias(f, name); found {
 		return f.GetAliases()[i]
@@ -80,11 +88,15 @@ func aliasOf(f *statev1.Function, name string) *lambdav1.AliasConfiguration {
 }
 
 func findAlias(f *statev1.Function, name string) (int, bool) {
-	return slices.BinarySearchFunc(f.GetAliases(), name, func(a *lambdav1.AliasConfiguration, name string) int { return strings.Compare(a.GetName(), name) })
+	return slices.BinarySearchFunc(f.GetAliases(), name, func(a *lambdav1.AliasConfiguration, name string) int {
+		return strings.Compare(a.GetName(), name)
+	})
 }
 
 func (s *server) CreateAlias(ctx context.Context, req *lambdav1.CreateAliasRequest) (*lambdav1.AliasConfiguration, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetFunctionName(), func(v *state.View, c service.Caller, r *statev1.Record) (*service.Decision[*lambdav1.AliasConfiguration], error) {
+	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetFunctionName(), func(
+		v *state.View, c service.Caller, r *statev1.Record,
+	) (*service.Decision[*lambdav1.AliasConfiguration], error) {
 		f := proto.CloneOf(r.GetFunction())
 		at, found := findAlias(f, req.GetName())
 		_, err := strconv.Atoi(req.GetName())
@@ -94,18 +106,32 @@ func (s *server) CreateAlias(ctx context.Context, req *lambdav1.CreateAliasReque
 		case err == nil || !nameOf().MatchString(req.GetName()):
 			return nil, invalid("The name of an alias has up to 64 letters, digits, hyphens and underscores, and is no number: %q", req.GetName())
 		}
-		a := &lambdav1.AliasConfiguration{Name: req.Name, AliasArn: new(arnOf(c, f.GetConfiguration().GetFunctionName(), req.GetName())), Description: new("")}
+		a := &lambdav1.AliasConfiguration{
+			Name:        req.Name,
+			AliasArn:    new(arnOf(c, f.GetConfiguration().GetFunctionName(), req.GetName())),
+			Description: new(""),
+		}
 		f.Aliases = slices.Insert(f.Aliases, at, a)
 		return s.setAlias(v, c, r, f, a, req)
 	}))
 }
 
-// setAlias sets what a request says of an alias.
-func (s *server) setAlias(v *state.View, c service.Caller, r *statev1.Record, f *statev1.Function, a *lambdav1.AliasConfiguration, from interface {
+// aliasRequest is the common part of the requests that create and update an alias.
+type aliasRequest interface {
 	GetFunctionVersion() string
 	GetDescription() string
 	GetRoutingConfig() *lambdav1.AliasRoutingConfiguration
-}) (*service.Decision[*lambdav1.AliasConfiguration], error) {
+}
+
+// setAlias applies the members of a request to an alias.
+func (s *server) setAlias(
+	v *state.View,
+	c service.Caller,
+	r *statev1.Record,
+	f *statev1.Function,
+	a *lambdav1.AliasConfiguration,
+	from aliasRequest,
+) (*service.Decision[*lambdav1.AliasConfiguration], error) {
 	if version := from.GetFunctionVersion(); version != "" {
 		if _, _, err := findVersion(v, c, f.GetConfiguration().GetFunctionName(), version); err != nil {
 			return nil, err
@@ -127,7 +153,9 @@ func (s *server) setAlias(v *state.View, c service.Caller, r *statev1.Record, f 
 }
 
 func (s *server) UpdateAlias(ctx context.Context, req *lambdav1.UpdateAliasRequest) (*lambdav1.AliasConfiguration, error) {
-	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetFunctionName(), func(v *state.View, c service.Caller, r *statev1.Record) (*service.Decision[*lambdav1.AliasConfiguration], error) {
+	return service.Change(ctx, s.cfg.Config, req, service.On(find, req.GetFunctionName(), func(
+		v *state.View, c service.Caller, r *statev1.Record,
+	) (*service.Decision[*lambdav1.AliasConfiguration], error) {
 		f := proto.CloneOf(r.GetFunction())
 		a := aliasOf(f, req.GetName())
 		if a == nil {
@@ -136,7 +164,8 @@ func (s *server) UpdateAlias(ctx context.Context, req *lambdav1.UpdateAliasReque
 		if err := checkRevision(req.RevisionId, a.GetRevisionId()); err != nil {
 			return nil, err
 		}
-		a.Description = cmp.Or(req.Description, a.Description) // an empty one, too
+		// An empty description also replaces the previous description.
+		a.Description = cmp.Or(req.Description, a.Description)
 		return s.setAlias(v, c, r, f, a, req)
 	}))
 }
@@ -147,7 +176,7 @@ func noAlias(c service.Caller, f *statev1.Function, name string) error {
 
 func (s *server) DeleteAlias(ctx context.Context, req *lambdav1.DeleteAliasRequest) (*lambdav1.Empty, error) {
 	return service.Change(ctx, s.cfg.Config, req, func(v *state.View, c service.Caller) (*service.Decision[*lambdav1.Empty], error) {
-		// deleteAlias succeeds if there is no such alias, as on AWS.
+		// As on AWS, deleting an alias that does not exist succeeds.
 		r, err := find(v, c, req.GetFunctionName())
 		if err != nil {
 			return nil, err

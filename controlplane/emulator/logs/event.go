@@ -12,14 +12,14 @@ import (
 	logsv1 "github.com/posternhq/postern/proto/postern/logs/v1"
 )
 
-// maxEvents is how many events an answer has, if the client does not want fewer, and maxAnswer the
-// size of their messages.
+// maxEvents is the default and largest number of events in a response, and maxAnswer limits the total size
+// of their messages.
 const (
 	maxEvents = 10000
 	maxAnswer = 1 << 20
 )
 
-// page returns how many events fit into an answer, from the beginning or from the end.
+// page returns how many events fit into a response, counting from the beginning or from the end.
 func page(events []*entry, limit int32, fromEnd bool) int {
 	most, size := min(len(events), int(cmp.Or(limit, maxEvents))), 0
 	for n := range most {
@@ -34,12 +34,13 @@ func page(events []*entry, limit int32, fromEnd bool) int {
 	return most
 }
 
-// during reports whether an entry is an event of a time. The end is not part of it.
+// during reports whether an entry is an event in the interval from start, inclusive, to end, exclusive.
 func (e *entry) during(start, end *int64) bool {
 	return !e.created && (start == nil || e.time >= *start) && (end == nil || e.time < *end)
 }
 
-// A token is the position of an event, after its direction: f/TIME/SERIAL.
+// tokenOf returns a pagination token, which consists of a direction and the position of an event, as in
+// f/TIME/SERIAL.
 func tokenOf(direction byte, at *entry) *string {
 	return new(fmt.Sprintf("%c/%d/%d", direction, at.time, at.serial))
 }
@@ -58,7 +59,7 @@ func (s *server) GetLogEvents(ctx context.Context, req *logsv1.GetLogEventsReque
 		return nil, err
 	}
 	events = slices.DeleteFunc(events, func(e *entry) bool { return !e.during(req.StartTime, req.EndTime) })
-	// Without a token, the latest events are before the end of all times.
+	// Without a token, read backwards from the end, which returns the latest events.
 	direction, at := byte('b'), &entry{time: math.MaxInt64}
 	if req.GetStartFromHead() {
 		direction, at = 'f', &entry{time: math.MinInt64}
@@ -83,7 +84,8 @@ func (s *server) GetLogEvents(ctx context.Context, req *logsv1.GetLogEventsReque
 	if len(events) > 0 {
 		first, last = events[0], events[len(events)-1]
 	} else if req.NextToken == nil {
-		first, last = &entry{}, &entry{} // whatever comes is after it
+		// The stream has no events yet, so use a position that precedes all future events.
+		first, last = &entry{}, &entry{}
 	}
 	answer := &logsv1.GetLogEventsResponse{NextForwardToken: tokenOf('f', last), NextBackwardToken: tokenOf('b', first)}
 	for _, e := range events {
@@ -127,13 +129,14 @@ func (s *server) FilterLogEvents(ctx context.Context, req *logsv1.FilterLogEvent
 	return answer, nil
 }
 
-// parsePattern reads a filter pattern of terms: all must be in a message, or one of those with a
-// question mark, and none of those with a minus sign.
+// parsePattern parses a filter pattern that consists of terms. A message matches if it contains all plain
+// terms, or any term that starts with "?", and no term that starts with "-".
 func parsePattern(text string) (matches func(message string) bool, err error) {
 	var all, some, none []string
 	for rest := strings.TrimSpace(text); rest != ""; rest = strings.TrimSpace(rest) {
 		if rest[0] == '{' || rest[0] == '[' || rest[0] == '%' {
-			return nil, apierr.Unsupported("Postern has only filter patterns of terms, such as ERROR -debug \"two words\", and not %s", text)
+			return nil, apierr.Unsupported(
+				"Postern supports only filter patterns that consist of terms, such as ERROR -debug \"two words\", and not %s", text)
 		}
 		into := &all
 		switch rest[0] {

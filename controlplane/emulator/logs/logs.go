@@ -1,9 +1,9 @@
-// Package logs implements Amazon CloudWatch Logs, as far as tools need it to show what functions
-// print.
+// Package logs implements the part of Amazon CloudWatch Logs that tools need to show the output of
+// functions.
 //
-// Log groups are records. Streams and their events lie in the memory of the node that leads, which
-// answers all calls about them: the latest ones are kept, and none after another node has taken
-// over. The server is safe for concurrent use.
+// Log groups are records. Streams and their events are held in the leader's memory, so the leader handles
+// all calls about them. Only the latest events are kept, and all are lost when the leader changes. The
+// server is safe for concurrent use.
 package logs
 
 import (
@@ -62,7 +62,9 @@ func find(v *state.View, c service.Caller, group string) (*statev1.Record, error
 }
 
 func (s *server) CreateLogGroup(ctx context.Context, req *logsv1.CreateLogGroupRequest) (*logsv1.CreateLogGroupResponse, error) {
-	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*logsv1.CreateLogGroupResponse], error) {
+	return service.Change(ctx, s.cfg, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*logsv1.CreateLogGroupResponse], error) {
 		key := c.Key(statev1.Type_TYPE_LOG_GROUP, req.GetLogGroupName())
 		if v.Get(key) != nil {
 			return nil, exists("log group")
@@ -82,7 +84,9 @@ func (s *server) CreateLogGroup(ctx context.Context, req *logsv1.CreateLogGroupR
 }
 
 func (s *server) DeleteLogGroup(ctx context.Context, req *logsv1.DeleteLogGroupRequest) (*logsv1.DeleteLogGroupResponse, error) {
-	answer, err := service.Change(ctx, s.cfg, req, service.On(find, req.GetLogGroupName(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*logsv1.DeleteLogGroupResponse], error) {
+	answer, err := service.Change(ctx, s.cfg, req, service.On(find, req.GetLogGroupName(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*service.Decision[*logsv1.DeleteLogGroupResponse], error) {
 		return service.Decided(service.Removed(r), &logsv1.DeleteLogGroupResponse{}), nil
 	}))
 	if err == nil {
@@ -111,30 +115,41 @@ func (s *server) DescribeLogGroups(ctx context.Context, req *logsv1.DescribeLogG
 		}
 	}
 	answer := &logsv1.DescribeLogGroupsResponse{}
-	answer.LogGroups, answer.NextToken = service.Page(all, (*logsv1.LogGroup).GetLogGroupName, req.GetNextToken(), int(cmp.Or(req.GetLimit(), 50)))
+	limit := int(cmp.Or(req.GetLimit(), 50))
+	answer.LogGroups, answer.NextToken = service.Page(all, (*logsv1.LogGroup).GetLogGroupName, req.GetNextToken(), limit)
 	return answer, nil
 }
 
 // change changes a log group.
-func change[A proto.Message](ctx context.Context, s *server, req proto.Message, group string, answer A, how func(*logsv1.LogGroup)) (A, error) {
+func change[A proto.Message](
+	ctx context.Context, s *server, req proto.Message, group string, answer A, how func(*logsv1.LogGroup),
+) (A, error) {
 	return service.Edit(ctx, s.cfg, req, find, group, func(_ *state.View, _ service.Caller, r *statev1.Record) (A, error) {
 		how(r.GetLogGroup())
 		return answer, nil
 	})
 }
 
-// retentions are the days that AWS allows.
+// retentions lists the retention periods that AWS allows, in days.
 var retentions = []int32{1, 3, 5, 7, 14, 30, 60, 90, 120, 150, 180, 365, 400, 545, 731, 1096, 1827, 2192, 2557, 2922, 3288, 3653}
 
-func (s *server) PutRetentionPolicy(ctx context.Context, req *logsv1.PutRetentionPolicyRequest) (*logsv1.PutRetentionPolicyResponse, error) {
+func (s *server) PutRetentionPolicy(
+	ctx context.Context, req *logsv1.PutRetentionPolicyRequest,
+) (*logsv1.PutRetentionPolicyResponse, error) {
 	if !slices.Contains(retentions, req.GetRetentionInDays()) {
 		return nil, invalid("RetentionInDays is %d, and must be one of %v", req.GetRetentionInDays(), retentions)
 	}
-	return change(ctx, s, req, req.GetLogGroupName(), &logsv1.PutRetentionPolicyResponse{}, func(g *logsv1.LogGroup) { g.RetentionInDays = req.RetentionInDays })
+	return change(ctx, s, req, req.GetLogGroupName(), &logsv1.PutRetentionPolicyResponse{}, func(g *logsv1.LogGroup) {
+		g.RetentionInDays = req.RetentionInDays
+	})
 }
 
-func (s *server) DeleteRetentionPolicy(ctx context.Context, req *logsv1.DeleteRetentionPolicyRequest) (*logsv1.DeleteRetentionPolicyResponse, error) {
-	return change(ctx, s, req, req.GetLogGroupName(), &logsv1.DeleteRetentionPolicyResponse{}, func(g *logsv1.LogGroup) { g.RetentionInDays = nil })
+func (s *server) DeleteRetentionPolicy(
+	ctx context.Context, req *logsv1.DeleteRetentionPolicyRequest,
+) (*logsv1.DeleteRetentionPolicyResponse, error) {
+	return change(ctx, s, req, req.GetLogGroupName(), &logsv1.DeleteRetentionPolicyResponse{}, func(g *logsv1.LogGroup) {
+		g.RetentionInDays = nil
+	})
 }
 
 func (s *server) TagResource(ctx context.Context, req *logsv1.TagResourceRequest) (*logsv1.TagResourceResponse, error) {
@@ -152,7 +167,9 @@ func (s *server) UntagResource(ctx context.Context, req *logsv1.UntagResourceReq
 	})
 }
 
-func (s *server) ListTagsForResource(ctx context.Context, req *logsv1.ListTagsForResourceRequest) (*logsv1.ListTagsForResourceResponse, error) {
+func (s *server) ListTagsForResource(
+	ctx context.Context, req *logsv1.ListTagsForResourceRequest,
+) (*logsv1.ListTagsForResourceResponse, error) {
 	_, _, r, err := service.Read(ctx, s.cfg, find, req.GetResourceArn())
 	return &logsv1.ListTagsForResourceResponse{Tags: &awsv1.StringMap{Entries: r.GetLogGroup().GetTags().GetEntries()}}, err
 }

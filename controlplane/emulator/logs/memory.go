@@ -8,36 +8,41 @@ import (
 	"github.com/posternhq/postern/controlplane/service"
 )
 
-// entry is an event of a stream, or the creation of one. So a stream exists as long as it has an entry.
+// entry is either an event in a stream or the creation of a stream. A stream exists as long as it has an
+// entry.
 type entry struct {
 	account, region, group, stream string
 
-	created  bool // the stream; there is no message then
+	// created is true for the entry that creates the stream. That entry has no message.
+	created  bool
 	time     int64
 	ingested int64
 	message  string
-	serial   int64 // unlike that of any other entry
+	// serial is unique among all entries.
+	serial int64
 }
 
 func (e *entry) in(c service.Caller, group string) bool {
 	return e.group == group && e.account == c.Account && e.region == c.Region
 }
 
-// order is that of events with the same time, too.
+// order is a total order of entries, by time and then by serial number.
 func order(a, b *entry) int {
 	return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.serial, b.serial))
 }
 
 // memory keeps the latest entries of all streams. It is safe for concurrent use.
 type memory struct {
-	mu      sync.Mutex
-	entries []*entry // as they came
+	mu sync.Mutex
+	// entries is in order of arrival.
+	entries []*entry
 	size    int
 	serial  int64
 }
 
 const (
-	// maxSize limits the memory for entries, and overhead is what each takes beside its texts.
+	// maxSize limits the memory for entries. overhead is the memory that each entry takes in addition to
+	// its strings.
 	maxSize  = 64 << 20
 	overhead = 200
 )
@@ -74,7 +79,7 @@ func (m *memory) remove(which func(*entry) bool) {
 	})
 }
 
-// find returns entries in the order of their times. Nobody changes them.
+// find returns the matching entries, sorted by time. The caller must not modify them.
 func (m *memory) find(which func(*entry) bool) []*entry {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	logsv1 "github.com/posternhq/postern/proto/postern/logs/v1"
 )
 
-// within returns the group that a call is about, and the entries of its streams that are not too old.
+// within returns a log group, and those of its matching entries that are within the retention period.
 func (s *server) within(ctx context.Context, group string, which func(*entry) bool) (*logsv1.LogGroup, []*entry, error) {
 	_, c, r, err := service.Read(ctx, s.cfg, find, group)
 	if err != nil {
@@ -66,7 +66,9 @@ func (s *server) DeleteLogStream(ctx context.Context, req *logsv1.DeleteLogStrea
 	return &logsv1.DeleteLogStreamResponse{}, nil
 }
 
-func (s *server) DescribeLogStreams(ctx context.Context, req *logsv1.DescribeLogStreamsRequest) (*logsv1.DescribeLogStreamsResponse, error) {
+func (s *server) DescribeLogStreams(
+	ctx context.Context, req *logsv1.DescribeLogStreamsRequest,
+) (*logsv1.DescribeLogStreamsResponse, error) {
 	group, entries, err := s.within(ctx, cmp.Or(req.GetLogGroupName(), req.GetLogGroupIdentifier()), func(e *entry) bool {
 		return strings.HasPrefix(e.stream, req.GetLogStreamNamePrefix())
 	})

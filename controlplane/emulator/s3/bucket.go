@@ -1,8 +1,10 @@
 package s3
 
-// Letterboxes is a bucket of no account. An object in it is a letterbox: those who have no credentials, but
-// a URL, put their answers to a stack there. Its header LetterboxSecret is in the URL, and an answer replaces
-// the letterbox. If the key ends with Signals, many answers may come, and go to keys below it.
+// Letterboxes is an internal bucket that belongs to no real account. Each object in it is a letterbox, to
+// which a custom resource or a wait condition sends its response for a stack. The sender has no
+// credentials, only a URL that contains the value of the object's header LetterboxSecret. A response
+// replaces the letterbox. If the key ends in Signals, many responses can arrive, and each is stored under a
+// key below the letterbox.
 const (
 	Letterboxes      = "cloudformation-custom-resource-response"
 	LetterboxPath    = "/" + Letterboxes + "/"
@@ -11,5 +13,5 @@ const (
 	Signals          = "/Signals"
 )
 
-// TagsHeader is that of an object's headers which has its tags, as the query of a URL.
+// TagsHeader is the header in which an object stores its tags, encoded like the query of a URL.
 const TagsHeader = "X-Amz-Tagging"

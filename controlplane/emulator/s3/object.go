@@ -32,13 +32,15 @@ func (s *server) GetObject(ctx context.Context, req *s3v1.GetObjectRequest) (*s3
 	return &s3v1.GetObjectResponse{Object: r.GetObject()}, nil
 }
 
-// isVersion reports whether an object is the version that a request names, if it names one.
+// isVersion reports whether an object has the version id. An empty id matches any version.
 func isVersion(r *statev1.Record, id string) bool {
 	return id == "" || id == cmp.Or(r.GetObject().GetVersionId(), "null")
 }
 
 func (s *server) PutObject(ctx context.Context, req *s3v1.PutObjectRequest) (*s3v1.PutObjectResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(find, req.GetBucket(), func(v *state.View, _ service.Caller, bucket *statev1.Record) (*service.Decision[*s3v1.PutObjectResponse], error) {
+	return service.Change(ctx, s.cfg, req, service.On(find, req.GetBucket(), func(
+		v *state.View, _ service.Caller, bucket *statev1.Record,
+	) (*service.Decision[*s3v1.PutObjectResponse], error) {
 		if r := v.Get(objectKey(req.GetBucket(), req.GetKey())); r != nil && req.Tags != nil {
 			object := proto.CloneOf(r.GetObject())
 			proto.Merge(object, &s3v1.Object{Headers: map[string]string{TagsHeader: req.GetTags()}})
@@ -53,31 +55,36 @@ func (s *server) PutObject(ctx context.Context, req *s3v1.PutObjectRequest) (*s3
 	}))
 }
 
-// put adds an object, as of now, to a transaction.
+// put adds an object to a transaction, with the current time as its modification time.
 func (s *server) put(txn *statev1.Txn, bucket *s3v1.Bucket, key string, object *s3v1.Object) *s3v1.Object {
 	object = proto.CloneOf(object)
 	object.ModifiedMs, object.VersionId = s.cfg.Now().UnixMilli(), ""
 	if strings.Contains(bucket.GetSettings()["BucketVersioning"], ">Enabled<") {
-		object.VersionId = object.GetEtag() // by which Terraform sees that the code of a function has changed
+		// Terraform detects new function code by a change of the version ID.
+		object.VersionId = object.GetEtag()
 	}
 	txn.Puts = append(txn.Puts, state.NewRecord(objectKey(bucket.GetName(), key), object))
 	return object
 }
 
 func (s *server) DeleteObjects(ctx context.Context, req *s3v1.DeleteObjectsRequest) (*s3v1.DeleteObjectsResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(find, req.GetBucket(), func(v *state.View, _ service.Caller, bucket *statev1.Record) (*service.Decision[*s3v1.DeleteObjectsResponse], error) {
+	return service.Change(ctx, s.cfg, req, service.On(find, req.GetBucket(), func(
+		v *state.View, _ service.Caller, bucket *statev1.Record,
+	) (*service.Decision[*s3v1.DeleteObjectsResponse], error) {
 		txn := within(bucket)
 		for i, key := range req.GetKeys() {
 			r, version := v.Get(objectKey(req.GetBucket(), key)), ""
 			if i < len(req.GetVersionIds()) {
 				version = req.GetVersionIds()[i]
 			}
-			if r != nil && isVersion(r, version) { // an older one is gone already
+			// Only the latest version is stored, so an older version needs no deletion.
+			if r != nil && isVersion(r, version) {
 				txn.Deletes = append(txn.Deletes, r.GetKey())
 			}
 		}
 		if len(txn.Deletes) == 0 {
-			txn = nil // to delete what is not there succeeds
+			// Deleting objects that do not exist succeeds.
+			txn = nil
 		}
 		return service.Decided(txn, &s3v1.DeleteObjectsResponse{}), nil
 	}))
@@ -89,7 +96,8 @@ func (s *server) ListObjects(ctx context.Context, req *s3v1.ListObjectsRequest) 
 		return nil, err
 	}
 	answer := &s3v1.ListObjectsResponse{}
-	folder := "" // the last common prefix, whose other keys are passed over
+	// folder is the last common prefix returned. Further keys with that prefix are skipped.
+	folder := ""
 	for r := range v.List(statev1.Type_TYPE_OBJECT, "", "", req.GetBucket()+"/"+req.GetPrefix()) {
 		key := strings.TrimPrefix(r.GetKey().GetId(), req.GetBucket()+"/")
 		e := &s3v1.Entry{Name: key, Object: r.GetObject()}

@@ -1,9 +1,8 @@
-// Package s3 keeps the records of Amazon S3: buckets with their settings, objects, and uploads in
-// parts. The content of objects is none of its business: package objects stores it, and speaks AWS's
-// protocol.
+// Package s3 manages the records of Amazon S3: buckets with their settings, objects, and multipart uploads.
+// The package objects stores the content of objects and serves AWS's protocol.
 //
-// A bucket is for the identities of its own account. Its settings are kept and given back, without
-// any effect. The server is safe for concurrent use.
+// Only identities of a bucket's own account can use the bucket. Its settings are stored and returned, but
+// have no effect. The server is safe for concurrent use.
 package s3
 
 import (
@@ -45,8 +44,8 @@ func find(v *state.View, c service.Caller, name string) (*statev1.Record, error)
 	return r, nil
 }
 
-// within returns a transaction that changes what is in a bucket. It writes the bucket, too, so that
-// the deletion of an empty bucket conflicts.
+// within returns a transaction for changing the contents of a bucket. It also writes the bucket's record,
+// so that it conflicts with a concurrent deletion of the bucket.
 func within(bucket *statev1.Record) *statev1.Txn {
 	return &statev1.Txn{
 		Guards: []*statev1.Guard{service.Guard(bucket)},
@@ -74,14 +73,15 @@ func (s *server) CreateBucket(ctx context.Context, req *s3v1.CreateBucketRequest
 	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*s3v1.CreateBucketResponse], error) {
 		name, answer := req.GetBucket(), &s3v1.CreateBucketResponse{}
 		if _, err := netip.ParseAddr(name); err == nil || !bucketName().MatchString(name) || strings.Contains(name, "..") {
-			return nil, apierr.New(apierr.KindInvalid, "InvalidBucketName", "The specified bucket is not valid: a name has 3 to 63 of a-z, 0-9, dots and hyphens")
+			return nil, apierr.New(apierr.KindInvalid, "InvalidBucketName", "The specified bucket is not valid: a name must consist of 3 to 63 lower-case letters, digits, dots and hyphens")
 		}
 		if old := v.Get(bucketKey(name)).GetBucket(); old != nil {
 			switch {
 			case old.GetAccount() != c.Account:
 				return nil, apierr.New(apierr.KindExists, "BucketAlreadyExists", "The requested bucket name is not available. "+
 					"The bucket namespace is shared by all users of the system. Please select a different name and try again.")
-			case c.Region == "us-east-1" && old.GetRegion() == c.Region: // where S3 has kept its first behaviour
+			case c.Region == "us-east-1" && old.GetRegion() == c.Region:
+				// In us-east-1, S3 keeps its legacy behaviour: creating one's own bucket again succeeds.
 				return service.Decided(nil, answer), nil
 			}
 			return nil, apierr.New(apierr.KindExists, "BucketAlreadyOwnedByYou", "Your previous request to create the named bucket succeeded and you already own it.")
@@ -97,7 +97,9 @@ func (s *server) HeadBucket(ctx context.Context, req *s3v1.HeadBucketRequest) (*
 }
 
 func (s *server) DeleteBucket(ctx context.Context, req *s3v1.DeleteBucketRequest) (*s3v1.DeleteBucketResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(find, req.GetBucket(), func(v *state.View, _ service.Caller, r *statev1.Record) (*service.Decision[*s3v1.DeleteBucketResponse], error) {
+	return service.Change(ctx, s.cfg, req, service.On(find, req.GetBucket(), func(
+		v *state.View, _ service.Caller, r *statev1.Record,
+	) (*service.Decision[*s3v1.DeleteBucketResponse], error) {
 		for range v.List(statev1.Type_TYPE_OBJECT, "", "", req.GetBucket()+"/") {
 			return nil, apierr.New(apierr.KindExists, "BucketNotEmpty", "The bucket you tried to delete is not empty")
 		}
@@ -119,7 +121,9 @@ func (s *server) GetBucketSetting(ctx context.Context, req *s3v1.GetBucketSettin
 }
 
 func (s *server) PutBucketSetting(ctx context.Context, req *s3v1.PutBucketSettingRequest) (*s3v1.PutBucketSettingResponse, error) {
-	return service.Edit(ctx, s.cfg, req, find, req.GetBucket(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*s3v1.PutBucketSettingResponse, error) {
+	return service.Edit(ctx, s.cfg, req, find, req.GetBucket(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*s3v1.PutBucketSettingResponse, error) {
 		if r.GetBucket().Settings == nil {
 			r.GetBucket().Settings = map[string]string{}
 		}

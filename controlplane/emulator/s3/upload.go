@@ -32,10 +32,15 @@ func findUpload(v *state.View, c service.Caller, name, key, id string) (bucket, 
 	return bucket, upload, nil
 }
 
-func (s *server) CreateMultipartUpload(ctx context.Context, req *s3v1.CreateMultipartUploadRequest) (*s3v1.CreateMultipartUploadResponse, error) {
-	return service.Change(ctx, s.cfg, req, service.On(find, req.GetBucket(), func(_ *state.View, _ service.Caller, bucket *statev1.Record) (*service.Decision[*s3v1.CreateMultipartUploadResponse], error) {
+func (s *server) CreateMultipartUpload(
+	ctx context.Context, req *s3v1.CreateMultipartUploadRequest,
+) (*s3v1.CreateMultipartUploadResponse, error) {
+	return service.Change(ctx, s.cfg, req, service.On(find, req.GetBucket(), func(
+		_ *state.View, _ service.Caller, bucket *statev1.Record,
+	) (*service.Decision[*s3v1.CreateMultipartUploadResponse], error) {
 		id, txn := s.cfg.Alphanumeric(32), within(bucket)
-		txn.Puts = append(txn.Puts, state.NewRecord(uploadKey(req.GetBucket(), id), &s3v1.Upload{Key: req.GetKey(), Headers: req.GetHeaders()}))
+		upload := &s3v1.Upload{Key: req.GetKey(), Headers: req.GetHeaders()}
+		txn.Puts = append(txn.Puts, state.NewRecord(uploadKey(req.GetBucket(), id), upload))
 		return service.Decided(txn, &s3v1.CreateMultipartUploadResponse{UploadId: id}), nil
 	}))
 }
@@ -70,13 +75,17 @@ func (s *server) ListParts(ctx context.Context, req *s3v1.ListPartsRequest) (*s3
 	return &s3v1.ListPartsResponse{Parts: r.GetUpload().GetParts()}, err
 }
 
-func (s *server) CompleteMultipartUpload(ctx context.Context, req *s3v1.CompleteMultipartUploadRequest) (*s3v1.CompleteMultipartUploadResponse, error) {
-	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*s3v1.CompleteMultipartUploadResponse], error) {
+func (s *server) CompleteMultipartUpload(
+	ctx context.Context, req *s3v1.CompleteMultipartUploadRequest,
+) (*s3v1.CompleteMultipartUploadResponse, error) {
+	return service.Change(ctx, s.cfg, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*s3v1.CompleteMultipartUploadResponse], error) {
 		bucket, r, err := findUpload(v, c, req.GetBucket(), req.GetKey(), req.GetUploadId())
 		if err != nil {
 			return nil, err
 		}
-		// The ETag of such an object is the MD5 of those of its parts, with their number.
+		// The ETag of a multipart object is the MD5 of the parts' MD5s, followed by the number of parts.
 		whole, sums := &s3v1.Object{Headers: r.GetUpload().GetHeaders()}, md5.New()
 		for n, chosen := range req.GetParts() {
 			if n > 0 && chosen.GetNumber() <= req.GetParts()[n-1].GetNumber() {
@@ -104,8 +113,12 @@ func (s *server) CompleteMultipartUpload(ctx context.Context, req *s3v1.Complete
 	})
 }
 
-func (s *server) AbortMultipartUpload(ctx context.Context, req *s3v1.AbortMultipartUploadRequest) (*s3v1.AbortMultipartUploadResponse, error) {
-	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*s3v1.AbortMultipartUploadResponse], error) {
+func (s *server) AbortMultipartUpload(
+	ctx context.Context, req *s3v1.AbortMultipartUploadRequest,
+) (*s3v1.AbortMultipartUploadResponse, error) {
+	return service.Change(ctx, s.cfg, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*s3v1.AbortMultipartUploadResponse], error) {
 		_, r, err := findUpload(v, c, req.GetBucket(), req.GetKey(), req.GetUploadId())
 		if err != nil {
 			return nil, err

@@ -14,12 +14,15 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-func (s *server) GetParametersByPath(ctx context.Context, req *ssmv1.GetParametersByPathRequest) (*ssmv1.GetParametersByPathResponse, error) {
+func (s *server) GetParametersByPath(
+	ctx context.Context, req *ssmv1.GetParametersByPathRequest,
+) (*ssmv1.GetParametersByPathResponse, error) {
 	depth := "OneLevel"
 	if req.GetRecursive() {
 		depth = "Recursive"
 	}
-	filters := append(slices.Clone(req.GetParameterFilters()), &ssmv1.ParameterStringFilter{Key: new("Path"), Option: &depth, Values: []string{req.GetPath()}})
+	pathFilter := &ssmv1.ParameterStringFilter{Key: new("Path"), Option: &depth, Values: []string{req.GetPath()}}
+	filters := append(slices.Clone(req.GetParameterFilters()), pathFilter)
 	page, next, err := s.page(ctx, filters, cmp.Or(req.GetMaxResults(), 10), req.GetNextToken())
 	if err != nil {
 		return nil, err
@@ -64,9 +67,11 @@ func (s *server) DescribeParameters(ctx context.Context, req *ssmv1.DescribePara
 	return answer, nil
 }
 
-// page returns the parameters that match all filters, in the order of their names, and the token
-// of the next page, which is the last name.
-func (s *server) page(ctx context.Context, filters []*ssmv1.ParameterStringFilter, n int32, after string) ([]*statev1.Record, *string, error) {
+// page returns the parameters that match all filters, sorted by name. The token for the next page is the
+// last name returned.
+func (s *server) page(
+	ctx context.Context, filters []*ssmv1.ParameterStringFilter, n int32, after string,
+) ([]*statev1.Record, *string, error) {
 	v, err := service.View(ctx, s.cfg)
 	if err != nil {
 		return nil, nil, err
@@ -88,7 +93,7 @@ func (s *server) page(ctx context.Context, filters []*ssmv1.ParameterStringFilte
 	return page, next, nil
 }
 
-// matches reports whether a parameter passes a filter, or returns what is wrong with the filter.
+// matches reports whether a parameter passes a filter. It returns an error if the filter is invalid.
 func matches(f *ssmv1.ParameterStringFilter, p *statev1.Parameter) (bool, error) {
 	var has string
 	switch key := f.GetKey(); {
@@ -96,9 +101,11 @@ func matches(f *ssmv1.ParameterStringFilter, p *statev1.Parameter) (bool, error)
 		if option := cmp.Or(f.GetOption(), "OneLevel"); option != "OneLevel" && option != "Recursive" {
 			return false, badOption(option)
 		}
-		return slices.ContainsFunc(f.GetValues(), func(path string) bool { return below(path, p.GetVersion().GetName(), f.GetOption() == "Recursive") }), nil
+		return slices.ContainsFunc(f.GetValues(), func(path string) bool {
+			return below(path, p.GetVersion().GetName(), f.GetOption() == "Recursive")
+		}), nil
 	case key == "Name":
-		// The slash in front may be left out.
+		// The leading slash is optional.
 		has = strings.TrimPrefix(p.GetVersion().GetName(), "/")
 	case key == "Type":
 		has = p.GetVersion().GetType()
@@ -139,13 +146,15 @@ func badOption(option string) error {
 	return apierr.New(apierr.KindInvalid, "InvalidFilterOption", "The filter option %s is not valid.", option)
 }
 
-// below reports whether a parameter is below a path, directly or at any level.
+// below reports whether a name is directly under a path or, if deep is true, at any level under it.
 func below(path, name string, deep bool) bool {
 	rest, ok := strings.CutPrefix("/"+strings.TrimPrefix(name, "/"), strings.TrimSuffix(path, "/")+"/")
 	return ok && (deep || !strings.Contains(rest, "/"))
 }
 
-func (s *server) GetParameterHistory(ctx context.Context, req *ssmv1.GetParameterHistoryRequest) (*ssmv1.GetParameterHistoryResponse, error) {
+func (s *server) GetParameterHistory(
+	ctx context.Context, req *ssmv1.GetParameterHistoryRequest,
+) (*ssmv1.GetParameterHistoryResponse, error) {
 	v, err := service.View(ctx, s.cfg)
 	if err != nil {
 		return nil, err

@@ -36,7 +36,7 @@ func (s *server) PutParameter(ctx context.Context, req *ssmv1.PutParameterReques
 			return nil, apierr.New(apierr.KindExists, "ParameterAlreadyExists",
 				"The parameter already exists. To overwrite this value, set the overwrite option in the request to true.")
 		default:
-			// What the request leaves out stays.
+			// Members that the request omits keep their values.
 			next = proto.CloneOf(old.GetParameter().GetVersion())
 			*next.Version++
 			p.Version, p.Tags = next, old.GetParameter().GetTags()
@@ -72,13 +72,13 @@ func (s *server) PutParameter(ctx context.Context, req *ssmv1.PutParameterReques
 	})
 }
 
-// maxValue is the size of values in the tier Standard, maxAdvanced that in the other.
+// maxValue limits the size of a value in the Standard tier, and maxAdvanced in the Advanced tier.
 const (
 	maxValue    = 4096
 	maxAdvanced = 8192
 )
 
-// set sets the members that a request has, and checks the value against them.
+// set applies the members of a request to the next version, and validates the value against them.
 func set(next *ssmv1.ParameterHistory, req *ssmv1.PutParameterRequest) error {
 	next.Type, next.Description = cmp.Or(req.Type, next.Type), cmp.Or(req.Description, next.Description)
 	next.AllowedPattern, next.DataType = cmp.Or(req.AllowedPattern, next.AllowedPattern), cmp.Or(req.DataType, next.DataType)
@@ -143,7 +143,9 @@ func (s *server) GetParameters(ctx context.Context, req *ssmv1.GetParametersRequ
 }
 
 func (s *server) DeleteParameter(ctx context.Context, req *ssmv1.DeleteParameterRequest) (*ssmv1.DeleteParameterResponse, error) {
-	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*ssmv1.DeleteParameterResponse], error) {
+	return service.Change(ctx, s.cfg, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*ssmv1.DeleteParameterResponse], error) {
 		txn := &statev1.Txn{}
 		if !remove(txn, v, c, req.GetName()) {
 			return nil, notFound()
@@ -152,7 +154,7 @@ func (s *server) DeleteParameter(ctx context.Context, req *ssmv1.DeleteParameter
 	})
 }
 
-// remove deletes a parameter with all its versions, and reports whether there is one.
+// remove deletes a parameter with all its versions, and reports whether the parameter existed.
 func remove(txn *statev1.Txn, v *state.View, c service.Caller, name string) bool {
 	r := v.Get(c.Key(statev1.Type_TYPE_PARAMETER, named(c, name)))
 	if r == nil {
@@ -166,7 +168,9 @@ func remove(txn *statev1.Txn, v *state.View, c service.Caller, name string) bool
 }
 
 func (s *server) DeleteParameters(ctx context.Context, req *ssmv1.DeleteParametersRequest) (*ssmv1.DeleteParametersResponse, error) {
-	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[*ssmv1.DeleteParametersResponse], error) {
+	return service.Change(ctx, s.cfg, req, func(
+		v *state.View, c service.Caller,
+	) (*service.Decision[*ssmv1.DeleteParametersResponse], error) {
 		txn, answer := &statev1.Txn{}, &ssmv1.DeleteParametersResponse{}
 		for _, name := range req.GetNames() {
 			if remove(txn, v, c, name) {

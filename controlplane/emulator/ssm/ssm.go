@@ -1,8 +1,8 @@
 // Package ssm implements the Parameter Store of AWS Systems Manager.
 //
-// The current version of a parameter is a record under its name, and each earlier one a record of
-// its own. Values of the type SecureString are sealed with the cluster's key. There are no labels,
-// policies or public parameters of AWS.
+// The current version of a parameter is a record under its name, and each earlier version is a separate
+// record. SecureString values are sealed with the cluster's key. Labels, parameter policies and AWS's
+// public parameters are not supported.
 //
 // The server is safe for concurrent use.
 package ssm
@@ -42,8 +42,8 @@ func arnOf(c service.Caller, name string) string {
 	return partition.ARN("ssm", c.Region, c.Account, "parameter/"+strings.TrimPrefix(name, "/"))
 }
 
-// named returns the name in a request, which can also be the caller's own ARN of the parameter. A
-// name of several levels begins with a slash, which ARNs lack.
+// named returns the name of a parameter, given its name or its ARN in the caller's account. A hierarchical
+// name begins with a slash, which its ARN omits.
 func named(c service.Caller, text string) string {
 	name, isARN := strings.CutPrefix(text, arnOf(c, ""))
 	if isARN && strings.Contains(name, "/") {
@@ -71,7 +71,8 @@ func checkName(name string) error {
 	case name[0] != '/' && strings.Contains(name, "/"):
 		return invalid("Parameter name must be a fully qualified name.")
 	case strings.Count(name, "/") > maxLevels:
-		return apierr.New(apierr.KindInvalid, "HierarchyLevelLimitExceededException", "A parameter name can have at most %d levels", maxLevels)
+		return apierr.New(apierr.KindInvalid, "HierarchyLevelLimitExceededException",
+			"A parameter name can have at most %d levels", maxLevels)
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 // maxTags is AWS's limit for a parameter.
 const maxTags = 50
 
-// withTags returns tags with others added or replaced, ordered by key.
+// withTags returns tags with the tags in more added or replaced, sorted by key.
 func withTags(tags, more []*ssmv1.Tag) ([]*ssmv1.Tag, error) {
 	tags = service.WithTags(tags, more)
 	if len(tags) > maxTags {
@@ -22,11 +22,12 @@ func withTags(tags, more []*ssmv1.Tag) ([]*ssmv1.Tag, error) {
 	return tags, nil
 }
 
-// tagged finds what the operations on tags are about.
+// tagged returns the Finder for the resource type that a tagging request names.
 func tagged(kind string) service.Finder {
 	return func(v *state.View, c service.Caller, id string) (*statev1.Record, error) {
 		if kind != "Parameter" {
-			return nil, apierr.New(apierr.KindInvalid, "InvalidResourceType", "Postern has only parameters, and no resource of the type %s", kind)
+			return nil, apierr.New(apierr.KindInvalid, "InvalidResourceType",
+				"Postern supports only the resource type Parameter, and not %s", kind)
 		}
 		if r := v.Get(c.Key(statev1.Type_TYPE_PARAMETER, named(c, id))); r != nil {
 			return r, nil
@@ -36,20 +37,28 @@ func tagged(kind string) service.Finder {
 }
 
 func (s *server) AddTagsToResource(ctx context.Context, req *ssmv1.AddTagsToResourceRequest) (*ssmv1.AddTagsToResourceResponse, error) {
-	return service.Edit(ctx, s.cfg, req, tagged(req.GetResourceType()), req.GetResourceId(), func(_ *state.View, _ service.Caller, r *statev1.Record) (_ *ssmv1.AddTagsToResourceResponse, err error) {
+	return service.Edit(ctx, s.cfg, req, tagged(req.GetResourceType()), req.GetResourceId(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (_ *ssmv1.AddTagsToResourceResponse, err error) {
 		r.GetParameter().Tags, err = withTags(r.GetParameter().GetTags(), req.GetTags())
 		return &ssmv1.AddTagsToResourceResponse{}, err
 	})
 }
 
-func (s *server) RemoveTagsFromResource(ctx context.Context, req *ssmv1.RemoveTagsFromResourceRequest) (*ssmv1.RemoveTagsFromResourceResponse, error) {
-	return service.Edit(ctx, s.cfg, req, tagged(req.GetResourceType()), req.GetResourceId(), func(_ *state.View, _ service.Caller, r *statev1.Record) (*ssmv1.RemoveTagsFromResourceResponse, error) {
+func (s *server) RemoveTagsFromResource(
+	ctx context.Context, req *ssmv1.RemoveTagsFromResourceRequest,
+) (*ssmv1.RemoveTagsFromResourceResponse, error) {
+	return service.Edit(ctx, s.cfg, req, tagged(req.GetResourceType()), req.GetResourceId(), func(
+		_ *state.View, _ service.Caller, r *statev1.Record,
+	) (*ssmv1.RemoveTagsFromResourceResponse, error) {
 		r.GetParameter().Tags = service.WithoutTags(r.GetParameter().GetTags(), req.GetTagKeys()...)
 		return &ssmv1.RemoveTagsFromResourceResponse{}, nil
 	})
 }
 
-func (s *server) ListTagsForResource(ctx context.Context, req *ssmv1.ListTagsForResourceRequest) (*ssmv1.ListTagsForResourceResponse, error) {
+func (s *server) ListTagsForResource(
+	ctx context.Context, req *ssmv1.ListTagsForResourceRequest,
+) (*ssmv1.ListTagsForResourceResponse, error) {
 	_, _, r, err := service.Read(ctx, s.cfg, tagged(req.GetResourceType()), req.GetResourceId())
 	return &ssmv1.ListTagsForResourceResponse{TagList: r.GetParameter().GetTags()}, err
 }

@@ -130,7 +130,8 @@ func fill(m protoreflect.Message, in values) error {
 		}
 		f := fieldOf(m.Descriptor(), name)
 		if f == nil {
-			return apierr.Unsupported("Postern has no %s in %s", name, strings.TrimSuffix(string(m.Descriptor().Name()), "Request"))
+			operation := strings.TrimSuffix(string(m.Descriptor().Name()), "Request")
+			return apierr.Unsupported("Postern does not support the member %s in %s", name, operation)
 		}
 		if err := set(m, f, v); err != nil {
 			return err

@@ -123,7 +123,7 @@ func custom(request string) func(*Step) {
 		// If the invocation fails, no response will arrive.
 		failure := s.handle(tree.String(event))
 		var said struct {
-			Status, Reason, PhysicalResourceId string //nolint:revive // as functions write it
+			Status, Reason, PhysicalResourceId string //nolint:revive // The names are AWS's.
 			Data                               values
 		}
 		began := time.Now()
@@ -191,7 +191,7 @@ func awaitSignals(s *Step) {
 			return false
 		}
 		for _, entry := range found.List("entries") {
-			var said struct{ Status, Reason, UniqueId, Data string } //nolint:revive // as senders write it
+			var said struct{ Status, Reason, UniqueId, Data string } //nolint:revive // The names are AWS's.
 			if !s.letter(entry.Get("name"), &said) {
 				return false
 			}

@@ -67,7 +67,7 @@ func (c *Client) Object(ctx context.Context, bucket, key, version string) (strin
 		err = textfile.Check(content)
 	}
 	if err != nil {
-		return "", apierr.BadRequest("s3://%s/%s is no text: %v", bucket, key, err)
+		return "", apierr.BadRequest("s3://%s/%s is not a text file: %v", bucket, key, err)
 	}
 	return string(content), nil
 }

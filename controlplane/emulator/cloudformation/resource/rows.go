@@ -536,7 +536,9 @@ var initials = values{
 	"memorysize":                   "128",
 	"architectures":                []any{"x86_64"},
 	"invokemode":                   "BUFFERED",
-	"tracingconfig":                values{"Mode": "PassThrough"}, "ephemeralstorage": values{"Size": "512"}, "snapstart": values{"ApplyOn": "None"},
+	"tracingconfig":                values{"Mode": "PassThrough"},
+	"ephemeralstorage":             values{"Size": "512"},
+	"snapstart":                    values{"ApplyOn": "None"},
 }
 
 // IsCustom reports whether a type is a custom resource, which a function implements.

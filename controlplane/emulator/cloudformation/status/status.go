@@ -148,7 +148,9 @@ func deployable(more ...Status) []Status {
 }
 
 // OfStack returns the status in the description of a stack.
-func OfStack(stack interface{ GetStackStatus() string }) Status { return Status(stack.GetStackStatus()) }
+func OfStack(stack interface{ GetStackStatus() string }) Status {
+	return Status(stack.GetStackStatus())
+}
 
 // OfResource returns the status in the record of a resource.
 func OfResource(resource interface{ GetStatus() string }) Status { return Status(resource.GetStatus()) }

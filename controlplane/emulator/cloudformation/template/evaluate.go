@@ -248,7 +248,7 @@ func unsupportedFunction(name string) error {
 // functions can double a string at each level.
 func (s *Scope) tooLong(length int) bool {
 	if length > MaxSize {
-		s.fail(templateError("a function makes a text of more than %d bytes", MaxSize))
+		s.fail(templateError("a function produces a string of more than %d bytes", MaxSize))
 	}
 	return length > MaxSize
 }

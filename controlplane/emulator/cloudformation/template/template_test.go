@@ -44,7 +44,7 @@ func TestMistakes(t *testing.T) {
 		"Resources: {'Fn::ForEach::A': [B, [c], {}]}":                               "Template format error: Resource name Fn::ForEach::A is non alphanumeric.",
 		"Resources: {A: {" + parameter + "!Joni [a]}}}":                             "Template Error: Encountered unsupported function: Fn::Joni",
 		"Resources: {A: {" + parameter + "{Ref: !Sub a}}}}":                         "Template error: every Ref object must have a single String value.",
-		"Resources: {A: {" + parameter + doubled + "}}}":                            "Template error: a function makes a text of more than 1048576 bytes",
+		"Resources: {A: {" + parameter + doubled + "}}}":                            "Template error: a function produces a string of more than 1048576 bytes",
 		"Resources: {" + many + "}":                                                 "Template format error: Number of resources, 501, is greater than maximum allowed, 500",
 		one + "AWSTemplateFormatVersion: 2020-01-01":                                "Template format error: 2020-01-01 is not a supported value for AWSTemplateFormatVersion.",
 		one + "Conditions: {C: !Equals [!Ref A, a]}":                                "Template format error: Unresolved dependencies [A]. Cannot reference resources in the Conditions block of the template",
