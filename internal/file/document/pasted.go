@@ -11,14 +11,15 @@ import (
 
 // YAML accepts typographic quotes, dashes and no-break spaces as part of an unquoted scalar, so a
 // pasted document often parses with the wrong meaning. This file rejects such scalars. Quoted and
-// block scalars may contain any character.
+// block scalars may contain any character. ParseLax rejects none, because CloudFormation accepts
+// them, and the templates of existing stacks must stay readable.
 
 // proseKeys are the keys, in lower case, whose values are written for people and are never checked.
 var proseKeys = []string{"description", "constraintdescription", "summary", "title", "comment", "example"}
 
 // checkPasted returns an error if a node is an unquoted scalar with a misplaced lookalike.
-func checkPasted(n *yaml.Node) error {
-	if n.Kind != yaml.ScalarNode || n.Style&^yaml.TaggedStyle != 0 {
+func (r *yamlReader) checkPasted(n *yaml.Node) error {
+	if r.lax || n.Kind != yaml.ScalarNode || n.Style&^yaml.TaggedStyle != 0 {
 		return nil
 	}
 	c, found := lookalike.Misplaced(n.Value)
@@ -44,20 +45,20 @@ func checkPasted(n *yaml.Node) error {
 }
 
 // checkPastedField calls checkPasted for a key and, unless it is prose, for the key's value.
-func checkPastedField(key, value *yaml.Node) error {
-	if err := checkPasted(key); err != nil {
+func (r *yamlReader) checkPastedField(key, value *yaml.Node) error {
+	if err := r.checkPasted(key); err != nil {
 		return err
 	}
 	if slices.Contains(proseKeys, strings.ToLower(key.Value)) {
 		return nil
 	}
-	return checkPasted(value)
+	return r.checkPasted(value)
 }
 
-// pastedNote returns a note about the lookalike that may have caused a YAML syntax error, or an
-// empty string. The parser reports the line where it gave up or where the enclosing block began, so
-// the cause can be on any line.
-func pastedNote(text string) string {
+// PastedNote returns a note about the first misplaced lookalike in a document, to be appended to an
+// error, or an empty string if there is none. It searches the whole text, because an error is often
+// reported far from its cause.
+func PastedNote(text string) string {
 	offset := 0
 	for line := range strings.Lines(text) {
 		content, _, _ := strings.Cut(strings.TrimRight(line, "\r\n"), "#")

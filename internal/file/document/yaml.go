@@ -37,7 +37,8 @@ func parseYAML(text []byte, lax bool, maxAliased int) (*Value, error) {
 		return nil, ErrEmpty
 	}
 	err := documents.Decode(&second)
-	for err == nil && (len(second.Content) == 0 || second.Content[0].ShortTag() == "!!null") { // --- at the end begins one
+	// Skip empty documents, such as the one that a trailing --- starts.
+	for err == nil && (len(second.Content) == 0 || second.Content[0].ShortTag() == "!!null") {
 		second = yaml.Node{}
 		err = documents.Decode(&second)
 	}
@@ -51,12 +52,14 @@ func parseYAML(text []byte, lax bool, maxAliased int) (*Value, error) {
 	return r.value(first.Content[0], 0)
 }
 
-// after returns an error about what follows a text.
+// after returns an error at the position that follows the text before.
 func after(before, message string) error {
-	return &Error{Line: strings.Count(before, "\n") + 1, Column: utf8.RuneCountInString(before[strings.LastIndexByte(before, '\n')+1:]) + 1, Message: message}
+	lastLine := before[strings.LastIndexByte(before, '\n')+1:]
+	return &Error{Line: strings.Count(before, "\n") + 1, Column: utf8.RuneCountInString(lastLine) + 1, Message: message}
 }
 
-// syntaxError adds the column, which errors of go.yaml.in/yaml lack, where the text shows it.
+// syntaxError converts an error of the YAML library, which has no column. It adds the column if it can find
+// the cause in the text.
 func syntaxError(text []byte, err error) error {
 	if errors.Is(err, io.EOF) {
 		return ErrEmpty
@@ -74,8 +77,10 @@ func syntaxError(text []byte, err error) error {
 		before, _, _ := strings.Cut(string(text), "*"+m[1])
 		return after(before, fmt.Sprintf("there is no anchor &%s before this alias", m[1]))
 	}
-	if at.Message == "control characters are not allowed" { // the library doesn't say where
-		if i := strings.IndexFunc(string(text), func(c rune) bool { return unicode.IsControl(c) && !strings.ContainsRune("\t\n\r\u0085", c) }); i >= 0 {
+	// The library reports no position for this error.
+	if at.Message == "control characters are not allowed" {
+		forbidden := func(c rune) bool { return unicode.IsControl(c) && !strings.ContainsRune("\t\n\r\u0085", c) }
+		if i := strings.IndexFunc(string(text), forbidden); i >= 0 {
 			c, _ := utf8.DecodeRune(text[i:])
 			return after(string(text[:i]), fmt.Sprintf("the control character %U, which YAML doesn't allow: delete it", c))
 		}
@@ -88,7 +93,7 @@ func syntaxError(text []byte, err error) error {
 			return at
 		}
 	}
-	at.Message += pastedNote(string(text))
+	at.Message += PastedNote(string(text))
 	return at
 }
 
@@ -104,7 +109,7 @@ func (r *yamlReader) value(n *yaml.Node, depth int) (*Value, error) {
 	if n.Kind == yaml.AliasNode {
 		value := r.anchors[n.Alias]
 		if value == nil {
-			return nil, v.Errorf("the alias *%s stands inside its own anchor", n.Value)
+			return nil, v.Errorf("the alias *%s is used inside its own anchor", n.Value)
 		}
 		r.aliased += value.size()
 		if r.aliased > r.maxAliased {
@@ -119,7 +124,7 @@ func (r *yamlReader) value(n *yaml.Node, depth int) (*Value, error) {
 	case yaml.SequenceNode:
 		v.Kind = List
 		for _, item := range n.Content {
-			if err := checkPasted(item); err != nil {
+			if err := r.checkPasted(item); err != nil {
 				return nil, err
 			}
 			value, err := r.value(item, depth+1)
@@ -133,7 +138,8 @@ func (r *yamlReader) value(n *yaml.Node, depth int) (*Value, error) {
 		err = r.fields(v, n.Content, depth)
 	default:
 		err = v.scan(n)
-		if is := false; r.lax && n.Style == 0 && v.Kind == Text && len(n.Value) > 1 && n.Decode(&is) == nil { // y and n stay letters
+		// The single letters y and n remain strings.
+		if is := false; r.lax && n.Style == 0 && v.Kind == Text && len(n.Value) > 1 && n.Decode(&is) == nil {
 			v.Kind, v.scalar = Bool, is
 		}
 	}
@@ -182,7 +188,7 @@ func (r *yamlReader) fields(v *Value, content []*yaml.Node, depth int) error {
 	seen := make(map[string]bool, len(content)/2)
 	var merged []*Value
 	for i := 0; i+1 < len(content); i += 2 {
-		if err := checkPastedField(content[i], content[i+1]); err != nil {
+		if err := r.checkPastedField(content[i], content[i+1]); err != nil {
 			return err
 		}
 		key, err := r.value(content[i], depth+1)

@@ -53,6 +53,19 @@ func badFormat(format string, args ...any) error {
 
 // Parse reads a template and reports the errors that do not depend on parameter values.
 func Parse(text string) (*Template, error) {
+	t, err := parse(text)
+	if e, ok := errors.AsType[*apierr.Error](err); ok {
+		// AWS's message does not reveal pasted characters, such as no-break spaces.
+		if note := document.PastedNote(text); note != "" {
+			explained := *e
+			explained.Message = strings.TrimSuffix(e.Message, ".") + note
+			return t, &explained
+		}
+	}
+	return t, err
+}
+
+func parse(text string) (*Template, error) {
 	root, err := document.ParseLax([]byte(text), MaxSize)
 	if errors.Is(err, document.ErrAliasesTooLarge) {
 		return nil, errAliases()
