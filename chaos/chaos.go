@@ -1,11 +1,11 @@
-// Package chaos runs experiments against a Postern cluster and judges them: it puts the
-// cluster under load, breaks it as an experiment says, checks every guarantee in what
-// the clients saw, and explains the run on one page.
+// Package chaos runs experiments against a Postern cluster and evaluates them. It puts the cluster under
+// load, injects the experiment's faults, checks every guarantee against the clients' observations, and
+// writes a one-page report.
 //
-// An experiment is always a file, also one that was drawn by a seed (Random, Pairs), so
-// each run can be repeated, changed and shortened (Shrink). The parts are packages of
-// their own: experiment and runner for the format of Chaos Toolkit, load and lab for the
-// clients and the cluster, history, check and report for what came out.
+// An experiment is always a file, even if it was generated from a seed (Random, Pairs), so every run can be
+// repeated, edited and minimized (Shrink). Subpackages do the work: experiment and runner implement the
+// format of Chaos Toolkit, load provides the clients, lab controls the cluster, and history, check and
+// report record and evaluate the results.
 package chaos
 
 import (
@@ -31,38 +31,39 @@ import (
 	"github.com/posternhq/postern/deploy/processes"
 )
 
-// Config of a run.
+// Config configures a run.
 type Config struct {
 	Experiment *experiment.Experiment
 	Variables  map[string]any
-	// Cluster is the folder of a running cluster; see Throwaway for another one.
+	// Cluster is the directory of a running cluster. Throwaway starts a temporary cluster.
 	Cluster string
-	// Out is the folder of the results, which must not exist.
+	// Out is the results directory, which must not exist yet.
 	Out string
-	// Rate is how many operations each client of the load begins in a second; 0 is without
-	// a load, and so without verdicts on most guarantees.
+	// Rate is the number of operations per second that each load client starts. 0 disables the load, and
+	// with it the verdicts on most guarantees.
 	Rate float64
 	Seed uint64
-	// Replay starts a node again at the end, to compare the state that it gets from its disk
-	// with that of the others.
+	// Replay restarts a node at the end, to compare the state that it loads from disk with the state of the
+	// other nodes.
 	Replay bool
 	// Judged changes how the run is judged.
 	Judged verdict.Config
-	// Command repeats the run.
+	// Command is the command line that repeats the run.
 	Command string
-	// Binary is the postern command, which makes programs clients in a VPC; "" is this program.
+	// Binary is the path of the postern binary, which is used to run programs inside a VPC. If it is empty,
+	// the current executable is used.
 	Binary string
 	Watch  func(phase runner.Phase, r *runner.Run, ended bool)
-	// Begun, if set, is called when the folder of the results is there.
+	// Begun, if set, is called once the results directory exists.
 	Begun func() error
-	// Judging, if set, is called when the history has ended. The search for an order of its
-	// operations can take a minute.
+	// Judging, if set, is called when the history is complete. The linearizability check that follows can
+	// take a minute.
 	Judging func()
 	// Now, if set, is called every second.
 	Now func(Now)
 }
 
-// The files of a run, in its folder.
+// These are the names of the files in a run's results directory.
 const (
 	historyFile  = "history.jsonl"
 	journalFile  = "journal.json"
@@ -70,14 +71,14 @@ const (
 	ReportFile   = "report.html"
 )
 
-// Bounds are those by which guarantees are judged (docs/chaos.md).
+// Bounds are the time limits that the checkers apply (docs/chaos.md).
 var Bounds = check.Config{Converges: 30 * time.Second, Brief: verdict.Brief}
 
 // warmUp is how long the load runs before the first activity.
 const warmUp = time.Second
 
-// Result of a run. The outcome is made of the others, and all that people and programs are told
-// is made of it.
+// Result is the result of a run. Outcome is derived from the other fields, and all output for people and
+// programs is derived from Outcome.
 type Result struct {
 	Journal  *runner.Journal
 	Verdicts []check.Verdict
@@ -89,14 +90,15 @@ func Judge(e *experiment.Experiment, journal *runner.Journal, judges *check.Chec
 	r := &Result{Journal: journal, Verdicts: judges.Verdicts()}
 	cfg.Warnings = judges.Warnings()
 	r.Outcome = verdict.Of(e, journal, r.Verdicts, cfg)
-	// Chaos Toolkit's tools know no outcome. They take a run for good that completed and did not deviate.
+	// Chaos Toolkit's tools ignore Outcome. They treat a run as successful if it completed and did not
+	// deviate, so the journal must reflect the failure.
 	if r.Outcome.ExitCode != 0 && journal.Status == runner.Completed && !journal.Deviated {
 		journal.Status = runner.Failed
 	}
 	return r
 }
 
-// Failed reports whether anything speaks against the system.
+// Failed reports whether the run found a failure of the system.
 func (r *Result) Failed() bool { return r.Outcome.ExitCode == 1 }
 
 // system is the cluster of an experiment, as its activities see it.
@@ -116,8 +118,8 @@ func (s system) Holds(_ context.Context, guarantee int) (bool, any, error) {
 	return v.Result != check.Violated, v, nil
 }
 
-// Run runs an experiment. An error means that it could not run, or that its results could
-// not be written; what is wrong with the system is in the Result.
+// Run runs an experiment. An error means that the experiment could not run, or that its results could not
+// be written. Failures of the system are reported in the Result.
 func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if cfg.Binary == "" {
 		self, err := os.Executable()
@@ -167,7 +169,8 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	return result, result.Write(cfg.Out, page)
 }
 
-// run runs the experiment. asked ends with ctx, or when somebody asks the experiment to stop.
+// run runs the experiment. The context asked is canceled when ctx is, or when a user asks the experiment to
+// stop.
 func run(ctx, asked context.Context, cfg Config, s system, shown *live) (*runner.Journal, error) {
 	began := time.Now()
 	following, stop := context.WithCancel(asked)
@@ -180,13 +183,23 @@ func run(ctx, asked context.Context, cfg Config, s system, shown *live) (*runner
 		if err != nil {
 			return nil, err
 		}
-		if clients, err = load.New(ctx, load.Config{Record: shown.record, Members: s.Members, Roots: roots, EdgePort: s.EdgePort(), Rate: cfg.Rate, Seed: cfg.Seed, Shared: !cfg.Replay}); err != nil {
+		loadConfig := load.Config{
+			Record:   shown.record,
+			Members:  s.Members,
+			Roots:    roots,
+			EdgePort: s.EdgePort(),
+			Rate:     cfg.Rate,
+			Seed:     cfg.Seed,
+			Shared:   !cfg.Replay,
+		}
+		if clients, err = load.New(ctx, loadConfig); err != nil {
 			return nil, err
 		}
 		go func() {
 			err := clients.Run(following)
 			if err != nil {
-				stop() // without its history, the run proves nothing
+				// Stop the run, because it proves nothing without its history.
+				stop()
 			}
 			loaded <- err
 		}()
@@ -196,57 +209,66 @@ func run(ctx, asked context.Context, cfg Config, s system, shown *live) (*runner
 		}
 	}
 	journal, err := runner.Execute(following, runner.Config{
-		Experiment: cfg.Experiment, Variables: cfg.Variables, Cluster: s, Watch: cfg.Watch, Changed: shown.changed, Inside: s.Inside(cfg.Binary), Environment: s.Environment(cfg.Binary),
+		Experiment:  cfg.Experiment,
+		Variables:   cfg.Variables,
+		Cluster:     s,
+		Watch:       cfg.Watch,
+		Changed:     shown.changed,
+		Inside:      s.Inside(cfg.Binary),
+		Environment: s.Environment(cfg.Binary),
 	})
 	stop()
 	if clients != nil {
 		if failed := <-loaded; failed != nil || err != nil {
 			return nil, errors.Join(err, failed)
 		}
-		// A run that ended at the first deviation has shown what it is for.
+		// A run that stopped at the first deviation already has its result.
 		if stopped := journal.Deviated && cfg.Experiment.Runtime.FailFast || journal.Stopped != nil; asked.Err() == nil && !stopped {
 			lastQuestions(asked, cfg, s, clients, journal)
 		}
 	}
-	if journal != nil && ctx.Err() == nil { // an interrupted terminal interrupts the cluster, too
+	// Ctrl-C in the terminal also interrupts the cluster, so skip this after an interrupt.
+	if journal != nil && ctx.Err() == nil {
 		journal.Programs = append(journal.Programs, s.Crashed(ctx, began)...)
 	}
-	if journal != nil && asked.Err() != nil { // perhaps after the last step
+	// The request to stop may have arrived after the last step.
+	if journal != nil && asked.Err() != nil {
 		journal.Status = runner.Interrupted
 		errors.As(context.Cause(asked), &journal.StoppedBy)
 	}
 	return journal, err
 }
 
-// asker is a load whose clients have ended.
+// asker queries the cluster after the load's clients have stopped.
 type asker interface {
 	Settle(ctx context.Context, atMost time.Duration, edgesOnly bool)
 	Compare(ctx context.Context)
 	List(ctx context.Context) error
 }
 
-// lastQuestions records what the cluster has come to. A cluster that does not answer any more still
-// gets its verdict, which has that among the failures.
+// lastQuestions records the final state of the cluster. If the cluster no longer responds, the run still
+// gets a verdict, which lists that as a failure.
 func lastQuestions(ctx context.Context, cfg Config, s interface{ Replay(context.Context) error }, clients asker, journal *runner.Journal) {
 	clients.Settle(ctx, 2*Bounds.Converges, DelaysNames(cfg.Experiment))
 	if cfg.Replay {
-		// If it does not start in time, the run still proves what it has shown.
+		// If the node does not restart in time, the other results of the run remain valid.
 		if s.Replay(ctx) == nil {
 			clients.Compare(ctx)
 		}
 	}
 	if err := clients.List(ctx); err != nil && ctx.Err() == nil {
-		journal.Programs = append(journal.Programs, runner.Crashed("the control plane", time.Now(), "no node answered at the end: "+err.Error()))
+		why := "no node answered at the end: " + err.Error()
+		journal.Programs = append(journal.Programs, runner.Crashed("the control plane", time.Now(), why))
 	}
 }
 
-// CreateHistory creates the file of the history in the folder of a run.
+// CreateHistory creates the history file in a run's results directory.
 func CreateHistory(out string) (*os.File, error) {
 	return os.OpenFile(filepath.Join(out, historyFile), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 }
 
-// Write writes the journal, the verdicts and the report into the folder that has the
-// history. page lacks what the result has.
+// Write writes the journal, the verdicts and the report to the directory that contains the history. It
+// fills in the journal, verdicts and outcome of page.
 func (r *Result) Write(out string, page report.Input) error {
 	journal := struct {
 		*runner.Journal
@@ -265,12 +287,15 @@ func (r *Result) Write(out string, page report.Input) error {
 	if err != nil {
 		return err
 	}
-	page.Journal, page.Verdicts, page.Outcome = r.Journal, r.Verdicts, r.Outcome
+	page.Journal = r.Journal
+	page.Verdicts = r.Verdicts
+	page.Outcome = r.Outcome
 	page.Lines = func() iter.Seq2[history.Line, error] { return history.File(filepath.Join(out, historyFile)) }
 	return errors.Join(report.Write(file, page), file.Close())
 }
 
-// DelaysNames reports whether an experiment has a fault after which nobody waits for DNS servers.
+// DelaysNames reports whether an experiment contains a fault that delays DNS changes so long that the run
+// cannot wait for the DNS servers.
 func DelaysNames(e *experiment.Experiment) bool {
 	return slices.ContainsFunc(slices.Concat(e.Method, e.Rollbacks), func(a *experiment.Activity) bool {
 		p := a.Provider.Postern
@@ -278,13 +303,17 @@ func DelaysNames(e *experiment.Experiment) bool {
 	})
 }
 
-// staleness is the bound of the second edge of a cluster for one run. The first one has none.
+// staleness is the staleness bound of the second edge of a temporary cluster. The first edge has no bound.
 const staleness = 2 * time.Second
 
-// Throwaway starts a cluster for one run, in a folder that end removes. It ends with this
-// process, whatever becomes of that. progress gets its log.
-func Throwaway(ctx context.Context, binary, dir string, layout processes.Layout, progress func(processes.Progress)) (end func() error, err error) {
-	layout.FreePorts, layout.MaxStaleness, layout.Settings = true, []time.Duration{0, staleness}, load.Settings()
+// Throwaway starts a temporary cluster in a directory that end removes. The cluster also stops when this
+// process exits or is killed. The function progress receives its startup messages.
+func Throwaway(
+	ctx context.Context, binary, dir string, layout processes.Layout, progress func(processes.Progress),
+) (end func() error, err error) {
+	layout.FreePorts = true
+	layout.MaxStaleness = []time.Duration{0, staleness}
+	layout.Settings = load.Settings()
 	supervisor, err := processes.NewSupervisor(processes.SupervisorConfig{Binary: binary, Dir: dir, Layout: layout})
 	if err != nil {
 		return nil, err
@@ -316,8 +345,8 @@ func Throwaway(ctx context.Context, binary, dir string, layout processes.Layout,
 	}
 }
 
-// Copy writes the text of an experiment beside its results, so that a folder has all that
-// a repetition needs.
+// Copy writes the text of an experiment to its results directory, so that the run can be repeated from that
+// directory.
 func Copy(out string, text []byte) error {
 	return os.WriteFile(filepath.Join(out, "experiment.yaml"), text, 0o600)
 }

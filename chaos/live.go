@@ -18,17 +18,17 @@ import (
 	"github.com/posternhq/postern/deploy/processes"
 )
 
-// Now is what a run tells every second while it goes on.
+// Now is the progress that a run reports every second.
 type Now struct {
-	// Left is the rest of the method's pauses.
+	// Left is the remaining time of the method's pauses.
 	Left   time.Duration
 	Leader string
-	// Calls and Failed are those of the last seconds.
+	// Calls and Failed count the requests of the last few seconds.
 	Calls, Failed int
 	Outcome       verdict.Outcome
 }
 
-// live tells of a run while it goes on: the terminal, and the console of its cluster.
+// live reports the progress of a run to the terminal and to the cluster's console.
 type live struct {
 	cfg     Config
 	record  *history.Recorder
@@ -37,20 +37,21 @@ type live struct {
 
 	mu      sync.Mutex
 	journal runner.Journal
-	checked time.Time // when the hypothesis held for the first time
+	// checked is when the hypothesis first held.
+	checked time.Time
 	leader  string
 }
 
 const (
 	tellEvery = time.Second
-	// recent are the seconds whose failures the terminal shows.
+	// recent is the number of seconds for which the terminal shows failures.
 	recent = 5
-	// resting is how many times as long as a page takes the next one waits: a long history
-	// costs a share of the machine that nobody notices.
+	// resting is the pause after rendering a page, as a multiple of the rendering time. It limits the CPU
+	// share that a long history costs.
 	resting = 10
 )
 
-// add takes a line of the history.
+// add receives a line of the history.
 func (l *live) add(line history.Line) {
 	l.calls.Add(line)
 	if line.Kind == history.Leader {
@@ -60,7 +61,7 @@ func (l *live) add(line history.Line) {
 	}
 }
 
-// changed takes the journal so far.
+// changed receives the current state of the journal.
 func (l *live) changed(j runner.Journal) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -70,7 +71,7 @@ func (l *live) changed(j runner.Journal) {
 	}
 }
 
-// follow tells until end is called. It calls ask if somebody asks the run to stop.
+// follow reports progress until end is called. It calls ask if a user asks the run to stop.
 func (l *live) follow(ctx context.Context, ask context.CancelCauseFunc) (end func()) {
 	over := make(chan struct{})
 	var telling sync.WaitGroup
@@ -90,7 +91,9 @@ func (l *live) loop(ctx context.Context, over <-chan struct{}, ask context.Cance
 		case <-time.After(tellEvery):
 		}
 		l.mu.Lock()
-		journal, leader, checked := l.journal, l.leader, l.checked
+		journal := l.journal
+		leader := l.leader
+		checked := l.checked
 		l.mu.Unlock()
 		if checked.IsZero() {
 			checked = time.Now()
@@ -101,7 +104,8 @@ func (l *live) loop(ctx context.Context, over <-chan struct{}, ask context.Cance
 		outcome := verdict.Of(l.cfg.Experiment, &journal, nil, verdict.Config{Running: true, Drawn: l.cfg.Judged.Drawn})
 		left := l.lasts() - time.Since(checked)
 		if s := journal.SteadyStates; s.After != nil || s.Before != nil && !s.Before.Met || left < 0 {
-			left = 0 // the method is over
+			// The method has finished.
+			left = 0
 		}
 		if l.cfg.Now != nil {
 			all := l.calls.Of(calls.All)
@@ -120,7 +124,7 @@ func (l *live) loop(ctx context.Context, over <-chan struct{}, ask context.Cance
 	}
 }
 
-// lasts is how long the pauses of the method are.
+// lasts returns the total duration of the method's pauses.
 func (l *live) lasts() (all time.Duration) {
 	for _, a := range l.cfg.Experiment.Method {
 		for _, pause := range []any{a.Before, a.After} {
@@ -131,15 +135,15 @@ func (l *live) lasts() (all time.Duration) {
 	return all
 }
 
-// page returns the report so far. Guarantees are judged when the history has ended: what an answer
-// proves may depend on a write whose own answer is still to come.
+// page returns the report so far. Guarantees are checked only when the history is complete, because the
+// meaning of a response may depend on a write that is still in flight.
 func (l *live) page(j *runner.Journal, so verdict.Outcome) []byte {
 	in := l.input()
 	in.Journal, in.Outcome = j, so
 	return part(in)
 }
 
-// input is what a report has of every run.
+// input returns the parts of the report that do not depend on the result.
 func (l *live) input() report.Input {
 	return report.Input{
 		Title: l.cfg.Experiment.Title, Description: l.cfg.Experiment.Description, Start: l.record.Epoch(), Command: l.cfg.Command,
@@ -150,27 +154,30 @@ func (l *live) input() report.Input {
 func part(in report.Input) []byte {
 	var b bytes.Buffer
 	if err := report.Part(&b, in); err != nil {
-		return nil // the report that stays has the error
+		// The final report shows the error.
+		return nil
 	}
 	return b.Bytes()
 }
 
-// readWithin is how long the outcome may wait for those who watch.
+// readWithin is how long the run waits for viewers in the console to fetch the outcome.
 const readWithin = 10 * time.Second
 
-// end shows the outcome, also that of an interrupted run.
+// end shows the outcome, even if the run was interrupted.
 func (l *live) end(ctx context.Context, r *Result) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readWithin)
 	defer cancel()
 	in := l.input()
-	in.Journal, in.Verdicts, in.Outcome = r.Journal, r.Verdicts, r.Outcome
+	in.Journal = r.Journal
+	in.Verdicts = r.Verdicts
+	in.Outcome = r.Outcome
 	l.tell(ctx, processes.Experiment{Page: part(in)})
 }
 
-// tell sends news to the console of the cluster, and returns what its readers want.
+// tell sends an update to the cluster's console, and returns the requests of its viewers.
 func (l *live) tell(ctx context.Context, news processes.Experiment) (answer processes.Experiment) {
 	news.Title, news.Began = cmp.Or(l.cfg.Experiment.Title, "Experiment"), l.record.Epoch()
-	// Without a console that shows it, the run goes on.
+	// The run continues even if the console cannot be reached.
 	_ = l.cluster.Call(ctx, http.MethodPut, "/experiment", news, &answer)
 	return answer
 }

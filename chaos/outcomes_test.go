@@ -52,7 +52,7 @@ var outcomes = map[string]struct {
 	"a rollback fails":               {"rollbacks: [" + process("action", "'false'", "") + "]\n" + method(open), 2, "Not done", `"step" was not done`},
 	"a step's call is refused":       {method("{type: action, name: order, provider: {type: http, method: POST, url: 'SERVER/500'}}"), 2, "Not done", "the answer was 500"},
 	"a fault has no target":          {method("{type: action, name: kill, provider: {type: postern, fault: process edge9 kill, for: 1s}}"), 2, "Not done", `The step "kill" was not done`},
-	"a fault gets no time":           {hypothesis + method("{type: action, name: cut, provider: {type: postern, fault: links edge1 nodes cut, for: 20s}}"), 2, "Not done", "instead of 20s; give it its time by pauses: {after: 20}"},
+	"a fault gets no time":           {hypothesis + method("{type: action, name: cut, provider: {type: postern, fault: links edge1 nodes cut, for: 20s}}"), 2, "Not done", "instead of 20s; to let it run longer, add pauses: {after: 20}"},
 	"a step leaves its tolerance":    {method("{type: probe, name: count, tolerance: {type: range, target: stdout, range: [1, 3]}, provider: {type: process, path: echo, arguments: ['5']}}"), 1, "Deviated", `"count" deviated: "5" instead of range [1,3]`},
 	"a program dies":                 {method(pause) + program("sh", "[-c, exit 3]"), 1, "Failed", `The program "shop" failed: it ended by itself: exit status 3`},
 	"a program has done its work":    {hypothesis + method(pause, open) + program("sh", "[-c, exit 0]"), 0, "Held", `"There is a door" held.`},

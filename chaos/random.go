@@ -10,8 +10,8 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// cheap are the faults that random runs draw from. Each passes within seconds, and is
-// bearable for a healthy cluster: no guarantee may break.
+// cheap lists the faults that random runs choose from. Each ends within seconds, and a healthy cluster must
+// survive it without violating a guarantee.
 var cheap = []string{
 	"process leader kill",
 	"process follower kill",
@@ -38,27 +38,33 @@ var cheap = []string{
 // step is a fault of a schedule.
 type step struct {
 	fault string
-	after time.Duration // of the one before
+	// after is the delay since the previous step.
+	after time.Duration
 	lasts time.Duration
 }
 
-// Random returns the text of an experiment with faults drawn by a seed, which are all over
-// after the time. The same seed and time give the same text.
+// Random returns the text of an experiment with random faults, all of which end within lasts. The same seed
+// and duration give the same text.
 func Random(seed uint64, lasts time.Duration) []byte { return RandomApart(seed, lasts, 0) }
 
-// group is how many faults follow each other in RandomApart.
+// group is the number of consecutive faults between two quiet periods in RandomApart.
 const group = 5
 
-// RandomApart is Random with quiet times between groups of faults, which last about as long
-// as apart says.
+// RandomApart is like Random, but inserts a quiet period of about apart between groups of faults.
 func RandomApart(seed uint64, lasts, apart time.Duration) []byte {
 	random := rand.New(rand.NewPCG(seed, 0))
 	var steps []step
-	down := map[string]time.Duration{} // until when faults of processes last
+	// down contains the time at which each process fault ends.
+	down := map[string]time.Duration{}
 	for at := time.Duration(0); at < lasts; {
-		s := step{fault: cheap[random.IntN(len(cheap))], lasts: time.Duration(2+random.IntN(7)) * time.Second, after: time.Duration(random.IntN(6000)) * time.Millisecond}
+		s := step{
+			fault: cheap[random.IntN(len(cheap))],
+			lasts: time.Duration(2+random.IntN(7)) * time.Second,
+			after: time.Duration(random.IntN(6000)) * time.Millisecond,
+		}
 		if apart > 0 && len(steps) > 0 && len(steps)%group == 0 {
-			s.after += apart/2 + time.Duration(random.Int64N(int64(apart))) // not cut short by the end
+			// The end of the experiment does not shorten this quiet period.
+			s.after += apart/2 + time.Duration(random.Int64N(int64(apart)))
 		} else if at+s.after+s.lasts > lasts {
 			if len(steps) > 0 {
 				break
@@ -66,7 +72,8 @@ func RandomApart(seed uint64, lasts, apart time.Duration) []byte {
 			s.after, s.lasts = 0, min(s.lasts, lasts)
 		}
 		if until, ok := down[s.fault]; ok && at+s.after <= until {
-			continue // who is killed can't be killed again
+			// A process that is already down cannot be killed again.
+			continue
 		}
 		if strings.HasPrefix(s.fault, "process ") {
 			down[s.fault] = at + s.after + s.lasts
@@ -74,22 +81,22 @@ func RandomApart(seed uint64, lasts, apart time.Duration) []byte {
 		steps = append(steps, s)
 		at += s.after
 	}
-	return write(fmt.Sprintf("Faults of seed %d", seed), "Faults drawn by a seed, which may overlap. No guarantee may break.", steps)
+	return write(fmt.Sprintf("Faults of seed %d", seed), "Random faults, which may overlap. No guarantee may be violated.", steps)
 }
 
-// Pairs returns experiments that together have all pairs of the cheap faults, each two at
-// the same time. Each experiment has at most size pairs.
+// Pairs returns experiments that together cover all pairs of the cheap faults. The two faults of a pair run
+// at the same time. Each experiment contains at most size pairs.
 func Pairs(size int) [][]byte {
 	var out [][]byte
 	for some := range slices.Chunk(pairs(), size) {
 		title := fmt.Sprintf("Pairs of faults, part %d", len(out)+1)
-		out = append(out, write(title, "Each fault meets each other one.", slices.Concat(some...)))
+		out = append(out, write(title, "Every fault is combined with every other fault.", slices.Concat(some...)))
 	}
 	return out
 }
 
-// RandomPairs returns the text of an experiment with pairs of faults that lasts about as long
-// as the time. A seed draws their order. None comes again before each one was there.
+// RandomPairs returns the text of an experiment that runs pairs of faults for about lasts. The seed
+// determines their order, and no pair repeats until every pair has run.
 func RandomPairs(seed uint64, lasts time.Duration) []byte {
 	random := rand.New(rand.NewPCG(seed, 0))
 	var steps []step
@@ -99,7 +106,8 @@ func RandomPairs(seed uint64, lasts time.Duration) []byte {
 		for _, pair := range all {
 			takes := pair[0].after + pair[1].after
 			if len(steps) > 0 && at+takes+pairLasts > lasts {
-				return write(fmt.Sprintf("Pairs of faults of seed %d", seed), "Two faults at the same time, again and again. No guarantee may break.", steps)
+				return write(fmt.Sprintf("Pairs of faults of seed %d", seed),
+					"Two faults at the same time, repeatedly. No guarantee may be violated.", steps)
 			}
 			steps = append(steps, pair...)
 			at += takes
@@ -111,8 +119,8 @@ func RandomPairs(seed uint64, lasts time.Duration) []byte {
 func pairs() [][]step {
 	faults := slices.Clone(cheap)
 	for i := range faults {
-		// Names that change while the leader's clock is ahead come and go as much later. An
-		// hour would keep them from all later pairs.
+		// DNS changes made while the leader's clock is ahead are delayed by the same amount. With an hour,
+		// no later pair would see them.
 		faults[i] = strings.Replace(faults[i], "jump +1h", "jump +10s", 1)
 	}
 	var out [][]step
@@ -134,12 +142,12 @@ func pairs() [][]step {
 const (
 	pairLasts = 3 * time.Second
 	pairGap   = 4 * time.Second
-	// cutLasts lets an edge pass its staleness bound, and be asked then. The next pair begins
-	// later.
+	// cutLasts is long enough for an edge to exceed its staleness bound and then receive requests. It ends
+	// before the next pair begins.
 	cutLasts = 2*staleness + pairLasts/6
 )
 
-// edgesCut is the only cheap fault that can break the promise to deny without news.
+// edgesCut is the only cheap fault that exercises the guarantee that a stale edge denies requests.
 const edgesCut = "links edges nodes cut"
 
 // write writes a schedule as an experiment.
@@ -150,12 +158,14 @@ func write(title, description string, steps []step) []byte {
 	for i, s := range steps {
 		f, err := fault.Parse(s.fault)
 		if err != nil {
-			panic(err) // a fault of this file
+			// All faults are constants in this file, so this is a programming error.
+			panic(err)
 		}
 		now += s.after
 		end = max(end, now+s.lasts)
 		pauses := fmt.Sprintf("before: %g", s.after.Seconds())
-		if i == len(steps)-1 { // the method ends with the last fault
+		// The method must last until the last fault ends.
+		if i == len(steps)-1 {
 			pauses += fmt.Sprintf(", after: %g", (end - now).Seconds())
 		}
 		fmt.Fprintf(&b, "- type: action\n  name: %q\n  pauses: {%s}\n  provider: {type: postern, fault: %q, for: %v}\n", f.String(), pauses, f.String(), s.lasts)

@@ -15,9 +15,9 @@ import (
 // errPasses means that there is nothing to shrink.
 var errPasses = errors.New("the experiment does not fail when it is repeated")
 
-// Shrink removes activities from the method of an experiment as long as it still fails,
-// and returns the text of the shortest one. The others begin when they did before. fails runs an
-// experiment with so many steps.
+// Shrink removes activities from the method of an experiment as long as it still fails, and returns the
+// text of the shortest failing experiment. The remaining activities keep their start times. The function
+// fails runs a candidate, and receives its number of steps.
 func Shrink(ctx context.Context, text []byte, fails func(ctx context.Context, text []byte, steps int) (bool, error)) ([]byte, error) {
 	lenient := experiment.Options{SkipControls: true}
 	e, mistakes := lenient.Parse(text)
@@ -37,7 +37,8 @@ func Shrink(ctx context.Context, text []byte, fails func(ctx context.Context, te
 			return false, err
 		}
 		if _, mistakes := lenient.Parse(text); len(mistakes) > 0 {
-			return false, nil // a step refers to one that is gone
+			// The candidate is invalid, because a step refers to a removed step.
+			return false, nil
 		}
 		return fails(ctx, text, len(steps))
 	}
@@ -52,14 +53,14 @@ func Shrink(ctx context.Context, text []byte, fails func(ctx context.Context, te
 	if err != nil {
 		return nil, err
 	}
-	// Halves first, then smaller parts, down to single steps.
+	// Try to remove halves first, then smaller parts, down to single steps.
 	for size := (len(steps) + 1) / 2; size > 0; {
 		removed := false
 		for at := 0; at < len(steps) && len(steps) > 1; {
 			rest := slices.Concat(steps[:at], steps[min(at+size, len(steps)):])
 			failed, err := try(rest)
 			if err != nil {
-				return nil, fmt.Errorf("after %d of the steps were left: %w", len(steps), err)
+				return nil, fmt.Errorf("with %d steps remaining: %w", len(steps), err)
 			}
 			if failed && len(rest) > 0 {
 				steps, removed = rest, true
@@ -75,13 +76,15 @@ func Shrink(ctx context.Context, text []byte, fails func(ctx context.Context, te
 	return with(steps)
 }
 
-// plan has the times of a method by its pauses, in seconds.
+// plan contains the times of a method's steps in seconds, computed from their pauses.
 type plan struct {
-	begins, leaves []float64 // of each step, and until when the next one waits for it
+	// begins is the start of each step, and leaves is the time until which the next step waits for it.
+	begins, leaves []float64
 	ends           float64
 }
 
-// planned returns nil if a pause is a setting, whose value only the run knows.
+// planned returns the plan of a method, or nil if a pause is a setting, whose value is known only at run
+// time.
 func planned(method []*experiment.Activity) *plan {
 	p, now := &plan{}, 0.0
 	for _, a := range method {
@@ -92,7 +95,8 @@ func planned(method []*experiment.Activity) *plan {
 		}
 		begins, leaves := now+before, 0.0
 		p.ends = max(p.ends, begins+after)
-		if !a.Background { // nobody waits for those
+		// Later steps do not wait for a background step.
+		if !a.Background {
 			leaves = begins + after
 			now = leaves
 		}
@@ -101,7 +105,7 @@ func planned(method []*experiment.Activity) *plan {
 	return p
 }
 
-// keep returns some steps of the method, with pauses in place of the others.
+// keep returns the selected steps of the method, with pauses in place of the removed steps.
 func (p *plan) keep(method []any, steps []int) []any {
 	if p == nil {
 		return pausing(method, steps)
@@ -128,8 +132,8 @@ func (p *plan) keep(method []any, steps []int) []any {
 	return out
 }
 
-// pausing returns some steps of the method. Of the others with pauses, it keeps those alone, at a
-// probe that changes nothing.
+// pausing returns the selected steps of the method. A removed step that has pauses is replaced by a
+// harmless probe with the same pauses.
 func pausing(method []any, steps []int) []any {
 	out := []any{}
 	for i := range method {
@@ -137,7 +141,12 @@ func pausing(method []any, steps []int) []any {
 		if slices.Contains(steps, i) {
 			out = append(out, method[i])
 		} else if step["pauses"] != nil {
-			pause := map[string]any{"type": "probe", "name": "pause", "pauses": step["pauses"], "provider": map[string]any{"type": "postern", "errors": "all"}}
+			pause := map[string]any{
+				"type":     "probe",
+				"name":     "pause",
+				"pauses":   step["pauses"],
+				"provider": map[string]any{"type": "postern", "errors": "all"},
+			}
 			if step["background"] != nil {
 				pause["background"] = step["background"]
 			}
@@ -147,5 +156,5 @@ func pausing(method []any, steps []int) []any {
 	return out
 }
 
-// milliseconds rounds seconds, which sums make long.
+// milliseconds rounds seconds to three decimals, to remove the floating-point noise of sums.
 func milliseconds(seconds float64) float64 { return math.Round(seconds*1000) / 1000 }

@@ -1,4 +1,4 @@
-// Package calls counts what clients were answered, and how fast.
+// Package calls counts the outcomes and latencies of the clients' requests.
 package calls
 
 import (
@@ -10,23 +10,23 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 )
 
-// Latencies are counted in steps of a tenth, so that an hour needs no more memory than a
-// second. The last step is at 10 minutes.
+// Latencies are counted in buckets that grow by a tenth, so memory does not depend on the length of a run.
+// The last bucket is at 10 minutes.
 const (
 	shortest = 100 * time.Microsecond
 	growth   = 1.1
 	steps    = 165
 )
 
-// Stats are the calls of some clients.
+// Stats summarizes the requests of a set of clients.
 type Stats struct {
 	Calls, Refused, Failed int
-	// Waiting is how long the oldest call has waited that has no answer so far. It is not counted.
+	// Waiting is the age of the oldest request that is still in flight. Such requests are not counted.
 	Waiting   time.Duration
 	latencies [steps]uint32
 }
 
-// Counts reports whether a line is a call that is to be answered well.
+// Counts reports whether a line is a request that is expected to succeed.
 func Counts(l history.Line) bool {
 	switch l.Kind {
 	case history.Write, history.Read, history.Once, history.List, history.Invoke, history.Resolve:
@@ -38,8 +38,8 @@ func Counts(l history.Line) bool {
 // Patience is how long clients wait for an answer.
 const Patience = 5 * time.Second
 
-// Add counts a call. One without an answer is slower than all that clients wait for, also if it was
-// refused at once: nobody was served faster by that.
+// Add counts a request. A request without a response counts as slower than Patience, even if the connection
+// was refused at once, so that failures do not improve the latency.
 func (s *Stats) Add(l history.Line) {
 	s.Calls++
 	took := time.Duration(l.Return-l.Call) * time.Microsecond
@@ -55,7 +55,8 @@ func (s *Stats) Add(l history.Line) {
 	s.latencies[min(int(step), steps-1)]++
 }
 
-// Quantile returns the latency that a part of the calls had at most, 0 without calls.
+// Quantile returns the latency that the given fraction of the requests did not exceed, or 0 if there are no
+// requests.
 func (s *Stats) Quantile(part float64) time.Duration {
 	seen := 0
 	for step, n := range s.latencies {
@@ -66,7 +67,8 @@ func (s *Stats) Quantile(part float64) time.Duration {
 	return 0
 }
 
-// Errors returns how many calls failed or were refused. The load makes none that deserves a refusal.
+// Errors returns how many requests failed or were refused. The load sends no request that should be
+// refused.
 func (s *Stats) Errors() int { return s.Failed + s.Refused }
 
 // ErrorRate returns the errors in percent of the calls.
@@ -91,7 +93,7 @@ func Role(process string) string {
 // All is the name of all processes together.
 const All = "all"
 
-// Tally has the calls so far, by process and by role. It is safe for concurrent use.
+// Tally counts the requests so far, by process and by role. It is safe for concurrent use.
 type Tally struct {
 	mu  sync.Mutex
 	all map[string]*Stats
@@ -119,7 +121,7 @@ func (t *Tally) Add(l history.Line) {
 	}
 }
 
-// Of returns the calls of a process or a role. waiting are all that have no answer so far.
+// Of returns the statistics of a process or a role. The argument waiting lists all requests in flight.
 func (t *Tally) Of(name string, waiting ...history.Line) (s Stats) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -1,10 +1,9 @@
-// Package check judges a history by the numbered guarantees of docs/guarantees.md.
+// Package check verifies a history against the numbered guarantees of docs/guarantees.md.
 //
-// Each guarantee has a checker that reads the history once, line by line. A verdict says
-// that the guarantee held, that it was violated, with the shortest evidence, or that it was
-// not exercised: no fault of the run could have broken it (see exercises), so the run proves
-// nothing. The package knows nothing of clusters: two histories with the same lines get
-// the same verdicts.
+// Each guarantee has a checker that reads the history once, line by line. A verdict is one of three
+// results. The guarantee held; it was violated, in which case the verdict contains the shortest evidence;
+// or it was not exercised, which means that no fault of the run could have violated it (see exercises). The
+// package knows nothing about clusters, so identical histories get identical verdicts.
 package check
 
 import (
@@ -22,37 +21,38 @@ import (
 // Result is the result of a verdict.
 type Result string
 
-// The results.
+// These are the possible results.
 const (
 	Held         Result = "held"
 	Violated     Result = "violated"
 	NotExercised Result = "not exercised"
 )
 
-// Verdict is what a history says about one guarantee.
+// Verdict is the result of checking one guarantee against a history.
 type Verdict struct {
 	Guarantee int    `json:"guarantee"`
 	Title     string `json:"title"`
 	Result    Result `json:"result"`
-	// Checked is how many observations could have shown a violation while, or after, a fault
-	// was in force that could have caused it.
+	// Checked counts the observations that could have revealed a violation, during or after a fault that
+	// could have caused one.
 	Checked int `json:"checked"`
-	// Why and Evidence explain a violation. Of a guarantee that was not exercised, Why says what
-	// that takes.
+	// Why and Evidence explain a violation. If the guarantee was not exercised, Why says what would
+	// exercise it.
 	Why      string         `json:"why,omitempty"`
 	Evidence []history.Line `json:"evidence,omitempty"`
 }
 
-// Config has what the history does not say.
+// Config contains the time limits of the checks.
 type Config struct {
 	// Converges bounds the time from the end of the last fault until every place has the
 	// newest version.
 	Converges time.Duration
-	// Brief is how long a fault must last to exercise anything, unless it ends a process.
+	// Brief is the minimum duration of a fault that exercises a guarantee. It does not apply to faults that
+	// kill a process.
 	Brief time.Duration
 }
 
-// Titles are the guarantees in a few words each, by their numbers.
+// Titles contains the short title of each guarantee, indexed by its number.
 var Titles = [...]string{
 	1:  "acknowledged writes survive",
 	2:  "control-plane operations are linearizable",
@@ -70,7 +70,7 @@ var Titles = [...]string{
 	14: "repeated creates take effect once",
 }
 
-// checker follows one guarantee.
+// checker checks one guarantee.
 type checker interface {
 	add(l history.Line)
 	verdict() Verdict
@@ -86,15 +86,32 @@ type Checkers struct {
 
 // New returns the checkers of all guarantees.
 func New(cfg Config) *Checkers {
-	f := &faults{brief: cfg.Brief, active: map[string]history.Line{}, imposed: map[string]int64{}, bounds: map[string]time.Duration{}, began: map[int]int64{}}
+	f := &faults{
+		brief:   cfg.Brief,
+		active:  map[string]history.Line{},
+		imposed: map[string]int64{},
+		bounds:  map[string]time.Duration{},
+		began:   map[int]int64{},
+	}
 	of := func(guarantee int) first { return first{faults: f, guarantee: guarantee} }
 	return &Checkers{faults: f, warnings: warnings{samples: map[string]int{}, over: map[string]int{}}, all: []checker{
 		&durable{first: of(1), written: map[string]*maxima{}, versions: map[string]uint64{}, uploads: map[string]history.Line{}},
 		&linearizable{first: of(2), registers: map[string]map[string]*value{}},
 		&forward{first: of(3), edges: map[string]*maxima{}},
-		&atomicity{first: of(4), answers: map[answer]history.Line{}, deployed: map[string][]history.Line{}, entered: map[answer]history.Line{}},
+		&atomicity{
+			first:    of(4),
+			answers:  map[answer]history.Line{},
+			deployed: map[string][]history.Line{},
+			entered:  map[answer]history.Line{},
+		},
 		&barrier{first: of(5)},
-		&snapshots{first: of(6), values: map[string]bool{}, early: map[string][]history.Line{}, news: map[string]history.Line{}, took: map[string]history.Line{}},
+		&snapshots{
+			first:  of(6),
+			values: map[string]bool{},
+			early:  map[string][]history.Line{},
+			news:   map[string]history.Line{},
+			took:   map[string]history.Line{},
+		},
 		&stability{first: of(7)},
 		&staleness{first: of(8), nodes: map[string]bool{}},
 		&names{first: of(9), converges: cfg.Converges, known: map[string]*life{}},
@@ -106,7 +123,7 @@ func New(cfg Config) *Checkers {
 	}}
 }
 
-// Add takes the next line of the history.
+// Add processes the next line of the history.
 func (c *Checkers) Add(l history.Line) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -117,8 +134,7 @@ func (c *Checkers) Add(l history.Line) {
 	}
 }
 
-// Verdicts returns one verdict for each guarantee, in their order, on a history that has
-// ended.
+// Verdicts returns the verdicts on all guarantees, in order. The history must be complete.
 func (c *Checkers) Verdicts() []Verdict {
 	c.mu.Lock()
 	c.all[1].(*linearizable).done = true
@@ -132,7 +148,7 @@ func (c *Checkers) Verdicts() []Verdict {
 	return out
 }
 
-// Verdict returns the verdict on one guarantee, as far as the history goes.
+// Verdict returns the verdict on one guarantee, based on the history so far.
 func (c *Checkers) Verdict(guarantee int) Verdict {
 	c.mu.Lock()
 	v := c.all[guarantee-1].verdict()
@@ -145,34 +161,40 @@ func (c *Checkers) Verdict(guarantee int) Verdict {
 	case v.Why != "":
 		v.Result = Violated
 	case v.Checked <= 0:
-		v.Result, v.Why = NotExercised, "this takes "+exercises[guarantee].takes
+		v.Result, v.Why = NotExercised, "this requires "+exercises[guarantee].takes
 	default:
 		v.Result = Held
 	}
 	return v
 }
 
-// faults are those in force at the current line.
+// faults tracks the faults that are active at the current line of the history.
 type faults struct {
-	brief     time.Duration
-	young     []history.Line // in force, but without an effect so far (see struck)
-	missed    []string       // faults that lasted, and ended without an effect
-	disturbed parts          // by faults that had an effect
+	brief time.Duration
+	// young contains the active faults that have had no effect yet (see struck).
+	young []history.Line
+	// missed contains the faults that lasted long enough, but ended without an effect.
+	missed []string
+	// disturbed contains the parts of the cluster that a fault has affected.
+	disturbed parts
 	active    map[string]history.Line
-	// imposed has when all who were to have an active fault confirmed it.
+	// imposed contains, for each active fault, the time at which all its targets had confirmed it.
 	imposed map[string]int64
-	healed  int64 // when the last one ended
-	any     bool
-	began   map[int]int64 // when the last one began that could break a guarantee
-	// delayed names may come and go long after the faults have ended.
+	// healed is when the last fault ended.
+	healed int64
+	any    bool
+	// began contains, for each guarantee, the start of the last fault that could violate it.
+	began map[int]int64
+	// delayed is true if DNS changes may take effect long after the faults have ended.
 	delayed bool
-	// ended are those of the last seconds, with the time of their end in Return.
+	// ended contains the faults that ended recently. Return is the time of their end.
 	ended []history.Line
-	// starved is when the machine last had too few processors for all, and starves whether
-	// that is so since the last measurement: a starved machine measures rarely.
+	// starved is when the machine was last overloaded, and starves is true if it was overloaded at the last
+	// measurement. Both are needed, because an overloaded machine takes measurements rarely.
 	starved int64
 	starves bool
-	bounds  map[string]time.Duration // of edges that deny without news
+	// bounds contains the staleness bounds of the edges that have one.
+	bounds map[string]time.Duration
 }
 
 func (f *faults) add(l history.Line) {
@@ -216,18 +238,19 @@ func (f *faults) add(l history.Line) {
 		delete(f.imposed, l.Key)
 		over := f.active[l.Key]
 		over.Return = l.Call
-		f.ended = append(slices.DeleteFunc(f.ended, func(old history.Line) bool { return old.Return < l.Call-forgotten.Microseconds() }), over)
+		expired := func(old history.Line) bool { return old.Return < l.Call-forgotten.Microseconds() }
+		f.ended = append(slices.DeleteFunc(f.ended, expired), over)
 		delete(f.active, l.Key)
 		f.healed = max(f.healed, l.Call)
 	}
 }
 
-// slow reports whether the machine had no processors to spare during an operation.
+// slow reports whether the machine's CPUs were overloaded during an operation.
 func (f *faults) slow(l history.Line) bool {
 	return f.starves || f.starved > 0 && l.Call < f.starved+recovery.Microseconds()
 }
 
-// mayDeny reports whether a denial can come from an edge that had no news for longer than its
+// mayDeny reports whether a denial could come from an edge that was out of contact for longer than its
 // staleness bound.
 func (f *faults) mayDeny(l history.Line) bool {
 	denied := l.Outcome == history.Refused || l.Kind == history.Enter && l.Value == history.Denied
@@ -236,9 +259,8 @@ func (f *faults) mayDeny(l history.Line) bool {
 	return denied && bounded && !(news && !f.slow(l))
 }
 
-// touched reports whether something besides Postern can explain that an operation failed: a
-// fault that concerned the process that was asked, or its clients, or a machine without
-// processors to spare. Bad snapshots explain nothing: an edge answers as before.
+// touched reports whether a failed operation has an excuse: a fault of the target process or its clients,
+// or an overloaded machine. Bad snapshots are no excuse, because the edge must keep responding.
 func (f *faults) touched(l history.Line) bool {
 	if f.slow(l) {
 		return true
@@ -253,15 +275,14 @@ func (f *faults) touched(l history.Line) bool {
 	})
 }
 
-// spoils reports whether a fault is about the snapshots that an edge is sent.
+// spoils reports whether a fault corrupts the snapshots that an edge receives.
 func spoils(f history.Line) bool { return strings.HasPrefix(f.Value, "snapshots ") }
 
-// Starved is the number of processes that wait for each processor from which on slow answers
-// prove nothing.
+// Starved is the number of runnable processes per CPU at which slow responses no longer count as evidence.
 const Starved = 4
 
 const (
-	// recovery is how long clients may notice a fault that has ended: it has broken their
+	// recovery is how long clients may still fail after a fault has ended, because it broke their
 	// connections.
 	recovery = 2 * time.Second
 	// reconnected is how long edges may take to find a node after a fault.
@@ -270,7 +291,7 @@ const (
 	forgotten = time.Minute
 )
 
-// first keeps the first violation of a guarantee.
+// first stores the first violation of a guarantee.
 type first struct {
 	faults    *faults
 	guarantee int
@@ -279,7 +300,8 @@ type first struct {
 	evidence  []history.Line
 }
 
-// saw counts an observation that shows no violation, unless no fault could have caused one.
+// saw counts an observation without a violation. It does not count if no fault so far could have caused a
+// violation.
 func (f *first) saw() {
 	if _, exercised := f.faults.began[f.guarantee]; exercised {
 		f.checked++
@@ -296,8 +318,7 @@ func (f *first) verdict() Verdict {
 	return Verdict{Checked: f.checked, Why: f.why, Evidence: f.evidence}
 }
 
-// maxima answers which line had the highest version among those that ended before an
-// instant.
+// maxima finds the line with the highest version among the lines that ended before a given time.
 type maxima struct{ lines []history.Line }
 
 func (m *maxima) add(l history.Line) {
@@ -322,7 +343,7 @@ func (m *maxima) before(us int64) (history.Line, bool) {
 	return m.lines[at-1], true
 }
 
-// upTo returns the line with the highest version up to one.
+// upTo returns the line with the highest version that does not exceed the given version.
 func (m *maxima) upTo(version uint64) (history.Line, bool) {
 	if m == nil {
 		return history.Line{}, false

@@ -7,17 +7,19 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 )
 
-// durable is guarantee 1: what was acknowledged is there later.
+// durable checks guarantee 1: acknowledged writes survive.
 type durable struct {
 	first
-	written  map[string]*maxima
-	versions map[string]uint64       // of the acknowledged writes, by key and value
-	read     int64                   // when the last read began that was answered
-	uploads  map[string]history.Line // the acknowledged uploads, by key
+	written map[string]*maxima
+	// versions contains the versions of the acknowledged writes, by key and value.
+	versions map[string]uint64
+	// read is the start of the last read that got a response.
+	read    int64
+	uploads map[string]history.Line // the acknowledged uploads, by key
 }
 
-// verdict proves nothing unless a read followed the last fault: what disks have lost shows when
-// their nodes run again.
+// verdict requires a read after the last fault, because data that a disk has lost shows only once its node
+// runs again.
 func (d *durable) verdict() Verdict {
 	v := d.first.verdict()
 	if d.read < d.faults.healed {
@@ -34,7 +36,7 @@ func (d *durable) download(l history.Line) {
 	}
 	switch {
 	case l.Outcome == history.OK && l.Value != upload.Value:
-		d.violated(fmt.Sprintf("the object %s has other content than was uploaded", l.Key), upload, l)
+		d.violated(fmt.Sprintf("the object %s differs from the uploaded content", l.Key), upload, l)
 	case l.Outcome == history.OK:
 		if upload.Return < d.faults.began[d.guarantee] {
 			d.checked++
@@ -67,8 +69,8 @@ func (d *durable) add(l history.Line) {
 		d.versions[l.Key+"\x00"+l.Value] = l.Version
 	case history.Read:
 		d.read = max(d.read, l.Call)
-		// The state of a version has what was written up to it, whenever that was. AWS's API
-		// tells the version of the whole state, so it grows although a write is gone.
+		// The state at a version must contain every write up to that version, regardless of timing. The API
+		// reports the version of the whole state, which keeps growing even if a write is lost.
 		own, known := d.versions[l.Key+"\x00"+l.Value]
 		if write, ok := d.written[l.Key].upTo(l.Version); ok && (known || l.Value == "") && own < write.Version {
 			d.violated(fmt.Sprintf("an acknowledged write of %s is gone", l.Key), write, l)
@@ -81,18 +83,20 @@ func (d *durable) add(l history.Line) {
 			d.violated(fmt.Sprintf("an acknowledged write of %s is gone", l.Key), write, l)
 		}
 		if write.Return < d.faults.began[d.guarantee] {
-			d.checked++ // the fault could have lost it
+			// The fault could have lost this write, so the observation counts.
+			d.checked++
 		}
 	}
 }
 
-// convergence is guarantee 11: a wait for the newest version, begun after the last fault
-// has ended, is soon done, perhaps by a later attempt. One for edges alone can show that a place
-// is late, and not that all places are in time.
+// convergence checks guarantee 11: a wait for the newest version that starts after the last fault must
+// succeed in time, possibly after retries. A wait for edges only can prove that a place is late, but not
+// that all places are on time.
 type convergence struct {
 	first
 	bound time.Duration
-	since int64 // the begin of the first wait since the last one that was done; 0: there is none
+	// since is the start of the first wait after the last successful wait, or 0 if there is none.
+	since int64
 }
 
 func (c *convergence) add(l history.Line) {
@@ -114,7 +118,7 @@ func (c *convergence) add(l history.Line) {
 	}
 }
 
-// replicas is guarantee 12.
+// replicas checks guarantee 12: replicas at the same version have the same state.
 type replicas struct {
 	first
 	seen map[uint64]history.Line
@@ -135,8 +139,8 @@ func (r *replicas) add(l history.Line) {
 	}
 }
 
-// repeats is guarantee 14. The Key of a Once is its client token, and a List with the
-// same Key has what was made.
+// repeats checks guarantee 14: a repeated create takes effect once. The Key of a Once line is its client
+// token, and the List line with the same Key contains the resources that were created.
 type repeats struct {
 	first
 	ids map[string]history.Line
@@ -151,7 +155,7 @@ func (r *repeats) add(l history.Line) {
 		if other, known := r.ids[l.Key]; known {
 			r.saw()
 			if other.Value != l.Value {
-				r.violated("two attempts of one create made two resources", other, l)
+				r.violated("two attempts of one create request created two resources", other, l)
 			}
 		} else {
 			r.ids[l.Key] = l

@@ -12,12 +12,14 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// An answer of an edge that decided something: it has the version that decided.
+// decided reports whether a line is a response in which an edge allowed or denied a request, and reported
+// the version that it used.
 func decided(l history.Line) bool {
-	return (l.Kind == history.Invoke || l.Kind == history.Enter) && (l.Outcome == history.OK || l.Outcome == history.Refused) && l.Version > 0
+	isRequest := l.Kind == history.Invoke || l.Kind == history.Enter
+	return isRequest && (l.Outcome == history.OK || l.Outcome == history.Refused) && l.Version > 0
 }
 
-// forward is guarantee 3.
+// forward checks guarantee 3: an edge's version never decreases.
 type forward struct {
 	first
 	edges map[string]*maxima
@@ -39,14 +41,15 @@ func (f *forward) add(l history.Line) {
 	m.add(l)
 }
 
-// atomicity is guarantee 4. Each deployment puts one value in several places of the
-// answer: Values has them all. So they are equal, and are what was deployed last at the
-// version that decided. So is the policy that admits a call or does not.
+// atomicity checks guarantee 4: one version decides a request. Each deployment puts one value in several
+// parts of the response, and Values lists them. They must all equal the value that was last deployed at the
+// response's version. The policy that allows or denies the request must also be that of this version.
 type atomicity struct {
 	first
-	answers  map[answer]history.Line
-	entered  map[answer]history.Line
-	deployed map[string][]history.Line // writes of APIs, by Key
+	answers map[answer]history.Line
+	entered map[answer]history.Line
+	// deployed contains the writes to APIs, by Key.
+	deployed map[string][]history.Line
 	now      int64
 }
 
@@ -69,7 +72,7 @@ func (a *atomicity) add(l history.Line) {
 	case decided(l) && len(l.Values) > 0:
 		for _, v := range l.Values {
 			if v != l.Values[0] {
-				a.violated("an answer has parts of two deployments", l)
+				a.violated("a response mixes two deployments", l)
 			}
 		}
 		a.answers[answer{l.Key, l.Values[0], l.Version}] = l
@@ -78,14 +81,15 @@ func (a *atomicity) add(l history.Line) {
 }
 
 func (a *atomicity) verdict() Verdict {
-	versions := map[answer]uint64{} // of the deployments of each value; 0 if nobody knows it
+	// versions contains the version at which each value was deployed, or 0 if it is unknown.
+	versions := map[answer]uint64{}
 	for api, lines := range a.deployed {
 		slices.SortFunc(lines, func(a, b history.Line) int { return cmp.Compare(a.Version, b.Version) })
 		for _, l := range lines {
 			versions[answer{api: api, value: l.Value}] = l.Version
 		}
 	}
-	// An edge may be faster than the answer to the write that it decides by.
+	// An edge may apply a write before the writer receives its response.
 	early := func(l history.Line) bool { return l.Return+deploying.Microseconds() >= a.now }
 	for said, l := range a.answers {
 		if early(l) {
@@ -102,13 +106,13 @@ func (a *atomicity) verdict() Verdict {
 			continue
 		}
 		last, own := lines[later-1], versions[answer{api: said.api, value: said.value}]
-		// A deployment without a known version may have come after the last one, with a newer
-		// value. An older value has no excuse.
+		// A deployment with an unknown version may have come later, and could explain a newer value.
+		// Nothing can explain an older value.
 		if own == 0 || own > last.Version && lines[0].Version == 0 {
 			continue
 		}
 		if last.Version > 0 && last.Value != said.value {
-			a.violated(fmt.Sprintf("version %d answers with another deployment than its own", said.version), last, l)
+			a.violated(fmt.Sprintf("version %d responded with the deployment of a different version", said.version), last, l)
 		}
 	}
 	for said, l := range a.entered {
@@ -118,19 +122,20 @@ func (a *atomicity) verdict() Verdict {
 		var last history.Line
 		excused := false
 		for _, w := range a.deployed[said.api] {
-			excused = excused || w.Version == 0 && w.Value == said.value // nobody knows when it took effect
+			// A write without a version may have taken effect at any time.
+			excused = excused || w.Version == 0 && w.Value == said.value
 			if w.Version <= said.version {
 				last = w
 			}
 		}
 		if last.Version > 0 && last.Value != said.value && !excused {
-			a.violated(fmt.Sprintf("version %d decides by another policy than its own", said.version), last, l)
+			a.violated(fmt.Sprintf("version %d applied the policy of a different version", said.version), last, l)
 		}
 	}
 	return a.first.verdict()
 }
 
-// barrier is guarantee 5.
+// barrier checks guarantee 5: after a wait for a version, no edge uses an older version.
 type barrier struct {
 	first
 	waits maxima
@@ -153,22 +158,23 @@ func (b *barrier) add(l history.Line) {
 	b.saw()
 }
 
-// snapshots is guarantee 6: while an edge is sent bad snapshots, it answers with what was
-// deployed, by the version that it had.
+// snapshots checks guarantee 6: while an edge receives bad snapshots, it keeps serving the deployments of
+// its last good version.
 type snapshots struct {
 	first
-	values map[string]bool // deployed, by API and value
-	// early has the answers with values whose deployments have not ended yet. An edge may
-	// be faster than the answer to the deployment.
+	// values contains the deployed values, by API and value.
+	values map[string]bool
+	// early contains the responses whose values belong to deployments that are still in flight. An edge may
+	// apply a deployment before the deployer receives its response.
 	early map[string][]history.Line
 	now   int64
-	// By the key of a fault that spoils whole snapshots: a version that was written when it
-	// had surely begun, and an answer by such a version.
+	// news and took are indexed by the key of a fault that corrupts whole snapshots. news is a write made
+	// when the fault was certainly active, and took is a response that used such a version.
 	news, took map[string]history.Line
 }
 
-// surely is how long after its confirmation a fault is in force, and how long before
-// its line it has ended: the end is recorded afterwards.
+// surely is the safety margin at both ends of a fault. A fault is certainly active from this long after its
+// confirmation until this long before its end is recorded.
 const surely = time.Second
 
 // deploying is longer than any deployment.
@@ -177,7 +183,7 @@ const deploying = 10 * time.Second
 func (s *snapshots) verdict() Verdict {
 	for _, value := range slices.Sorted(maps.Keys(s.early)) {
 		if evidence := s.early[value]; evidence[1].Return+deploying.Microseconds() < s.now {
-			s.violated("an edge did not go on with its last good snapshot", evidence...)
+			s.violated("an edge did not keep serving its last good snapshot", evidence...)
 		}
 	}
 	return s.first.verdict()
@@ -204,7 +210,7 @@ func (s *snapshots) add(l history.Line) {
 		}
 		s.saw()
 		if l.Outcome != history.OK && !s.faults.touched(l) && !s.faults.mayDeny(l) {
-			s.violated("an edge did not go on with its last good snapshot", f, l)
+			s.violated("an edge did not keep serving its last good snapshot", f, l)
 		}
 		if l.Outcome != history.OK || len(l.Values) == 0 {
 			continue
@@ -215,8 +221,8 @@ func (s *snapshots) add(l history.Line) {
 	}
 }
 
-// follow looks whether an edge takes newer versions although its snapshots are spoiled. One
-// resource that can't be read does not keep the others from it.
+// follow checks whether an edge accepts newer versions although its snapshots are corrupted. If only one
+// resource is unreadable, the edge may still accept the other resources.
 func (s *snapshots) follow(f, l history.Line) {
 	if strings.HasSuffix(f.Value, " uncompilable") {
 		return
@@ -226,7 +232,7 @@ func (s *snapshots) follow(f, l history.Line) {
 	imposed, confirmed := s.faults.imposed[f.Key]
 	switch {
 	case taken && l.Call > took.Return+surely.Microseconds():
-		s.violated("an edge took a snapshot that was spoiled", f, news, took)
+		s.violated("an edge accepted a corrupted snapshot", f, news, took)
 	case !written && l.Kind == history.Write && l.Outcome == history.OK && confirmed && l.Call > imposed+surely.Microseconds():
 		s.news[f.Key] = l
 	case written && !taken && decided(l) && f.Concerns(l.Target) && l.Version >= news.Version:
@@ -234,7 +240,7 @@ func (s *snapshots) follow(f, l history.Line) {
 	}
 }
 
-// stability is guarantee 7.
+// stability checks guarantee 7: edges and DNS servers respond without a control plane.
 type stability struct {
 	first
 	leaderless bool
@@ -250,21 +256,22 @@ func (s *stability) add(l history.Line) {
 		return
 	}
 	switch {
-	case l.Outcome == history.OK: // a refusal is another answer than before
+	case l.Outcome == history.OK:
+		// Only success counts, because a refusal would be a changed response.
 		s.saw()
 	case !s.faults.touched(l) && !s.faults.mayDeny(l):
 		s.violated("no answer without a control plane", s.since, l)
 	}
 }
 
-// staleness is guarantee 8.
+// staleness checks guarantee 8: an edge denies requests once it exceeds its staleness bound.
 type staleness struct {
 	first
 	nodes map[string]bool
 }
 
-// tolerated is how much later than its bound an edge may deny: the fault is recorded
-// before it takes effect, and the last news may be a heartbeat old.
+// tolerated is how long after its bound an edge may still serve requests. A fault is recorded before it
+// takes effect, and the edge's last contact may be one heartbeat old.
 const tolerated = 2 * time.Second
 
 func (s *staleness) add(l history.Line) {
@@ -281,7 +288,7 @@ func (s *staleness) add(l history.Line) {
 		}
 		s.saw()
 		if l.Outcome == history.OK && l.Value != history.Denied {
-			s.violated(fmt.Sprintf("%s has been cut off for longer than %v, and still decides", l.Target, bound), f, l)
+			s.violated(fmt.Sprintf("%s has been cut off for longer than %v, but still serves requests", l.Target, bound), f, l)
 		}
 	}
 }
@@ -304,18 +311,19 @@ func (s *staleness) cutsOff(line history.Line, edge string) bool {
 	return slices.Contains(from, edge) && len(s.nodes) > 0
 }
 
-// names is guarantee 9.
+// names checks guarantee 9: DNS never invents a name, and forgets removed names.
 type names struct {
 	first
 	converges time.Duration
 	known     map[string]*life
 }
 
-// life is when a name was there.
+// life is the period in which a name existed.
 type life struct {
-	added   bool
-	ttl     uint32
-	removed *history.Line // nil while it is there
+	added bool
+	ttl   uint32
+	// removed is nil while the name exists.
+	removed *history.Line
 }
 
 func (n *names) add(l history.Line) {
@@ -337,17 +345,17 @@ func (n *names) add(l history.Line) {
 		switch {
 		case l.Value == "":
 		case one == nil || !one.added:
-			n.violated("a name was resolved that was never there", l)
+			n.violated("a name that never existed was resolved", l)
 		case l.TTL > one.ttl:
-			n.violated(fmt.Sprintf("an answer may be kept for %d s, but its name allows %d s", l.TTL, one.ttl), l)
+			n.violated(fmt.Sprintf("an answer has a TTL of %d s, but its record allows only %d s", l.TTL, one.ttl), l)
 		case one.removed != nil && n.late(*one.removed, l):
 			n.violated("a removed name is still resolved", *one.removed, l)
 		}
 	}
 }
 
-// late reports whether a removed name should be gone. While there is a fault, or what came
-// after it has not converged, nobody knows when the name server learns of the removal.
+// late reports whether a removed name should no longer resolve. During a fault, and until the cluster has
+// converged after it, there is no deadline for a name server to learn of the removal.
 func (n *names) late(removed, l history.Line) bool {
 	since := removed.Return
 	if n.faults.any {
@@ -356,7 +364,7 @@ func (n *names) late(removed, l history.Line) bool {
 	return len(n.faults.active) == 0 && !n.faults.delayed && !n.faults.slow(l) && removed.Within > 0 && l.Call > since+removed.Within
 }
 
-// associations is guarantee 10.
+// associations checks guarantee 10: changing an association breaks no other name.
 type associations struct {
 	first
 	last history.Line
@@ -378,7 +386,7 @@ func (a *associations) add(l history.Line) {
 	}
 }
 
-// forgery is guarantee 13. A forged call is refused, as the truth demands.
+// forgery checks guarantee 13: a request that lies about its origin is refused.
 type forgery struct{ first }
 
 func (f *forgery) add(l history.Line) {

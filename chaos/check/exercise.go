@@ -9,23 +9,25 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// parts are those of a cluster that a fault can disturb.
+// parts is a set of the parts of a cluster that a fault can disturb.
 type parts uint8
 
 const (
 	nodes parts = 1 << iota
 	edges
-	servers // of DNS
-	clients // of nodes, whose requests or answers may be lost
+	// servers are the DNS servers.
+	servers
+	// clients are the clients of nodes, whose requests or responses may be lost.
+	clients
 )
 
-// exercises has for each guarantee the parts of which one must have been disturbed, or else
-// nothing could have broken it. takes says it, with whatever else must have happened.
+// exercises lists, for each guarantee, the parts of which at least one must be disturbed to exercise it.
+// The field takes describes all requirements for the report.
 var exercises = [...]struct {
 	disturbed parts
 	takes     string
 }{
-	1:  {nodes, "a fault of a node, and after the end of all faults a read of what was written before"},
+	1:  {nodes, "a fault of a node, and a read of earlier writes after all faults have ended"},
 	2:  {nodes | clients, "a fault of a node or of its clients' connections, and reads or writes after it"},
 	3:  {nodes | edges, "a fault of a node or an edge, and calls after it"},
 	4:  {nodes | edges, "a fault of a node or an edge, and calls after it"},
@@ -33,36 +35,38 @@ var exercises = [...]struct {
 	6:  {edges, "bad snapshots for an edge that is called"},
 	7:  {nodes, "a fault that leaves the cluster without a leader, and calls or DNS queries meanwhile"},
 	8:  {edges, "an edge with a staleness bound, cut off from all nodes for longer than that, and calls to it"},
-	9:  {nodes | servers, "a fault of a node or of DNS, and DNS queries after it. After a wrong clock or a long delay of names, nobody knows when removed ones must be gone"},
+	9:  {nodes | servers, "a fault of a node or of DNS, and DNS queries after it. After a clock fault or a long DNS delay, the deadline for removed names is unknown"},
 	10: {nodes | edges, "a fault of a node or an edge, a new association after it, and calls by other names at the same time"},
-	11: {nodes | edges | servers, "a fault that ends, and a wait for all edges and DNS servers after it. Where names take long to appear, nobody waits for DNS servers"},
+	11: {nodes | edges | servers, "a fault that ends, and a wait for all edges and DNS servers after it. If DNS changes propagate slowly, the run does not wait for DNS servers"},
 	12: {nodes, "a fault of a node, and two nodes that are seen with the same version after it"},
 	13: {edges, "a fault of an edge, and forged calls after it"},
 	14: {nodes | clients, "a fault of a node or of its clients' connections, and a repeated create after it"},
 }
 
-// struck reports whether a fault has had an effect by the time of another line. Most have when they
-// have lasted for a brief time. Some need an occasion, which shows in a call that fails.
+// struck reports whether a fault has had an effect by the time of the line now. Most faults have an effect
+// once they have lasted for brief. Some need a trigger, and count only once a request has failed.
 func struck(began, now history.Line, brief time.Duration) bool {
 	lasted := time.Duration(now.Call-began.Call) * time.Microsecond
 	switch f, err := fault.Parse(began.Value); {
-	case err != nil, f.Effect == fault.Kill: // what Parse doesn't know is a restart
+	case err != nil, f.Effect == fault.Kill:
+		// The only fault that Parse does not know is a restart.
 		return true
 	case f.Effect == fault.Loop:
 		return lasted >= f.Time
 	case f.Kind == fault.Certificate, f.Effect == fault.Memory, f.Kind == fault.Snapshots && disturbed(began) == 0,
-		f.Kind == fault.DNS && strings.Contains(f.On.String(), "."): // of some names only
+		// The DNS fault affects only some names.
+		f.Kind == fault.DNS && strings.Contains(f.On.String(), "."):
 		return calls.Counts(now) && now.Outcome != history.OK && lasted > 0 && began.Concerns(now.Target)
 	}
 	return lasted >= brief
 }
 
-// Quick is how soon names must come and go for their servers to be waited for.
+// Quick is the longest DNS propagation time for which a run waits for the DNS servers.
 const Quick = 10 * time.Second
 
-// DelaysNames reports whether names that change during a fault may appear or disappear long after
-// its end, or never. That is by design: a change keeps the schedule with which it was committed.
-// lasts is 0 if nobody knows it.
+// DelaysNames reports whether names that change during a fault may appear or disappear long after its end,
+// or never. That is by design: a change keeps the schedule with which it was committed. lasts is 0 if the
+// fault's duration is unknown.
 func DelaysNames(f fault.Fault, lasts time.Duration) bool {
 	switch {
 	case f.Effect == fault.Jump:
@@ -75,11 +79,13 @@ func DelaysNames(f fault.Fault, lasts time.Duration) bool {
 	return false
 }
 
-// disturbed returns what a fault can disturb. Servers behind edges are no part of the cluster.
+// disturbed returns the parts of the cluster that a fault can disturb. Backends are not part of the
+// cluster.
 func disturbed(l history.Line) (out parts) {
 	f, err := fault.Parse(l.Value)
 	switch {
-	case err != nil: // an operation on a process
+	case err != nil:
+		// The line is an operation on a process.
 	case f.Kind == fault.Backend || f.Kind == fault.Endpoints:
 		return 0
 	case f.Kind == fault.DNS:
@@ -88,11 +94,13 @@ func disturbed(l history.Line) (out parts) {
 		for _, from := range f.On {
 			for _, to := range f.To {
 				switch a, b := partOf(from), partOf(to); {
-				case a == nodes: // with whom all others talk
+				case a == nodes:
+					// All other processes talk to the nodes.
 					out |= b
 				case b == nodes:
 					out |= a
-				case a|b == clients|servers: // answers may be lost or come twice
+				case a|b == clients|servers:
+					// DNS answers may be lost or duplicated.
 					out |= servers
 				}
 			}
@@ -102,7 +110,8 @@ func disturbed(l history.Line) (out parts) {
 	for _, member := range l.Members {
 		out |= partOf(member)
 	}
-	if f.Kind == fault.Snapshots { // which no node is sent
+	// Nodes receive no snapshots.
+	if f.Kind == fault.Snapshots {
 		out &^= nodes
 	}
 	return out
@@ -116,7 +125,8 @@ func partOf(member string) parts {
 		return edges
 	case strings.HasPrefix(member, "dns"):
 		return servers
-	case strings.Contains(member, ":"): // an address elsewhere
+	case strings.Contains(member, ":"):
+		// The member is an address outside the cluster.
 		return 0
 	}
 	return nodes

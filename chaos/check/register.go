@@ -10,21 +10,20 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 )
 
-// linearizable is guarantee 2. Nobody writes the same value twice to a register that is read.
-// So an order of the operations explains all answers, unless a value was read that nobody had
-// written, or two values were each there before the other (Gibbons and Korach, Testing Shared
-// Memories, 1997).
+// linearizable checks guarantee 2. The load never writes the same value twice to a register that it reads.
+// The history is therefore linearizable unless a read returned a value that was never written, or two
+// values each precede the other (Gibbons and Korach, Testing Shared Memories, 1997).
 type linearizable struct {
 	first
 	registers map[string]map[string]*value
-	// done is set when the history has ended. Before that, the write of a value that was
-	// read may be under way.
+	// done is set when the history is complete. Until then, the write of a value that was read may still be
+	// in flight.
 	done bool
 }
 
-// value is what is known of one value of a register: its write, and of all operations that
-// wrote or read it, the one that ended first and the one that began last. A write without an
-// answer has no end: it may take effect at any later time, or never.
+// value describes one value of a register. It contains the value's write and, among all operations that
+// wrote or read the value, the first to end and the last to begin. A write without a response has no end:
+// it may take effect at any later time, or never.
 type value struct{ write, ended, began *history.Line }
 
 func (c *linearizable) add(l history.Line) {
@@ -32,7 +31,8 @@ func (c *linearizable) add(l history.Line) {
 		return
 	}
 	if l.Outcome == history.Refused || l.Outcome != history.OK && l.Kind == history.Read {
-		return // it says nothing of the register
+		// The operation reveals nothing about the register.
+		return
 	}
 	c.saw()
 	values := c.registers[l.Key]
@@ -48,7 +48,8 @@ func (c *linearizable) add(l history.Line) {
 	}
 	if l.Kind == history.Write {
 		if v.write != nil {
-			return // of a register that nobody reads
+			// The write is to a register that is never read.
+			return
 		}
 		v.write = &l
 	}
@@ -81,7 +82,7 @@ func contradiction(values map[string]*value, done bool) []history.Line {
 	slices.SortFunc(sorted, func(a, b *value) int {
 		return cmp.Or(cmp.Compare(a.ended.Return, b.ended.Return), cmp.Compare(a.ended.Value, b.ended.Value))
 	})
-	// Of those that were there earlier, the one that was there longest contradicts, if any does.
+	// If any earlier value contradicts this value, the earlier value that was observed latest does.
 	var longest *value
 	for _, v := range sorted {
 		switch {
@@ -103,7 +104,7 @@ func contradiction(values map[string]*value, done bool) []history.Line {
 // before reports whether an operation with v ended before one with other began.
 func (v *value) before(other *value) bool { return v.ended.Return < other.began.Call }
 
-// evidence returns the fewest operations that show that a and b were each there before the other.
+// evidence returns the fewest operations that show that a and b each precede the other.
 func evidence(a, b *value) []history.Line {
 	lines := []*history.Line{a.ended, a.began, b.ended, b.began}
 	for _, between := range lines[2:] {

@@ -9,30 +9,32 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// Measure is one of a machine, with the value from which on elections and slow answers prove
-// little.
+// Measure is a metric of the machine's load. Above the threshold Much, elections and slow responses may be
+// caused by overload.
 type Measure struct {
 	Key, Label, Unit string
 	Much             float64
 }
 
-// Measures are those that a history has.
+// Measures lists the metrics that a history records.
 var Measures = []Measure{
 	{history.Busy, "processors busy", " %", 90},
 	{history.Load, "waiting for a processor", " for each", Starved},
 	{history.Sync, "fsync", " ms", 50},
 }
 
-// oftenPercent is how many of its samples make a machine a busy one.
+// oftenPercent is the percentage of samples above a threshold at which the machine counts as overloaded.
 const oftenPercent = 10
 
-// warnings collects what makes a run say less, besides its faults.
+// warnings collects the circumstances that weaken the conclusions of a run.
 type warnings struct {
 	samples, over map[string]int
 	others        int
-	flips         []string // faults of that kind
-	jumped        time.Duration
-	edgesOnly     bool // were waited for at the end
+	// flips contains the faults that flip bits on a disk.
+	flips  []string
+	jumped time.Duration
+	// edgesOnly is true if the final wait skipped the DNS servers.
+	edgesOnly bool
 }
 
 func (w *warnings) add(l history.Line) {
@@ -65,33 +67,34 @@ func (w *warnings) add(l history.Line) {
 	}
 }
 
-// Warnings returns sentences on what makes this run say less than others: a machine without
-// processors to spare, whose clock jumps, other users of the cluster, faults that may have done
-// nothing or whose damage stays, slow DNS.
+// Warnings returns one message for each circumstance that weakens the run's conclusions: an overloaded
+// machine, a clock jump, other users of the cluster, faults that may have had no effect or that cause
+// permanent damage, and slow DNS.
 func (c *Checkers) Warnings() (out []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	w := &c.warnings
 	for _, m := range Measures {
 		if share := 100 * w.over[m.Key] / max(w.samples[m.Key], 1); share >= oftenPercent {
-			out = append(out, fmt.Sprintf("This machine was too busy in %d %% of the samples (%s: above %g%s). Elections and slow answers may come from that.", share, m.Label, m.Much, m.Unit))
-			break // the others have the same cause
+			out = append(out, fmt.Sprintf("This machine was too busy in %d %% of the samples (%s: above %g%s). This may have caused elections and slow responses.", share, m.Label, m.Much, m.Unit))
+			// One warning is enough, because the other measures have the same cause.
+			break
 		}
 	}
 	if w.jumped != 0 {
-		out = append(out, fmt.Sprintf("This machine's clock jumped by %v. Times in logs, certificates and DNS changes of that moment prove little.", w.jumped.Round(100*time.Millisecond)))
+		out = append(out, fmt.Sprintf("This machine's clock jumped by %v. Times in logs, certificates and DNS changes from that moment are unreliable.", w.jumped.Round(100*time.Millisecond)))
 	}
 	if w.others > 0 {
-		out = append(out, fmt.Sprintf("The cluster had other users: the load did not make %d of the writes. What they changed may explain what the clients saw.", w.others))
+		out = append(out, fmt.Sprintf("The cluster had other users: the load did not make %d of the writes. Those writes may explain the clients' observations.", w.others))
 	}
 	for _, text := range c.faults.missed {
-		out = append(out, fmt.Sprintf("Nothing shows that the fault %q has struck, so it counts for no guarantee.", text))
+		out = append(out, fmt.Sprintf("There is no evidence that the fault %q had an effect, so it exercises no guarantee.", text))
 	}
 	for _, text := range w.flips {
-		out = append(out, fmt.Sprintf("The fault %q damages data for good. A node goes on from its memory, and refuses to start the next time.", text))
+		out = append(out, fmt.Sprintf("The fault %q corrupts data permanently. The node keeps running from memory, but will refuse to restart.", text))
 	}
 	if w.edgesOnly {
-		out = append(out, "Names of this cluster come and go long after their change, so the run did not wait for DNS servers at its end: it does not show that they get there (guarantees 9 and 11).")
+		out = append(out, "DNS changes propagate slowly in this cluster, so the run did not wait for DNS servers at its end. It does not show that they converge (guarantees 9 and 11).")
 	}
 	return out
 }

@@ -13,8 +13,8 @@ import (
 	"strings"
 )
 
-// Accepts reports whether a result is well. Probe tolerances are left to the caller. The error says
-// why there is nothing to compare; then the tolerance is not met.
+// Accepts reports whether a result is within the tolerance. The caller must handle probe tolerances. An
+// error means that the result could not be compared, and that the tolerance is not met.
 func (t *Tolerance) Accepts(result any, settings Settings) (bool, error) {
 	for _, v := range []any{t.Value, t.Pattern, t.Expect} {
 		if name := unset(v, settings); name != "" {
@@ -44,9 +44,9 @@ func (t *Tolerance) Accepts(result any, settings Settings) (bool, error) {
 	return acceptsValue(settings.Fill(t.Value), part, value)
 }
 
-// part returns what a tolerance is about: the part of a result that it names as its target, or all
-// of it. A program and a call give several parts. Of those, plain values are about the status,
-// paths name one themselves, and other tolerances need a target.
+// part returns the part of a result that a tolerance applies to: its target, or else the whole result. The
+// results of programs and HTTP requests have several parts. For them, a plain value applies to the status,
+// a JSONPath selects its own part, and other tolerances require a target.
 func (t *Tolerance) part(result any) (name string, value any, err error) {
 	parts, several := result.(map[string]any)
 	value, has := parts[t.Target]
@@ -60,7 +60,8 @@ func (t *Tolerance) part(result any) (name string, value any, err error) {
 	case t.Kind == "" && parts["holds"] != nil:
 		return "holds", parts["holds"], nil
 	case status != nil && (t.Kind == "" || t.Kind == "range" && t.Target == "" && !program && t.Low >= 100 && t.High < 600):
-		return "status", status, nil // a range such as 200 to 299 can only mean that of a call
+		// For an HTTP request, a range such as 200 to 299 can only refer to the status.
+		return "status", status, nil
 	case has:
 		return t.Target, value, nil
 	case t.Kind == "jsonpath" && t.Target == "":
@@ -77,9 +78,9 @@ func needsTarget(parts map[string]any, missing string) error {
 	return fmt.Errorf("the result has no %s, only %s: the tolerance needs a target", missing, names)
 }
 
-// failure says why a part of a result proves nothing: its program or its call has failed. Whoever
-// counts lost orders must not take a broken connection for none. Only what is found in an error
-// counts, as part of it.
+// failure returns an error if a part of a result proves nothing because its program or request failed. For
+// example, a probe that counts lost orders must not read a broken connection as zero. The output of a
+// failed probe can prove that a value is present (found), but not that it is absent.
 func failure(result any, part string, found bool) error {
 	parts, _ := result.(map[string]any)
 	status, _ := parts["status"].(int)
@@ -107,16 +108,16 @@ func matches(text string, result any, part string, value any) (bool, error) {
 		}
 		in = string(b)
 	}
-	// In Python, $ is also before a line break at the end.
+	// In Python, $ also matches before a trailing newline.
 	met := pattern.MatchString(in) || pattern.MatchString(strings.TrimSuffix(in, "\n"))
-	// A pattern that no text at all matches, too, finds nothing.
+	// A pattern that also matches the empty string does not prove that anything is present.
 	if err := failure(result, part, met && !pattern.MatchString("")); err != nil {
 		return false, err
 	}
 	return met, nil
 }
 
-// acceptsValue compares a value with a single one, with two bounds, or with a list of allowed ones.
+// acceptsValue compares a value with an expected value, two bounds, or a list of allowed values.
 func acceptsValue(want any, part string, value any) (bool, error) {
 	list, ok := want.([]any)
 	if !ok {
@@ -129,7 +130,8 @@ func acceptsValue(want any, part string, value any) (bool, error) {
 	}
 	var err error
 	for _, allowed := range list {
-		if numeric && !text { // settings give numbers as text
+		// Settings supply numbers as strings.
+		if numeric && !text {
 			n, ok := number(allowed)
 			if ok && n == f {
 				return true, nil
@@ -165,10 +167,12 @@ func (t *Tolerance) acceptsPath(pattern string, result any, part string, value a
 		}
 	}
 	found, search := path.find(value)
-	in := value // where something would be
+	// in is the value that the path searches.
+	in := value
 	if parts, several := result.(map[string]any); several && part == "" {
 		if part = firstName(pattern); part == "" && parts["body"] != nil {
-			part = "body" // of a path through all parts
+			// The path starts at the whole result, so failures are judged by the body.
+			part = "body"
 		}
 		var has bool
 		if in, has = parts[part]; !has && len(found) == 0 {
@@ -207,7 +211,7 @@ func (t *Tolerance) acceptsPath(pattern string, result any, part string, value a
 	return len(found) > 0, nil
 }
 
-// brief is a value as messages quote it.
+// brief formats a value for an error message.
 func brief(v any) string {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -234,7 +238,7 @@ func number(v any) (float64, bool) {
 	return 0, false
 }
 
-// equal compares values of JSON. Numbers are equal whatever their types.
+// equal compares JSON values. Numbers are compared by value, regardless of their Go types.
 func equal(a, b any) bool {
 	switch a := a.(type) {
 	case string:
@@ -257,7 +261,7 @@ func equal(a, b any) bool {
 	return reflect.DeepEqual(a, b)
 }
 
-// sameMembers compares lists whatever their order.
+// sameMembers compares lists, ignoring their order.
 func sameMembers(a, b []any) bool {
 	rest := slices.Clone(b)
 	for _, value := range a {

@@ -16,17 +16,17 @@ type Program struct {
 	At *document.Value
 }
 
-// Safeguard is a condition apart from the hypothesis. When it does not hold, the
-// experiment ends at once, as interrupted.
+// Safeguard is a condition that is checked independently of the hypothesis. If it does not hold, the
+// experiment is interrupted immediately.
 type Safeguard struct {
 	Probe *Activity
-	// Every is the pause between two checks. If it is 0, there is a single one: beside the
-	// experiment with Background, and otherwise before it begins.
+	// Every is the pause between two checks. If it is 0, there is a single check, which runs concurrently
+	// with the experiment if Background is set, and before the experiment otherwise.
 	Every      time.Duration
 	Background bool
 }
 
-// extensions reads that of Postern. Those of other tools are for them.
+// extensions reads Postern's extension, and ignores the extensions of other tools.
 func (p *parser) extensions(v *document.Value, e *Experiment) {
 	p.each(v, "extensions", func(v *document.Value) {
 		switch name := v.Get("name"); {
@@ -65,11 +65,11 @@ func (p *parser) program(v *document.Value, others []*Program) *Program {
 	return out
 }
 
-// safeguards is the control of Chaos Toolkit's add-ons that stops experiments. It is the
-// only one that Postern has, too.
+// safeguards is the Chaos Toolkit add-on control that stops experiments. It is the only control that
+// Postern implements.
 const safeguards = "chaosaddons.controls.safeguards"
 
-// controls reads those of the whole experiment.
+// controls reads the experiment's top-level controls.
 func (p *parser) controls(v *document.Value, e *Experiment) {
 	p.each(v, "controls", func(v *document.Value) {
 		if p.module(v) != safeguards {
@@ -91,7 +91,7 @@ func (p *parser) controls(v *document.Value, e *Experiment) {
 	})
 }
 
-// module returns the one in Python that a control is.
+// module returns the name of the Python module that implements a control.
 func (p *parser) module(v *document.Value) string {
 	name := ""
 	p.shared(v, "a control", keys{"name": nil, "scope": nil, "automatic": nil, "ref": nil, "provider": func(v *document.Value) {
@@ -137,7 +137,7 @@ func (p *parser) noControl(v *document.Value) {
 	}
 }
 
-// Activities returns all steps, also those beside the method.
+// Activities returns all activities, including those outside the method.
 func (e *Experiment) Activities() []*Activity {
 	out := slices.Concat(e.Method, e.Rollbacks)
 	if e.Hypothesis != nil {

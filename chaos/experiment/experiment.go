@@ -23,27 +23,29 @@ import (
 	"github.com/posternhq/postern/internal/file/document"
 )
 
-// Experiment is a checked file.
+// Experiment is a parsed and validated experiment file.
 type Experiment struct {
 	Title, Description string
 	Tags               []string
 	Configuration      map[string]Setting
 	Secrets            map[string]map[string]Setting
-	Hypothesis         *Hypothesis // nil if the experiment only explores
-	Method, Rollbacks  []*Activity
-	Runtime            Runtime
-	Programs           []*Program
-	Safeguards         []*Safeguard
-	// Notes name what is ignored, or read in another way than people may think.
+	// Hypothesis is nil if the experiment has no hypothesis.
+	Hypothesis        *Hypothesis
+	Method, Rollbacks []*Activity
+	Runtime           Runtime
+	Programs          []*Program
+	Safeguards        []*Safeguard
+	// Notes point out the parts of the file that are ignored, or whose meaning may be surprising.
 	Notes []*document.Error
 	// Document is the whole file, for the journal.
 	Document *document.Value
 
-	needs  []use // settings that the file lacks
+	// needs lists the settings that the file uses but does not define.
+	needs  []use
 	places []place
 }
 
-// Hypothesis is what holds while the system is well.
+// Hypothesis describes the steady state of a healthy system.
 type Hypothesis struct {
 	Title  string
 	Probes []*Activity
@@ -62,7 +64,7 @@ type Runtime struct {
 // Strategy is when the hypothesis is checked.
 type Strategy string
 
-// The strategies.
+// These are the hypothesis strategies.
 const (
 	BeforeAndAfter Strategy = "default"
 	Before         Strategy = "before-method-only"
@@ -72,13 +74,13 @@ const (
 	Skip           Strategy = "skip"
 )
 
-// Strategies lists them.
+// Strategies lists all hypothesis strategies.
 var Strategies = []string{string(BeforeAndAfter), string(Before), string(After), string(During), string(Continuously), string(Skip)}
 
 // RollbackStrategy is when rollbacks run.
 type RollbackStrategy string
 
-// The strategies. The default is not to roll back after an interruption, or if the
+// These are the rollback strategies. The default strategy rolls back unless the run was interrupted or the
 // hypothesis did not hold at the start.
 const (
 	RollbackDefault  RollbackStrategy = "default"
@@ -87,7 +89,7 @@ const (
 	RollbackDeviated RollbackStrategy = "deviated"
 )
 
-// RollbackStrategies lists them.
+// RollbackStrategies lists all rollback strategies.
 var RollbackStrategies = []string{string(RollbackDefault), string(RollbackAlways), string(RollbackNever), string(RollbackDeviated)}
 
 // Activity is an action or a probe.
@@ -95,17 +97,20 @@ type Activity struct {
 	Name       string
 	Action     bool
 	Background bool
-	Dry        bool // it is only noted, not done
+	// Dry is true if the activity is recorded but not executed.
+	Dry bool
 	// Before and After are pauses in seconds, or the name of a setting as ${name}.
 	Before, After any
 	Provider      Provider
-	Setting       string     // that its output becomes, for later steps; "" for none
-	Tolerance     *Tolerance // of probes in the hypothesis
-	At            *document.Value
+	// Setting names the setting that receives the activity's output, for later steps. It may be empty.
+	Setting string
+	// Tolerance is set for the probes of the hypothesis.
+	Tolerance *Tolerance
+	At        *document.Value
 }
 
-// Breaks reports whether the activity can disturb the system. Of a program or a call, nobody else
-// knows.
+// Breaks reports whether the activity may disturb the system. Postern cannot tell what a program or an HTTP
+// request does.
 func (a *Activity) Breaks() bool {
 	p := a.Provider.Postern
 	return a.Action && !a.Dry && (p == nil || p.Operation != "start" && p.Operation != "resume")
@@ -121,10 +126,12 @@ type Provider struct {
 // Process runs a program.
 type Process struct {
 	Path string
-	// Arguments is a list, or text for a shell.
+	// Arguments is a list, or a string for a shell.
 	Arguments any
-	Timeout   any // seconds
-	VPC       any // where the program is a client; nil: on this machine
+	// Timeout is in seconds.
+	Timeout any
+	// VPC is the VPC in which the program runs, or nil for this machine's network.
+	VPC any
 }
 
 // HTTP calls a URL.
@@ -132,28 +139,32 @@ type HTTP struct {
 	URL, Method string
 	Headers     map[string]any
 	Arguments   any
-	Timeout     any // seconds, or a list of two: to connect, to read
-	Retries     int
-	Insecure    bool
-	VPC         any // from where it is called; nil: from this machine
+	// Timeout is in seconds. A list of two sets the connect and read timeouts.
+	Timeout  any
+	Retries  int
+	Insecure bool
+	// VPC is the VPC from which the request is sent, or nil for this machine's network.
+	VPC any
 }
 
-// Postern acts on a Postern cluster, or asks it. One of Fault, Operation, Guarantee and Calls
-// is set.
+// Postern acts on a Postern cluster, or queries it. One of Fault, Operation, Guarantee and Calls is set.
 type Postern struct {
-	Fault     fault.Fault
-	For       time.Duration // 0: until the rollbacks are done
-	Operation string        // one of Operations
+	Fault fault.Fault
+	// For is the fault's duration. If it is 0, the fault lasts until the rollbacks have finished.
+	For time.Duration
+	// Operation is one of Operations.
+	Operation string
 	Targets   fault.Targets
-	Program   string // that Operation is for, in place of Targets
+	// Program names the program that Operation applies to, instead of Targets.
+	Program   string
 	Guarantee int
-	// Calls are those of the load to a process, or to all, nodes, edges or dns. The result is the
-	// Quantile of their latency in milliseconds, or if that is 0, how many failed, in percent.
+	// Calls selects the load's requests to a process, or to all, nodes, edges or dns. The result is the
+	// Quantile of their latency in milliseconds or, if Quantile is 0, the percentage that failed.
 	Calls    string
 	Quantile float64
 }
 
-// Operations are what an action may do with processes of the cluster, and with programs.
+// Operations lists the operations that an action can apply to cluster processes and to programs.
 var Operations = []string{"kill", "pause", "resume", "restart", "start"}
 
 // Guarantees is the number of guarantees that docs/guarantees.md lists.
@@ -161,11 +172,14 @@ const Guarantees = 14
 
 // Setting is a value of the configuration or a secret.
 type Setting struct {
-	Value any // as written, or the default of a variable
-	// Variable is the environment variable that has the value, of this Type.
+	// Value is the literal value, or the default of an environment variable.
+	Value any
+	// Variable is the environment variable that supplies the value, which is converted to Type.
 	Variable string
 	Type     string
-	Default  bool      // Value counts if the variable is not set
-	Probe    *Activity // its output is the value
-	At       *document.Value
+	// Default is true if Value applies when the variable is not set.
+	Default bool
+	// Probe, if set, supplies the value through its output.
+	Probe *Activity
+	At    *document.Value
 }

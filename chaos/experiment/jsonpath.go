@@ -14,34 +14,33 @@ import (
 	"github.com/theory/jsonpath/spec"
 )
 
-// path is a JSONPath as Chaos Toolkit reads it, with the Python package jsonpath2. There,
-// the filter [?(…)] looks at the value before it, not at its members. Filters that jsonpath2
-// can't read, such as those with ==, are those of RFC 9535, which look at the members.
+// path is a JSONPath in the dialect of Chaos Toolkit, which uses the Python package jsonpath2. In that
+// dialect, the filter [?(…)] tests the preceding value itself, not its members. Filters that jsonpath2
+// cannot parse, such as those with ==, follow RFC 9535 and test the members.
 type path struct {
 	steps steps
-	// filtered is the first name with a filter right behind it. If it is that of a list, people
-	// mean the members.
+	// filtered is the first name that is directly followed by a filter. If it names a list, the author
+	// probably meant to filter the list's members.
 	filtered string
 }
 
-// steps are taken one after the other.
+// steps is a sequence of steps that are applied in order.
 type steps []step
 
-// step leads from one value to others.
+// step maps one value to the values that it selects.
 type step func(w *walk, at any) []any
 
-// walk is one search for the values of a path.
+// walk contains the state of one evaluation of a path.
 type walk struct {
 	root any
-	// unordered is set when the order of the values is that of an object's members. It was
-	// lost when they were decoded.
+	// unordered is set if the order of the results depends on the order of an object's members, which
+	// decoding does not preserve.
 	unordered bool
-	// single is a value that the path takes for a list or an object, though it is neither. That
-	// nothing is in it says nothing.
+	// single is a scalar that the path treated as a list or an object. An empty result then proves nothing.
 	single any
 }
 
-// find returns the values of a path, and what the search for them has shown.
+// find returns the values that a path selects, and the state of the evaluation.
 func (p path) find(root any) ([]any, *walk) {
 	w := &walk{root: root}
 	return p.steps.from(w, root), w
@@ -59,7 +58,7 @@ func (s steps) from(w *walk, at any) []any {
 	return found
 }
 
-// members returns those of a list or an object.
+// members returns the members of a list or an object.
 func (w *walk) members(of any) []any {
 	switch v := of.(type) {
 	case []any:
@@ -75,7 +74,7 @@ func (w *walk) members(of any) []any {
 	return nil
 }
 
-// named returns the members of a value that has a name, such as lost in $.lost[*].
+// named returns the members of a named value, such as lost in $.lost[*]. It notes if the value is a scalar.
 func (w *walk) named(of any) []any {
 	switch of.(type) {
 	case nil, []any, map[string]any:
@@ -85,7 +84,7 @@ func (w *walk) named(of any) []any {
 	return w.members(of)
 }
 
-// all returns a value and what is in it, at any depth.
+// all returns a value and all its descendants.
 func (w *walk) all(value any) []any {
 	out := []any{value}
 	for _, member := range w.members(value) {
@@ -94,7 +93,7 @@ func (w *walk) all(value any) []any {
 	return out
 }
 
-// maxPath is far above the paths that people write, and bounds how deep they nest.
+// maxPath limits the length of a path, and thereby its nesting depth. Real paths are far shorter.
 const maxPath = 4 << 10
 
 // pathParser reads a path from left to right.
@@ -133,7 +132,7 @@ func (p *pathParser) unexpected() error {
 	return fmt.Errorf("the path has something unexpected at %q", p.rest)
 }
 
-// take skips spaces and then a text, if that is next.
+// take skips spaces, and then consumes text if it comes next.
 func (p *pathParser) take(text string) bool {
 	rest, ok := strings.CutPrefix(strings.TrimLeft(p.rest, " \t\r\n"), text)
 	if ok {
@@ -142,12 +141,12 @@ func (p *pathParser) take(text string) bool {
 	return ok
 }
 
-// sees reports whether a text is next.
+// sees reports whether text comes next.
 func (p *pathParser) sees(text string) bool {
 	return strings.HasPrefix(strings.TrimLeft(p.rest, " \t\r\n"), text)
 }
 
-// name takes a name; "" if there is none.
+// name consumes a name. It returns an empty string if no name comes next.
 func (p *pathParser) name() string {
 	p.take("")
 	end := strings.IndexFunc(p.rest, func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) })
@@ -159,7 +158,7 @@ func (p *pathParser) name() string {
 	return name
 }
 
-// word takes a name if it is this one.
+// word consumes the next name if it equals want.
 func (p *pathParser) word(want string) bool {
 	before := p.rest
 	if p.name() == want {
@@ -170,7 +169,8 @@ func (p *pathParser) word(want string) bool {
 }
 
 func (p *pathParser) steps() (out steps, err error) {
-	name := "" // if that was the step before
+	// name is set if the previous step was a name.
+	name := ""
 	for {
 		var next step
 		deep := p.take("..")
@@ -214,14 +214,14 @@ func (p *pathParser) member(after string) (out step, name string, err error) {
 		return nil, "", p.unexpected()
 	case p.take("("):
 		if name != "length" || !p.take(")") {
-			return nil, "", fmt.Errorf("the path calls %s(…): the only function that Postern has there is length()", name)
+			return nil, "", fmt.Errorf("the path calls %s(…), but Postern supports only length()", name)
 		}
 		return length, "", nil
 	}
 	return func(w *walk, at any) []any { return spec.Name(name).Select(at, w.root) }, name, nil
 }
 
-// length is the function of jsonpath2 with this name.
+// length implements jsonpath2's function length().
 func length(_ *walk, at any) []any {
 	switch v := at.(type) {
 	case []any:
@@ -256,7 +256,7 @@ func (p *pathParser) bracket(after string) (step, error) {
 	}, nil
 }
 
-// choice reads one of the things between brackets that commas separate.
+// choice reads one of the comma-separated selectors between brackets.
 func (p *pathParser) choice(after string) (step, error) {
 	before := p.rest
 	if p.take("*") {
@@ -331,10 +331,10 @@ func (p *pathParser) selector() (string, error) {
 	return "", errors.New("the path has a [ without its ]")
 }
 
-// condition is what a filter of jsonpath2 demands of a value.
+// condition is the test that a jsonpath2 filter applies to a value.
 type condition func(w *walk, at any) bool
 
-// both reads conditions with "and" between them, which binds less than "or".
+// both reads conditions joined by "and", which has lower precedence than "or".
 func (p *pathParser) both() (condition, error) {
 	left, err := p.either()
 	if err != nil || !p.word("and") {
@@ -374,7 +374,8 @@ func (p *pathParser) one() (condition, error) {
 			continue
 		}
 		right, err := p.operand()
-		return func(w *walk, at any) bool { // of any two values
+		// The condition holds if it holds for any pair of values.
+		return func(w *walk, at any) bool {
 			return slices.ContainsFunc(left(w, at), func(a any) bool {
 				return slices.ContainsFunc(right(w, at), func(b any) bool { return compare(a, sign, b) })
 			})
@@ -404,8 +405,8 @@ func (p *pathParser) operand() (step, error) {
 	return func(*walk, any) []any { return []any{value} }, nil
 }
 
-// compare compares as Python does, but that true is no number, and that what has no order is no
-// error.
+// compare compares values as Python does, except that booleans are not numbers, and that comparing
+// unordered values is not an error.
 func compare(a any, sign string, b any) bool {
 	switch sign {
 	case "=":

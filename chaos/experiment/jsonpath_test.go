@@ -84,7 +84,7 @@ func TestPath(t *testing.T) {
 	}
 	for path, want := range map[string]string{
 		`$.shops[0`:           `the path has a [ without its ]`,
-		`$.name.substring(1)`: `the path calls substring(…): the only function that Postern has there is length()`,
+		`$.name.substring(1)`: `the path calls substring(…), but Postern supports only length()`,
 		`$.shops name`:        `the path has something unexpected at " name"`,
 		`$.shops.`:            `the path ends too early`,
 	} {

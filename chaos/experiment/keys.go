@@ -10,17 +10,17 @@ import (
 	"github.com/posternhq/postern/internal/file/document"
 )
 
-// keys are those that a map may have, with what reads their values; nil: nothing here needs
-// the value.
+// keys maps each allowed key of a map to the function that reads its value. The function is nil if the
+// value is not needed.
 type keys map[string]func(*document.Value)
 
-// own reads a map whose keys Postern knows all, so that any other is a mistake.
+// own reads a map that only Postern defines, so any unknown key is an error.
 func (p *parser) own(v *document.Value, what string, known keys) bool {
 	return p.fields(v, what, known, true)
 }
 
-// shared reads a map in which other tools may have keys, too. Those are noted as ignored,
-// but for one that looks like a known key, which is a mistake.
+// shared reads a map that may also contain keys of other tools. Unknown keys are noted as ignored, but a
+// key that resembles a known key is an error.
 func (p *parser) shared(v *document.Value, what string, known keys) bool {
 	return p.fields(v, what, known, false)
 }
@@ -55,8 +55,8 @@ func (p *parser) fields(v *document.Value, what string, known keys, all bool) bo
 	return true
 }
 
-// misplaced are keys that would change what happens, if they were at the right place. Chaos Toolkit
-// takes a timeout beside the provider, too, and ignores it.
+// misplaced lists keys that have an effect only in another position. For example, Chaos Toolkit accepts a
+// timeout next to the provider, and ignores it.
 var misplaced = []struct {
 	in, right string
 	keys      []string
@@ -75,7 +75,7 @@ var (
 	underRuntime   = []string{"strategy", "frequency", "fail_fast"}
 )
 
-// rightPlace returns where a key belongs that does nothing in a map, "" if nobody knows.
+// rightPlace returns where a misplaced key belongs, or an empty string if that is unknown.
 func rightPlace(key, in string) string {
 	for _, m := range misplaced {
 		if m.in == in && slices.Contains(m.keys, key) {
@@ -89,7 +89,7 @@ func (p *parser) misspelt(f document.Field, meant string) {
 	p.wrong(f.At, "unknown key %q: %s?", f.Key, meant)
 }
 
-// need reports that a map lacks a key, or has another one that looks like it.
+// need reports an error for a missing key, unless the map contains a misspelling of that key.
 func (p *parser) need(v *document.Value, key, format string, args ...any) {
 	if v.Kind == document.Map {
 		for _, f := range v.Fields {
@@ -102,8 +102,8 @@ func (p *parser) need(v *document.Value, key, format string, args ...any) {
 	p.wrong(v, format, args...)
 }
 
-// near reports whether one letter more, less or other makes a of b, whether two neighbours
-// have changed places, or if only case and hyphens differ.
+// near reports whether a and b differ only by one inserted, deleted or replaced letter, by two swapped
+// neighbours, or by case and hyphens.
 func near(a, b string) bool {
 	plain := func(s string) string {
 		return strings.ToLower(strings.NewReplacer("-", "", "_", "", " ", "").Replace(s))
@@ -134,14 +134,16 @@ func or(words []string) string {
 	return strings.Join(words[:len(words)-1], ", ") + " or " + words[len(words)-1]
 }
 
-// The rest reads single values.
+// The remaining functions read single values.
 
 func (p *parser) text(into *string, what string) func(*document.Value) {
 	return func(v *document.Value) {
 		switch v.Kind {
-		case document.Text, document.Number, document.Bool: // YAML needs no quotes
+		case document.Text, document.Number, document.Bool:
+			// YAML does not require quotes around strings.
 			*into = v.Text
-		case document.Null: // a key without a value
+		case document.Null:
+			// The key has no value.
 		default:
 			p.wrong(v, "%s must be text, not %s", what, v.Kind)
 		}
@@ -162,7 +164,7 @@ func (p *parser) any(into *any) func(*document.Value) {
 	return func(v *document.Value) { *into = v.Any() }
 }
 
-// maxSeconds is far above the times of experiments.
+// maxSeconds limits durations. It is far longer than any real experiment.
 const maxSeconds = 1e6
 
 // seconds reads a number of seconds, or ${name}.
@@ -185,10 +187,11 @@ func (p *parser) seconds(into *any, what string) func(*document.Value) {
 	}
 }
 
-// Seconds reads a time that a setting may have given.
+// Seconds converts a number of seconds, which may come from a setting, to a duration.
 func Seconds(v any) (time.Duration, error) {
 	f, ok := number(v)
-	if !ok || !(f >= 0 && f < maxSeconds) { // nor NaN
+	// The negated comparison also rejects NaN.
+	if !ok || !(f >= 0 && f < maxSeconds) {
 		return 0, fmt.Errorf("%s is not a number of seconds", brief(v))
 	}
 	return time.Duration(f * float64(time.Second)), nil

@@ -9,16 +9,15 @@ import (
 	"github.com/posternhq/postern/internal/file/document"
 )
 
-// maxBytes is far above experiments that people write.
+// maxBytes limits the size of an experiment file. Real files are far smaller.
 const maxBytes = 4 << 20
 
-// Parse reads an experiment. It returns all mistakes, ordered by their places.
+// Parse reads an experiment. It returns all errors, ordered by position.
 func Parse(text []byte) (*Experiment, []*document.Error) { return Options{}.Parse(text) }
 
-// Options of reading an experiment.
+// Options controls how an experiment is parsed.
 type Options struct {
-	// SkipControls leaves out the controls that Postern can't run. Without it, they are
-	// mistakes.
+	// SkipControls skips the controls that Postern cannot run. Otherwise such controls are errors.
 	SkipControls bool
 	// Variables are settings that the command line gives.
 	Variables map[string]any
@@ -39,7 +38,7 @@ func (o Options) Parse(text []byte) (*Experiment, []*document.Error) {
 	return e, nil
 }
 
-// ordered sorts messages by their places, each once.
+// ordered sorts errors by position, and removes duplicates.
 func ordered(all []*document.Error) []*document.Error {
 	slices.SortStableFunc(all, func(a, b *document.Error) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))
@@ -47,7 +46,7 @@ func ordered(all []*document.Error) []*document.Error {
 	return slices.CompactFunc(all, func(a, b *document.Error) bool { return *a == *b })
 }
 
-// parser collects the mistakes. After one, it goes on with the next key.
+// parser collects errors. After an error, it continues with the next key.
 type parser struct {
 	Options
 	mistakes []*document.Error
@@ -56,16 +55,17 @@ type parser struct {
 	refs     []reference
 	programs []use
 	places   []place
-	filled   map[*document.Value]bool // texts that only settings can complete
+	// filled contains the strings that refer to settings, and are incomplete until the settings are known.
+	filled map[*document.Value]bool
 }
 
-// use is a place that needs a program or a setting.
+// use is a position in the file that refers to a program or a setting.
 type use struct {
 	name string
 	at   *document.Value
 }
 
-// reference is an activity that stands for another one with its name.
+// reference is an activity that refers to another activity by name.
 type reference struct {
 	name string
 	at   *document.Value
@@ -169,7 +169,7 @@ func (p *parser) runtime(v *document.Value, r *Runtime) {
 	})
 }
 
-// frequency reads the time between two checks, which is what Chaos Toolkit means by the word.
+// frequency reads the key of that name, which in Chaos Toolkit is the time between two checks.
 func (p *parser) frequency(into *time.Duration) func(*document.Value) {
 	return func(v *document.Value) {
 		f, ok := v.Float()
@@ -201,7 +201,7 @@ func (p *parser) hypothesis(v *document.Value) *Hypothesis {
 	return h
 }
 
-// judges reports an activity that can't tell whether all is well.
+// judges reports an error for an activity that is used as a check but cannot serve as one.
 func (p *parser) judges(a *Activity, why string) {
 	switch {
 	case a.Action:
@@ -228,7 +228,8 @@ func (p *parser) activities(v *document.Value, what string) []*Activity {
 	return all
 }
 
-// activity reads an action or a probe by p.shared or p.own. It may have more keys than others.
+// activity reads an action or a probe, using read, which is p.shared or p.own. The caller may allow
+// additional keys.
 func (p *parser) activity(v *document.Value, read func(*document.Value, string, keys) bool, more keys) *Activity {
 	a := &Activity{At: v}
 	known := keys{
@@ -246,7 +247,8 @@ func (p *parser) activity(v *document.Value, read func(*document.Value, string, 
 		"secrets":       nil,
 		"configuration": nil,
 		"dry":           p.bool(&a.Dry, "dry"),
-		"ref":           nil, // read before
+		// The key ref was read earlier.
+		"ref": nil,
 		"pauses": func(v *document.Value) {
 			if !v.IsNull() {
 				p.own(v, "pauses", keys{"before": p.seconds(&a.Before, "the pause"), "after": p.seconds(&a.After, "the pause")})

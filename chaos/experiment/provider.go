@@ -45,14 +45,15 @@ func (p *parser) process(v *document.Value) *Process {
 	return out
 }
 
-// processKeys are those of everything that runs a program.
+// processKeys returns the keys that are common to everything that runs a program.
 func (p *parser) processKeys(into *Process) keys {
 	return keys{
 		"path": p.text(&into.Path, "the path"),
 		"vpc":  p.vpc(&into.VPC),
 		"arguments": func(v *document.Value) {
 			into.Arguments = v.Any()
-			if v.Kind == document.Map { // in the order of the file
+			// Keep the arguments in the order of the file.
+			if v.Kind == document.Map {
 				list := []any{}
 				for _, f := range v.Fields {
 					list = append(list, f.Key, f.Value.Any())
@@ -75,7 +76,7 @@ func (p *parser) vpc(into *any) func(*document.Value) {
 	}
 }
 
-// methods are those of HTTP. Servers may know others.
+// methods lists the standard HTTP methods. Servers may support more.
 var methods = []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE"}
 
 func (p *parser) http(v *document.Value) *HTTP {
@@ -222,15 +223,16 @@ func (p *parser) postern(v *document.Value, a *Activity) *Postern {
 	return out
 }
 
-// called reports whether the load has calls to somebody.
+// called reports whether the load sends requests to the named process or role.
 func called(whom string) bool {
 	return slices.Contains([]string{"all", "nodes", "edges", "dns"}, whom) || member(whom) && strings.TrimRight(whom, "0123456789") != whom
 }
 
-// member reports whether a target can be there: `postern cluster` names its members by
-// their role and a number.
+// member reports whether a target is a possible member. `postern cluster` names its members by role and
+// number.
 func member(target string) bool {
-	if strings.ContainsAny(target, " :") { // edges of n2, az a, HOST:PORT
+	// The target has a form such as "edges of n2", "az a" or HOST:PORT.
+	if strings.ContainsAny(target, " :") {
 		return true
 	}
 	switch target {

@@ -17,13 +17,15 @@ import (
 // Settings are the values that ${name} stands for: the configuration, and the secrets.
 type Settings map[string]any
 
-// Settings reads the variables of the configuration and the secrets from environment, that of
-// the experiment's programs, or else from that of this process. run runs the probes of dynamic
-// values, after the others are known. more, from the command line, takes precedence.
+// Settings returns the values of the configuration and the secrets. It looks up variables in environment,
+// which is the environment of the experiment's programs, or else in this process's environment. Once the
+// static values are known, it calls run for the probes that supply dynamic values. Values in more come from
+// the command line, and take precedence.
 func (e *Experiment) Settings(more map[string]any, run func(*Activity, Settings) (any, error), environment ...string) (Settings, error) {
 	out := Settings{}
 	maps.Copy(out, more)
-	var dynamic []named // a probe may need the settings above it
+	// Dynamic settings are evaluated in order, because a probe may use the settings above it.
+	var dynamic []named
 	for _, s := range e.inOrder() {
 		if _, known := out[s.name]; known {
 			continue
@@ -62,14 +64,14 @@ func (e *Experiment) Settings(more map[string]any, run func(*Activity, Settings)
 	return out, nil
 }
 
-// place is one where settings are filled in, with the rule for what then stands there.
+// place is a position where settings are substituted, with the rule that the result must satisfy.
 type place struct {
 	at   *document.Value
 	rule func(any) error
 }
 
-// misfit returns the first mistake that the values of settings make. Names without a value wait
-// for the steps that give them.
+// misfit returns the first error that results from substituting the settings. It skips names whose values a
+// later step supplies.
 func (e *Experiment) misfit(settings Settings) *document.Error {
 	for _, place := range e.places {
 		if unset(place.at.Text, settings) != "" {
@@ -82,7 +84,7 @@ func (e *Experiment) misfit(settings Settings) *document.Error {
 	return nil
 }
 
-// given checks a text by a rule: at once, or when the settings in it are known.
+// given checks a string against a rule, either immediately or once the settings in the string are known.
 func (p *parser) given(v *document.Value, rule func(any) error) {
 	if unset(v.Text, nil) != "" {
 		p.filled[v] = true
@@ -92,7 +94,7 @@ func (p *parser) given(v *document.Value, rule func(any) error) {
 	}
 }
 
-// unset returns a name in a text, or in those of a list, that has no value: ${name}. It is "" if
+// unset returns the first ${name} without a value in a string or a list of strings, or an empty string if
 // there is none.
 func unset(v any, settings Settings) string {
 	switch v := v.(type) {
@@ -123,8 +125,8 @@ type named struct {
 	Setting
 }
 
-// inOrder returns all settings. Of several with a name, the first counts, and those of the
-// configuration before secrets.
+// inOrder returns all settings. If several have the same name, the first wins, and the configuration comes
+// before the secrets.
 func (e *Experiment) inOrder() []named {
 	var secrets []named
 	for _, group := range e.Secrets {
@@ -167,7 +169,7 @@ func (s Setting) value(environment []string) (any, error) {
 	return value, nil
 }
 
-// lookup returns a variable. The last one with its name counts, as for programs.
+// lookup returns the value of an environment variable. As in os/exec, the last entry with the name wins.
 func lookup(environment []string, name string) (value string, set bool) {
 	if environment == nil {
 		return os.LookupEnv(name)
@@ -180,14 +182,14 @@ func lookup(environment []string, name string) (value string, set bool) {
 	return "", false
 }
 
-// nameInText finds what Fill replaces: ${name} or $name, but not behind $$.
+// nameInText matches the references that Fill replaces: ${name} or $name, but not after $$.
 var nameInText = pattern.Lazy(`\$\$|\$\{([A-Za-z_]\w*)\}|\$([A-Za-z_]\w*)`)
 
-// known reports names in the texts of an experiment that no setting has, but look like one.
-// Others are left to the command line if nobody else could know them, as in a pause, and
-// otherwise to shells.
+// known reports undefined names that resemble the name of a setting. Other undefined names must come from
+// the command line if no shell can expand them, as in a pause. Otherwise they are left for a shell.
 func (p *parser) known(e *Experiment) {
-	names := map[string]bool{"value": true} // which probes of a tolerance have
+	// The probe of a tolerance can always use ${value}.
+	names := map[string]bool{"value": true}
 	for _, group := range append(slices.Collect(maps.Values(e.Secrets)), e.Configuration) {
 		for name := range group {
 			names[name] = true
@@ -240,7 +242,7 @@ func (p *parser) known(e *Experiment) {
 	}
 }
 
-// fixed checks the values that are known before a run: the others are those of variables and probes.
+// fixed checks the settings that are known before a run, which excludes the values of variables and probes.
 func (p *parser) fixed(e *Experiment) {
 	known, later := maps.Clone(Settings(p.Variables)), map[string]bool{}
 	if known == nil {
@@ -259,7 +261,8 @@ func (p *parser) fixed(e *Experiment) {
 	}
 }
 
-// ofShell reports whether a text looks as if it had a variable itself, or one of the system.
+// ofShell reports whether a name looks like a shell variable that the text defines itself, or like a system
+// variable.
 func ofShell(name, text string) bool {
 	return strings.ToUpper(name) == name || strings.Count(text, name) > strings.Count(text, "${"+name+"}")
 }
@@ -297,9 +300,9 @@ func Convert(text, kind string) (any, error) {
 	return nil, fmt.Errorf("the type %q must be %s", kind, or(types))
 }
 
-// Fill replaces ${name} in text, also in lists and maps. Text that is nothing else
-// becomes the value itself, with its type. Unknown names stay, since a program may know
-// them, and $$ is a dollar.
+// Fill replaces ${name} in strings, including strings inside lists and maps. A string that consists only of
+// ${name} becomes the setting's value, with its type. Unknown names are kept, since a program may expand
+// them, and $$ becomes a dollar sign.
 func (s Settings) Fill(v any) any {
 	switch v := v.(type) {
 	case string:
@@ -345,7 +348,9 @@ func (s Settings) fill(text string) string {
 			name, rest, _ = strings.Cut(inner, "}")
 		} else {
 			n := 0
-			for n < len(text) && (text[n] == '_' || text[n] >= '0' && text[n] <= '9' && n > 0 || text[n]|0x20 >= 'a' && text[n]|0x20 <= 'z') {
+			for n < len(text) && (text[n] == '_' ||
+				text[n] >= '0' && text[n] <= '9' && n > 0 ||
+				text[n]|0x20 >= 'a' && text[n]|0x20 <= 'z') {
 				n++
 			}
 			name, rest = text[:n], text[n:]
@@ -375,7 +380,7 @@ func (p *parser) settings(v *document.Value, what string) map[string]Setting {
 	return out
 }
 
-// types are those of environment variables.
+// types lists the types to which environment variables can be converted.
 var types = []string{"str", "string", "int", "integer", "float", "number", "bool", "bytes", "json"}
 
 // sources are the types of settings that are looked up.
@@ -387,7 +392,8 @@ func (p *parser) setting(v *document.Value) Setting {
 		return s
 	}
 	kind := v.Get("type")
-	if kind == nil { // a value of its own, unless it is meant to be looked up
+	// A map without a type is a literal value, unless it looks like an incomplete lookup.
+	if kind == nil {
 		for _, f := range v.Fields {
 			if near(f.Key, "type") && slices.Contains(sources, f.Value.Text) {
 				p.misspelt(f, "type")
@@ -414,8 +420,9 @@ func (p *parser) setting(v *document.Value) Setting {
 	case "vault":
 		p.wrong(kind, "Postern doesn't ask Vault: pass the secret by an environment variable, with type env")
 	default:
-		// Any other map is a value of its own, unless it is meant to be looked up.
-		if v.Get("key") != nil || v.Get("provider") != nil || slices.ContainsFunc(sources, func(source string) bool { return near(kind.Text, source) }) {
+		// Any other map is a literal value, unless it looks like a misspelled lookup.
+		nearKind := func(source string) bool { return near(kind.Text, source) }
+		if v.Get("key") != nil || v.Get("provider") != nil || slices.ContainsFunc(sources, nearKind) {
 			p.wrong(kind, "the type of a setting %q: must be %s", kind.Text, or(sources))
 		}
 	}

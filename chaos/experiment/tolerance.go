@@ -9,18 +9,21 @@ import (
 	"github.com/posternhq/postern/internal/file/document"
 )
 
-// Tolerance says which results of a probe are well.
+// Tolerance defines the acceptable results of a probe.
 type Tolerance struct {
 	// Value is a scalar that the result must equal, or a list: two bounds, or the
 	// allowed values.
 	Value any
-	// Kind is regex, jsonpath, range or probe; "" if Value counts.
-	Kind     string
-	Pattern  string // of regex, and the path of jsonpath
-	Target   string // the part of the result that counts: stdout, body, …
-	Count    *int
-	Expect   any
-	Expected bool // Expect is given
+	// Kind is regex, jsonpath, range or probe. It is empty if Value applies.
+	Kind string
+	// Pattern is the regular expression or the JSONPath.
+	Pattern string
+	// Target is the part of the result that is checked, such as stdout or body.
+	Target string
+	Count  *int
+	Expect any
+	// Expected is true if Expect is set.
+	Expected bool
 	Low      float64
 	High     float64
 	Probe    *Activity
@@ -93,7 +96,7 @@ func (p *parser) tolerance(v *document.Value) *Tolerance {
 	return t
 }
 
-// target checks the part of a result that counts. Without it, the whole result would.
+// target validates the target of a tolerance. Without a target, the whole result is checked.
 func (p *parser) target(v *document.Value, of Provider) {
 	switch {
 	case of.Process != nil:
@@ -137,7 +140,8 @@ func (p *parser) applies(v *document.Value, t *Tolerance, of Provider) {
 		}
 	}
 	if t.Probe != nil || unset(t.Value, nil)+unset(t.Pattern, nil)+unset(t.Expect, nil) != "" {
-		return // only the run knows
+		// The value is known only at run time.
+		return
 	}
 	list, _ := t.Value.([]any)
 	if _, err := t.Accepts(result, nil); err != nil {

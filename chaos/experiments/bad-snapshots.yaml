@@ -1,9 +1,9 @@
-title: An edge is sent bad snapshots
+title: An edge receives bad snapshots
 description: >-
-  Snapshots are signed and checked. An edge rejects a bad one, says so, and goes on with its last good
-  one.
+  Snapshots are signed and verified. An edge rejects a bad snapshot, reports the rejection, and
+  keeps serving its last good snapshot.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantees 3 and 6 are kept
   probes:
   - type: probe
     name: guarantee 3

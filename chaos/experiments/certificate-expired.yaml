@@ -1,9 +1,9 @@
 title: A certificate expires
 description: >-
-  Other processes refuse a connection with an expired certificate, but existing ones go on. A restart
-  shows the fault.
+  Other processes reject new connections that present an expired certificate, but existing
+  connections continue. The fault becomes visible after a restart.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantees 3 and 4 are kept
   probes:
   - type: probe
     name: guarantee 3

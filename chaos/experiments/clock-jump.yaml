@@ -1,8 +1,9 @@
 title: The leader's clock jumps
 description: >-
-  Elections, leases and time-outs don't depend on wall clocks. Timestamps do, and they never go back.
+  Elections, leases and timeouts do not depend on wall clocks. Timestamps do, but they never go
+  backwards.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantees 1 and 2 are kept
   probes:
   - type: probe
     name: guarantee 1

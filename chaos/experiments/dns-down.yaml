@@ -1,8 +1,8 @@
 title: A name server fails
 description: >-
-  Resolvers ask another name server. What they have cached hides the fault for a while.
+  Resolvers query another name server. Their caches hide the fault for a while.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantee 9 is kept
   probes:
   - type: probe
     name: guarantee 9

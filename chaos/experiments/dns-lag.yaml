@@ -1,9 +1,9 @@
 title: A name server lags behind
 description: >-
-  A new name is visible at some name servers earlier than at others. Clients that ask twice get
-  different answers.
+  A new name becomes visible at some name servers earlier than at others, so a client that queries
+  twice can get different answers.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantee 9 is kept
   probes:
   - type: probe
     name: guarantee 9

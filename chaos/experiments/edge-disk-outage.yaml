@@ -1,9 +1,9 @@
 title: An edge's disk is full, then the control plane is gone
 description: >-
-  An edge that can't write its cache goes on from memory. It would not survive a restart, which is
-  worth an alarm.
+  An edge that cannot write its cache keeps serving from memory. It would not survive a restart, so
+  this condition deserves an alert.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantees 3 and 7 are kept
   probes:
   - type: probe
     name: guarantee 3

@@ -1,9 +1,9 @@
 title: A node's disk is full
 description: >-
-  A node without room refuses writes and hands over the leadership. It continues by itself when there
-  is room.
+  A node with a full disk rejects writes and transfers its leadership. It recovers automatically
+  when space is available.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantees 1 and 2 are kept
   probes:
   - type: probe
     name: guarantee 1

@@ -1,9 +1,9 @@
 title: The leader's disk hangs
 description: >-
-  A process with a hung disk still answers heartbeats. The others must elect a new leader
-  nevertheless.
+  A leader with a hung disk still exchanges heartbeats. The other nodes must elect a new leader
+  anyway.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantees 1 and 2 are kept
   probes:
   - type: probe
     name: guarantee 1

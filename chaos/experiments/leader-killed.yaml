@@ -1,9 +1,9 @@
 title: The leader is killed
 description: >-
-  A killed leader costs a pause, not a write. Whatever was acknowledged is there under the next
-  leader.
+  Killing the leader pauses writes but loses none. Every acknowledged write is still present under
+  the next leader.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantees 1 and 2 are kept
   probes:
   - type: probe
     name: guarantee 1

@@ -1,9 +1,9 @@
 title: The leader is stopped while clients write
 description: >-
-  A leader that is asked to stop hands over first. Nobody waits for an election, so planned restarts
-  are cheap.
+  A leader that is stopped gracefully transfers its leadership first. Clients do not wait for an
+  election, so planned restarts are cheap.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantees 1, 2 and 14 are kept
   probes:
   - type: probe
     name: guarantee 1

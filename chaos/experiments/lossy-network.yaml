@@ -1,9 +1,9 @@
 title: The network between the nodes loses packets
 description: >-
-  TCP hides loss and pays with time. Writes get slower, and a leader that is heard too late loses an
-  election that nobody needed.
+  TCP retransmits lost packets, so writes get slower. If the leader's heartbeats arrive too late,
+  the followers hold an unnecessary election.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantees 1, 2 and 12 are kept
   probes:
   - type: probe
     name: guarantee 1

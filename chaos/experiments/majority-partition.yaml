@@ -1,8 +1,8 @@
 title: The majority is gone
 description: >-
-  Without a majority there are no writes. Edges and name servers answer as before.
+  Without a majority, the cluster accepts no writes. Edges and name servers keep responding.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantees 1, 2 and 7 are kept
   probes:
   - type: probe
     name: guarantee 1

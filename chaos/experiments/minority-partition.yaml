@@ -1,8 +1,9 @@
 title: A node is cut off
 description: >-
-  A minority can neither write nor answer consistent reads, and says so. The others don't notice.
+  A node in the minority returns errors for writes and consistent reads. The other nodes are
+  unaffected.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantees 1 and 2 are kept
   probes:
   - type: probe
     name: guarantee 1

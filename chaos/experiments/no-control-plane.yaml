@@ -1,8 +1,8 @@
 title: The control plane is gone
 description: >-
-  Edges and name servers need nobody to answer. Only changes have to wait.
+  Edges and name servers keep responding without the control plane. Only changes have to wait.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantees 3 and 7 are kept
   probes:
   - type: probe
     name: guarantee 3

@@ -1,9 +1,9 @@
 title: A node is cut off with its edges
 description: >-
-  Edges get snapshots from any node. Those of a lost node connect to another one, and never go back to
-  an older version.
+  Edges can get snapshots from any node. The edges of a lost node connect to another node, and never
+  go back to an older version.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantees 3 and 5 are kept
   probes:
   - type: probe
     name: guarantee 3

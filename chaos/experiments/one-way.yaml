@@ -1,9 +1,9 @@
-title: The leader is heard, but hears nobody
+title: The leader can send but not receive
 description: >-
-  Broken links are often broken in one direction. A leader whose messages arrive, but who gets no
-  answers, must not stay leader.
+  Links often fail in only one direction. A leader that can send messages but receives no replies
+  must step down.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantees 1 and 2 are kept
   probes:
   - type: probe
     name: guarantee 1

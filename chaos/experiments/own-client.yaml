@@ -1,7 +1,7 @@
-title: A client of mine survives a lost leader
+title: Your own client survives a lost leader
 description: >-
-  A program of yours calls its private API from inside a VPC while the leader dies. The assertion is
-  a command, too: no call of the program failed. Needs the AWS CLI and curl.
+  Your own program calls its private API from inside a VPC while the leader is killed. A second
+  command checks that none of the program's requests failed. Requires the AWS CLI and curl.
 configuration:
   vpc:
     type: probe

@@ -1,9 +1,9 @@
 title: The leader is paused
 description: >-
-  A process that was suspended does not know that time has passed. It must ask before it answers as
-  leader.
+  A suspended process does not know that time has passed. It must confirm its leadership before it
+  responds as the leader.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantees 1 and 2 are kept
   probes:
   - type: probe
     name: guarantee 1

@@ -3,7 +3,7 @@ description: >-
   A rolling restart under load fails no request and loses no write, if each process is ready before
   the next one stops.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantees 1, 3 and 4 are kept
   probes:
   - type: probe
     name: guarantee 1

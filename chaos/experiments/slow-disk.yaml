@@ -1,9 +1,9 @@
 title: The leader's disk is slow
 description: >-
-  A write needs the disks of a majority. With a slow disk at the leader everybody waits, but nothing
-  is lost.
+  A write must reach the disks of a majority. A slow disk at the leader delays all writes, but loses
+  none.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantees 1 and 2 are kept
   probes:
   - type: probe
     name: guarantee 1

@@ -1,9 +1,9 @@
 title: All edges of a zone are lost
 description: >-
-  Clients that resolve the regional name find the other zone. Start the cluster with --azs a,b, so
-  that there are two.
+  Clients that resolve the regional name reach the other zone. Start the cluster with --azs a,b, so
+  that it has two zones.
 steady-state-hypothesis:
-  title: What this could break
+  title: Guarantees 3 and 4 are kept
   probes:
   - type: probe
     name: guarantee 3

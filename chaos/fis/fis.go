@@ -1,9 +1,9 @@
-// Package fis turns experiment templates of AWS Fault Injection Service into experiments
-// for a Postern cluster.
+// Package fis converts experiment templates of AWS Fault Injection Service to experiments for a Postern
+// cluster.
 //
-// The actions of a template disturb instances, tasks, volumes and networks of AWS. Where a
-// fault of Postern does the same to a member of the cluster, Import writes it down; all
-// else it names. Times and order are those of the template. Import is pure.
+// The actions of a template disturb AWS instances, tasks, volumes and networks. Import converts each action
+// that has an equivalent Postern fault, and reports the rest. It preserves the template's timing and order.
+// Import is a pure function.
 package fis
 
 import (
@@ -20,17 +20,17 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// maxBytes is what AWS accepts of a template, several times over.
+// maxBytes limits the size of a template. It is several times AWS's limit.
 const maxBytes = 1 << 20
 
-// Left is a part of a template that has no counterpart, or not the same one.
+// Left is a part of a template that has no exact equivalent in Postern.
 type Left struct {
 	Line   int    `json:"line"`
 	Part   string `json:"part"`
 	Reason string `json:"reason"`
 }
 
-// action is one of the template's, with the times at which it runs here.
+// action is an action of the template, with its start and end times in the experiment.
 type action struct {
 	name, id  string
 	at        *document.Value
@@ -38,17 +38,19 @@ type action struct {
 	after     []string
 	begins    time.Duration
 	scheduled bool
-	provider  string // "" if it has no counterpart
+	// provider is empty if the action has no equivalent.
+	provider string
 }
 
-// Import reads a template and returns the text of an experiment. targets says which members
-// stand for a target of the template, by its name.
+// Import reads a template and returns the text of an experiment. targets maps the name of a template's
+// target to members of the cluster.
 func Import(text []byte, targets map[string]string) (experiment []byte, left []Left, err error) {
 	root, err := document.Parse(text, maxBytes)
 	if err != nil {
 		return nil, nil, err
 	}
-	if inner := root.Get("experimentTemplate"); inner != nil { // as the CLI prints it
+	// The AWS CLI wraps the template in this key.
+	if inner := root.Get("experimentTemplate"); inner != nil {
 		root = inner
 	}
 	actions := root.Get("actions")
@@ -77,7 +79,7 @@ func Import(text []byte, targets map[string]string) (experiment []byte, left []L
 		}
 	}
 	if faults == 0 && len(lacks) > 0 {
-		return nil, nil, actions.Errorf("nothing here has a counterpart in a Postern cluster: %s", strings.Join(lacks, ", "))
+		return nil, nil, actions.Errorf("no action of the template has an equivalent in a Postern cluster: %s", strings.Join(lacks, ", "))
 	}
 	for _, a := range order {
 		if err := schedule(a, all, nil); err != nil {
@@ -89,7 +91,7 @@ func Import(text []byte, targets map[string]string) (experiment []byte, left []L
 	return i.write(order), i.left, nil
 }
 
-// schedule sets when an action begins: when all that it follows have ended.
+// schedule sets the start of an action to the time at which all its predecessors have ended.
 func schedule(a *action, all map[string]*action, on []string) error {
 	if a.scheduled {
 		return nil
@@ -115,7 +117,8 @@ type importer struct {
 	root    *document.Value
 	targets map[string]string
 	left    []Left
-	named   map[string]bool // targets that are in left
+	// named contains the targets that are already reported in left.
+	named map[string]bool
 }
 
 func (i *importer) lacks(at *document.Value, part, reason string, args ...any) {
@@ -132,7 +135,7 @@ func text(v *document.Value) string {
 // wait is the action that does nothing for some time.
 const wait = "aws:fis:wait"
 
-// usual is how long an action lasts that has no duration, such as the end of an instance.
+// usual is the duration of an action that specifies none, such as terminating an instance.
 const usual = 10 * time.Second
 
 var iso = pattern.Lazy(`^PT(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)S)?$`)
@@ -167,8 +170,8 @@ func (i *importer) action(f document.Field) *action {
 		id += " " + document[strings.LastIndexByte(document, '/')+1:]
 		i.inner(given)
 	}
-	// Actions spell the same parameter with a capital or without. What is left at the end has no
-	// counterpart.
+	// Different actions capitalize the same parameter differently. Parameters that remain at the end have
+	// no equivalent.
 	take := func(name string) string {
 		for key, value := range given {
 			if strings.EqualFold(key, name) {
@@ -207,7 +210,8 @@ func (i *importer) action(f document.Field) *action {
 		i.lacks(f.Value, "action "+a.name, "without %s", strings.Join(slices.Sorted(maps.Keys(given)), ", "))
 	}
 	if operation, ok := strings.CutPrefix(words, "cluster "); ok {
-		a.provider = fmt.Sprintf("postern, cluster: %q}", operation) // which can have commas
+		// The operation is quoted, because it can contain commas.
+		a.provider = fmt.Sprintf("postern, cluster: %q}", operation)
 		return a
 	}
 	parsed, err := fault.Parse(words)
@@ -216,13 +220,14 @@ func (i *importer) action(f document.Field) *action {
 		return a
 	}
 	a.provider = fmt.Sprintf("postern, fault: %q, for: %v}", parsed.String(), a.lasts)
-	if a.id == "aws:ec2:stop-instances" && !lasts { // they start with the rollbacks
+	// The rollbacks restart the instances.
+	if a.id == "aws:ec2:stop-instances" && !lasts {
 		a.provider = fmt.Sprintf("postern, fault: %q}", parsed.String())
 	}
 	return a
 }
 
-// inner puts the parameters of a document of Systems Manager in place of its name.
+// inner replaces the reference to a Systems Manager document by the document's parameters.
 func (i *importer) inner(given map[string]string) {
 	v, err := document.Parse([]byte(given["documentParameters"]), maxBytes)
 	for _, key := range []string{"documentArn", "documentVersion", "documentParameters"} {
@@ -249,10 +254,10 @@ func itemsOf(v *document.Value) []*document.Value {
 	return v.Items
 }
 
-// clusterSize is how many nodes a cluster has unless somebody wants another number.
+// clusterSize is the default number of nodes in a cluster.
 const clusterSize = 3
 
-// target returns the members that an action disturbs, and names what they stand for.
+// target returns the members that an action disturbs, and reports which AWS resources they replace.
 func (i *importer) target(v *document.Value, usual string) string {
 	names := v.Get("targets")
 	if names == nil || len(names.Fields) == 0 {
@@ -309,11 +314,13 @@ func selected(target *document.Value) int {
 	return max(1, min(n, clusterSize))
 }
 
-// stops names the alarms, which a Postern cluster doesn't have.
+// stops reports the template's stop conditions, which are alarms that a Postern cluster lacks.
 func (i *importer) stops() {
 	for _, stop := range itemsOf(i.root.Get("stopConditions")) {
 		if source := text(stop.Get("source")); source != "none" {
-			i.lacks(stop, "stop condition", "%s %s: write what must hold as a probe of a safeguard, which stops the experiment (docs/chaos.md)", source, text(stop.Get("value")))
+			i.lacks(stop, "stop condition",
+				"%s %s: write what must hold as a probe of a safeguard, which stops the experiment (docs/chaos.md)",
+				source, text(stop.Get("value")))
 		}
 	}
 }
@@ -339,7 +346,8 @@ func (i *importer) write(order []*action) []byte {
 	return []byte(b.String())
 }
 
-// row is the fault of an action. The words in capitals are parameters, with their defaults.
+// row describes the fault for an action. Capitalized words in the fault are parameters, whose default
+// values are in defaults.
 type row struct {
 	fault    string
 	usual    string
@@ -348,10 +356,14 @@ type row struct {
 
 var (
 	kill    = row{fault: "process TARGET kill", usual: "follower"}
-	latency = row{fault: "links TARGET all delay DelayMillisecondsms", usual: "follower", defaults: map[string]string{"DelayMilliseconds": "200"}}
-	loss    = row{fault: "links TARGET all loss LossPercent%", usual: "follower", defaults: map[string]string{"LossPercent": "7"}}
-	hole    = row{fault: "links TARGET all blackhole", usual: "follower"}
-	slow    = row{fault: "disk TARGET slow 50ms", usual: "follower"}
+	latency = row{
+		fault:    "links TARGET all delay DelayMillisecondsms",
+		usual:    "follower",
+		defaults: map[string]string{"DelayMilliseconds": "200"},
+	}
+	loss = row{fault: "links TARGET all loss LossPercent%", usual: "follower", defaults: map[string]string{"LossPercent": "7"}}
+	hole = row{fault: "links TARGET all blackhole", usual: "follower"}
+	slow = row{fault: "disk TARGET slow 50ms", usual: "follower"}
 )
 
 var table = map[string]row{
@@ -376,7 +388,11 @@ var table = map[string]row{
 	"aws:ecs:task-io-stress":                slow,
 	"aws:eks:pod-io-stress":                 slow,
 	"aws:ebs:pause-volume-io":               {fault: "disk TARGET hang", usual: "follower"},
-	"aws:ebs:volume-io-latency":             {fault: "disk TARGET slow ReadIOLatencyMillisecondsms", usual: "follower", defaults: map[string]string{"ReadIOLatencyMilliseconds": "50"}},
+	"aws:ebs:volume-io-latency": {
+		fault:    "disk TARGET slow ReadIOLatencyMillisecondsms",
+		usual:    "follower",
+		defaults: map[string]string{"ReadIOLatencyMilliseconds": "50"},
+	},
 
 	"aws:ssm:send-command AWSFIS-Run-Kill-Process":            kill,
 	"aws:ssm:send-command AWSFIS-Run-Network-Latency":         latency,

@@ -124,7 +124,7 @@ func TestOnlyWait(t *testing.T) {
 func TestErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"title": "x"}`: "it has no actions",
-		`{"actions": {"w": {"actionId": "aws:fis:wait"}, "slow": {"actionId": "aws:lambda:invocation-add-delay"}}}`:                     "nothing here has a counterpart in a Postern cluster: aws:lambda:invocation-add-delay",
+		`{"actions": {"w": {"actionId": "aws:fis:wait"}, "slow": {"actionId": "aws:lambda:invocation-add-delay"}}}`:                     "no action of the template has an equivalent in a Postern cluster: aws:lambda:invocation-add-delay",
 		`{"actions": {"a": {"actionId": "aws:fis:wait", "startAfter": ["b"]}, "b": {"actionId": "aws:fis:wait", "startAfter": ["a"]}}}`: "wait for each other",
 		`{"actions": {"a": {"actionId": "aws:fis:wait", "startAfter": ["x"]}}}`:                                                         `there is no action "x"`,
 	} {

@@ -1,9 +1,9 @@
-// Package history records what clients of a cluster asked and were answered, and what
-// happened to the cluster meanwhile, as lines of JSON that other tools can read.
+// Package history records the requests and responses of a cluster's clients, and the events in the cluster,
+// as JSON lines that other tools can read.
 //
-// Times are microseconds since the history began, by one monotonic clock. An operation
-// whose client gave up is unknown: it may take effect at any later time, or never.
-// Recorder is safe for concurrent use. What a history proves is left to package check.
+// Times are microseconds since the start of the history, on one monotonic clock. If a client gave up on an
+// operation, its outcome is unknown: it may take effect at any later time, or never. Recorder is safe for
+// concurrent use. Package check evaluates histories.
 package history
 
 import (
@@ -22,38 +22,59 @@ import (
 // Kind is what a line is about.
 type Kind string
 
-// The kinds of operations. A client is one sequence of them: its next one begins after
-// the last has ended.
+// These are the kinds of operations. The operations of one client are sequential: each begins after the
+// previous operation has ended.
 const (
-	Write   Kind = "write"   // Value to the register Key
-	Read    Kind = "read"    // the register Key
-	Once    Kind = "create"  // the resource Key, with a client token; Value is its id
-	List    Kind = "list"    // Values are the ids of all resources with Key
-	Invoke  Kind = "invoke"  // the API Key at an edge; Value is what its answer says
-	Enter   Kind = "enter"   // the API Key at an edge, whose policy changes; Value is Allowed or Denied
-	Resolve Kind = "resolve" // the name Key; Value is the address, "" if there is none
-	Wait    Kind = "wait"    // until all places have Version; with the Target Edges, until all edges have it
-	Forge   Kind = "forge"   // a call that says it comes from elsewhere
+	// Write writes Value to the register Key.
+	Write Kind = "write"
+	// Read reads the register Key.
+	Read Kind = "read"
+	// Once creates the resource Key with a client token. Value is the resource's id.
+	Once Kind = "create"
+	// List lists the resources with Key. Values contains their ids.
+	List Kind = "list"
+	// Invoke calls the API Key at an edge. Value is the value in the response.
+	Invoke Kind = "invoke"
+	// Enter calls the API Key, whose policy keeps changing, at an edge. Value is Allowed or Denied.
+	Enter Kind = "enter"
+	// Resolve looks up the name Key. Value is the address, or empty if there is none.
+	Resolve Kind = "resolve"
+	// Wait waits until all places have Version. If Target is Edges, it waits only for the edges.
+	Wait Kind = "wait"
+	// Forge sends a request that lies about its origin.
+	Forge Kind = "forge"
 
-	Upload   Kind = "upload"   // the new object Key; Value is the hash of its content
-	Download Kind = "download" // the object Key; Value is the hash of its content, or Lost
+	// Upload creates the object Key. Value is the hash of its content.
+	Upload Kind = "upload"
+	// Download reads the object Key. Value is the hash of its content, or Lost.
+	Download Kind = "download"
 )
 
-// The kinds of events.
+// These are the kinds of events.
 const (
-	Fault   Kind = "fault"   // Value begins, on Members; Key is its id
-	Imposed Kind = "imposed" // all who were to have the fault Key have confirmed it
-	Healed  Kind = "healed"  // the fault Key has ended
-	Name    Kind = "name"    // Key is a DNS name of the version Version: Value is "added" or "removed"
-	Place   Kind = "place"   // Target, an edge or a DNS server, has Version
-	Leader  Kind = "leader"  // Target leads
-	State   Kind = "state"   // Target has the state Value at Version
-	Bound   Kind = "bound"   // Target denies everything when it has had no news for Within
-	Machine Kind = "machine" // Key, one of the measures, is Value on this machine
-	Others  Kind = "others"  // Client, who is not of the load, has written by the operation Key
+	// Fault marks the start of the fault Value on Members. Key is the fault's id.
+	Fault Kind = "fault"
+	// Imposed means that all targets of the fault Key have confirmed it.
+	Imposed Kind = "imposed"
+	// Healed marks the end of the fault Key.
+	Healed Kind = "healed"
+	// Name records a change of the DNS name Key at Version. Value is "added" or "removed".
+	Name Kind = "name"
+	// Place means that Target, an edge or a DNS server, has reached Version.
+	Place Kind = "place"
+	// Leader means that Target is the leader.
+	Leader Kind = "leader"
+	// State means that the state of Target at Version has the hash Value.
+	State Kind = "state"
+	// Bound means that Target denies all requests after Within without contact to the control plane.
+	Bound Kind = "bound"
+	// Machine is a sample of this machine's load: the measure Key has Value.
+	Machine Kind = "machine"
+	// Others means that Client, which is not part of the load, has written with the operation Key.
+	Others Kind = "others"
 )
 
-// The policies of an API that is entered, as Value of a Write or Enter.
+// These are the effects of the changing policy. They appear as the Value of a Write or Enter line.
 const (
 	Allowed = "allowed"
 	Denied  = "denied"
@@ -62,19 +83,23 @@ const (
 // Lost is the Value of a Download for which the node found no intact copy of the content.
 const Lost = "lost"
 
-// The measures of a machine.
+// These are the measures of the machine's load.
 const (
-	Busy = "busy" // share of the processors in use, in percent
-	Sync = "sync" // time of an fsync, in milliseconds
-	Load = "load" // processes that want a processor, for each processor
-	// Clock is how far the clock was set, in milliseconds, and is there only if it was.
+	// Busy is the CPU utilization, in percent.
+	Busy = "busy"
+	// Sync is the duration of an fsync, in milliseconds.
+	Sync = "sync"
+	// Load is the number of runnable processes per CPU.
+	Load = "load"
+	// Clock is the size of a jump of the wall clock, in milliseconds. It is recorded only if the clock
+	// jumped.
 	Clock = "clock"
 )
 
 // Outcome is how an operation ended.
 type Outcome string
 
-// The outcomes. A refused operation was answered, and took no effect.
+// These are the outcomes. A refused operation got a response, and had no effect.
 const (
 	OK      Outcome = "ok"
 	Refused Outcome = "refused"
@@ -85,9 +110,10 @@ const (
 // Line is an operation or an event. An event has no Outcome, and Call and Return are its
 // time.
 type Line struct {
-	Kind    Kind     `json:"kind"`
-	Client  string   `json:"client,omitempty"`
-	Target  string   `json:"target,omitempty"` // the process that was asked
+	Kind   Kind   `json:"kind"`
+	Client string `json:"client,omitempty"`
+	// Target is the process that received the request.
+	Target  string   `json:"target,omitempty"`
 	Key     string   `json:"key,omitempty"`
 	Call    int64    `json:"call_us"`
 	Return  int64    `json:"return_us"`
@@ -95,21 +121,20 @@ type Line struct {
 	Value   string   `json:"value,omitempty"`
 	Values  []string `json:"values,omitempty"`
 	Members []string `json:"members,omitempty"`
-	Version uint64   `json:"version,omitempty"` // that of the answer
-	// TTL is that of an answer, in seconds, or the one that a name was given.
+	// Version is the version in the response.
+	Version uint64 `json:"version,omitempty"`
+	// TTL is the TTL of an answer or of a new name, in seconds.
 	TTL uint32 `json:"ttl,omitempty"`
-	// Within is how long an edge decides without news, or caches keep a removed name, in
-	// microseconds.
+	// Within is an edge's staleness bound, or how long caches keep a removed name, in microseconds.
 	Within int64  `json:"within_us,omitempty"`
 	Error  string `json:"error,omitempty"`
 }
 
-// Association begins the Key of a write that associates an API with an endpoint, or
-// disassociates it.
+// Association is the Key prefix of a write that associates an API with an endpoint, or disassociates it.
 const Association = "association/"
 
 const (
-	// Clients stands in Members for whoever is not part of the cluster.
+	// Clients is the entry in Members for everything outside the cluster.
 	Clients = "clients"
 	// Edges is the Target of a call that any edge may answer.
 	Edges = "edges"
@@ -117,7 +142,7 @@ const (
 	Settle = "settle"
 )
 
-// Concerns reports whether a fault can disturb the calls that clients make at a process.
+// Concerns reports whether a fault can disturb the clients' requests to a process.
 func (l Line) Concerns(process string) bool {
 	for _, member := range l.Members {
 		if member == process || member == Clients || process == Edges && strings.HasPrefix(member, "edge") {
@@ -127,7 +152,7 @@ func (l Line) Concerns(process string) bool {
 	return false
 }
 
-// String is how a person reads the line in evidence.
+// String formats the line for the evidence in a report.
 func (l Line) String() string {
 	at := func(us int64) string {
 		return (time.Duration(us) * time.Microsecond).Round(100 * time.Microsecond).String()
@@ -168,19 +193,21 @@ type Recorder struct {
 
 	mu  sync.Mutex
 	out *bufio.Writer
-	// each line is written at once: others read it, and this process may be killed.
+	// each is true if every line is flushed immediately, because other processes read the file, and this
+	// process may be killed.
 	each  bool
 	file  io.Closer
 	lines int
 	err   error
 	also  func(Line)
 
-	begun   int
-	waiting map[int]Line // operations without an answer so far, by their numbers
+	begun int
+	// waiting contains the operations in flight, by number.
+	waiting map[int]Line
 }
 
-// Create begins a history in a new file. also, if it is not nil, gets each line, too, one
-// after the other.
+// Create starts a history in a new file. If also is not nil, it is called for each line, never
+// concurrently.
 func Create(name string, also func(Line)) (*Recorder, error) {
 	f, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -191,8 +218,8 @@ func Create(name string, also func(Line)) (*Recorder, error) {
 	return r, nil
 }
 
-// New begins a history that is written to out, by another clock than this machine's. If out
-// is nil, only also gets the lines.
+// New starts a history that is written to out and timed by the clock now. If out is nil, the lines are only
+// passed to also.
 func New(out io.WriteCloser, now func() time.Time, also func(Line)) *Recorder {
 	if out == nil {
 		return &Recorder{epoch: now(), now: now, also: also}
@@ -227,7 +254,7 @@ func (r *Recorder) Call(l Line) (answered func(edit func(l *Line))) {
 	}
 }
 
-// Waiting returns the operations that have no answer so far, as if it came at this time.
+// Waiting returns the operations in flight, as if they ended now.
 func (r *Recorder) Waiting() (all []Line) {
 	now := r.Now()
 	r.mu.Lock()
@@ -246,8 +273,7 @@ func (r *Recorder) Event(l Line) {
 	r.Add(l)
 }
 
-// Add records a line. An error, such as a full disk, is kept for Close, and ends the
-// history.
+// Add records a line. A write error, such as a full disk, ends the history, and Close returns it.
 func (r *Recorder) Add(l Line) {
 	var data []byte
 	var err error
@@ -286,7 +312,7 @@ func (r *Recorder) Len() int {
 	return r.lines
 }
 
-// Close writes what is left.
+// Close flushes the remaining lines.
 func (r *Recorder) Close() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -303,8 +329,8 @@ func (r *Recorder) Close() error {
 // maxLine bounds a line when it is read.
 const maxLine = 1 << 20
 
-// Lines yields the lines of a history in the order in which they ended. A last line that
-// was cut off is left out: the disk was full, or the runner was killed.
+// Lines yields the lines of a history in the order in which they ended. It skips a truncated last line,
+// which a full disk or a killed runner leaves behind.
 func Lines(in io.Reader) iter.Seq2[Line, error] {
 	return func(yield func(Line, error) bool) {
 		lines := bufio.NewScanner(in)

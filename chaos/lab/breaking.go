@@ -15,24 +15,26 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// The supervisor ends a fault that is not renewed in time, so that none outlives this
+// Faults are leased. The supervisor ends a fault that is not renewed in time, so no fault outlives this
 // process.
 const (
 	renewEvery = time.Second
 	leased     = 5 * time.Second
 )
 
-// held is a fault of this run.
+// held is a fault that this run has injected.
 type held struct {
 	fault fault.Fault
 	began time.Time
-	key   string // in the history
-	done  chan struct{}
-	stop  context.CancelFunc
-	err   error // set when done is closed
+	// key identifies the fault in the history.
+	key  string
+	done chan struct{}
+	stop context.CancelFunc
+	// err is valid once done is closed.
+	err error
 }
 
-// wanted and added are the supervisor's commands.
+// wanted and added are the request and the response for adding a fault at the supervisor.
 type wanted struct {
 	Fault fault.Fault `json:"fault,omitzero"`
 	ForMS int64       `json:"for_ms,omitempty"`
@@ -56,7 +58,7 @@ func (l *Lab) Break(ctx context.Context, f fault.Fault, lasts time.Duration) (fa
 	if err != nil {
 		return fault.Fault{}, err
 	}
-	// Clients notice a fault before the supervisor answers, so it is in the history before.
+	// Record the fault first, because clients notice it before the supervisor responds.
 	began, key := time.Now(), l.begins(in.String(), concerned(in))
 	var a added
 	if err := l.client.Call(ctx, http.MethodPost, "/faults", wanted{in, leased.Milliseconds()}, &a); err != nil {
@@ -84,7 +86,8 @@ func (l *Lab) Break(ctx context.Context, f fault.Fault, lasts time.Duration) (fa
 
 // named returns a fault with names in place of roles.
 func (l *Lab) named(ctx context.Context, f fault.Fault) (fault.Fault, error) {
-	if f.Kind == fault.Backend || f.Recorded() { // which name no processes
+	// These faults do not refer to processes.
+	if f.Kind == fault.Backend || f.Recorded() {
 		return f, nil
 	}
 	for _, targets := range []*fault.Targets{&f.On, &f.To} {
@@ -112,7 +115,8 @@ func (l *Lab) named(ctx context.Context, f fault.Fault) (fault.Fault, error) {
 func concerned(f fault.Fault) []string {
 	out := slices.Concat(f.On, f.To)
 	if f.Kind == fault.Backend || f.Recorded() {
-		return []string{history.Clients} // whoever asks may notice
+		// Any client may notice the fault.
+		return []string{history.Clients}
 	}
 	slices.Sort(out)
 	return slices.Compact(out)
@@ -134,7 +138,7 @@ func (l *Lab) hold(ctx context.Context, id string, h *held, lasts time.Duration)
 		case <-over:
 			holds = false
 		case <-renew.C:
-			// If this fails, the fault ends by itself, or the next attempt succeeds.
+			// If the renewal fails, either the next attempt succeeds or the fault expires.
 			_ = l.client.Call(ctx, http.MethodPut, "/faults/"+id, wanted{ForMS: leased.Milliseconds()}, nil)
 		}
 	}
@@ -147,7 +151,7 @@ func (l *Lab) hold(ctx context.Context, id string, h *held, lasts time.Duration)
 	l.ends(h.key)
 }
 
-// powerOn starts the nodes again that a torn or lost write has ended, as a power failure does.
+// powerOn restarts the nodes that a torn or lost write has stopped. Those faults simulate a power failure.
 func (l *Lab) powerOn(ctx context.Context, h *held) error {
 	var status processes.Status
 	if err := l.client.Call(ctx, http.MethodGet, "/status", nil, &status); err != nil {
@@ -171,7 +175,7 @@ func (l *Lab) powerOn(ctx context.Context, h *held) error {
 	return l.client.Call(ctx, http.MethodPost, "/restart", processes.Selection{Targets: off}, nil)
 }
 
-// End implements runner.Cluster. It also starts what was killed or paused.
+// End implements runner.Cluster. It also restarts killed processes and resumes paused ones.
 func (l *Lab) End(ctx context.Context) error {
 	l.mu.Lock()
 	faults := slices.Collect(maps.Values(l.held))

@@ -1,8 +1,8 @@
-// Package lab connects experiments to a cluster that `postern cluster` runs: it breaks
-// and mends the cluster through its supervisor, writes every fault into the history, and
-// tells the load where the processes are.
+// Package lab connects experiments to a cluster that `postern cluster` runs. It injects and ends faults
+// through the cluster's supervisor, records every fault in the history, and gives the load the addresses of
+// the processes.
 //
-// A Lab ends the faults that it began, and no others. It is safe for concurrent use.
+// A Lab ends only the faults that it began. It is safe for concurrent use.
 package lab
 
 import (
@@ -33,21 +33,31 @@ type Lab struct {
 
 	mu      sync.Mutex
 	members []load.Member
-	held    map[string]*held // the faults of this run, by the supervisor's ids
-	ended   map[string]bool  // processes that were killed or paused
-	// meant are the ends of processes that faults of this run have asked for, by their times.
-	meant   map[int64]bool
-	flipped map[string]bool // members that are to find their data damaged
+	// held contains the faults of this run, by their ids at the supervisor.
+	held map[string]*held
+	// ended contains the processes that were killed or paused.
+	ended map[string]bool
+	// meant contains the times of the process exits that this run's faults caused on purpose.
+	meant map[int64]bool
+	// flipped contains the members whose data was corrupted on purpose.
+	flipped map[string]bool
 	serial  int
 }
 
-// Open finds the cluster in a folder; "" is the default one.
+// Open finds the cluster in a directory. An empty dir selects the default directory.
 func Open(dir string, record *history.Recorder) (*Lab, error) {
 	client, err := processes.Find(dir)
 	if err != nil {
 		return nil, err
 	}
-	l := &Lab{client: client, record: record, held: map[string]*held{}, ended: map[string]bool{}, meant: map[int64]bool{}, flipped: map[string]bool{}}
+	l := &Lab{
+		client:  client,
+		record:  record,
+		held:    map[string]*held{},
+		ended:   map[string]bool{},
+		meant:   map[int64]bool{},
+		flipped: map[string]bool{},
+	}
 	return l, l.refresh()
 }
 
@@ -56,24 +66,31 @@ func (l *Lab) EdgePort() int { return l.client.State.Addresses.EdgePort }
 
 func (l *Lab) ca() string { return filepath.Join(l.client.Dir, "data", "ca.pem") }
 
-// Inside leads into the cluster's VPCs, with the help of the postern command.
+// Inside returns the means to run programs inside the cluster's VPCs, using the given postern binary.
 func (l *Lab) Inside(binary string) runner.Inside {
 	a := l.client.State.Addresses
 	return runner.Inside{Command: []string{binary, "vpc", "exec", "--api", "http://" + a.API}, Proxy: a.Proxy, CA: l.ca()}
 }
 
-// Environment is that of programs: they find the cluster as AWS clients do. The cluster
-// accepts any access key, so there is one for clients that insist. POSTERN is the command, which
-// finds the same cluster.
+// Environment returns the environment of the experiment's programs, which points AWS clients at the
+// cluster. It includes a dummy access key for clients that require one; the cluster accepts any key.
+// POSTERN is the path of the postern binary, which finds the same cluster.
 func (l *Lab) Environment(binary string) []string {
 	url := "http://" + l.client.State.Addresses.API
 	region := cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), "us-west-2")
-	// These would lead AWS clients past AWS_ENDPOINT_URL.
+	// Remove the variables that would override AWS_ENDPOINT_URL.
 	own := slices.DeleteFunc(os.Environ(), func(variable string) bool {
 		return strings.HasPrefix(variable, "AWS_ENDPOINT_URL_") || strings.HasPrefix(variable, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=")
 	})
 	env := append([]string{"AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test"}, own...)
-	return append(env, "AWS_REGION="+region, "AWS_DEFAULT_REGION="+region, "AWS_ENDPOINT_URL="+url, "POSTERN_API="+url, processes.DirVariable+"="+l.client.Dir, "POSTERN="+binary)
+	return append(env,
+		"AWS_REGION="+region,
+		"AWS_DEFAULT_REGION="+region,
+		"AWS_ENDPOINT_URL="+url,
+		"POSTERN_API="+url,
+		processes.DirVariable+"="+l.client.Dir,
+		"POSTERN="+binary,
+	)
 }
 
 // Roots returns the CA of the cluster.
@@ -98,7 +115,7 @@ func (l *Lab) Logs() map[string]string {
 	return out
 }
 
-// refresh reads who belongs to the cluster.
+// refresh rereads the cluster's members.
 func (l *Lab) refresh() error {
 	_, state, err := processes.Load(l.client.Dir)
 	if err != nil {
@@ -120,7 +137,8 @@ func (l *Lab) Follow(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-time.After(time.Second):
-			_ = l.refresh() // the file is being replaced, or the cluster has ended
+			// An error means that the file is being replaced, or that the cluster has stopped.
+			_ = l.refresh()
 		}
 	}
 }
@@ -132,7 +150,7 @@ func (l *Lab) Members() []load.Member {
 	return l.members
 }
 
-// begins writes a fault into the history.
+// begins records the start of a fault in the history, and returns its key.
 func (l *Lab) begins(text string, members []string) (key string) {
 	l.mu.Lock()
 	l.serial++
@@ -147,7 +165,7 @@ func (l *Lab) ends(key string) { l.record.Event(history.Line{Kind: history.Heale
 // electionPatience is how long a command waits for the role that it names, such as leader.
 const electionPatience = 10 * time.Second
 
-// patiently repeats a command while nobody has the role that it names.
+// patiently retries a command while no process has the role that the command names.
 func patiently(ctx context.Context, do func() error) error {
 	for began := time.Now(); ; {
 		err := do()
@@ -163,8 +181,7 @@ func patiently(ctx context.Context, do func() error) error {
 	}
 }
 
-// Operate implements runner.Cluster. What was killed or paused counts as a fault until it
-// runs again.
+// Operate implements runner.Cluster. A killed or paused process counts as a fault until it runs again.
 func (l *Lab) Operate(ctx context.Context, operation string, on fault.Targets) ([]string, error) {
 	path := "/" + operation
 	if operation == "start" {
@@ -172,14 +189,19 @@ func (l *Lab) Operate(ctx context.Context, operation string, on fault.Targets) (
 	}
 	targets := map[string][]string{"targets": on}
 	var changed processes.Changed
-	// Who leads may change as soon as the leader is killed, so names come first.
+	// Resolve roles to names first, because the leader changes as soon as it is killed.
 	err := patiently(ctx, func() error { return l.client.Call(ctx, http.MethodPost, "/resolve", targets, &changed) })
 	if err != nil {
 		return nil, err
 	}
 	if Disturbs(operation) {
 		for _, name := range changed.Members {
-			l.record.Event(history.Line{Kind: history.Fault, Key: "process " + name, Value: "process " + name + " " + operation, Members: []string{name}})
+			l.record.Event(history.Line{
+				Kind:    history.Fault,
+				Key:     "process " + name,
+				Value:   "process " + name + " " + operation,
+				Members: []string{name},
+			})
 		}
 	}
 	err = l.client.Call(ctx, http.MethodPost, path, map[string][]string{"targets": changed.Members}, nil)
@@ -197,7 +219,7 @@ func (l *Lab) Operate(ctx context.Context, operation string, on fault.Targets) (
 	return changed.Members, err
 }
 
-// Crashed returns the processes that have ended since an instant though nobody had ended them.
+// Crashed returns the processes that have exited unexpectedly since the given time.
 func (l *Lab) Crashed(ctx context.Context, since time.Time) []*runner.Run {
 	var status processes.Status
 	if err := l.client.Call(ctx, http.MethodGet, "/status", nil, &status); err != nil {
@@ -208,7 +230,8 @@ func (l *Lab) Crashed(ctx context.Context, since time.Time) []*runner.Run {
 	var out []*runner.Run
 	for _, m := range status.Members {
 		for _, crash := range m.Crashes {
-			if crash.Time.After(since) && !l.meant[crash.Time.UnixNano()] && !(l.flipped[m.Name] && strings.Contains(crash.Why, "data is damaged")) {
+			expected := l.meant[crash.Time.UnixNano()] || l.flipped[m.Name] && strings.Contains(crash.Why, "data is damaged")
+			if crash.Time.After(since) && !expected {
 				out = append(out, runner.Crashed(m.Name, crash.Time, "it ended by itself: "+crash.Why))
 			}
 		}
@@ -219,8 +242,8 @@ func (l *Lab) Crashed(ctx context.Context, since time.Time) []*runner.Run {
 // Disturbs reports whether an operation is a fault, and not the end of one.
 func Disturbs(operation string) bool { return operation != "start" && operation != "resume" }
 
-// Replay starts a follower again, so that it gets its state from its disk. That is no fault
-// of the experiment, whose clients have ended.
+// Replay restarts a follower, so that it loads its state from disk. The restart does not count as a fault,
+// because the experiment's clients have already stopped.
 func (l *Lab) Replay(ctx context.Context) error {
 	return l.client.Call(ctx, http.MethodPost, "/restart", map[string][]string{"targets": {"follower"}}, nil)
 }

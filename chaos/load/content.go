@@ -15,7 +15,8 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 )
 
-// contentEvery is how many turns a client skips between two uploads or downloads. Each object stays.
+// contentEvery is how many turns a client skips between two uploads or downloads, because objects are never
+// deleted.
 const contentEvery = 10
 
 // s3 sends a request for an object in the load's bucket, or for the bucket if the key is empty.
@@ -25,7 +26,8 @@ func (l *Load) s3(ctx context.Context, node Member, method, key string, content 
 	if err != nil {
 		return nil, 0, err
 	}
-	req.Header.Set("Authorization", "AWS4-HMAC-SHA256 Credential=chaos/20261122/"+region+"/s3/aws4_request, SignedHeaders=host, Signature=0")
+	req.Header.Set("Authorization",
+		"AWS4-HMAC-SHA256 Credential=chaos/20261122/"+region+"/s3/aws4_request, SignedHeaders=host, Signature=0")
 	req.Header.Set("User-Agent", l.agent)
 	req.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
 	resp, err := l.http.Do(req)

@@ -36,7 +36,8 @@ func (l *Load) aws(ctx context.Context, node Member, method, path, invocation st
 	if err != nil {
 		return 0, err
 	}
-	req.Header.Set("Authorization", "AWS4-HMAC-SHA256 Credential=chaos/20261122/"+region+"/apigateway/aws4_request, SignedHeaders=host, Signature=0")
+	req.Header.Set("Authorization",
+		"AWS4-HMAC-SHA256 Credential=chaos/20261122/"+region+"/apigateway/aws4_request, SignedHeaders=host, Signature=0")
 	req.Header.Set("User-Agent", l.agent)
 	if invocation != "" {
 		req.Header.Set("amz-sdk-invocation-id", invocation)
@@ -61,8 +62,7 @@ func (l *Load) aws(ctx context.Context, node Member, method, path, invocation st
 	return strconv.ParseUint(resp.Header.Get("x-postern-version"), 10, 64)
 }
 
-// outcome is what a client knows after an error. Only an answer that refuses the request
-// says that it took no effect.
+// outcome classifies an error. Only a response that refuses the request proves that it had no effect.
 func outcome(err error) history.Outcome {
 	var r *refusal
 	switch {
@@ -82,7 +82,8 @@ func ended(line *history.Line, version uint64, err error) {
 	}
 }
 
-// registers is how many descriptions are written. With fewer, clients meet more often.
+// registers is the number of APIs whose descriptions serve as registers. Fewer registers cause more
+// contention between clients.
 const registers = 16
 
 func description(value string) map[string]any {
@@ -98,7 +99,8 @@ func (l *Load) write(ctx context.Context, c *client, n int) {
 }
 
 func (l *Load) read(ctx context.Context, c *client, _ int) {
-	_ = l.readRegister(ctx, c, l.registers[c.random.IntN(registers)]) // the history has the error
+	// The history records the error.
+	_ = l.readRegister(ctx, c, l.registers[c.random.IntN(registers)])
 }
 
 func (l *Load) readRegister(ctx context.Context, c *client, key string) error {
@@ -112,11 +114,12 @@ func (l *Load) readRegister(ctx context.Context, c *client, key string) error {
 	return err
 }
 
-// create makes an API in two attempts of one call, as an SDK does that has lost the first
-// answer. The second one asks any node.
+// create creates an API and then retries the same request, as an SDK does after losing a response. The
+// retry goes to a random node.
 func (l *Load) create(ctx context.Context, c *client, n int) {
 	if n%10 != 0 {
-		return // each one stays
+		// Skip most turns, because the APIs are never deleted.
+		return
 	}
 	token := fmt.Sprintf("%s-%d-%d", c.name, l.cfg.Record.Epoch().Unix(), n)
 	l.mu.Lock()
@@ -144,8 +147,8 @@ func (l *Load) nodes() []Member {
 	return out
 }
 
-// List records what became of each write, upload and create, as the first node says that answers. It is
-// called when the clients have ended.
+// List records the final result of each write, upload and create, as reported by the first node that
+// responds. It is called after the clients have stopped.
 func (l *Load) List(ctx context.Context) error {
 	err := errors.New("no node runs")
 	for _, m := range l.nodes() {
@@ -191,7 +194,16 @@ func (l *Load) listAt(ctx context.Context, node Member) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for token := range l.tokens {
-		l.cfg.Record.Add(history.Line{Kind: history.List, Target: node.Name, Key: token, Values: found[token], Call: began, Return: l.cfg.Record.Now(), Outcome: history.OK, Version: version})
+		l.cfg.Record.Add(history.Line{
+			Kind:    history.List,
+			Target:  node.Name,
+			Key:     token,
+			Values:  found[token],
+			Call:    began,
+			Return:  l.cfg.Record.Now(),
+			Outcome: history.OK,
+			Version: version,
+		})
 	}
 	return nil
 }

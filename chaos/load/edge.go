@@ -18,15 +18,17 @@ import (
 // shop is a REGIONAL API. Each deployment puts its number into two parts of the answer.
 type shop struct {
 	id, method string
-	turn       sync.Mutex // one deployment after the other: each is several writes
-	number     int
+	// turn serializes deployments, each of which consists of several writes.
+	turn   sync.Mutex
+	number int
 }
 
 func (s *shop) name() string { return host(s.id) }
 
 func host(label string) string { return label + ".execute-api." + region + ".amazonaws.com" }
 
-// everyone admits all callers. Only the way of a call keeps others from a private API.
+// everyone is a policy that allows all callers, so only the network path keeps outsiders from the private
+// API.
 const everyone = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*"}]}`
 
 func (l *Load) prepare(ctx context.Context) error {
@@ -125,18 +127,25 @@ func (l *Load) deploy(ctx context.Context, c *client, n int) {
 	defer l.shop.turn.Unlock()
 	l.shop.number++
 	number := l.shop.number
-	// If this fails, the number may be in the next deployment, which sets another one.
+	// If this fails, the number may still have been written. That is harmless, because the next deployment
+	// sets its own number.
 	if err := l.put(ctx, c.at, l.shop.id, l.shop.method, number); err != nil {
 		return
 	}
-	answered := l.cfg.Record.Call(history.Line{Kind: history.Write, Client: c.name, Target: c.at.Name, Key: "deployment/" + l.shop.id, Value: strconv.Itoa(number)})
+	answered := l.cfg.Record.Call(history.Line{
+		Kind:   history.Write,
+		Client: c.name,
+		Target: c.at.Name,
+		Key:    "deployment/" + l.shop.id,
+		Value:  strconv.Itoa(number),
+	})
 	version, err := l.publish(ctx, c.at, l.shop.id)
 	answered(func(line *history.Line) { ended(line, version, err) })
 }
 
 type dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
-// at dials one edge, whatever the name.
+// at returns a dialer that connects to one edge, regardless of the host name.
 func at(m Member) dialer {
 	return func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, m.Public)
@@ -151,7 +160,7 @@ func (l *Load) get(ctx context.Context, host string, dial dialer, header http.He
 	for name, values := range header {
 		req.Header[name] = values
 	}
-	// A new connection each time shows at once what becomes of new clients.
+	// Use a new connection for each request, so that failures of new connections show immediately.
 	client := http.Client{Transport: &http.Transport{
 		TLSClientConfig: &tls.Config{RootCAs: l.cfg.Roots, ServerName: host}, DialContext: dial, DisableKeepAlives: true,
 	}}

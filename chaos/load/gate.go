@@ -17,7 +17,7 @@ type gate struct {
 	number int
 }
 
-// Policies are those of the gate, one after the other, each with what it makes of a call.
+// Policies lists the policies that the gate cycles through, each with its effect on a request.
 var Policies = []struct{ Text, Effect string }{
 	{everyone, history.Allowed},
 	{`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/live/GET/elsewhere"}]}`, history.Denied},
@@ -26,8 +26,8 @@ var Policies = []struct{ Text, Effect string }{
 		`{"Effect":"Deny","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*"}]}`, history.Denied},
 }
 
-// governed is which of a client's operations change the policy, so that it does not happen
-// together with a deployment of the shop.
+// governed selects the turn on which a client changes the policy, so that the change does not coincide with
+// a deployment of the shop.
 const governed = 10
 
 // govern gives the gate its next policy.
@@ -39,13 +39,20 @@ func (l *Load) govern(ctx context.Context, c *client, n int) {
 	defer g.turn.Unlock()
 	g.number++
 	next := Policies[g.number%len(Policies)]
-	// If this fails, the policy may be in the next deployment, which sets another one.
+	// If this fails, the policy may still have been written. That is harmless, because the next deployment
+	// sets its own policy.
 	if _, err := l.aws(ctx, c.at, "PATCH", "/restapis/"+g.id, "", map[string]any{
 		"patchOperations": []any{map[string]string{"op": "replace", "path": "/policy", "value": next.Text}},
 	}, nil); err != nil {
 		return
 	}
-	answered := l.cfg.Record.Call(history.Line{Kind: history.Write, Client: c.name, Target: c.at.Name, Key: "policy/" + g.id, Value: next.Effect})
+	answered := l.cfg.Record.Call(history.Line{
+		Kind:   history.Write,
+		Client: c.name,
+		Target: c.at.Name,
+		Key:    "policy/" + g.id,
+		Value:  next.Effect,
+	})
 	version, err := l.publish(ctx, c.at, g.id)
 	answered(func(line *history.Line) { ended(line, version, err) })
 }

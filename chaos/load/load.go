@@ -1,10 +1,9 @@
-// Package load puts a cluster under a steady load from every kind of client, and records
-// all that they ask and get in a history.
+// Package load puts a cluster under a steady load from every kind of client, and records all requests and
+// responses in a history.
 //
-// The load is open: each client begins its operations at fixed times, whether the last
-// ones were answered or not, and each process has clients of its own. So a process that
-// hangs hides neither its own delays nor the answers of the others. Which guarantees the
-// history shows is left to package check.
+// The load is open-loop: each client starts its operations at fixed times, without waiting for earlier
+// responses, and each process has its own clients. A hung process therefore hides neither its own latency
+// nor the responses of other processes. Package check evaluates the history.
 package load
 
 import (
@@ -24,26 +23,30 @@ import (
 
 // Member is a process of the cluster, with the addresses at which clients reach it.
 type Member struct {
-	Name   string
-	API    string // of a node
-	Public string // of an edge: its own address for REGIONAL APIs
-	DNS    string // of a DNS server
-	// MaxStaleness is how long an edge decides without news; 0 is forever.
+	Name string
+	// API is the address of a node's API.
+	API string
+	// Public is an edge's address for REGIONAL APIs.
+	Public string
+	// DNS is the address of a DNS server.
+	DNS string
+	// MaxStaleness is how long an edge serves requests without contact to the control plane. 0 means no
+	// limit.
 	MaxStaleness time.Duration
 }
 
-// Config of a load.
+// Config configures a load.
 type Config struct {
 	Record *history.Recorder
-	// Members are those of the cluster as it is; they may change.
+	// Members returns the cluster's current members, which may change during a run.
 	Members func() []Member
 	Roots   *x509.CertPool
-	// EdgePort is that of the endpoints' addresses.
+	// EdgePort is the port of the endpoints' addresses.
 	EdgePort int
 	// Rate is how many operations each client begins in a second.
 	Rate float64
 	Seed uint64
-	// Shared clusters may have other users, whose writes are recorded, too.
+	// Shared is true if the cluster may have other users. Their writes are then recorded too.
 	Shared bool
 }
 
@@ -51,33 +54,43 @@ const (
 	region = "us-west-2"
 	// patience is how long a client waits for an answer.
 	patience = calls.Patience
-	// inFlight bounds the operations of one client that hangs.
+	// inFlight limits the number of concurrent operations of one client.
 	inFlight = 64
 )
 
 // Load is a load that has been prepared.
 type Load struct {
-	cfg   Config
-	http  *http.Client
-	agent string // the User-Agent of this load alone
+	cfg  Config
+	http *http.Client
+	// agent is a User-Agent that is unique to this load.
+	agent string
 
-	registers []string // APIs whose descriptions are registers
+	// registers lists the APIs whose descriptions serve as registers.
+	registers []string
 	shop      shop
 	gate      gate
 	private   private
 	lifetime  Lifetime
-	turn      sync.Mutex // of associations; guards the next two
-	aliases   []alias
-	next      int
+	// turn serializes associations, and guards the next two fields.
+	turn    sync.Mutex
+	aliases []alias
+	next    int
 
-	mu       sync.Mutex
-	tokens   map[string]bool // creates that were begun
-	uploaded []string        // keys of the objects that were acknowledged
+	mu sync.Mutex
+	// tokens contains the client tokens of all creates that were started.
+	tokens map[string]bool
+	// uploaded contains the keys of the acknowledged objects.
+	uploaded []string
 }
 
-// New makes the resources that the clients use. All nodes must work.
+// New creates the resources that the clients use. All nodes must be healthy.
 func New(ctx context.Context, cfg Config) (*Load, error) {
-	l := &Load{cfg: cfg, agent: fmt.Sprintf("postern-chaos/%d", cfg.Record.Epoch().UnixNano()), tokens: map[string]bool{}, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: inFlight, IdleConnTimeout: 10 * time.Second}}}
+	l := &Load{
+		cfg:    cfg,
+		agent:  fmt.Sprintf("postern-chaos/%d", cfg.Record.Epoch().UnixNano()),
+		tokens: map[string]bool{},
+		http:   &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: inFlight, IdleConnTimeout: 10 * time.Second}},
+	}
 	if err := l.prepare(ctx); err != nil {
 		return nil, fmt.Errorf("prepare the load: %w", err)
 	}
@@ -132,7 +145,8 @@ func (l *Load) Run(ctx context.Context) error {
 			return err
 		case <-time.After(time.Second):
 			if err := l.cfg.Record.Err(); err != nil {
-				return err // a run without its history proves nothing
+				// Stop the run, because it proves nothing without its history.
+				return err
 			}
 		}
 	}
@@ -187,7 +201,8 @@ func (l *Load) pace(ctx context.Context, c *client) {
 		select {
 		case free <- struct{}{}:
 		default:
-			continue // it hangs, and its operations are recorded as they end
+			// The process hangs, so skip this turn. The pending operations are recorded when they end.
+			continue
 		}
 		begun.Go(func() {
 			defer func() { <-free }()

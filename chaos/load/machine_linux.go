@@ -13,11 +13,11 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 )
 
-// machineEvery is the distance of two measurements. They cost next to nothing.
+// machineEvery is the interval between two measurements, which are very cheap.
 const machineEvery = 500 * time.Millisecond
 
-// machine records how busy this machine is, so that a reader can tell a fault from a
-// starved machine.
+// machine records this machine's load, so that a reader can distinguish the effects of a fault from
+// overload.
 func machine(ctx context.Context, record *history.Recorder) {
 	f, err := os.CreateTemp("", "postern-sync-")
 	if err != nil {
@@ -54,7 +54,7 @@ func machine(ctx context.Context, record *history.Recorder) {
 	}
 }
 
-// processors returns the ticks that all processors have worked, and those that have passed.
+// processors returns the busy ticks and the total ticks of all CPUs.
 func processors() (busy, all int64) {
 	text, err := os.ReadFile("/proc/stat")
 	if err != nil {
@@ -63,11 +63,13 @@ func processors() (busy, all int64) {
 	line, _, _ := bytes.Cut(text, []byte{'\n'})
 	for i, field := range strings.Fields(string(line)) {
 		ticks, err := strconv.ParseInt(field, 10, 64)
-		if err != nil || i > 8 { // time of guests is in that of users, too
+		// The later fields are guest time, which is already included in user time.
+		if err != nil || i > 8 {
 			continue
 		}
 		all += ticks
-		if i != 4 && i != 5 { // idle, waiting for a disk
+		// Fields 4 and 5 are idle and iowait.
+		if i != 4 && i != 5 {
 			busy += ticks
 		}
 	}

@@ -13,11 +13,12 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Names is how many names come and go. So each is gone for longer than caches keep it.
+// Names is the number of names that are added and removed in turn. It is large enough that each name stays
+// removed for longer than caches keep it.
 const Names = 16
 
-// Settings are those of clusters that exist for an experiment: removed names disappear
-// within its time.
+// Settings returns the settings of a temporary cluster, under which removed names disappear before the
+// experiment ends.
 func Settings() *adminv1.Settings {
 	name := "experiment"
 	return &adminv1.Settings{DnsProfile: &name, CustomDnsProfile: &statev1.DnsProfile{
@@ -28,20 +29,22 @@ func Settings() *adminv1.Settings {
 
 // Lifetime is how long caches may keep names.
 type Lifetime struct {
-	TTL uint32 // of an answer, in seconds
-	// Removed is how long after its removal a name may be resolved; 0 if nobody knows.
+	// TTL is the TTL of an answer, in seconds.
+	TTL uint32
+	// Removed is how long after its removal a name may still resolve, or 0 if that is unknown.
 	Removed time.Duration
 }
 
-// unnoticed is how long a removal takes until name servers and clients notice, besides the
-// schedule.
+// unnoticed is the allowance, on top of the propagation schedule, for name servers and clients to notice a
+// removal.
 const unnoticed = 500 * time.Millisecond
 
-// LifetimeBy returns the lifetime of names by the settings of a cluster.
+// LifetimeBy returns the lifetime of names under a cluster's settings.
 func LifetimeBy(s *adminv1.Settings) (Lifetime, error) {
 	profile, err := propagation.Resolve(s.GetDnsProfile(), s.GetCustomDnsProfile())
 	if err != nil || s.GetDnsSpeed() <= 0 {
-		return Lifetime{TTL: 1 << 31}, err // the clock stands still
+		// The DNS clock is frozen, so cache entries never expire.
+		return Lifetime{TTL: 1 << 31}, err
 	}
 	real := func(d time.Duration) time.Duration { return time.Duration(float64(d) / s.GetDnsSpeed()) }
 	out := Lifetime{TTL: uint32(real(profile.PositiveTTL) / time.Second)}
@@ -51,12 +54,12 @@ func LifetimeBy(s *adminv1.Settings) (Lifetime, error) {
 	return out, nil
 }
 
-// Added is the line of a name that is there from this time on.
+// Added returns the history line for a name that was added.
 func (t Lifetime) Added(name string) history.Line {
 	return history.Line{Kind: history.Name, Key: name, Value: "added", TTL: t.TTL}
 }
 
-// Gone is the line of a name that is not there any more.
+// Gone returns the history line for a name that was removed.
 func (t Lifetime) Gone(name string) history.Line {
 	return history.Line{Kind: history.Name, Key: name, Value: "removed", Within: t.Removed.Microseconds()}
 }
@@ -71,8 +74,8 @@ func (l *Load) aliasOf(a alias) string {
 	return host(a.api + "-" + l.private.endpoint)
 }
 
-// associate associates a private API with the endpoint, or undoes it. The names that the
-// APIs have anyway must go on working.
+// associate associates a private API with the endpoint, or disassociates it. The APIs' other names must
+// keep working meanwhile.
 func (l *Load) associate(ctx context.Context, c *client, n int) {
 	if n%15 != 0 || !l.turn.TryLock() {
 		return
@@ -84,11 +87,20 @@ func (l *Load) associate(ctx context.Context, c *client, n int) {
 	if a.associated {
 		operation, said = "remove", "removed"
 	} else {
-		l.cfg.Record.Event(l.lifetime.Added(l.aliasOf(*a))) // it may be seen before the answer arrives
+		// Record the name first, because it may resolve before the response arrives.
+		l.cfg.Record.Event(l.lifetime.Added(l.aliasOf(*a)))
 	}
-	answered := l.cfg.Record.Call(history.Line{Kind: history.Write, Client: c.name, Target: c.at.Name, Key: history.Association + a.api, Value: said})
+	answered := l.cfg.Record.Call(history.Line{
+		Kind:   history.Write,
+		Client: c.name,
+		Target: c.at.Name,
+		Key:    history.Association + a.api,
+		Value:  said,
+	})
 	version, err := l.aws(ctx, c.at, "PATCH", "/restapis/"+a.api, "", map[string]any{
-		"patchOperations": []any{map[string]string{"op": operation, "path": "/endpointConfiguration/vpcEndpointIds", "value": l.private.endpoint}},
+		"patchOperations": []any{
+			map[string]string{"op": operation, "path": "/endpointConfiguration/vpcEndpointIds", "value": l.private.endpoint},
+		},
 	}, nil)
 	answered(func(line *history.Line) { ended(line, version, err) })
 	if err == nil {
@@ -99,8 +111,8 @@ func (l *Load) associate(ctx context.Context, c *client, n int) {
 	}
 }
 
-// resolve asks a DNS server for names of APIs that are there, that come and go, and that
-// never were.
+// resolve queries a DNS server for three kinds of API names: permanent names, names that are added and
+// removed, and names that never existed.
 func (l *Load) resolve(ctx context.Context, c *client, n int) {
 	name := l.shop.name()
 	switch n % 8 {
@@ -109,7 +121,8 @@ func (l *Load) resolve(ctx context.Context, c *client, n int) {
 	case 2:
 		name = l.aliasOf(alias{api: l.aliases[c.random.IntN(len(l.aliases))].api})
 	case 3, 4, 5, 6:
-		name = l.aliasOf(alias{api: l.aliases[0].api}) // often enough to stay in a cache
+		// Query this name often enough that it stays cached.
+		name = l.aliasOf(alias{api: l.aliases[0].api})
 	}
 	answered := l.cfg.Record.Call(history.Line{Kind: history.Resolve, Client: c.name, Target: c.at.Name, Key: name})
 	question := new(dns.Msg).SetQuestion(name+".", dns.TypeA)

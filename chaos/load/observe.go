@@ -55,15 +55,17 @@ func (l *Load) observe(ctx context.Context) {
 	}
 }
 
-// jumps is far more than clocks are corrected by in the time between two looks.
+// jumps is the smallest clock change that counts as a jump. Normal clock corrections between two samples
+// are far smaller.
 const jumps = 100 * time.Millisecond
 
-// jumped returns how far the wall clock was set between two times: the monotonic clock goes on.
+// jumped returns how far the wall clock jumped between two times, relative to the monotonic clock.
 func jumped(from, to time.Time) time.Duration { return to.Round(0).Sub(from.Round(0)) - to.Sub(from) }
 
 type observer struct {
-	load     *Load
-	audited  string // the last audit event that others has seen
+	load *Load
+	// audited is the last audit event that the method others has seen.
+	audited  string
 	leader   string
 	known    bool
 	versions map[string]uint64
@@ -91,9 +93,9 @@ func (o *observer) admin(m Member) adminv1.AdminClient {
 	return adminv1.NewAdminClient(conn)
 }
 
-// status asks all nodes at once, since one may hang. A leader is one that says so itself,
-// or that a node with contact to it names. The question outlives ctx: nobody has lost a
-// leader because the load ends.
+// status queries all nodes concurrently, since one may hang. A node counts as the leader if it says so
+// itself, or if a node in contact with it says so. The queries outlive ctx, so that the end of the load is
+// not recorded as a lost leader.
 func (o *observer) status(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
@@ -133,12 +135,17 @@ func (o *observer) hashes(ctx context.Context) {
 	for _, m := range o.load.nodes() {
 		answer, err := o.admin(m).HashState(ctx, &adminv1.HashStateRequest{})
 		if err == nil {
-			o.load.cfg.Record.Event(history.Line{Kind: history.State, Target: m.Name, Version: answer.GetIndex(), Value: hex.EncodeToString(answer.GetHash()[:8])})
+			o.load.cfg.Record.Event(history.Line{
+				Kind:    history.State,
+				Target:  m.Name,
+				Version: answer.GetIndex(),
+				Value:   hex.EncodeToString(answer.GetHash()[:8]),
+			})
 		}
 	}
 }
 
-// ready waits until every edge answers by what was prepared.
+// ready waits until every edge serves the prepared APIs.
 func (l *Load) ready(ctx context.Context) error {
 	o := &observer{load: l, versions: map[string]uint64{}}
 	defer o.close()
@@ -154,14 +161,14 @@ func (l *Load) ready(ctx context.Context) error {
 	if _, err = o.wait(ctx, edges); err != nil {
 		return err
 	}
-	// The wait leaves out edges that were cut off for longer than their staleness bound, as
-	// after an earlier fault. They deny until they have news again.
+	// The wait skips edges that have exceeded their staleness bound, for example after an earlier fault.
+	// Such edges deny requests until they reconnect, so check each edge directly.
 	for _, m := range l.cfg.Members() {
 		if m.Public == "" {
 			continue
 		}
 		if err := l.serves(ctx, m); err != nil {
-			return fmt.Errorf("%s does not answer by what was prepared: %w", m.Name, err)
+			return fmt.Errorf("%s does not serve the prepared API: %w", m.Name, err)
 		}
 	}
 	return nil
@@ -186,16 +193,16 @@ func (l *Load) serves(ctx context.Context, m Member) error {
 	}
 }
 
-// The places that a wait is for.
+// These are the sets of places that a wait can cover.
 var (
 	edges = []string{"edges"}
 	all   = []string{"edges", "dns"}
 )
 
-// Settle waits until every place has the newest version, and records it. It is called
-// after the last fault has ended. The states of all nodes are recorded then.
+// Settle waits until every place has the newest version, and records the wait. It is called after the last
+// fault has ended, and then also records the states of all nodes.
 //
-// edgesOnly leaves DNS servers out, for faults that delay names.
+// edgesOnly skips the DNS servers. It is used after faults that delay DNS changes.
 func (l *Load) Settle(ctx context.Context, atMost time.Duration, edgesOnly bool) {
 	o := &observer{load: l, versions: map[string]uint64{}}
 	defer o.close()
@@ -203,12 +210,14 @@ func (l *Load) Settle(ctx context.Context, atMost time.Duration, edgesOnly bool)
 	defer cancel()
 	places, target := all, ""
 	if edgesOnly || l.lifetime.Removed == 0 || l.lifetime.Removed > check.Quick {
-		places, target = edges, history.Edges // the schedule decides when names are there
+		// The DNS schedule, not the cluster's health, determines when names appear.
+		places, target = edges, history.Edges
 	}
 	answered := l.cfg.Record.Call(history.Line{Kind: history.Wait, Client: history.Settle, Target: target})
 	following, stop := context.WithCancel(ctx)
 	followed := make(chan struct{})
-	go func() { // the clients have ended, and what observed the places with them
+	// The observer stopped with the clients, so start another one.
+	go func() {
 		defer close(followed)
 		l.follow(following)
 	}()
@@ -223,7 +232,7 @@ func (l *Load) Settle(ctx context.Context, atMost time.Duration, edgesOnly bool)
 	o.compare(ctx)
 }
 
-// follow records leaders and the versions of places, until ctx ends and once more then.
+// follow records leaders and the versions of places until ctx ends, and once more afterwards.
 func (l *Load) follow(ctx context.Context) {
 	o := &observer{load: l, versions: map[string]uint64{}}
 	defer o.close()
@@ -237,7 +246,7 @@ func (l *Load) follow(ctx context.Context) {
 	o.status(ctx)
 }
 
-// Compare records the states of all nodes, while nothing changes any more.
+// Compare records the states of all nodes. It must be called when there are no more writes.
 func (l *Load) Compare(ctx context.Context) {
 	o := &observer{load: l, versions: map[string]uint64{}}
 	defer o.close()

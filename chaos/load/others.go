@@ -9,8 +9,8 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// others records writes by others than this load since the last call. The first call only finds
-// out where to begin.
+// others records the writes that did not come from this load, since its last call. The first call only
+// finds the starting point in the audit log.
 func (o *observer) others(ctx context.Context) {
 	if !o.load.cfg.Shared {
 		return
@@ -26,15 +26,21 @@ func (o *observer) others(ctx context.Context) {
 			}
 			answer, err := o.admin(m).ListAuditEvents(ctx, req)
 			if err != nil {
-				break // another node has the same events
+				// Every node has the same events, so one response is enough.
+				break
 			}
 			for _, e := range answer.GetEvents() {
 				o.audited = e.GetId()
-				// Postern's own services are asked by the experiment, to begin faults, and nodes act
-				// without an operation.
+				// Ignore calls of Postern's own services, which the experiment makes to inject faults, and
+				// events without an operation, which come from the nodes themselves.
 				own := e.GetUserAgent() == o.load.agent || e.GetOperation() == "" || strings.HasPrefix(e.GetOperation(), "postern:")
 				if !first && !own {
-					o.load.cfg.Record.Event(history.Line{Kind: history.Others, Client: e.GetPrincipal(), Key: e.GetOperation(), Version: e.GetIndex()})
+					o.load.cfg.Record.Event(history.Line{
+						Kind:    history.Others,
+						Client:  e.GetPrincipal(),
+						Key:     e.GetOperation(),
+						Version: e.GetIndex(),
+					})
 				}
 			}
 			if first || !answer.GetMore() {

@@ -26,13 +26,14 @@ type private struct {
 	api      string
 	endpoint string
 	from     netip.Addr
-	eni      string // as bound on this machine
+	// eni is the address of the endpoint's network interface, as bound on this machine.
+	eni string
 }
 
-// name is that of the API in the VPC.
+// name returns the API's host name in the VPC.
 func (p *private) name() string { return host(p.api) }
 
-// connect makes the endpoint and the client.
+// connect creates the endpoint and the client.
 func (p *private) connect(ctx context.Context, node Member, port int) error {
 	conn, err := channel.ToCluster("passthrough:///"+node.API, insecure.NewCredentials())
 	if err != nil {
@@ -40,7 +41,8 @@ func (p *private) connect(ctx context.Context, node Member, port int) error {
 	}
 	defer conn.Close()
 	ec2 := ec2v1.NewEC2Client(conn)
-	subnets, err := ec2.DescribeSubnets(ctx, &ec2v1.DescribeSubnetsRequest{}) // makes the default VPC
+	// This call also creates the default VPC.
+	subnets, err := ec2.DescribeSubnets(ctx, &ec2v1.DescribeSubnetsRequest{})
 	if err != nil {
 		return err
 	}
@@ -60,7 +62,9 @@ func (p *private) connect(ctx context.Context, node Member, port int) error {
 	if p.from, err = netip.ParseAddr(client.GetBindAddress()); err != nil {
 		return err
 	}
-	described, err := ec2.DescribeNetworkInterfaces(ctx, &ec2v1.DescribeNetworkInterfacesRequest{NetworkInterfaceIds: endpoint.GetNetworkInterfaceIds()})
+	described, err := ec2.DescribeNetworkInterfaces(ctx, &ec2v1.DescribeNetworkInterfacesRequest{
+		NetworkInterfaceIds: endpoint.GetNetworkInterfaceIds(),
+	})
 	if err != nil {
 		return err
 	}
@@ -71,14 +75,15 @@ func (p *private) connect(ctx context.Context, node Member, port int) error {
 	if err != nil {
 		return err
 	}
-	// Loopback has the VPC's low 16 bits below the VPC's own part of 127.0.0.0/8.
+	// A loopback address consists of the VPC's own /16 in 127.0.0.0/8 and the low 16 bits of the VPC
+	// address.
 	low, high := vpc.As4(), p.from.As4()
 	p.eni = net.JoinHostPort(netip.AddrFrom4([4]byte{127, high[1], low[2], low[3]}).String(), strconv.Itoa(port))
 	return nil
 }
 
-// endpointIn returns the endpoint in a subnet that gives APIs their private names. There is
-// one in a VPC, which an earlier load may have made.
+// endpointIn returns the endpoint that provides private DNS for APIs in a subnet. A VPC can have only one,
+// which an earlier load may have created.
 func endpointIn(ctx context.Context, ec2 ec2v1.EC2Client, subnet *ec2v1.Subnet) (*ec2v1.VpcEndpoint, error) {
 	service := "com.amazonaws." + region + ".execute-api"
 	all, err := ec2.DescribeVpcEndpoints(ctx, &ec2v1.DescribeVpcEndpointsRequest{})
@@ -99,7 +104,12 @@ func endpointIn(ctx context.Context, ec2 ec2v1.EC2Client, subnet *ec2v1.Subnet) 
 
 // visit calls the private API from its VPC, over a new connection.
 func (l *Load) visit(ctx context.Context, c *client, _ int) {
-	answered := l.cfg.Record.Call(history.Line{Kind: history.Invoke, Client: c.name, Target: history.Edges, Key: "private/" + l.private.api})
+	answered := l.cfg.Record.Call(history.Line{
+		Kind:   history.Invoke,
+		Client: c.name,
+		Target: history.Edges,
+		Key:    "private/" + l.private.api,
+	})
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return netx.Host().Dial(ctx, "tcp", l.private.eni, netx.From(l.private.from))
 	}
@@ -118,7 +128,7 @@ func (l *Load) visit(ctx context.Context, c *client, _ int) {
 	})
 }
 
-// waits writes something now and then, and waits until all edges have it.
+// waits periodically makes a write, and waits until all edges have it.
 func (l *Load) waits(ctx context.Context) {
 	o := &observer{load: l, versions: map[string]uint64{}}
 	defer o.close()

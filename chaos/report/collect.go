@@ -12,7 +12,7 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 )
 
-// cells is the number of steps of the time axis. An hour has 12 s in each.
+// cells is the number of intervals on the time axis. For a run of an hour, each is 12 seconds long.
 const cells = 300
 
 // span is a part of the time axis, in microseconds.
@@ -27,15 +27,16 @@ type counts struct{ ok, refused, failed int }
 // endpoint is a process as its clients saw it.
 type endpoint struct {
 	calls.Stats
-	Name                string
-	Gap                 time.Duration // the longest time without a success while it was asked
+	Name string
+	// Gap is the longest time in which the process received requests but none succeeded.
+	Gap                 time.Duration
 	GapAt               int64
 	cells               [cells]counts
 	lastSuccess, lastAt int64
 	begun               bool
 }
 
-// collected is what the page shows of a history.
+// collected contains the data from a history that the page shows.
 type collected struct {
 	length    int64
 	faults    []span
@@ -43,8 +44,8 @@ type collected struct {
 	endpoints map[string]*endpoint
 	// roles have the latencies of all nodes, edges and DNS servers.
 	roles map[string]*[cells]calls.Stats
-	// places have the versions that each place had, from a time on; newest those that
-	// were acknowledged.
+	// places contains each place's versions over time, and newest contains the acknowledged versions over
+	// time.
 	places  map[string][]step
 	newest  []step
 	names   map[string][]span
@@ -56,7 +57,8 @@ type step struct {
 	version uint64
 }
 
-// collect reads a history twice: its length decides how long a cell is. That is at least until.
+// collect reads a history twice, because its length determines the duration of a cell. The time axis
+// extends at least to until.
 func collect(lines func() iter.Seq2[history.Line, error], until time.Duration) (*collected, error) {
 	c := &collected{
 		length: max(until.Microseconds(), 1), endpoints: map[string]*endpoint{}, roles: map[string]*[cells]calls.Stats{},
@@ -152,7 +154,8 @@ func (c *collected) call(l history.Line) {
 		role = &[cells]calls.Stats{}
 		c.roles[calls.Role(l.Target)] = role
 	}
-	cell := c.cell(l.Call) // one that hangs is bad from its beginning
+	// Use the start time, so that a hanging request counts as bad from its beginning.
+	cell := c.cell(l.Call)
 	e.Add(l)
 	role[cell].Add(l)
 	e.lastAt = max(e.lastAt, l.Return)
@@ -175,9 +178,10 @@ func (e *endpoint) gap(until int64) {
 	e.lastSuccess = max(e.lastSuccess, until)
 }
 
-// lag returns, for each cell, for how long the place had lacked an acknowledged version.
+// lag returns, for each cell, how long the place had been missing an acknowledged version.
 func (c *collected) lag(place string) (lags [cells]time.Duration, known [cells]bool) {
-	had, next, newer := uint64(0), 0, 0
+	had := uint64(0)
+	next, newer := 0, 0
 	steps := c.places[place]
 	for i := range cells {
 		now := c.length * int64(i+1) / cells

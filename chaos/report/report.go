@@ -1,10 +1,9 @@
-// Package report shows a chaos run on one page that needs nothing else: what was asked and what
-// came out, faults, leaders, calls, versions and names above one time axis, the evidence, and the
-// log lines of any moment.
+// Package report renders a chaos run as one self-contained page. The page shows the results, a timeline of
+// faults, leaders, requests, versions and DNS names, the evidence for violations, and the log lines.
 //
-// The page is for a person who did not run the experiment. It works without scripts, on
-// paper, and on light and dark screens of any width. It looks like the console, which shows it
-// while the run goes on. What a run came to is package verdict's.
+// The page is written for a person who did not run the experiment. It works without scripts, on paper, and
+// on light and dark screens of any width. It has the style of the console, which shows it during the run.
+// Package verdict computes the outcome.
 package report
 
 import (
@@ -31,7 +30,7 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// Input is what a report is made of.
+// Input contains the data for a report.
 type Input struct {
 	Title, Description string
 	// Start is when the history began. Command repeats the run.
@@ -40,9 +39,10 @@ type Input struct {
 	// Lines reads the history. It is called twice.
 	Lines    func() iter.Seq2[history.Line, error]
 	Verdicts []check.Verdict
-	Journal  *runner.Journal // may be nil
-	Outcome  verdict.Outcome
-	// Logs are the files of the processes, by name.
+	// Journal may be nil.
+	Journal *runner.Journal
+	Outcome verdict.Outcome
+	// Logs contains the path of each process's log file, by process name.
 	Logs map[string]string
 }
 
@@ -61,7 +61,7 @@ var pages = sync.OnceValue(func() *template.Template {
 	}).Parse(source))
 })
 
-// finding is one of the outcome, with the evidence of a guarantee.
+// finding is a finding of the outcome, with the evidence if it concerns a guarantee.
 type finding struct {
 	verdict.Finding
 	Class    string
@@ -71,15 +71,18 @@ type finding struct {
 
 type link struct{ Text, To string }
 
-// injected is a fault, with who could not reach whom.
+// injected describes a fault, including which processes could not reach each other.
 type injected struct{ Text, When, Apart, To string }
 
 type page struct {
 	Input
-	Class          string // of the outcome
-	Began, Length  string
-	First          []finding // what a reader has to know
-	Held, Untested []finding // guarantees
+	// Class is the CSS class of the outcome.
+	Class         string
+	Began, Length string
+	// First contains the important findings, which are always shown.
+	First []finding
+	// Held and Untested contain the guarantees that held, and those that were not exercised.
+	Held, Untested []finding
 	Hypothesis     []*probe
 	Timeline       *timeline
 	Faults         []injected
@@ -99,14 +102,18 @@ type endpointRow struct {
 // Write writes the page.
 func Write(w io.Writer, in Input) error { return write(w, "page", in) }
 
-// Part writes what the console shows in a page of its own, without the logs, which it has.
+// Part writes the report as a fragment for the console. It omits the logs, which the console shows itself.
 func Part(w io.Writer, in Input) error {
 	in.Logs = nil
 	return write(w, "report", in)
 }
 
 func write(w io.Writer, part string, in Input) error {
-	p := page{Input: in, Began: in.Start.UTC().Format("2006-01-02 15:04:05 UTC"), Class: class(in.Outcome.ExitCode, in.Outcome.Headline == "Held")}
+	p := page{
+		Input: in,
+		Began: in.Start.UTC().Format("2006-01-02 15:04:05 UTC"),
+		Class: class(in.Outcome.ExitCode, in.Outcome.Headline == "Held"),
+	}
 	if in.Outcome.Headline == "Running" {
 		p.Class = "running"
 	}
@@ -156,11 +163,12 @@ func class(exitCode int, held bool) string {
 	return "warn"
 }
 
-// findings sorts those of the outcome into what comes first and what holds.
+// findings splits the outcome's findings into First, Held and Untested.
 func (p *page) findings(c *collected) {
 	for _, f := range p.Outcome.Findings {
 		one := finding{Finding: f, Class: class(f.ExitCode(), f.Result == verdict.Held)}
-		if at := slices.IndexFunc(p.Verdicts, func(v check.Verdict) bool { return v.Guarantee == f.Guarantee }); f.Guarantee > 0 && at >= 0 {
+		at := slices.IndexFunc(p.Verdicts, func(v check.Verdict) bool { return v.Guarantee == f.Guarantee })
+		if f.Guarantee > 0 && at >= 0 {
 			v := p.Verdicts[at]
 			one.Checked = v.Checked
 			for _, l := range v.Evidence {
@@ -179,7 +187,7 @@ func (p *page) findings(c *collected) {
 	}
 }
 
-// words is a line of evidence. Faults have the numbers of the page.
+// words formats a line of evidence. It refers to faults by their numbers on the page.
 func (c *collected) words(l history.Line) string {
 	for i, f := range c.faults {
 		switch {
@@ -195,7 +203,7 @@ func (c *collected) words(l history.Line) string {
 	return l.String()
 }
 
-// apart says who can't reach whom during a fault.
+// apart describes which processes cannot reach each other during a fault.
 func apart(text string) string {
 	f, err := fault.Parse(text)
 	on, to := strings.Join(f.On, ", "), strings.Join(f.To, ", ")
@@ -219,7 +227,7 @@ type logLine struct {
 	At, From, Level, Of string
 }
 
-// at links to the first log line of a moment.
+// at returns a link to the first log line at a given time.
 func (p *page) at(us int64) string {
 	if len(p.Log) == 0 {
 		return ""
@@ -228,7 +236,7 @@ func (p *page) at(us int64) string {
 	return fmt.Sprintf("#log%d", i)
 }
 
-// logs reads the log lines of the run. A fault may have taken a log with it.
+// logs reads the log lines of the run. A log may be missing, because a fault can destroy it.
 func logs(in Input) (kept []logLine, left int) {
 	var all []logLine
 	for _, name := range byName(in.Logs) {

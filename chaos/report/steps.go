@@ -17,17 +17,18 @@ type activity struct {
 	Name, When, Took, Why, Class string
 	Printed                      string
 	span                         span
-	own                          bool // it is no fault, which has a row already
+	// own is true if the activity needs its own timeline row. Faults already have one.
+	own bool
 }
 
-// probe is one of the hypothesis, with what it gave at each check.
+// probe is a probe of the hypothesis, with its result at each check.
 type probe struct {
 	Name, Expected string
 	Checks         []*activity
 }
 
-// most bounds the steps on the page, and printed what each shows of its output. The journal has
-// all.
+// most limits the number of steps on the page, and printed limits the output shown for each step. The
+// journal contains everything.
 const (
 	most    = 200
 	printed = 4000
@@ -38,13 +39,15 @@ func journal(start time.Time, j *runner.Journal) (all []*activity, hypothesis []
 	add := func(when string, r *runner.Run) *activity {
 		from := time.Time(r.Start).Sub(start)
 		took := time.Duration(r.Duration * float64(time.Second))
-		a := &activity{Name: r.Name(), When: when, Took: took.Round(time.Millisecond).String(), Class: "well", Why: verdict.Observed(r), Printed: output(r.Output),
+		a := &activity{Name: r.Name(), When: when, Took: took.Round(time.Millisecond).String(),
+			Class: "well", Why: verdict.Observed(r), Printed: output(r.Output),
 			span: span{from: max(from.Microseconds(), 0), to: (from + took).Microseconds()}}
 		if r.Status != "succeeded" || r.ToleranceMet != nil && !*r.ToleranceMet {
 			a.Class = "none"
 		}
 		if when == "beside" && a.Class == "well" {
-			a.Why = "" // it was ended with the experiment
+			// The program was stopped because the experiment ended, which needs no explanation.
+			a.Why = ""
 		}
 		if said := strings.Join(strings.Fields(a.Printed), " "); strings.Contains(a.Why, said) {
 			a.Printed = ""
@@ -90,8 +93,8 @@ func journal(start time.Time, j *runner.Journal) (all []*activity, hypothesis []
 	return all, hypothesis
 }
 
-// Few are the checks that a reader needs: those before and after the method, and of those during
-// it the first one that was not well, or else the last.
+// Few returns the checks to show: the checks before and after the method, and one check during the method,
+// which is the first that failed or else the last.
 func (p *probe) Few() (few []*activity) {
 	var during *activity
 	for _, a := range p.Checks {
@@ -110,7 +113,7 @@ func (p *probe) Few() (few []*activity) {
 	return few
 }
 
-// output is what a program or a server said.
+// output returns the output of a program or the response of a server.
 func output(v any) string {
 	result, _ := v.(map[string]any)
 	var text strings.Builder
@@ -125,7 +128,7 @@ func output(v any) string {
 	return text.String()
 }
 
-// rows are those of the experiment's own programs and probes.
+// rows returns the timeline rows of the experiment's own programs and probes.
 func rows(t *timeline, all []*activity) (rows []row) {
 	for _, a := range all {
 		if !a.own {
@@ -146,7 +149,8 @@ func rows(t *timeline, all []*activity) (rows []row) {
 	return rows
 }
 
-// shown are the steps on the page: of checks only the first, and those that failed before others.
+// shown selects the steps for the page. It drops repeated checks with the same result during the method,
+// and prefers failed steps if there are too many.
 func shown(all []*activity) (kept []*activity, left int) {
 	seen := map[string]bool{}
 	for _, a := range all {
@@ -158,7 +162,8 @@ func shown(all []*activity) (kept []*activity, left int) {
 		kept = append(kept, a)
 	}
 	if len(kept) > most {
-		slices.SortStableFunc(kept, func(a, b *activity) int { return cmp.Compare(a.Class, b.Class) }) // none, well
+		// The class "none" (failed) sorts before "well".
+		slices.SortStableFunc(kept, func(a, b *activity) int { return cmp.Compare(a.Class, b.Class) })
 		kept = kept[:most]
 		slices.SortStableFunc(kept, func(a, b *activity) int { return cmp.Compare(a.Number, b.Number) })
 	}

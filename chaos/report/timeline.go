@@ -12,15 +12,17 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// timeline has everything that happened above one time axis.
+// timeline shows all events of a run on one time axis.
 type timeline struct {
 	length int64
-	// link returns the address of what a reader wants to know of a moment, "" if there is none.
-	link   func(us int64) string
-	Ticks  []bar
-	Faulty []bar // when faults were in force, behind all rows
+	// link returns the URL of the details for a given time, or an empty string if there are none.
+	link  func(us int64) string
+	Ticks []bar
+	// Faulty marks the periods with active faults, and is drawn behind all rows.
+	Faulty []bar
 	Groups []group
-	More   []group // that few readers need
+	// More contains the groups that are collapsed by default.
+	More []group
 }
 
 type group struct {
@@ -28,17 +30,19 @@ type group struct {
 	Rows  []row
 }
 
-// row has bars, or a curve over a hundred of height.
+// row contains bars, or a curve that is 100 units high.
 type row struct {
 	Label string
 	Bars  []bar
 	Curve string
-	Much  float64 // where the curve is suspicious; 0: nowhere
-	Most  string  // at the top of the curve
+	// Much is the height of the warning threshold, or 0 if there is none.
+	Much float64
+	// Most labels the top of the curve.
+	Most  string
 	Title string
 }
 
-// bar has its place and width in percent of the axis.
+// bar is a rectangle whose position and width are percentages of the axis.
 type bar struct {
 	X, Width, Class, Title, Text, To string
 }
@@ -51,7 +55,7 @@ func at(us int64) string {
 	return d.Round(time.Second / 10).String()
 }
 
-// round writes 1m0s as 1m.
+// round formats a duration without trailing zero units, such as 1m for 1m0s.
 func round(d time.Duration) string {
 	text := d.String()
 	if strings.HasSuffix(text, "m0s") {
@@ -64,15 +68,21 @@ func (t *timeline) percent(us int64) string {
 	return strconv.FormatFloat(100*float64(us)/float64(t.length), 'f', 2, 64) + "%"
 }
 
-// narrowest is the part of the axis that can still be seen.
+// narrowest sets the minimum width of a bar, as a divisor of the axis's length.
 const narrowest = 400
 
 func (t *timeline) bar(s span, class, title string) bar {
-	return bar{X: t.percent(s.from), Width: t.percent(max(s.to-s.from, t.length/narrowest)), Class: class, Title: fmt.Sprintf("%s, %s to %s", title, at(s.from), at(s.to)), To: t.link(s.from)}
+	return bar{
+		X:     t.percent(s.from),
+		Width: t.percent(max(s.to-s.from, t.length/narrowest)),
+		Class: class,
+		Title: fmt.Sprintf("%s, %s to %s", title, at(s.from), at(s.to)),
+		To:    t.link(s.from),
+	}
 }
 
-// write writes a text into the bar of a span. Its first word is there whole, or nothing: a part of a
-// number is another number. A phone has less room.
+// write labels the bar of a span. The label is omitted unless its first word fits, because a truncated
+// number would mislead. Phones have less room.
 func (t *timeline) write(b *bar, s span, text string) {
 	word, _, _ := strings.Cut(text, " ")
 	part, needed := float64(s.to-s.from)/float64(t.length), float64(7*len([]rune(word))+6)
@@ -84,16 +94,17 @@ func (t *timeline) write(b *bar, s span, text string) {
 	}
 }
 
-// The narrowest tracks of windows that have the labels beside them, and of phones, in pixels.
+// These are the minimum widths of the timeline in pixels, for windows with labels beside it and for phones.
 const (
 	trackWidth = 500
 	phoneWidth = 300
 )
 
-// cells returns a row with a class for each cell, in which equal neighbors are joined.
+// cells returns a row with a class for each cell. Adjacent cells with the same class are merged.
 func (t *timeline) cells(label string, class func(cell int) (class, title string)) row {
 	r := row{Label: label}
-	begin, was, said := 0, "", ""
+	begin := 0
+	was, said := "", ""
 	flush := func(end int) {
 		if was != "" {
 			s := span{from: t.length * int64(begin) / cells, to: t.length * int64(end) / cells}
@@ -104,7 +115,8 @@ func (t *timeline) cells(label string, class func(cell int) (class, title string
 		now, title := class(i)
 		if now != was || title != said {
 			flush(i)
-			begin, was, said = i, now, title
+			begin = i
+			was, said = now, title
 		}
 	}
 	flush(cells)
@@ -118,7 +130,7 @@ func (t *timeline) add(title string, rows ...row) {
 	}
 }
 
-// draw returns what happened, with rows of the experiment's own programs and probes.
+// draw fills the timeline. The argument own contains the rows of the experiment's own programs and probes.
 func draw(c *collected, own []row, t *timeline) {
 	t.axis()
 	t.faults(c)
@@ -130,7 +142,8 @@ func draw(c *collected, own []row, t *timeline) {
 		rows = append(rows, t.cells(name, func(i int) (string, string) {
 			n := e.cells[i]
 			for k := i - 1; n == (counts{}) && k >= 0 && int64(i-k)*t.length/cells < time.Second.Microseconds(); k-- {
-				n = e.cells[k] // clients rest between calls
+				// Use a nearby cell, because clients are idle between requests.
+				n = e.cells[k]
 			}
 			switch {
 			case n == counts{}:
@@ -153,7 +166,7 @@ func draw(c *collected, own []row, t *timeline) {
 		}
 		rows = append(rows, curve("p99 of "+role, " ms", values[:], 0))
 	}
-	t.add("Calls, by the process that was asked", rows...)
+	t.add("Requests, by the process that received them", rows...)
 	main := t.Groups
 	t.Groups, rows = nil, nil
 	for _, place := range byName(c.places) {
@@ -171,7 +184,7 @@ func draw(c *collected, own []row, t *timeline) {
 			}
 		}))
 	}
-	t.add("Versions: how long a place has lacked an acknowledged one", rows...)
+	t.add("Versions: how long each place lagged behind acknowledged writes", rows...)
 	t.visible(c)
 	rows = nil
 	for _, m := range check.Measures {
@@ -179,15 +192,16 @@ func draw(c *collected, own []row, t *timeline) {
 			rows = append(rows, curve(m.Label, m.Unit, values[:], m.Much))
 		}
 	}
-	t.add("This machine: on a starved one, an election proves little", rows...)
+	t.add("This machine: overload can cause elections", rows...)
 	t.Groups, t.More = main, t.Groups
 }
 
-// many is from which number of faults or leaders on each one would be a hair's breadth. They
-// are drawn by cells then.
+// many is the number of faults or leaders at which individual bars become too thin. They are then drawn by
+// cell.
 const many = 200
 
-// faults have a row for all that don't overlap, with the numbers that the list below has.
+// faults draws the faults, with as many non-overlapping faults per row as fit. Their numbers match the list
+// below the timeline.
 func (t *timeline) faults(c *collected) {
 	var rows []row
 	var ends []int64
@@ -221,7 +235,8 @@ func (t *timeline) kinds(c *collected) (rows []row) {
 	active := map[string]*[cells]bool{}
 	for _, f := range c.faults {
 		kind, _, _ := strings.Cut(f.text, " ")
-		if kind == "links" { // those of both directions
+		// Faults of both directions share the row of one-way faults.
+		if kind == "links" {
 			kind = string(fault.Link)
 		}
 		if active[kind] == nil {
@@ -242,7 +257,7 @@ func (t *timeline) kinds(c *collected) (rows []row) {
 	return rows
 }
 
-// lasting returns who led for the longest time in each cell.
+// lasting returns, for each cell, the leader that led longest.
 func lasting(leaders []span, length int64) []span {
 	var out []span
 	at := 0
@@ -311,7 +326,7 @@ func (t *timeline) visible(c *collected) {
 	t.add("DNS: which names resolve", rows...)
 }
 
-// curve leaves out cells in which nothing was measured.
+// curve returns a row with a curve. It skips cells without a measurement.
 func curve(label, unit string, values []float64, much float64) row {
 	most := max(slices.Max(values), much, 1e-9)
 	var line strings.Builder
@@ -328,17 +343,22 @@ func curve(label, unit string, values []float64, much float64) row {
 	return r
 }
 
-// axis has the times, at round distances.
+// axis adds time labels at round intervals.
 func (t *timeline) axis() {
 	every := time.Second
-	for _, round := range []time.Duration{time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second, 20 * time.Second, 30 * time.Second, time.Minute, 2 * time.Minute, 5 * time.Minute, 10 * time.Minute, 30 * time.Minute, time.Hour} {
+	intervals := []time.Duration{
+		time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second, 20 * time.Second, 30 * time.Second,
+		time.Minute, 2 * time.Minute, 5 * time.Minute, 10 * time.Minute, 30 * time.Minute, time.Hour,
+	}
+	for _, round := range intervals {
 		if every = round; time.Duration(t.length)*time.Microsecond/round < 8 {
 			break
 		}
 	}
 	for us := int64(0); us <= t.length; us += every.Microseconds() {
 		tick := bar{X: t.percent(us)}
-		if us < t.length*19/20 { // else there is no room for its time
+		// A label near the right end would not fit.
+		if us < t.length*19/20 {
 			tick.Text, tick.To = round(time.Duration(us)*time.Microsecond), t.link(us)
 		}
 		t.Ticks = append(t.Ticks, tick)

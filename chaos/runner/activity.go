@@ -20,7 +20,8 @@ const (
 
 func (r *run) failure(name string, err error) *Run {
 	now := r.cfg.Sched.Now()
-	return &Run{name: name, undone: true, Activity: map[string]any{"type": "action", "name": name}, instant: now, Start: Time(now), End: Time(now),
+	return &Run{name: name, undone: true, Activity: map[string]any{"type": "action", "name": name},
+		instant: now, Start: Time(now), End: Time(now),
 		Status: failed, Exception: []string{err.Error()}}
 }
 
@@ -32,7 +33,8 @@ func (r *run) activity(ctx context.Context, phase Phase, a *experiment.Activity)
 	if list, ok := out.Tolerance().([]any); ok {
 		for _, bound := range list {
 			filled := r.settings().Fill(bound)
-			if _, isText := filled.(string); isText { // which may be a secret
+			// The substituted string may be a secret.
+			if _, isText := filled.(string); isText {
 				filled = bound
 			}
 			out.bounds = append(out.bounds, filled)
@@ -60,7 +62,8 @@ func (r *run) activity(ctx context.Context, phase Phase, a *experiment.Activity)
 	if err == nil && a.Tolerance != nil && !a.Dry {
 		output := out.Output
 		if a.Tolerance.Kind == "regex" {
-			output = raw // the text as it came
+			// Keep the raw text.
+			output = raw
 		}
 		met, wrong := r.accepts(ctx, phase, a.Tolerance, output)
 		if errors.As(wrong, &unknown{}) {
@@ -86,11 +89,11 @@ func (r *run) activity(ctx context.Context, phase Phase, a *experiment.Activity)
 	return out
 }
 
-// unknown is the error of a probe that has told nothing of the system, neither good nor bad.
+// unknown is the error of a probe whose result says nothing about the system's health.
 type unknown struct{ error }
 
-// refused returns an error if an action had no effect: its program or its HTTP call says so. Of a
-// probe, that is a result, unless a signal has ended its program.
+// refused returns an error if the program or HTTP request of an action reports a failure. For a probe, such
+// a failure is a valid result, unless a signal killed its program.
 func refused(output any, action bool) error {
 	result, _ := output.(map[string]any)
 	status, _ := result["status"].(int)
@@ -98,7 +101,8 @@ func refused(output any, action bool) error {
 		return errors.New("a signal ended its program")
 	} else if program && status != 0 && action {
 		words := strings.TrimSpace(result["stderr"].(string))
-		return errors.New(strings.TrimSuffix(fmt.Sprintf("it ended with exit code %d: %s", status, words[strings.LastIndexByte(words, '\n')+1:]), ": "))
+		lastLine := words[strings.LastIndexByte(words, '\n')+1:]
+		return errors.New(strings.TrimSuffix(fmt.Sprintf("it ended with exit code %d: %s", status, lastLine), ": "))
 	}
 	if status >= http.StatusBadRequest && action {
 		return fmt.Errorf("the answer was %d %s", status, http.StatusText(status))
@@ -120,7 +124,7 @@ func (r *run) pause(ctx context.Context, v any) error {
 	return err
 }
 
-// seconds returns a time of the experiment, 0 if it has none there.
+// seconds converts a duration in the experiment. It returns 0 if the duration is not set.
 func (r *run) seconds(v any) (time.Duration, error) {
 	if v == nil {
 		return 0, nil
@@ -132,7 +136,8 @@ func (r *run) provide(ctx context.Context, a *experiment.Activity) (any, error) 
 	switch p := a.Provider; {
 	case a.Dry:
 		return nil, nil
-	case ctx.Err() != nil: // in the pause before it
+	case ctx.Err() != nil:
+		// The run was interrupted in the pause before the activity.
 		return nil, context.Cause(ctx)
 	case p.Process != nil:
 		return r.process(ctx, p.Process)
@@ -174,8 +179,8 @@ func (r *run) postern(ctx context.Context, p *experiment.Postern) (any, error) {
 	return map[string]any{"fault": broken.String()}, nil
 }
 
-// measure returns a number for a tolerance, with one decimal. It waits for the calls that are under
-// way: those that hang are the ones that it is about.
+// measure returns a latency or an error rate, rounded to one decimal. It first waits for the requests in
+// flight, because hanging requests matter most.
 func (r *run) measure(ctx context.Context, p *experiment.Postern) (any, error) {
 	began := r.cfg.Sched.Now()
 	s := r.cfg.Cluster.Calls(p.Calls)

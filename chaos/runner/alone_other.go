@@ -10,7 +10,7 @@ import (
 
 func alone(*exec.Cmd) {}
 
-// signal does something to the program.
+// signal applies an operation, such as kill, to the program.
 func (p *program) signal(operation string) error {
 	if operation != "kill" {
 		return fmt.Errorf("%s can't %s programs", runtime.GOOS, operation)

@@ -7,16 +7,20 @@ import (
 	"syscall"
 )
 
-// alone puts a program into a process group of its own, and kills the whole group when
-// the program has to end.
+// alone puts a program into its own process group, and kills the whole group when the command is canceled.
 func alone(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 }
 
-var signals = map[string]syscall.Signal{"end": syscall.SIGTERM, "kill": syscall.SIGKILL, "pause": syscall.SIGSTOP, "resume": syscall.SIGCONT}
+var signals = map[string]syscall.Signal{
+	"end":    syscall.SIGTERM,
+	"kill":   syscall.SIGKILL,
+	"pause":  syscall.SIGSTOP,
+	"resume": syscall.SIGCONT,
+}
 
-// signal does something to the program, and to all that it has started.
+// signal sends the signal for an operation to the program's process group.
 func (p *program) signal(operation string) error {
 	return syscall.Kill(-p.cmd.Process.Pid, signals[operation])
 }

@@ -5,6 +5,6 @@ import (
 	"syscall"
 )
 
-// bound makes the system end a program even if this process is killed. It can end what it
-// has started, then.
+// bound makes the kernel send SIGTERM to a program if this process dies, which lets the program stop its
+// own children.
 func bound(cmd *exec.Cmd) { cmd.SysProcAttr.Pdeathsig = syscall.SIGTERM }

@@ -53,11 +53,14 @@ func (r *run) http(ctx context.Context, p *experiment.HTTP) (any, error) {
 	return nil, last
 }
 
-// client returns a client with the time-outs of an activity, and the bound of the whole
-// call.
+// client returns a client with the timeouts of an activity, and the timeout of the whole request.
 func (r *run) client(p *experiment.HTTP) (client *http.Client, whole time.Duration, err error) {
 	dialer := &net.Dialer{}
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{InsecureSkipVerify: p.Insecure}, ForceAttemptHTTP2: true} //nolint:gosec // as the experiment asks
+	transport := &http.Transport{
+		Proxy:             http.ProxyFromEnvironment,
+		TLSClientConfig:   &tls.Config{InsecureSkipVerify: p.Insecure}, //nolint:gosec // The experiment asks for it.
+		ForceAttemptHTTP2: true,
+	}
 	if both, ok := p.Timeout.([]any); ok {
 		if dialer.Timeout, err = r.seconds(both[0]); err == nil {
 			transport.ResponseHeaderTimeout, err = r.seconds(both[1])
@@ -145,7 +148,7 @@ func answer(resp *http.Response) (any, error) {
 	return map[string]any{"status": resp.StatusCode, "headers": headers, "body": text.String()}, nil
 }
 
-// decoded returns a result in which a body of JSON is no text any more.
+// decoded returns the result with its body decoded, if the body is JSON.
 func decoded(result any) any {
 	parts, _ := result.(map[string]any)
 	headers, _ := parts["headers"].(map[string]any)

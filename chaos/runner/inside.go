@@ -9,20 +9,19 @@ import (
 	"os"
 )
 
-// Inside is how activities become clients in the VPCs of a cluster.
+// Inside contains what activities need to run inside the VPCs of a cluster.
 type Inside struct {
-	// Command are the words that run another command in a VPC. They are followed by the VPC,
-	// "--" and that command.
+	// Command is the command prefix that runs a program in a VPC. The VPC, "--" and the program follow it.
 	Command []string
-	// Proxy is the address of a proxy that takes the VPC as the name of the user.
+	// Proxy is the address of a proxy that selects the VPC by the user name.
 	Proxy string
-	// CA is the file with the certificate of the cluster.
+	// CA is the path of the cluster's CA certificate.
 	CA string
 }
 
-var errOutside = errors.New("there is no cluster whose VPC it could be in")
+var errOutside = errors.New("running in a VPC requires a cluster")
 
-// inside returns the command that runs words in a VPC, if there is one.
+// inside wraps a command so that it runs in a VPC. It returns the command unchanged if vpc is not set.
 func (r *run) inside(vpc any, words []string) ([]string, error) {
 	if vpc == nil {
 		return words, nil
@@ -34,7 +33,7 @@ func (r *run) inside(vpc any, words []string) ([]string, error) {
 	return append(append(out, fmt.Sprint(r.settings().Fill(vpc)), "--"), words...), nil
 }
 
-// use makes calls come from a VPC. The names of URLs resolve there, too.
+// use configures a transport to resolve names and connect from inside a VPC.
 func (in Inside) use(transport *http.Transport, vpc string) error {
 	if in.Proxy == "" {
 		return errOutside

@@ -27,18 +27,20 @@ type Journal struct {
 	Rollbacks    []*Run       `json:"rollbacks"`
 	End          Time         `json:"end"`
 	Duration     float64      `json:"duration"`
-	// Programs are those that ran beside the experiment, with what they printed.
+	// Programs contains the programs that ran alongside the experiment, with their output.
 	Programs []*Run `json:"programs,omitempty"`
 	// Stopped is the safeguard that has ended the experiment.
 	Stopped *Run `json:"stopped,omitempty"`
-	// StoppedBy is who has ended it on purpose.
+	// StoppedBy says who stopped the experiment deliberately.
 	StoppedBy StoppedBy `json:"stopped_by,omitempty"`
 
-	mended time.Time // when the end of the experiment ended its faults
+	// mended is when the end of the experiment ended its faults.
+	mended time.Time
 }
 
-// Lasted returns how long the fault of a step could be in force until the experiment ended, and how
-// long it was to last: 0 for until then. ok is false for other steps, and before the end.
+// Lasted returns the time from the start of a step's fault to the end of the experiment, and the fault's
+// requested duration, which is 0 for "until the end". ok is false for steps without a fault, and while the
+// experiment is running.
 func (j *Journal) Lasted(r *Run) (lasted, wanted time.Duration, ok bool) {
 	if r.fault == nil || j.mended.IsZero() {
 		return 0, 0, false
@@ -46,8 +48,8 @@ func (j *Journal) Lasted(r *Run) (lasted, wanted time.Duration, ok bool) {
 	return j.mended.Sub(time.Time(r.End)), r.fault.For, true
 }
 
-// StoppedBy is the cause of a context that somebody has ended. Other than after an interruption,
-// the experiment rolls back as if it had come to its end.
+// StoppedBy is the cause of a context that a user canceled deliberately. Unlike after an interruption, the
+// experiment then rolls back as if it had finished.
 type StoppedBy string
 
 func (by StoppedBy) Error() string { return "stopped by " + string(by) }
@@ -66,34 +68,39 @@ type State struct {
 	Probes []*Run `json:"probes"`
 }
 
-// Deviated reports whether the system was not as it must be. Of a check that is neither met nor
-// deviated, nothing is known.
+// Deviated reports whether a probe was outside its tolerance. A check that is neither met nor deviated is
+// inconclusive.
 func (s *State) Deviated() bool { return !s.Met && !s.Probes[len(s.Probes)-1].unknown }
 
 // Run is one activity that ran.
 type Run struct {
-	Activity     any      `json:"activity"`
-	Output       any      `json:"output"`
-	Start        Time     `json:"start"`
-	End          Time     `json:"end"`
-	Duration     float64  `json:"duration"`
-	Status       string   `json:"status"` // succeeded or failed
+	Activity any     `json:"activity"`
+	Output   any     `json:"output"`
+	Start    Time    `json:"start"`
+	End      Time    `json:"end"`
+	Duration float64 `json:"duration"`
+	// Status is succeeded or failed.
+	Status       string   `json:"status"`
 	Exception    []string `json:"exception,omitempty"`
 	ToleranceMet *bool    `json:"tolerance_met,omitempty"`
 
 	name               string
 	undone, broke, dry bool
-	unknown            bool                // it was interrupted, or there was nothing to measure
-	fault              *experiment.Postern // what it has broken in the cluster for some time
-	bounds             []any               // its tolerance, if that is a list
-	// instant is when it started, with a monotonic clock.
+	// unknown is true if the activity was interrupted, or had nothing to measure.
+	unknown bool
+	// fault is the fault that the activity injected into the cluster.
+	fault *experiment.Postern
+	// bounds is the activity's tolerance, if that is a list.
+	bounds []any
+	// instant is the start time, with a monotonic clock reading.
 	instant time.Time
 }
 
-// Name is that of the activity.
+// Name returns the activity's name.
 func (r *Run) Name() string { return r.name }
 
-// Tolerance is that of the activity, nil if it has none. A list has the values of its settings.
+// Tolerance returns the activity's tolerance, or nil if it has none. In a list, settings are replaced by
+// their values.
 func (r *Run) Tolerance() any {
 	if r.bounds != nil {
 		return r.bounds
@@ -102,34 +109,39 @@ func (r *Run) Tolerance() any {
 	return activity["tolerance"]
 }
 
-// Undone reports whether the activity was not done as the experiment says: an action that had no
-// effect, or a probe that got no result.
+// Undone reports whether the activity failed to run: it is an action that had no effect, or a probe that
+// got no result.
 func (r *Run) Undone() bool { return r.undone }
 
-// Dry reports whether the activity was only noted, as the experiment asks.
+// Dry reports whether the activity was skipped because the experiment marks it as dry.
 func (r *Run) Dry() bool { return r.dry }
 
 // Broke reports whether the activity may have disturbed the system.
 func (r *Run) Broke() bool { return r.broke }
 
-// Killed reports whether the activity has ended a process of the cluster, which takes no time.
+// Killed reports whether the activity killed a process of the cluster, which is a fault without a duration.
 func (r *Run) Killed() bool {
 	return r.fault != nil && (r.fault.Operation == "kill" || r.fault.Fault.Effect == fault.Kill)
 }
 
-// Crashed is the entry of a process that has ended though nobody ended it.
+// Crashed returns the journal entry for a process that exited unexpectedly.
 func Crashed(name string, at time.Time, why string) *Run {
-	return &Run{name: name, undone: true, Activity: map[string]any{"type": "action", "name": name, "background": true}, instant: at, Start: Time(at), End: Time(at),
+	return &Run{name: name, undone: true, Activity: map[string]any{
+		"type":       "action",
+		"name":       name,
+		"background": true,
+	}, instant: at, Start: Time(at), End: Time(at),
 		Status: failed, Exception: []string{why}}
 }
 
 // Status says how a run ended.
 type Status string
 
-// The statuses. An experiment that completed may have deviated.
+// These are the statuses. An experiment that completed may still have deviated.
 const (
-	Completed   Status = "completed"
-	Failed      Status = "failed" // something went wrong that is no deviation
+	Completed Status = "completed"
+	// Failed means that something other than a deviation went wrong.
+	Failed      Status = "failed"
 	Aborted     Status = "aborted"
 	Interrupted Status = "interrupted"
 )

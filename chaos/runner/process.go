@@ -95,13 +95,14 @@ func (r *run) command(ctx context.Context, p *experiment.Process) (*exec.Cmd, er
 	}
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
 	cmd.Env = r.cfg.Environment
-	cmd.WaitDelay = time.Second // what it started may hold its output open
+	// Child processes may keep the program's output open.
+	cmd.WaitDelay = time.Second
 	alone(cmd)
 	return cmd, nil
 }
 
-// words are the arguments of a program. Empty ones are left out, as Chaos Toolkit does:
-// an option without a value is written with one that is empty.
+// words converts the arguments of a program to strings. Like Chaos Toolkit, it drops empty arguments,
+// because an option without a value is written with an empty value.
 func words(arguments []any) []string {
 	var out []string
 	for _, a := range arguments {
@@ -111,7 +112,8 @@ func words(arguments []any) []string {
 		case string:
 			word = a
 		case map[string]any, []any:
-			b, _ := json.Marshal(a) // which came from JSON
+			// The value came from JSON, so encoding cannot fail.
+			b, _ := json.Marshal(a)
 			word = string(b)
 		default:
 			word = fmt.Sprint(a)

@@ -14,27 +14,29 @@ import (
 )
 
 const (
-	// readyWithin is how long programs of the experiment have until the hypothesis holds.
+	// readyWithin is how long the experiment's programs may take to start and satisfy the hypothesis.
 	readyWithin = 20 * time.Second
 	readyEvery  = 100 * time.Millisecond
-	// endsWithin is how long a program has after a request to end.
+	// endsWithin is how long a program may take to exit after SIGTERM.
 	endsWithin = 5 * time.Second
 )
 
-// program is one that runs beside the whole experiment.
+// program is a program that runs for the whole experiment.
 type program struct {
 	*experiment.Program
 	run *run
 
-	turn sync.Mutex // of operations
+	// turn serializes operations on the program.
+	turn sync.Mutex
 	cmd  *exec.Cmd
-	done chan struct{} // closed when cmd has ended
+	// done is closed when cmd has exited.
+	done chan struct{}
 	out  *Run
 	text [2]*limited
 }
 
-// startPrograms starts the programs of the experiment. end ends them, and writes what they
-// printed into the journal.
+// startPrograms starts the programs of the experiment. The function end stops them, and writes their output
+// to the journal.
 func (r *run) startPrograms(ctx context.Context) (end func(), err error) {
 	r.programs = map[string]*program{}
 	end = func() {
@@ -55,7 +57,7 @@ func (r *run) startPrograms(ctx context.Context) (end func(), err error) {
 	return end, nil
 }
 
-// start starts the program. It does not end with ctx, but with the experiment.
+// start starts the program. The program runs until the experiment ends, even if ctx is canceled.
 func (p *program) start(ctx context.Context) error {
 	cmd, err := p.run.command(context.WithoutCancel(ctx), &p.Process)
 	if err != nil {
@@ -70,12 +72,16 @@ func (p *program) start(ctx context.Context) error {
 	}
 	p.cmd, p.done = cmd, make(chan struct{})
 	p.out = &Run{name: p.Name, instant: now, Start: Time(now), Status: succeeded, Activity: map[string]any{
-		"type": "action", "name": p.Name, "background": true, "provider": map[string]any{"type": "process", "path": p.Path, "arguments": p.Arguments},
+		"type":       "action",
+		"name":       p.Name,
+		"background": true,
+		"provider":   map[string]any{"type": "process", "path": p.Path, "arguments": p.Arguments},
 	}}
 	p.run.tell(PhasePrograms, p.out, false)
 	go func() {
 		defer close(p.done)
-		_ = cmd.Wait() // the journal has its exit code
+		// The journal records the exit code.
+		_ = cmd.Wait()
 	}()
 	return nil
 }
@@ -89,15 +95,16 @@ func (p *program) ended() bool {
 	}
 }
 
-// stop ends the program, if it runs, with all that it has started. Only with gently, it is
-// asked to end first.
+// stop kills the program and its children, if it is running. If gently is true, it first asks the program
+// to exit.
 func (p *program) stop(gently bool) {
 	if p.out == nil {
 		return
 	}
 	crashed, asked := gently && p.ended(), false
 	if gently && !crashed {
-		_ = p.signal("resume") // a paused program can't end
+		// A paused program cannot handle the request to exit.
+		_ = p.signal("resume")
 		if asked = p.signal("end") == nil; asked {
 			select {
 			case <-p.done:
@@ -105,7 +112,8 @@ func (p *program) stop(gently bool) {
 			}
 		}
 	}
-	_ = p.signal("kill") // also what it has left behind
+	// Also kill any remaining children.
+	_ = p.signal("kill")
 	<-p.done
 	out, now := p.out, p.run.cfg.Sched.Now()
 	state := p.cmd.ProcessState
@@ -118,7 +126,9 @@ func (p *program) stop(gently bool) {
 		why = "it was asked to end, and reported a failure: "
 	}
 	if why != "" {
-		out.Status, out.undone, out.Exception = failed, true, []string{why + state.String()}
+		out.Status = failed
+		out.undone = true
+		out.Exception = []string{why + state.String()}
 	}
 	out.End, out.Duration = Time(now), now.Sub(out.instant).Seconds()
 	p.run.change(func(j *Journal) { j.Programs = append(j.Programs, out) })
@@ -126,16 +136,17 @@ func (p *program) stop(gently bool) {
 	p.run.tell(PhasePrograms, out, true)
 }
 
-// obeyed reports whether a program that was asked to end has nothing else to report. Shells and
-// runtimes exit with 128 and the number of the signal.
+// obeyed reports whether a program that was asked to stop exited without an error of its own. Shells and
+// runtimes exit with 128 plus the signal's number.
 func obeyed(state *os.ProcessState) bool {
 	status, _ := state.Sys().(syscall.WaitStatus)
-	return state.Success() || state.ExitCode() == 128+int(syscall.SIGTERM) || status.Signal() == syscall.SIGTERM || status.Signal() == syscall.SIGKILL
+	return state.Success() || state.ExitCode() == 128+int(syscall.SIGTERM) ||
+		status.Signal() == syscall.SIGTERM || status.Signal() == syscall.SIGKILL
 }
 
 var errEnded = errors.New("the program has ended")
 
-// operate does one of experiment.Operations.
+// operate applies one of experiment.Operations to the program.
 func (p *program) operate(ctx context.Context, operation string) error {
 	p.turn.Lock()
 	defer p.turn.Unlock()
@@ -160,8 +171,8 @@ func (p *program) operate(ctx context.Context, operation string) error {
 	return p.signal(operation)
 }
 
-// ready waits until the hypothesis holds for the first time: programs need a moment to
-// begin. The check that counts follows.
+// ready waits until the hypothesis holds for the first time, because programs take a moment to start. The
+// recorded check follows afterwards.
 func (r *run) ready(ctx context.Context) {
 	began := r.cfg.Sched.Now()
 	for len(r.programs) > 0 && ctx.Err() == nil && r.cfg.Sched.Now().Sub(began) < readyWithin {

@@ -1,8 +1,8 @@
-// Package runner runs chaos experiments: it checks the hypothesis, runs the method, rolls
-// back, checks again, and writes down everything in a journal.
+// Package runner runs chaos experiments: it checks the hypothesis, runs the method, rolls back, checks
+// again, and records everything in a journal.
 //
-// It ends every fault and every program that it started, however a run ends. What the
-// provider "postern" does is left to the caller's Cluster.
+// However a run ends, the runner ends every fault and stops every program that it started. The caller's
+// Cluster implements the provider "postern".
 package runner
 
 import (
@@ -25,46 +25,47 @@ import (
 
 // Cluster is what activities of the provider "postern" act on.
 type Cluster interface {
-	// Break begins a fault, which lasts for some time, or until End if that is 0. It
-	// returns the fault with names in place of roles.
+	// Break injects a fault for the given duration, or until End if the duration is 0. It returns the fault
+	// with names in place of roles.
 	Break(ctx context.Context, f fault.Fault, lasts time.Duration) (fault.Fault, error)
-	// Operate kills, pauses, starts … members, and returns their names.
+	// Operate applies an operation such as kill or pause to members, and returns their names.
 	Operate(ctx context.Context, operation string, on fault.Targets) ([]string, error)
-	// Holds reports whether a guarantee has held so far, with what shows it.
+	// Holds reports whether a guarantee has held so far, and returns the evidence.
 	Holds(ctx context.Context, guarantee int) (holds bool, evidence any, err error)
-	// Calls returns what clients of a process, or of a role, were answered so far.
+	// Calls returns the statistics of the requests to a process or a role so far.
 	Calls(of string) calls.Stats
 	// End ends all faults of this run, and returns once they are gone.
 	End(ctx context.Context) error
 }
 
-// Config of a run.
+// Config configures a run.
 type Config struct {
 	Experiment *experiment.Experiment
 	// Variables take precedence over the configuration and the secrets.
 	Variables map[string]any
 	// Cluster may be nil if no activity needs one.
 	Cluster Cluster
-	// Environment is that of programs; nil for that of this process.
+	// Environment is the environment of programs. If it is nil, they inherit this process's environment.
 	Environment []string
-	// Inside leads into the VPCs of the cluster, for activities with one.
+	// Inside is used by activities that run in a VPC.
 	Inside Inside
-	// Watch is told of each activity that begins and ends. It may be nil.
+	// Watch, if set, is called when an activity begins and when it ends.
 	Watch func(phase Phase, r *Run, ended bool)
-	// Changed gets the journal so far, whenever something was added to it. It may be nil.
+	// Changed, if set, is called with the journal after each addition.
 	Changed func(Journal)
-	// Sched is the time of the run; nil: goroutines on real time. Programs and HTTP calls
-	// need those.
+	// Sched schedules the run. If it is nil, the run uses goroutines and real time, which programs and HTTP
+	// requests require.
 	Sched sched.Scheduler
 }
 
 // Phase is a part of a run.
 type Phase string
 
-// The phases.
+// These are the phases of a run.
 const (
-	PhasePrograms  Phase = "programs"
-	PhaseReady     Phase = "ready" // whether the programs are
+	PhasePrograms Phase = "programs"
+	// PhaseReady waits for the experiment's programs to start.
+	PhaseReady     Phase = "ready"
 	PhaseBefore    Phase = "before"
 	PhaseMethod    Phase = "method"
 	PhaseDuring    Phase = "during"
@@ -77,18 +78,19 @@ const (
 const cleanupTime = 10 * time.Second
 
 type run struct {
-	cfg      Config
-	known    atomic.Pointer[experiment.Settings] // see settings
+	cfg Config
+	// known contains the current settings; see the method settings.
+	known    atomic.Pointer[experiment.Settings]
 	journal  *Journal
 	programs map[string]*program
 
 	mu sync.Mutex // guards the journal
 }
 
-// settings returns those of now, which don't change. Steps can add others.
+// settings returns an immutable snapshot of the current settings. Later steps can add settings.
 func (r *run) settings() experiment.Settings { return *r.known.Load() }
 
-// pass makes the output of a step a setting for those that begin later.
+// pass stores the output of a step as a setting for later steps.
 func (r *run) pass(name string, output any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -97,7 +99,7 @@ func (r *run) pass(name string, output any) {
 	r.known.Store(&next)
 }
 
-// change changes the journal, whose lists only grow: whoever has a copy can read it.
+// change modifies the journal. Its lists are append-only, so earlier copies remain safe to read.
 func (r *run) change(do func(j *Journal)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -116,7 +118,7 @@ func Execute(ctx context.Context, cfg Config) (*Journal, error) {
 		r.known.Store(&s)
 		probe := r.activity(ctx, PhaseBefore, a)
 		if met := probe.ToleranceMet; met != nil && !*met {
-			return nil, fmt.Errorf("the probe %q left its tolerance: %v", a.Name, probe.Output)
+			return nil, fmt.Errorf("the probe %q is outside its tolerance: %v", a.Name, probe.Output)
 		}
 		return content(probe, a)
 	}
@@ -139,7 +141,7 @@ func Execute(ctx context.Context, cfg Config) (*Journal, error) {
 	return r.journal, nil
 }
 
-// content is the part of a probe's output that a setting takes.
+// content returns the part of a probe's output that becomes the value of a setting.
 func content(probe *Run, a *experiment.Activity) (any, error) {
 	if probe.Status != succeeded {
 		return nil, fmt.Errorf("the probe %q failed: %s", probe.name, strings.Join(probe.Exception, "; "))
@@ -186,7 +188,8 @@ func (r *run) all(ctx context.Context) {
 	started := ctx.Err() == nil
 	if started && when(experiment.BeforeAndAfter, experiment.Before, experiment.Continuously) {
 		before := r.check(ctx, PhaseBefore)
-		if ctx.Err() == nil { // otherwise a probe was cut off
+		// After a cancellation, a probe may have been interrupted.
+		if ctx.Err() == nil {
 			r.change(func(j *Journal) { j.SteadyStates.Before = before })
 		}
 		started = before.Met
@@ -206,7 +209,7 @@ func (r *run) all(ctx context.Context) {
 	unguard()
 	interrupted := r.interrupted(ctx)
 	inHurry := interrupted && r.journal.StoppedBy == ""
-	// What has to be undone is undone after an interruption, too.
+	// Clean up even after an interruption.
 	clean, cancel := context.WithoutCancel(ctx), func() {}
 	if inHurry {
 		clean, cancel = context.WithTimeout(clean, cleanupTime)
@@ -239,7 +242,7 @@ func (r *run) all(ctx context.Context) {
 	}
 }
 
-// interrupted reports whether the run was, and notes it.
+// interrupted reports whether the run was interrupted, and records that in the journal.
 func (r *run) interrupted(ctx context.Context) bool {
 	if ctx.Err() == nil {
 		return false
@@ -284,8 +287,8 @@ func (r *run) check(ctx context.Context, phase Phase) *State {
 	return state
 }
 
-// step runs a step of the method or the rollbacks. If it has a tolerance, or asks for a guarantee,
-// that counts.
+// step runs a step of the method or the rollbacks. If the step has a tolerance or checks a guarantee, its
+// result affects the outcome.
 func (r *run) step(ctx context.Context, phase Phase, a *experiment.Activity) *Run {
 	if p := a.Provider.Postern; a.Dry || a.Tolerance == nil && (p == nil || p.Guarantee == 0) {
 		return r.activity(ctx, phase, a)
@@ -297,13 +300,14 @@ func (r *run) step(ctx context.Context, phase Phase, a *experiment.Activity) *Ru
 	return result
 }
 
-// probe runs a probe, and reports whether its result is well.
+// probe runs a probe, and reports whether its result is within its tolerance.
 func (r *run) probe(ctx context.Context, phase Phase, probe *experiment.Activity) (result *Run, met bool) {
 	result = r.activity(ctx, phase, probe)
 	if result.unknown {
 		return result, false
 	}
-	if result.ToleranceMet == nil { // it has none, or did not come to it
+	// The probe has no tolerance, or failed before it was evaluated.
+	if result.ToleranceMet == nil {
 		met = result.Status == succeeded
 		result.ToleranceMet = &met
 	}
@@ -327,7 +331,8 @@ func (r *run) accepts(ctx context.Context, phase Phase, t *experiment.Tolerance,
 	case result.ToleranceMet != nil && *result.ToleranceMet:
 		return true, nil
 	case result.ToleranceMet != nil && result.Exception == nil:
-		b, _ := json.Marshal(result.Output) // which the journal holds, too
+		// The output is also stored in the journal, so it can be encoded.
+		b, _ := json.Marshal(result.Output)
 		err = fmt.Errorf("its result is %.80s", b)
 	case result.ToleranceMet == nil:
 		if err = refused(result.Output, true); err == nil {
@@ -341,8 +346,8 @@ func (r *run) accepts(ctx context.Context, phase Phase, t *experiment.Tolerance,
 	return false, err
 }
 
-// method runs the activities. Those in the background go on beside the next ones; the
-// method ends when all have ended.
+// method runs the activities. Background activities run concurrently with later ones, and the method ends
+// when all have ended.
 func (r *run) method(ctx context.Context, watched bool) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -370,13 +375,14 @@ func (r *run) method(ctx context.Context, watched bool) {
 	checks.Wait()
 }
 
-// watch checks the hypothesis until the method is done, and at its end, too: the last fault may have
-// begun since the check before.
+// watch checks the hypothesis repeatedly during the method, and once more at its end, because the last
+// fault may have begun since the previous check.
 func (r *run) watch(ctx context.Context, done <-chan struct{}, stop context.CancelFunc) {
 	for ended := false; ; {
 		state := r.check(ctx, PhaseDuring)
 		if ctx.Err() != nil {
-			return // the probe was cut off
+			// The probe was interrupted.
+			return
 		}
 		r.change(func(j *Journal) {
 			j.SteadyStates.During = append(j.SteadyStates.During, state)
@@ -391,7 +397,8 @@ func (r *run) watch(ctx context.Context, done <-chan struct{}, stop context.Canc
 		}
 		ended = r.cfg.Sched.Wait(ctx, r.cfg.Experiment.Runtime.Every, done) != sched.Late
 		if ended && r.cfg.Experiment.Runtime.Hypothesis == experiment.Continuously {
-			return // the check after the method is that of its end
+			// The check after the method serves as the final check.
+			return
 		}
 	}
 }

@@ -9,12 +9,11 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// answersWithin is the time-out of safeguards that have none: one that hangs protects nobody.
+// answersWithin is the default timeout of safeguards, because a hanging safeguard gives no protection.
 const answersWithin = 10 * time.Second
 
-// guard checks the safeguards: those for the start at once, and the others until end is
-// called, which waits for the last answers. The first that does not hold, or does not answer,
-// interrupts the experiment.
+// guard checks the safeguards. It checks the initial ones immediately, and the rest until end is called,
+// which waits for the last results. The first safeguard that fails or times out interrupts the experiment.
 func (r *run) guard(ctx context.Context, interrupt func(error)) (end func()) {
 	ctx, stop := context.WithCancel(ctx)
 	holds := func(s *experiment.Safeguard) bool {
@@ -55,7 +54,7 @@ func (r *run) guard(ctx context.Context, interrupt func(error)) (end func()) {
 	}
 }
 
-// bounded returns a probe that ends in time, whatever it asks.
+// bounded returns the probe with a timeout, so that it cannot hang.
 func (r *run) bounded(probe *experiment.Activity) *experiment.Activity {
 	out := *probe
 	if out.Provider.Process != nil {
@@ -76,8 +75,8 @@ func (r *run) bounded(probe *experiment.Activity) *experiment.Activity {
 	return &out
 }
 
-// patience returns the seconds of a time-out, or of the two of an HTTP call together. One that is
-// wrong stays, for the probe to report.
+// patience returns a timeout in seconds, adding up the two timeouts of an HTTP request. It returns an
+// invalid timeout unchanged, for the probe to report.
 func (r *run) patience(timeout any) any {
 	parts, ok := timeout.([]any)
 	if !ok {

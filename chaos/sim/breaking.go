@@ -15,28 +15,31 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// breaker breaks and mends the cluster, as package lab does with processes.
+// breaker injects and ends faults in the simulated cluster, as package lab does for real processes.
 type breaker struct {
 	*cluster
-	calls  *calls.Tally
-	judge  func(guarantee int) (holds bool, evidence any)
-	stir   func(d time.Duration) // makes clients work
-	held   map[int]*held
-	down   map[string]bool // killed or paused by an operation
+	calls *calls.Tally
+	judge func(guarantee int) (holds bool, evidence any)
+	// stir keeps the clients active for a duration.
+	stir func(d time.Duration)
+	held map[int]*held
+	// down contains the members that an operation has killed or paused.
+	down   map[string]bool
 	serial int
 }
 
-// held is a fault in force.
+// held is an active fault.
 type held struct {
-	fault    fault.Fault
-	over     *event
-	recorded string // id of a fault of name servers, which is a record of the cluster
+	fault fault.Fault
+	over  *event
+	// recorded is the id of a name server fault, which is stored in the cluster's state.
+	recorded string
 }
 
 var _ runner.Cluster = (*breaker)(nil)
 
-// supported lists what a simulation can break. What is missing needs real programs,
-// sockets or machines.
+// supported lists the faults that can be simulated. The remaining faults need real programs, sockets or
+// machines.
 var supported = map[fault.Kind][]fault.Effect{
 	fault.Link:      {fault.Cut, fault.Blackhole, fault.Delay, fault.Loss, fault.Duplicate, fault.Reorder, fault.Corrupt, fault.Rate},
 	fault.Disk:      {fault.Slow, fault.Hang, fault.Full, fault.Torn, fault.Lost},
@@ -48,7 +51,7 @@ var supported = map[fault.Kind][]fault.Effect{
 	fault.DNS:         {fault.Down, fault.ServFail, fault.Lag},
 }
 
-// unsupported says why a fault can't be simulated, nil if it can.
+// unsupported returns an error if a fault cannot be simulated.
 func unsupported(f fault.Fault) error {
 	if slices.Contains(supported[f.Kind], f.Effect) {
 		return nil
@@ -106,14 +109,15 @@ func (b *breaker) heal(id int) {
 		h.over.do = nil
 	}
 	b.stir(stirred)
-	_ = b.apply(context.Background()) // what is left was possible before
+	// The remaining faults were applied successfully before.
+	_ = b.apply(context.Background())
 	if h.recorded != "" {
 		b.clear(h.recorded)
 	}
 	b.record.event(history.Line{Kind: history.Healed, Key: fmt.Sprint(id)})
 }
 
-// apply gives all members the faults that are in force.
+// apply applies the active faults to all members.
 func (b *breaker) apply(ctx context.Context) error {
 	var links []fault.Fault
 	kill, pause := map[string]bool{}, map[string]bool{}
@@ -156,7 +160,7 @@ func (b *breaker) apply(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// faulty gives a member its own faults.
+// faulty applies to a member the faults that target it.
 func (l *cluster) faulty(m *member) {
 	if l.inForce == nil || m.process == nil {
 		return
@@ -217,7 +221,12 @@ func (b *breaker) Operate(ctx context.Context, operation string, on fault.Target
 		if !lab.Disturbs(operation) {
 			break
 		}
-		b.record.event(history.Line{Kind: history.Fault, Key: "process " + name, Value: "process " + name + " " + operation, Members: []string{name}})
+		b.record.event(history.Line{
+			Kind:    history.Fault,
+			Key:     "process " + name,
+			Value:   "process " + name + " " + operation,
+			Members: []string{name},
+		})
 	}
 	for _, name := range names {
 		m := b.byName[name]
@@ -243,7 +252,7 @@ func (b *breaker) Operate(ctx context.Context, operation string, on fault.Target
 	return names, nil
 }
 
-// running returns those who run, and an error if not all do.
+// running returns the named members that are running, and an error if any is not.
 func (b *breaker) running(names []string) (alive []string, err error) {
 	for _, name := range names {
 		if b.byName[name].process != nil {
@@ -258,13 +267,13 @@ func (b *breaker) running(names []string) (alive []string, err error) {
 const (
 	// restartTime is how long a process needs to start.
 	restartTime = 300 * time.Millisecond
-	// stirred is how long clients work after something has happened.
+	// stirred is how long the clients stay active after an event.
 	stirred = 12 * time.Second
 	// electionPatience is how long a command waits for the role that it names.
 	electionPatience = 10 * time.Second
 )
 
-// patiently repeats a command while nobody has the role that it names.
+// patiently retries a command while no member has the role that the command names.
 func (b *breaker) patiently(ctx context.Context, do func() error) error {
 	for began := b.world.now(); ; {
 		err := do()
@@ -284,7 +293,7 @@ func (b *breaker) Holds(_ context.Context, guarantee int) (bool, any, error) {
 // Calls implements runner.Cluster.
 func (b *breaker) Calls(of string) calls.Stats { return b.calls.Of(of, b.record.Waiting()...) }
 
-// End implements runner.Cluster. It also starts what was killed or paused.
+// End implements runner.Cluster. It also restarts killed members and resumes paused ones.
 func (b *breaker) End(ctx context.Context) error {
 	for _, id := range slices.Sorted(maps.Keys(b.held)) {
 		b.heal(id)

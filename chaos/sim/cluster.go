@@ -13,32 +13,39 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// cluster is the processes, and the machines below them.
+// cluster contains the simulated processes and their machines.
 type cluster struct {
 	world   *world
 	network *network
-	members []*member // in the order of their names
+	// members is sorted by name.
+	members []*member
 	byName  map[string]*member
-	clients *process // everybody outside
+	// clients is the one process that runs all clients.
+	clients *process
 	record  *recorder
-	nodes   []string // names
-	// inForce returns the faults in force.
+	// nodes contains the names of the nodes.
+	nodes []string
+	// inForce returns the active faults.
 	inForce func() []fault.Fault
-	// stays reports whether a member shall stay down.
+	// stays reports whether a member must stay down.
 	stays func(m *member) bool
 }
 
-// member is a process of the cluster, which may be down, and what its machine keeps.
+// member is a process of the cluster, which may be down, together with its machine's persistent storage.
 type member struct {
 	name string
 	role fault.Role
 	az   string
-	disk *disk   // of a node
-	dir  *folder // of an edge or a DNS server
+	// disk is a node's storage.
+	disk *disk
+	// dir is the storage of an edge or a DNS server.
+	dir *folder
 
-	process   *process // nil while it is down
-	serves    services
-	consensus *consensus // of a node
+	// process is nil while the member is down.
+	process *process
+	serves  services
+	// consensus is set for nodes.
+	consensus *consensus
 	node      *node
 	edge      *edgeProcess
 	dns       *dnsProcess
@@ -74,7 +81,7 @@ func newCluster(w *world, nodes, edges, dns int) *cluster {
 	return l
 }
 
-// powerOff ends a member that a power failure has interrupted, and starts it again.
+// powerOff kills a member after a simulated power failure, and restarts it.
 func (l *cluster) powerOff(m *member) {
 	failed := m.process
 	l.world.at(l.world.now(), l.clients, func() {
@@ -84,13 +91,14 @@ func (l *cluster) powerOff(m *member) {
 		l.kill(m)
 		l.world.at(l.world.now()+restartTime, l.clients, func() {
 			if m.process == nil && !l.stays(m) {
-				l.clients.begin(func() { _ = l.start(m) }) // as it did before
+				// The member has started before, so this cannot fail.
+				l.clients.begin(func() { _ = l.start(m) })
 			}
 		})
 	})
 }
 
-// running returns a member that runs, nil if it is down.
+// running returns the named member, or nil if it is down.
 func (l *cluster) running(name string) *member {
 	m := l.byName[name]
 	if m == nil || m.process == nil {
@@ -133,7 +141,12 @@ func (l *cluster) kill(m *member) {
 		return
 	}
 	p.kill()
-	m.process, m.serves, m.consensus, m.node, m.edge, m.dns = nil, nil, nil, nil, nil, nil
+	m.process = nil
+	m.serves = nil
+	m.consensus = nil
+	m.node = nil
+	m.edge = nil
+	m.dns = nil
 	if m.disk != nil {
 		m.disk.crash(p)
 	} else {
@@ -149,7 +162,7 @@ func (l *cluster) kill(m *member) {
 	}
 }
 
-// end kills all processes, so that no task stays.
+// end kills all processes, so that no task is leaked.
 func (l *cluster) end() {
 	for _, m := range l.members {
 		if m.process != nil {
@@ -178,7 +191,7 @@ func (l *cluster) describe() []fault.Member {
 	return out
 }
 
-// leader returns the node that leads, "" if there is none.
+// leader returns the name of the leader, or an empty string if there is none.
 func (l *cluster) leader() string {
 	name, term := "", uint64(0)
 	for _, m := range l.members {
@@ -205,7 +218,7 @@ func (r randomness) Read(b []byte) (int, error) {
 
 func (l *cluster) randomness() io.Reader { return randomness{l.world.random} }
 
-// seal stands for the certificates of the cluster: its processes sign with a common key.
+// seal replaces the cluster's certificates in a simulation: all processes sign with a common key.
 type seal struct{}
 
 var sealKey = []byte("the CA of a simulated cluster")
@@ -239,5 +252,5 @@ func (seal) Seal(plain []byte, _ string) (keyID string, box []byte) {
 // Open implements syncclient.Sealer.
 func (seal) Open(_ string, box []byte, _ string) ([]byte, error) { return box, nil }
 
-// clock is the monotonic clock of a machine, which goes on while processes restart.
+// clock returns the machine's monotonic clock, which keeps running across process restarts.
 func (p *process) clock() time.Duration { return time.Hour + p.world.steady }

@@ -15,7 +15,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// The times of package cluster.
+// These timings mirror those of package cluster.
 const (
 	heartbeatTimeout = time.Second
 	heartbeatEvery   = heartbeatTimeout / 8
@@ -31,7 +31,7 @@ const (
 	snapshotAfter = 2000
 )
 
-// entry is one of the log. A new leader begins with one without data.
+// entry is a log entry. A new leader's first entry has no data.
 type entry struct {
 	term uint64
 	data []byte
@@ -49,37 +49,50 @@ const (
 // read indexes and raft snapshots, as one state machine that reacts to messages, time-outs
 // and its disk. It has the interface that services, forwarding and the barrier need.
 type consensus struct {
-	p     *process
-	lab   *cluster
-	id    string
-	peers []string // the other nodes
+	p   *process
+	lab *cluster
+	id  string
+	// peers contains the names of the other nodes.
+	peers []string
 	disk  *disk
 	store *state.Store
 	fsm   *fsm.FSM
 
-	saved                // what was written, synced or not
-	synced        uint64 // the newest entry that is on disk
-	role          role
-	leader        string
-	commit        uint64
-	applied       uint64
-	heard         time.Duration // from a leader, by the steady clock
-	timeout       *event
-	votes         map[string]bool
-	next, match   map[string]uint64
-	sending       map[string]bool          // entries are under way to the peer
-	confirmed     map[string]uint64        // the newest round that the peer has answered
-	contact       map[string]time.Duration // when it did so
-	round         uint64
-	began         uint64 // index of this leader's first entry
-	changes       chan struct{}
-	rounds        chan struct{} // closed when a peer has answered a round
-	queue         []*proposal
-	under         int // own entries that are not committed
-	proposed      map[uint64][]*proposal
-	writingSince  time.Duration // 0: the disk is idle
-	preparing     bool          // asks for pre-votes
-	gated         bool          // its disk hangs
+	// saved contains everything that was written, whether or not it is synced.
+	saved
+	// synced is the index of the newest entry on disk.
+	synced  uint64
+	role    role
+	leader  string
+	commit  uint64
+	applied uint64
+	// heard is the time of the last message from a leader, on the steady clock.
+	heard       time.Duration
+	timeout     *event
+	votes       map[string]bool
+	next, match map[string]uint64
+	// sending is true for a peer while entries to it are in flight.
+	sending map[string]bool
+	// confirmed contains the newest heartbeat round that each peer has answered.
+	confirmed map[string]uint64
+	// contact contains the time of each peer's last answer.
+	contact map[string]time.Duration
+	round   uint64
+	// began is the index of this leader's first entry.
+	began   uint64
+	changes chan struct{}
+	// rounds is closed when a peer answers a heartbeat round.
+	rounds chan struct{}
+	queue  []*proposal
+	// under counts this leader's uncommitted entries.
+	under    int
+	proposed map[uint64][]*proposal
+	// writingSince is the start of the pending write, or 0 if the disk is idle.
+	writingSince time.Duration
+	// preparing is true while the node asks for pre-votes.
+	preparing bool
+	// gated is true while the node's disk hangs.
+	gated         bool
 	pendingWrites int
 }
 
@@ -120,7 +133,7 @@ func newConsensus(l *cluster, p *process, d *disk, peers []string) (*consensus, 
 // last returns the index of the newest entry.
 func (c *consensus) last() uint64 { return c.base + uint64(len(c.log)) }
 
-// termOf returns the term of an entry that is in the log, or the last of the snapshot.
+// termOf returns the term of an entry in the log, or of the last entry in the raft snapshot.
 func (c *consensus) termOf(index uint64) uint64 {
 	if index == c.base {
 		return c.baseTerm
@@ -135,7 +148,7 @@ func (c *consensus) patience() time.Duration {
 	return heartbeatTimeout + time.Duration(c.p.world.random.Int64N(int64(electionTimeout)))
 }
 
-// expect sets when to look for a leader.
+// expect sets the election timer.
 func (c *consensus) expect(d time.Duration) {
 	if c.timeout != nil {
 		c.timeout.do = nil
@@ -156,7 +169,7 @@ func (c *consensus) became(r role, leader string) {
 	}
 }
 
-// abandon ends the proposals of a leader that leads no longer.
+// abandon fails the pending proposals of a node that has lost its leadership.
 func (c *consensus) abandon() {
 	for _, p := range c.queue {
 		p.end(state.Result{}, rpc.ErrNotLeader)
@@ -198,7 +211,7 @@ func (c *consensus) write(change func(s *saved), then func()) {
 	})
 }
 
-// refused is told that the disk is full. Such a leader can't go on.
+// refused is called when the disk is full. A leader must then step down.
 func (c *consensus) refused() {
 	if c.role == leads {
 		c.became(follower, "")
@@ -206,13 +219,13 @@ func (c *consensus) refused() {
 	}
 }
 
-// hangs reports whether the disk has not finished a write for too long. Such a leader
-// would prevent an election, though it can't serve any request.
+// hangs reports whether a write has been pending for too long. A leader in that state would prevent an
+// election, although it cannot serve any request.
 func (c *consensus) hangs() bool {
 	return c.writingSince != 0 && c.p.world.steady-c.writingSince > diskTimeout
 }
 
-// meet takes a higher term.
+// meet adopts a higher term.
 func (c *consensus) meet(term uint64) {
 	if term <= c.term {
 		return

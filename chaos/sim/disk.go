@@ -7,32 +7,35 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// disk is what a node has written. A write takes effect in the file system at once, and
-// reaches the disk with a sync; what was not synced is lost when the process ends, perhaps
-// only in part. It belongs to the machine, and so outlives the process.
+// disk simulates a node's storage. A write is visible immediately, and becomes durable with a sync. When
+// the process dies, some or all unsynced writes are lost. The disk belongs to the machine, so it outlives
+// the process.
 type disk struct {
 	faults []fault.Fault
-	// powerOff is called when a write is interrupted, and nothing goes on.
+	// powerOff is called when a simulated power failure interrupts a write.
 	powerOff func()
 	// refused is called when there is no room for a write.
 	refused func()
 	kept    saved
 	waiting []write
 	syncing bool
-	hung    []func() // what goes on when the disk no longer hangs
+	// hung contains the operations that continue when the disk stops hanging.
+	hung []func()
 }
 
 // saved is the state of a node's log, as a restart finds it.
 type saved struct {
-	term     uint64
-	vote     string
-	base     uint64 // index of the last entry that the snapshot replaces
+	term uint64
+	vote string
+	// base is the index of the last entry that the raft snapshot replaces.
+	base     uint64
 	baseTerm uint64
 	snapshot []byte
-	log      []entry // from base+1 on
+	// log contains the entries from index base+1.
+	log []entry
 }
 
-// write changes what is saved.
+// write is a pending change of the saved state.
 type write struct {
 	change func(s *saved)
 	done   func()
@@ -59,14 +62,14 @@ func (d *disk) has(effect fault.Effect) bool {
 	return slices.ContainsFunc(d.faults, func(f fault.Fault) bool { return f.Effect == effect })
 }
 
-// save writes and syncs. done is called in the process, later. What the disk has no room for
-// is tried again, in the same order, since a log can't do without it.
+// save writes and syncs, and later calls done in the process. If the disk is full, writes are retried in
+// order, because a log cannot have gaps.
 func (d *disk) save(p *process, change func(s *saved), done func()) {
 	d.waiting = append(d.waiting, write{change, done})
 	d.sync(p)
 }
 
-// sync writes all that waits by then at once, as a log does.
+// sync makes all pending writes durable in one batch.
 func (d *disk) sync(p *process) {
 	if d.syncing || len(d.waiting) == 0 {
 		return
@@ -90,7 +93,8 @@ func (d *disk) sync(p *process) {
 		}
 		if interrupted(p, d.faults) {
 			d.powerOff()
-			return // a crash loses some of it
+			// The writes stay unsynced, so a crash loses some of them.
+			return
 		}
 		if d.full() {
 			d.refused()
@@ -110,7 +114,7 @@ func (d *disk) sync(p *process) {
 	})
 }
 
-// changed applies other faults.
+// changed updates the disk after its faults have changed.
 func (d *disk) changed(p *process, faults []fault.Fault) {
 	d.faults = faults
 	if d.hangs() {
@@ -123,12 +127,14 @@ func (d *disk) changed(p *process, faults []fault.Fault) {
 	}
 }
 
-// crash loses what was not synced. The system may have written the beginning of it.
+// crash discards the unsynced writes, except for a prefix that the operating system may have written.
 func (d *disk) crash(p *process) {
 	if n := len(d.waiting); n > 0 && !d.full() {
 		for _, w := range d.waiting[:p.world.random.IntN(n+1)] {
 			w.change(&d.kept)
 		}
 	}
-	d.waiting, d.syncing, d.hung = nil, false, nil
+	d.waiting = nil
+	d.syncing = false
+	d.hung = nil
 }

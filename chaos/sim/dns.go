@@ -32,8 +32,15 @@ func (l *cluster) startDNS(m *member) error {
 	}
 	if d.receiver, err = dnsreceive.New(dnsreceive.Config{
 		ID: m.name, Server: d.server, Servers: l.nodes,
-		Dial: func(name string) (grpc.ClientConnInterface, error) { return channel{l, p, name}, nil },
-		Dir:  "dns", Files: m.dir, Seal: seal{}, Verify: seal{}.verify, Logger: l.record.log(p), Sched: p, Clock: p.clock, Rand: l.randomness(),
+		Dial:   func(name string) (grpc.ClientConnInterface, error) { return channel{l, p, name}, nil },
+		Dir:    "dns",
+		Files:  m.dir,
+		Seal:   seal{},
+		Verify: seal{}.verify,
+		Logger: l.record.log(p),
+		Sched:  p,
+		Clock:  p.clock,
+		Rand:   l.randomness(),
 	}); err != nil {
 		return err
 	}

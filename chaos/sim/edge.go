@@ -16,8 +16,7 @@ import (
 	"github.com/posternhq/postern/dataplane/receive"
 )
 
-// edgeProcess is an edge: its receiver, its compiler and all that decides a request, but
-// no TLS and no sockets.
+// edgeProcess is an edge with its receiver, compiler and request pipeline, but without TLS and sockets.
 type edgeProcess struct {
 	p        *process
 	edge     *edge.Edge
@@ -53,7 +52,7 @@ func (l *cluster) startEdge(m *member) error {
 
 const edgePort = 443
 
-// boundOf is the staleness bound of an edge, 0 for none. The second one has one.
+// boundOf returns the staleness bound of an edge, or 0 for none. Only the second edge has a bound.
 func boundOf(edge string) time.Duration {
 	if edge == "edge2" {
 		return 2 * time.Second
@@ -61,11 +60,11 @@ func boundOf(edge string) time.Duration {
 	return 0
 }
 
-// serve answers a request that comes from one address to another one, nil if the client
-// gets no answer.
+// serve handles a request between two addresses. It returns nil if the client gets no response.
 func (e *edgeProcess) serve(from, to netip.Addr, host string, header http.Header) *httptest.ResponseRecorder {
 	if e.edge.Table() == nil {
-		return nil // it does not listen yet
+		// The edge is not listening yet.
+		return nil
 	}
 	r := &http.Request{
 		Method:     http.MethodGet,

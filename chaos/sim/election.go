@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// late is called when no leader was heard for too long, or an election did not end.
+// late is called when the election timer expires.
 func (c *consensus) late() {
 	c.timeout = nil
 	if c.role == leads {
@@ -21,9 +21,11 @@ func (c *consensus) late() {
 	c.counted()
 }
 
-// ask asks for votes, or first whether there would be any.
+// ask requests votes, or pre-votes if pre is true.
 func (c *consensus) ask(pre bool) {
-	term, last, lastTerm := c.term, c.last(), c.termOf(c.last())
+	term := c.term
+	last := c.last()
+	lastTerm := c.termOf(last)
 	if pre {
 		term++
 	}
@@ -49,12 +51,12 @@ func (c *consensus) send(id string, bytes int, do func(to *consensus)) {
 	})
 }
 
-// elect answers a candidate.
+// elect answers a candidate's request for a vote.
 func (c *consensus) elect(from *consensus, pre bool, term, last, lastTerm uint64) {
 	current := cmp.Compare(lastTerm, c.termOf(c.last()))
 	upToDate := current > 0 || current == 0 && last >= c.last()
 	if pre {
-		// Who hears a leader wants no other one.
+		// A node that is in contact with a leader votes for no other candidate.
 		lost := c.role != leads && (c.leader == "" || c.p.world.steady-c.heard > heartbeatTimeout/2)
 		if lost && upToDate && term > c.term {
 			c.send(from.id, overhead, func(to *consensus) { to.voted(c.id, true, term) })
@@ -81,7 +83,7 @@ func (c *consensus) voted(by string, pre bool, term uint64) {
 	}
 }
 
-// counted acts on the votes so far.
+// counted acts on the votes that have arrived so far.
 func (c *consensus) counted() {
 	switch {
 	case !c.majority(len(c.votes)):
@@ -103,7 +105,9 @@ func (c *consensus) counted() {
 }
 
 func (c *consensus) lead() {
-	c.next, c.match, c.sending = map[string]uint64{}, map[string]uint64{}, map[string]bool{}
+	c.next = map[string]uint64{}
+	c.match = map[string]uint64{}
+	c.sending = map[string]bool{}
 	c.confirmed, c.contact = map[string]uint64{}, map[string]time.Duration{}
 	for _, id := range c.peers {
 		c.next[id], c.contact[id] = c.last()+1, c.p.world.steady

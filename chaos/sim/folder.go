@@ -12,27 +12,30 @@ import (
 	"github.com/posternhq/postern/internal/file/durable"
 )
 
-// folder is the data folder of an edge or a DNS server, which outlives the process. A crash
-// loses what was not synced: the ends of files, and changes of the folder itself.
+// folder simulates the data directory of an edge or a DNS server, which outlives the process. A crash loses
+// unsynced data: the ends of files, and changes to the directory itself.
 type folder struct {
-	p      *process // that uses it now
+	// p is the process that currently uses the directory.
+	p      *process
 	faults []fault.Fault
 	// powerOff is called when a write is interrupted.
 	powerOff func()
 	now      map[string]*file
-	kept     map[string]*file // after a crash
+	// kept contains the files that survive a crash.
+	kept map[string]*file
 }
 
 type file struct {
-	data   []byte
-	synced int // bytes that a crash leaves; earlier ones that were written again count, too
+	data []byte
+	// synced is the number of bytes that survive a crash, including bytes that were overwritten since.
+	synced int
 }
 
 var _ durable.Files = (*folder)(nil)
 
 func newFolder() *folder { return &folder{now: map[string]*file{}, kept: map[string]*file{}} }
 
-// crash loses what was not synced, or a part of it.
+// crash discards some or all unsynced data.
 func (d *folder) crash(p *process) {
 	d.now = maps.Clone(d.kept)
 	for _, name := range slices.Sorted(maps.Keys(d.now)) {
@@ -141,7 +144,8 @@ func (o opened) WriteAt(b []byte, at int64) (int, error) {
 	}
 	if interrupted(o.in.p, o.in.faults) {
 		o.in.powerOff()
-		sleep(o.in.p, time.Hour) // it ends before
+		// The process is killed long before this sleep ends.
+		sleep(o.in.p, time.Hour)
 	}
 	if missing := int(at) + len(b) - len(o.data); missing > 0 {
 		o.data = append(o.data, make([]byte, missing)...)

@@ -14,15 +14,18 @@ import (
 
 type sum [sha256.Size]byte
 
-// hashed is a replica's state as it was hashed last. Only what has changed since is read again:
-// reading the whole state each time would take most of the time of a long run.
+// hashed caches the hash of a replica's state. Only changed records are hashed again, because hashing the
+// whole state each time would dominate a long run.
 type hashed struct {
 	store   *state.Store
 	index   uint64
 	records map[state.Key]hashedRecord
-	all     sum    // of the records, combined by exclusive or
-	events  []sum  // of the newest audit events
-	event   string // id of the last of them
+	// all is the exclusive or of the records' hashes.
+	all sum
+	// events contains the hashes of the newest audit events.
+	events []sum
+	// event is the id of the newest audit event.
+	event string
 }
 
 type hashedRecord struct {
@@ -30,10 +33,11 @@ type hashedRecord struct {
 	modified uint64
 }
 
-// newEvents is far more than the audit events between two hashes. Older ones were in those before.
+// newEvents is the number of audit events that a hash covers. It far exceeds the number of events between
+// two hashes, so earlier hashes have covered the older events.
 const newEvents = 200
 
-// kinds are the types of all records but audit events.
+// kinds lists all record types except audit events.
 var kinds = func() (all []statev1.Type) {
 	for t := range statev1.Type_name {
 		if t := statev1.Type(t); t != statev1.Type_TYPE_AUDIT_EVENT {
@@ -53,8 +57,8 @@ func (h *hashed) hash(store *state.Store) (version uint64, value string) {
 		changes = nil
 		for _, t := range kinds {
 			for r := range v.Refs(t, "", "", "") {
-				// Most records are answers that are kept for repeated calls. Nobody changes them, so
-				// a restart that did would show at the end of the run.
+				// Most records are responses stored for retried requests, and never change. If a restart
+				// did change one, the full hash at the end of the run would show it.
 				if old := before[r.Key]; t == statev1.Type_TYPE_TOKEN && old.modified == r.ModifyIndex {
 					h.records[r.Key] = old
 					h.all.mix(old.sum)

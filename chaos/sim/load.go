@@ -32,25 +32,27 @@ const (
 	region = "us-west-2"
 	// patience is how long a client waits for an answer.
 	patience = calls.Patience
-	// inFlight bounds the operations of one client that hangs.
+	// inFlight limits the number of concurrent operations of one client.
 	inFlight = 64
-	// enough is how many APIs of creators there are at a time, and deployments of each API.
+	// enough limits the number of created APIs that exist at a time, and the number of deployments per API.
 	enough = 10
-	// registers is how many descriptions are written. There are fewer than with real
-	// processes, since there are fewer operations, and they must meet.
+	// registers is the number of APIs whose descriptions serve as registers. A simulation has fewer
+	// operations than a real run, so it needs fewer registers to cause contention.
 	registers = 6
 )
 
-// load is the clients of package chaos/load, who write the same lines. They call
-// services and handlers where those open connections.
+// load models the clients of package chaos/load, and writes the same history lines. It calls services and
+// handlers directly instead of opening connections.
 type load struct {
 	*cluster
 	p    *process
 	rate float64
-	// Clients rest while nothing happens, so that time can be skipped.
-	awake   time.Duration // until when they work
+	// Clients are idle while nothing happens, so that time can be skipped.
+	// awake is the time until which the clients are active.
+	awake   time.Duration
 	resumed chan struct{}
-	busy    int // operations under way
+	// busy counts the operations in flight.
+	busy int
 
 	registers []string
 	shop      shop
@@ -58,13 +60,18 @@ type load struct {
 	private   private
 	lifetime  clients.Lifetime
 	aliases   []alias
-	next      int                 // of the aliases
-	created   []string            // names of the APIs of creators
-	deployed  map[string][]string // by API, oldest first
+	// next is the index of the next alias to change.
+	next int
+	// created contains the names of the APIs that clients have created.
+	created []string
+	// deployed contains the deployments of each API, oldest first.
+	deployed map[string][]string
 	// associating is set while an association changes.
 	associating bool
-	settled     bool               // all edges have the newest version, as far as a wait knows
-	hashed      map[string]*hashed // by node
+	// settled is true if the last wait found all edges at the newest version.
+	settled bool
+	// hashed contains the cached state hash of each node.
+	hashed map[string]*hashed
 }
 
 // client is one sequence of operations at one member.
@@ -83,7 +90,7 @@ func (l *load) gateway(m *member) apigatewayv1.ApiGatewayClient {
 	return apigatewayv1.NewApiGatewayClient(l.conn(m))
 }
 
-// stir makes the clients work for some time.
+// stir keeps the clients active for a duration.
 func (l *load) stir(d time.Duration) {
 	l.settled = false
 	l.awake = max(l.awake, l.world.now()+d)
@@ -131,7 +138,7 @@ func (l *load) run(ctx context.Context, seed uint64) *sched.Group {
 // pace begins operations at fixed times.
 func (l *load) pace(ctx context.Context, c *client) {
 	every := time.Duration(float64(time.Second) / l.rate)
-	// The clients don't all begin at once.
+	// Stagger the clients' start times.
 	l.p.Wait(ctx, time.Duration(c.random.Int64N(int64(every))))
 	begun := 0
 	ended := make(chan struct{}, inFlight)
@@ -162,7 +169,7 @@ func (l *load) pace(ctx context.Context, c *client) {
 	}
 }
 
-// outcome is what a client knows after an error: AWS's clients see a status of 4xx or 5xx.
+// outcome classifies an error as an AWS client would, by whether its status is 4xx or 5xx.
 func outcome(err error) history.Outcome {
 	switch status.Code(err) {
 	case codes.OK:
@@ -193,7 +200,8 @@ func (l *load) write(ctx context.Context, c *client, n int) {
 	line := history.Line{Kind: history.Write, Client: c.name, Target: c.at.name, Key: key, Value: fmt.Sprintf("%s-%d", c.name, n)}
 	answered := l.record.Call(line)
 	var header metadata.MD
-	_, err := l.gateway(c.at).UpdateRestApi(ctx, &apigatewayv1.UpdateRestApiRequest{RestApiId: key, PatchOperations: patch("replace", "/description", line.Value)}, grpc.Header(&header))
+	request := &apigatewayv1.UpdateRestApiRequest{RestApiId: key, PatchOperations: patch("replace", "/description", line.Value)}
+	_, err := l.gateway(c.at).UpdateRestApi(ctx, request, grpc.Header(&header))
 	answered(func(line *history.Line) { ended(line, header, err) })
 }
 
@@ -211,8 +219,8 @@ func (l *load) readRegister(ctx context.Context, c *client, key string) {
 	})
 }
 
-// create makes an API in two attempts of one call, as an SDK does that has lost the first
-// answer. The second one asks any node.
+// create creates an API and then retries the same request, as an SDK does after losing a response. The
+// retry goes to a random node.
 func (l *load) create(ctx context.Context, c *client, n int) {
 	if n%10 != 0 {
 		return
@@ -230,12 +238,13 @@ func (l *load) create(ctx context.Context, c *client, n int) {
 	}
 	l.created = append(l.created, token)
 	if len(l.created) >= enough {
-		_ = l.list(ctx, c.at) // what is not listed is listed later
+		// If this fails, a later call lists the APIs.
+		_ = l.list(ctx, c.at)
 	}
 }
 
-// list records what became of each create, and deletes it: a long run costs no more than as many
-// short ones if its state stays as small.
+// list records the result of each create, and then deletes the created APIs. This keeps the state small, so
+// that the cost of a run stays proportional to its length.
 func (l *load) list(ctx context.Context, node *member) error {
 	created := l.created
 	l.created = nil
@@ -244,7 +253,8 @@ func (l *load) list(ctx context.Context, node *member) error {
 	var header metadata.MD
 	limit := int32(500)
 	for position := (*string)(nil); ; {
-		page, err := l.gateway(node).GetRestApis(ctx, &apigatewayv1.GetRestApisRequest{Limit: &limit, Position: position}, grpc.Header(&header))
+		request := &apigatewayv1.GetRestApisRequest{Limit: &limit, Position: position}
+		page, err := l.gateway(node).GetRestApis(ctx, request, grpc.Header(&header))
 		if err != nil {
 			l.created = append(l.created, created...)
 			return fmt.Errorf("list what was created: %w", err)
@@ -269,16 +279,18 @@ func (l *load) list(ctx context.Context, node *member) error {
 	return nil
 }
 
-// header returns a value of a response that did not travel, whose names are as the edge
-// wrote them.
+// header returns a response header. The response was never serialized, so its header names are not
+// canonicalized.
 func header(resp *httptest.ResponseRecorder, name string) string {
 	return strings.Join(resp.Header()[name], "")
 }
 
 var errNoAnswer = errors.New("no answer")
 
-// get sends a request to an edge. Addresses are those of this machine.
-func (l *load) get(ctx context.Context, m *member, from, to netip.Addr, host string, header http.Header) (*httptest.ResponseRecorder, error) {
+// get sends a request to an edge. The addresses are the loopback addresses that a real run would use.
+func (l *load) get(
+	ctx context.Context, m *member, from, to netip.Addr, host string, header http.Header,
+) (*httptest.ResponseRecorder, error) {
 	link := l.network.connect(l.p, m.process)
 	if link == nil {
 		l.p.Wait(ctx, nearest)
@@ -362,8 +374,8 @@ func (l *load) forge(ctx context.Context, c *client, n int) {
 	})
 }
 
-// visit calls the private API from its VPC. Any edge may answer: they share the address of
-// the endpoint, and the system chooses among those that listen.
+// visit calls the private API from its VPC. Any edge may respond, because all edges listen on the
+// endpoint's address, and the kernel chooses one.
 func (l *load) visit(ctx context.Context, c *client, _ int) {
 	answered := l.record.Call(history.Line{Kind: history.Invoke, Client: c.name, Target: history.Edges, Key: "private/" + l.private.api})
 	var listening []*member
@@ -393,8 +405,8 @@ func (l *load) visit(ctx context.Context, c *client, _ int) {
 	})
 }
 
-// resolve asks a DNS server for names of APIs that are there, that come and go, and that
-// never were.
+// resolve queries a DNS server for three kinds of API names: permanent names, names that are added and
+// removed, and names that never existed.
 func (l *load) resolve(ctx context.Context, c *client, n int) {
 	name := l.shop.id + ".execute-api." + region + ".amazonaws.com"
 	switch n % 8 {
@@ -403,12 +415,15 @@ func (l *load) resolve(ctx context.Context, c *client, n int) {
 	case 2:
 		name = l.aliasOf(l.aliases[c.random.IntN(len(l.aliases))])
 	case 3, 4, 5, 6:
-		name = l.aliasOf(l.aliases[0]) // often enough to stay in a cache
+		// Query this name often enough that it stays cached.
+		name = l.aliasOf(l.aliases[0])
 	}
 	answered := l.record.Call(history.Line{Kind: history.Resolve, Client: c.name, Target: c.at.name, Key: name})
 	ctx, cancel := sched.WithTimeout(ctx, l.p, 2*time.Second, nil)
 	defer cancel()
-	address, ttl, ok := "", uint32(0), false
+	var address string
+	var ttl uint32
+	var ok bool
 	err := errUnreachable
 	if link := l.network.connect(l.p, c.at.process); link != nil {
 		served := c.at.dns
@@ -421,7 +436,9 @@ func (l *load) resolve(ctx context.Context, c *client, n int) {
 		case !ok:
 			line.Outcome, line.Error = history.Failed, "server misbehaving"
 		default:
-			line.Outcome, line.Value, line.TTL = history.OK, address, ttl
+			line.Outcome = history.OK
+			line.Value = address
+			line.TTL = ttl
 		}
 	})
 }

@@ -35,7 +35,7 @@ func (b *breaker) clear(id string) {
 	}
 }
 
-// command asks one node after the other.
+// command tries a command on each node in turn.
 func (b *breaker) command(ctx context.Context, do func(context.Context, adminv1.AdminClient) error) (err error) {
 	for range 10 {
 		for _, name := range b.nodes {

@@ -17,21 +17,23 @@ const (
 	maxLosses      = 6
 )
 
-// network carries messages between processes, and has the faults of their links.
+// network carries messages between processes, and applies the faults of their links.
 type network struct {
-	world     *world
-	processes map[string]*process // those that run, by name
+	world *world
+	// processes contains the running processes, by name.
+	processes map[string]*process
 	faults    []fault.Fault
-	refused   map[string]bool // processes whose certificates nobody accepts
-	conns     map[*conn]bool
-	serial    uint64
+	// refused contains the processes whose certificates are rejected.
+	refused map[string]bool
+	conns   map[*conn]bool
+	serial  uint64
 }
 
 func newNetwork(w *world) *network {
 	return &network{world: w, processes: map[string]*process{}, conns: map[*conn]bool{}}
 }
 
-// link sums up what is wrong with what one process sends to another.
+// link combines the faults that affect traffic from one process to another.
 type link struct {
 	cut, blackhole bool
 	delay, jitter  time.Duration
@@ -69,8 +71,8 @@ func (n *network) link(from, to string) (l link) {
 	return l
 }
 
-// broken reports whether a connection between two processes can't be used: TCP needs both
-// directions, and a cut one is refused.
+// broken reports whether a connection between two processes is refused. TCP needs both directions, so a cut
+// in either direction breaks it.
 func (n *network) broken(a, b string) bool { return n.link(a, b).cut || n.link(b, a).cut }
 
 // travel returns how long a message takes. Lost packets are sent again.
@@ -94,8 +96,8 @@ func (n *network) travel(l link, bytes int) time.Duration {
 	return max(d, nearest)
 }
 
-// send delivers a datagram, or not. It is what consensus gets: its calls have time-outs, and
-// a lost one is made again.
+// send delivers a datagram, unless a fault drops it. Consensus uses datagrams, because its calls time out
+// and are retried.
 func (n *network) send(from, to *process, bytes int, deliver func()) {
 	l := n.link(from.name, to.name)
 	if from.ended || l.cut || l.blackhole || n.link(to.name, from.name).cut {
@@ -109,10 +111,13 @@ type conn struct {
 	net    *network
 	number uint64
 	ends   [2]*process
-	last   [2]time.Duration // when the newest message of each end arrives
-	held   []parcel         // what a black hole keeps from arriving; TCP sends it again
+	// last contains the arrival time of the newest message from each end.
+	last [2]time.Duration
+	// held contains the messages that a black hole blocks. TCP retransmits them when the fault ends.
+	held   []parcel
 	closed bool
-	lost   [2]func() // tells each end that the connection is gone
+	// lost contains the functions that notify each end of a reset.
+	lost [2]func()
 }
 
 type parcel struct {
@@ -121,8 +126,8 @@ type parcel struct {
 	deliver func()
 }
 
-// connect returns a connection, nil if the other process does not run or can't be reached.
-// A black hole only shows later.
+// connect returns a connection, or nil if the other process is down or unreachable. A black hole does not
+// make it fail; it delays the messages instead.
 func (n *network) connect(from, to *process) *conn {
 	if to == nil || to.ended || from.ended || n.broken(from.name, to.name) {
 		return nil
@@ -148,7 +153,8 @@ func (c *conn) send(from, bytes int, deliver func()) {
 	}
 	w := c.net.world
 	if l.corrupt > 0 && w.random.Float64() < l.corrupt {
-		c.reset() // TLS notices
+		// TLS detects the corruption.
+		c.reset()
 		return
 	}
 	at := max(w.steady+c.net.travel(l, bytes), c.last[from])
@@ -174,7 +180,7 @@ func (c *conn) reset() {
 	}
 }
 
-// close ends the connection quietly.
+// close closes the connection without notifying its ends.
 func (c *conn) close() {
 	c.closed = true
 	delete(c.net.conns, c)
@@ -200,7 +206,7 @@ func (n *network) gone(p *process) {
 	})
 }
 
-// changed applies other faults to the connections that exist.
+// changed updates the existing connections after the faults have changed.
 func (n *network) changed(faults []fault.Fault) {
 	n.faults = faults
 	n.each(func(c *conn) {

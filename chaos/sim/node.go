@@ -33,8 +33,8 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// node is a control-plane node: what package controlplane assembles, without its
-// listeners, and on the model of consensus.
+// node is a control-plane node as package controlplane assembles it, but without listeners and with
+// simulated consensus.
 type node struct {
 	lab       *cluster
 	p         *process
@@ -86,8 +86,16 @@ func (l *cluster) startNode(m *member) error {
 	}
 	apigatewayv1.RegisterApiGatewayServer(n.rpc, apigateway.New(n.writes))
 	ec2v1.RegisterEC2Server(n.rpc, ec2.New(n.writes))
-	adminv1.RegisterAdminServer(n.rpc, admin.New(admin.Config{Config: n.writes, Membership: membership{consensus: c}, Places: n.barrier, Peer: peer, AllowReset: true}))
-	m.node, m.consensus, m.serves = n, c, n
+	adminv1.RegisterAdminServer(n.rpc, admin.New(admin.Config{
+		Config:     n.writes,
+		Membership: membership{consensus: c},
+		Places:     n.barrier,
+		Peer:       peer,
+		AllowReset: true,
+	}))
+	m.node = n
+	m.consensus = c
+	m.serves = n
 	ctx := context.Background()
 	p.Go(func() { _ = n.publisher.Run(ctx) })
 	p.Go(func() { n.follow(ctx) })
@@ -153,7 +161,7 @@ func (n *node) keepContact(ctx context.Context) {
 	}
 }
 
-// upkeep deletes what nobody needs any more, while this node leads.
+// upkeep deletes expired records while this node is the leader.
 func (n *node) upkeep(ctx context.Context) {
 	began, forgetting := n.p.Now(), n.writes
 	forgetting.Now = clock.Steady(n.writes.Now, func() time.Duration { return n.p.Now().Sub(began) })
@@ -163,7 +171,8 @@ func (n *node) upkeep(ctx context.Context) {
 			continue
 		}
 		attempt, cancel := sched.WithTimeout(ctx, n.p, upkeepEvery, nil)
-		_, _ = dnschange.Forget(attempt, forgetting) // the next attempt may succeed
+		// If this fails, the next attempt may succeed.
+		_, _ = dnschange.Forget(attempt, forgetting)
 		if i%int(upkeepEvery/forgetEvery) == 0 {
 			_ = service.ClearTokens(attempt, n.writes)
 		}
@@ -192,7 +201,8 @@ func (n *node) stream(method string, s grpc.ServerStream) error {
 	case syncv1.EdgeSync_Subscribe_FullMethodName:
 		return n.publisher.Subscribe(&grpc.GenericServerStream[syncv1.SubscribeRequest, syncv1.SubscribeResponse]{ServerStream: s})
 	case clusterv1.Peer_ReportPlaces_FullMethodName:
-		return n.barrier.ReportPlaces(&grpc.GenericServerStream[clusterv1.ReportPlacesRequest, clusterv1.ReportPlacesResponse]{ServerStream: s})
+		stream := &grpc.GenericServerStream[clusterv1.ReportPlacesRequest, clusterv1.ReportPlacesResponse]{ServerStream: s}
+		return n.barrier.ReportPlaces(stream)
 	}
 	return status.Errorf(codes.Unimplemented, "a simulated node has no %s", method)
 }

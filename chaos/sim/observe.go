@@ -15,7 +15,7 @@ const (
 	waitEvery    = 300 * time.Millisecond
 )
 
-// The places that a wait is for.
+// These are the sets of places that a wait can cover.
 var (
 	edges = []string{"edges"}
 	all   = []string{"edges", "dns"}
@@ -66,7 +66,7 @@ func (l *load) hashes() {
 	}
 }
 
-// waits waits, time and again, until all edges have the newest version.
+// waits repeatedly waits until all edges have the newest version.
 func (l *load) waits(ctx context.Context) {
 	for n := 0; ctx.Err() == nil; n++ {
 		l.p.Wait(ctx, waitEvery)
@@ -104,7 +104,8 @@ func (l *load) settle(ctx context.Context, atMost time.Duration, places []string
 		}
 	})
 	for _, h := range l.hashed {
-		*h = hashed{} // what should not have changed is read again, too
+		// Drop the cache, so that supposedly unchanged records are hashed again.
+		*h = hashed{}
 	}
 	for range 5 {
 		l.hashes()
@@ -126,7 +127,7 @@ func (l *load) wait(ctx context.Context, places []string) (version uint64, err e
 	}
 }
 
-// waitAt asks one node for the barrier, which the leader has.
+// waitAt sends a wait request to one node. The leader's barrier serves it.
 func (l *load) waitAt(ctx context.Context, m *member, places []string) (version uint64, err error) {
 	link := l.network.connect(l.p, m.process)
 	if link == nil {
@@ -141,7 +142,8 @@ func (l *load) waitAt(ctx context.Context, m *member, places []string) (version 
 	return version, failed
 }
 
-// wait is the operation of the admin service: the leader waits, and others ask it.
+// wait models the admin service's wait operation. The leader waits itself, and other nodes forward the
+// request to it.
 func (n *node) wait(ctx context.Context, places []string) (version uint64, err error) {
 	id, _ := n.consensus.Leader()
 	if m := n.lab.running(id); id != "" && id != n.p.name && m != nil {
@@ -151,7 +153,8 @@ func (n *node) wait(ctx context.Context, places []string) (version uint64, err e
 		}
 		leader := m.node
 		var failed error
-		if err := n.lab.exchange(ctx, link, overhead, func(ctx context.Context) { version, failed = leader.waitHere(ctx, places) }); err != nil {
+		serve := func(ctx context.Context) { version, failed = leader.waitHere(ctx, places) }
+		if err := n.lab.exchange(ctx, link, overhead, serve); err != nil {
 			return 0, err
 		}
 		return version, failed

@@ -22,14 +22,16 @@ import (
 // shop is a REGIONAL API. Each deployment puts its number into two parts of the answer.
 type shop struct {
 	id, root string
-	turn     bool // a deployment is under way: each is several writes
-	number   int
+	// turn is true while a deployment, which consists of several writes, is in progress.
+	turn   bool
+	number int
 }
 
 // private is a PRIVATE API behind an endpoint, with a client in its VPC.
 type private struct {
 	api, endpoint string
-	from, eni     netip.Addr // as bound on one machine
+	// from and eni are the addresses of the client and the endpoint, as bound on loopback.
+	from, eni netip.Addr
 }
 
 func (p *private) name() string { return p.api + ".execute-api." + region + ".amazonaws.com" }
@@ -53,7 +55,7 @@ type gate struct {
 
 const everyone = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*"}]}`
 
-// prepare makes the resources that the clients use.
+// prepare creates the resources that the clients use.
 func (l *load) prepare(ctx context.Context) error {
 	node := l.byName[l.nodes[0]]
 	gateway := l.gateway(node)
@@ -65,7 +67,10 @@ func (l *load) prepare(ctx context.Context) error {
 		return err
 	}
 	create := func(name, kind string) (*apigatewayv1.RestApi, error) {
-		in := &apigatewayv1.CreateRestApiRequest{Name: &name, EndpointConfiguration: &apigatewayv1.EndpointConfiguration{Types: &awsv1.StringList{Values: []string{kind}}}}
+		in := &apigatewayv1.CreateRestApiRequest{
+			Name:                  &name,
+			EndpointConfiguration: &apigatewayv1.EndpointConfiguration{Types: &awsv1.StringList{Values: []string{kind}}},
+		}
 		if kind == "PRIVATE" {
 			in.Policy = proto.String(everyone)
 		}
@@ -91,7 +96,12 @@ func (l *load) prepare(ctx context.Context) error {
 			return err
 		}
 		api, root := made.GetId(), made.GetRootResourceId()
-		if _, err := gateway.PutMethod(ctx, &apigatewayv1.PutMethodRequest{RestApiId: api, ResourceId: root, HttpMethod: "GET", AuthorizationType: proto.String("NONE")}); err != nil {
+		if _, err := gateway.PutMethod(ctx, &apigatewayv1.PutMethodRequest{
+			RestApiId:         api,
+			ResourceId:        root,
+			HttpMethod:        "GET",
+			AuthorizationType: proto.String("NONE"),
+		}); err != nil {
 			return err
 		}
 		if _, err := gateway.PutMethodResponse(ctx, &apigatewayv1.PutMethodResponseRequest{
@@ -147,14 +157,15 @@ func (l *load) put(ctx context.Context, node *member, api, root string, number i
 }
 
 func (l *load) publish(ctx context.Context, node *member, api string) (header metadata.MD, err error) {
-	made, err := l.gateway(node).CreateDeployment(ctx, &apigatewayv1.CreateDeploymentRequest{RestApiId: api, StageName: proto.String("live")}, grpc.Header(&header))
+	request := &apigatewayv1.CreateDeploymentRequest{RestApiId: api, StageName: proto.String("live")}
+	made, err := l.gateway(node).CreateDeployment(ctx, request, grpc.Header(&header))
 	if err == nil {
 		l.deployed[api] = append(l.deployed[api], made.GetId())
 	}
 	return header, err
 }
 
-// unpublish deletes an API's oldest deployment when it has enough.
+// unpublish deletes an API's oldest deployment once the API has reached the limit enough.
 func (l *load) unpublish(ctx context.Context, node *member, api string) {
 	if all := l.deployed[api]; len(all) > enough {
 		l.deployed[api] = all[1:]
@@ -170,20 +181,28 @@ func (l *load) deploy(ctx context.Context, c *client, n int) {
 	defer func() { l.shop.turn = false }()
 	l.shop.number++
 	number := l.shop.number
-	// If this fails, the number may be in the next deployment, which sets another one.
+	// If this fails, the number may still have been written. That is harmless, because the next deployment
+	// sets its own number.
 	if err := l.put(ctx, c.at, l.shop.id, l.shop.root, number); err != nil {
 		return
 	}
-	answered := l.record.Call(history.Line{Kind: history.Write, Client: c.name, Target: c.at.name, Key: "deployment/" + l.shop.id, Value: strconv.Itoa(number)})
+	answered := l.record.Call(history.Line{
+		Kind:   history.Write,
+		Client: c.name,
+		Target: c.at.name,
+		Key:    "deployment/" + l.shop.id,
+		Value:  strconv.Itoa(number),
+	})
 	header, err := l.publish(ctx, c.at, l.shop.id)
 	answered(func(line *history.Line) { ended(line, header, err) })
 	l.unpublish(ctx, c.at, l.shop.id)
 }
 
-// connect makes the endpoint of the private API, and a client in its VPC.
+// connect creates the endpoint of the private API, and a client in its VPC.
 func (l *load) connect(ctx context.Context, node *member) error {
 	ec2 := ec2v1.NewEC2Client(l.conn(node))
-	subnets, err := ec2.DescribeSubnets(ctx, &ec2v1.DescribeSubnetsRequest{}) // makes the default VPC
+	// This call also creates the default VPC.
+	subnets, err := ec2.DescribeSubnets(ctx, &ec2v1.DescribeSubnetsRequest{})
 	if err != nil {
 		return err
 	}
@@ -206,7 +225,9 @@ func (l *load) connect(ctx context.Context, node *member) error {
 	if l.private.from, err = netip.ParseAddr(client.GetBindAddress()); err != nil {
 		return err
 	}
-	described, err := ec2.DescribeNetworkInterfaces(ctx, &ec2v1.DescribeNetworkInterfacesRequest{NetworkInterfaceIds: made.GetVpcEndpoint().GetNetworkInterfaceIds()})
+	described, err := ec2.DescribeNetworkInterfaces(ctx, &ec2v1.DescribeNetworkInterfacesRequest{
+		NetworkInterfaceIds: made.GetVpcEndpoint().GetNetworkInterfaceIds(),
+	})
 	if err != nil {
 		return err
 	}
@@ -217,14 +238,15 @@ func (l *load) connect(ctx context.Context, node *member) error {
 	if err != nil {
 		return err
 	}
-	// Loopback has the VPC's low 16 bits below the VPC's own part of 127.0.0.0/8.
+	// A loopback address consists of the VPC's own /16 in 127.0.0.0/8 and the low 16 bits of the VPC
+	// address.
 	low, high := vpc.As4(), l.private.from.As4()
 	l.private.eni = netip.AddrFrom4([4]byte{127, high[1], low[2], low[3]})
 	return nil
 }
 
-// associate associates a private API with the endpoint, or undoes it. The names that the
-// APIs have anyway must go on working.
+// associate associates a private API with the endpoint, or disassociates it. The APIs' other names must
+// keep working meanwhile.
 func (l *load) associate(ctx context.Context, c *client, n int) {
 	if n%5 != 0 || l.associating {
 		return
@@ -237,9 +259,16 @@ func (l *load) associate(ctx context.Context, c *client, n int) {
 	if a.associated {
 		operation, said = "remove", "removed"
 	} else {
-		l.record.event(l.lifetime.Added(l.aliasOf(*a))) // it may be seen before the answer arrives
+		// Record the name first, because it may resolve before the response arrives.
+		l.record.event(l.lifetime.Added(l.aliasOf(*a)))
 	}
-	answered := l.record.Call(history.Line{Kind: history.Write, Client: c.name, Target: c.at.name, Key: history.Association + a.api, Value: said})
+	answered := l.record.Call(history.Line{
+		Kind:   history.Write,
+		Client: c.name,
+		Target: c.at.name,
+		Key:    history.Association + a.api,
+		Value:  said,
+	})
 	var header metadata.MD
 	_, err := l.gateway(c.at).UpdateRestApi(ctx, &apigatewayv1.UpdateRestApiRequest{
 		RestApiId: a.api, PatchOperations: patch(operation, "/endpointConfiguration/vpcEndpointIds", l.private.endpoint),
@@ -253,8 +282,8 @@ func (l *load) associate(ctx context.Context, c *client, n int) {
 	}
 }
 
-// governed is which of a client's operations change the gate's policy, so that it does not
-// happen together with a deployment of the shop.
+// governed selects the turn on which a client changes the gate's policy, so that the change does not
+// coincide with a deployment of the shop.
 const governed = 3
 
 // govern gives the gate its next policy.
@@ -267,11 +296,19 @@ func (l *load) govern(ctx context.Context, c *client, n int) {
 	defer func() { g.turn = false }()
 	g.number++
 	next := clients.Policies[g.number%len(clients.Policies)]
-	// If this fails, the policy may be in the next deployment, which sets another one.
-	if _, err := l.gateway(c.at).UpdateRestApi(ctx, &apigatewayv1.UpdateRestApiRequest{RestApiId: g.id, PatchOperations: patch("replace", "/policy", next.Text)}); err != nil {
+	// If this fails, the policy may still have been written. That is harmless, because the next deployment
+	// sets its own policy.
+	request := &apigatewayv1.UpdateRestApiRequest{RestApiId: g.id, PatchOperations: patch("replace", "/policy", next.Text)}
+	if _, err := l.gateway(c.at).UpdateRestApi(ctx, request); err != nil {
 		return
 	}
-	answered := l.record.Call(history.Line{Kind: history.Write, Client: c.name, Target: c.at.name, Key: "policy/" + g.id, Value: next.Effect})
+	answered := l.record.Call(history.Line{
+		Kind:   history.Write,
+		Client: c.name,
+		Target: c.at.name,
+		Key:    "policy/" + g.id,
+		Value:  next.Effect,
+	})
 	header, err := l.publish(ctx, c.at, g.id)
 	answered(func(line *history.Line) { ended(line, header, err) })
 	l.unpublish(ctx, c.at, g.id)

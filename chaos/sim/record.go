@@ -12,7 +12,8 @@ import (
 type recorder struct {
 	*history.Recorder
 	world *world
-	logs  func(name string) io.Writer // nil: there are none
+	// logs returns the log writer of a process. If it is nil, logs are discarded.
+	logs func(name string) io.Writer
 }
 
 func (r *recorder) event(l history.Line) { r.Event(l) }

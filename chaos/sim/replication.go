@@ -31,7 +31,7 @@ func (c *consensus) append(data []byte) {
 	}
 }
 
-// put writes an entry, and removes what was behind it.
+// put writes entries at an index, and truncates the log after them.
 func (s *saved) put(index uint64, entries ...entry) {
 	for i, e := range entries {
 		at := index + uint64(i)
@@ -48,10 +48,10 @@ func (s *saved) put(index uint64, entries ...entry) {
 	}
 }
 
-// maxSent is how many entries one message has.
+// maxSent limits the number of entries in one message.
 const maxSent = 64
 
-// replicate sends a peer what it lacks, one message at a time.
+// replicate sends a peer its missing entries, one message at a time.
 func (c *consensus) replicate(id string) {
 	if c.role != leads || c.sending[id] || c.next[id] > c.last() {
 		return
@@ -81,7 +81,8 @@ func (c *consensus) replicate(id string) {
 		c.replicate(id)
 	}
 	if before < c.base {
-		snapshot, base, baseTerm := c.snapshot, c.base, c.baseTerm
+		snapshot := c.snapshot
+		base, baseTerm := c.base, c.baseTerm
 		c.send(id, len(snapshot), func(to *consensus) { to.install(c, term, snapshot, base, baseTerm, answer) })
 		return
 	}
@@ -95,7 +96,9 @@ func (c *consensus) replicate(id string) {
 }
 
 // receive takes entries from the leader.
-func (c *consensus) receive(from *consensus, term, before, beforeTerm uint64, entries []entry, commit uint64, answer func(ok bool, have uint64)) {
+func (c *consensus) receive(
+	from *consensus, term, before, beforeTerm uint64, entries []entry, commit uint64, answer func(ok bool, have uint64),
+) {
 	if !c.follow(from, term) {
 		return
 	}
@@ -113,7 +116,8 @@ func (c *consensus) receive(from *consensus, term, before, beforeTerm uint64, en
 	have := before + uint64(len(entries))
 	for i, e := range entries {
 		if at := before + 1 + uint64(i); at > c.base && at <= c.last() && c.termOf(at) != e.term {
-			c.synced = min(c.synced, at-1) // what follows is replaced
+			// The following entries are being replaced, so they no longer count as synced.
+			c.synced = min(c.synced, at-1)
 			break
 		}
 	}
@@ -141,7 +145,7 @@ func (c *consensus) install(from *consensus, term uint64, snapshot []byte, base,
 	})
 }
 
-// count commits what a majority has on disk.
+// count commits the entries that a majority has on disk.
 func (c *consensus) count() {
 	have := []uint64{c.synced}
 	for _, id := range c.peers {
@@ -149,7 +153,7 @@ func (c *consensus) count() {
 	}
 	slices.Sort(have)
 	common := have[(len(have)-1)/2]
-	// Only an entry of its own term tells a leader that those before are committed.
+	// A leader may commit only entries of its own term directly. Earlier entries are committed with them.
 	if common > c.commit && c.termOf(common) == c.term {
 		c.committed(common)
 		c.confirm()
@@ -157,7 +161,7 @@ func (c *consensus) count() {
 	}
 }
 
-// intact stands for the checksum of an entry: a simulated disk loses data, but damages none.
+// intact replaces the checksum of an entry, because a simulated disk loses data but never corrupts it.
 var intact = []byte{0}
 
 // committed applies the log up to an index.
@@ -202,7 +206,7 @@ func (c *consensus) compact() {
 	}, func() {})
 }
 
-// flush puts the Txns that wait into an entry, unless enough are under way.
+// flush puts the waiting Txns into an entry, unless too many entries are already in flight.
 func (c *consensus) flush() {
 	for c.role == leads && len(c.queue) > 0 && c.under < entriesUnderWay {
 		batch := c.queue[:min(len(c.queue), entryTxns)]

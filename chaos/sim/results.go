@@ -13,7 +13,8 @@ import (
 	"github.com/posternhq/postern/chaos/report"
 )
 
-// RunInto is Run with the same files in a new folder as after chaos.Run. command repeats it.
+// RunInto is like Run, but writes the same files as chaos.Run to a new directory. The argument command is
+// the command line that repeats the run.
 func RunInto(ctx context.Context, cfg Config, out, command string) (*Result, error) {
 	if err := Check(cfg.Experiment); err != nil {
 		return nil, err

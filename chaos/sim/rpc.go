@@ -14,7 +14,7 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// services is what a process answers.
+// services is the RPC server of a process.
 type services interface {
 	// call answers a call. It runs in a task of the process.
 	call(ctx context.Context, method string, in, out proto.Message, header *metadata.MD) error
@@ -22,8 +22,8 @@ type services interface {
 	stream(method string, s grpc.ServerStream) error
 }
 
-// channel is gRPC's connection from one process to another. Each call is a connection of
-// the network of its own, as far as faults are concerned.
+// channel simulates a gRPC connection between two processes. Faults treat each call as a separate network
+// connection.
 type channel struct {
 	lab  *cluster
 	from *process
@@ -43,7 +43,7 @@ func (c channel) connect() (*conn, services) {
 // overhead is about how many bytes a message has besides its content.
 const overhead = 100
 
-// sizeOf is only needed on slow links.
+// sizeOf returns the size of a message, which matters only on rate-limited links.
 func sizeOf(m any) int {
 	if p, ok := m.(proto.Message); ok {
 		return overhead + proto.Size(p)
@@ -72,7 +72,8 @@ func (l *cluster) exchange(ctx context.Context, link *conn, bytes int, serve fun
 		return status.Error(codes.Unavailable, "connection reset")
 	}
 	link.lost[0] = nil
-	link.send(0, overhead, func() { stop(); link.close() }) // the other side learns that nobody waits
+	// Tell the server that the client has stopped waiting.
+	link.send(0, overhead, func() { stop(); link.close() })
 	return context.Cause(ctx)
 }
 
@@ -158,7 +159,8 @@ type half struct {
 	end   int
 	other *half
 	stop  func()
-	news  chan struct{} // capacity 1
+	// news signals new messages. Its capacity is 1.
+	news  chan struct{}
 	inbox []proto.Message
 	over  error
 }
@@ -183,7 +185,7 @@ func (h *half) tell() {
 
 func (h *half) Context() context.Context { return h.ctx }
 
-// SendMsg never waits: the streams bound by themselves how much is under way.
+// SendMsg never blocks, because the stream protocols limit the data in flight themselves.
 func (h *half) SendMsg(m any) error {
 	if h.over != nil {
 		return errors.Join(io.EOF, h.over)

@@ -20,19 +20,19 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// Config of a run. Only the experiment is required.
+// Config configures a run. Only the experiment is required.
 type Config struct {
 	Experiment *experiment.Experiment
 	Variables  map[string]any
 	Seed       uint64
-	// Nodes, Edges and DNS are the sizes of the cluster; 0 are 3 nodes, 2 edges and a DNS
+	// Nodes, Edges and DNS are the numbers of processes. Zero values mean 3 nodes, 2 edges and 1 DNS
 	// server.
 	Nodes, Edges, DNS int
 	// Rate is how many operations each client begins in a second; 0 is DefaultRate.
 	Rate float64
-	// History gets the lines of the history; nil: nobody.
+	// History, if set, receives the lines of the history.
 	History io.WriteCloser
-	// Log returns where the log of a process goes; nil: nowhere.
+	// Log, if set, returns the writer for the log of a process.
 	Log func(name string) io.Writer
 	// Judged changes how the run is judged.
 	Judged verdict.Config
@@ -42,7 +42,7 @@ type Config struct {
 // DefaultRate is the load of a simulation, which has no connections to keep busy.
 const DefaultRate = 2
 
-// Result of a run.
+// Result is the result of a simulated run.
 type Result struct {
 	chaos.Result
 	// Lasted is how much virtual time has passed, and Skipped the part of it that was quiet.
@@ -54,10 +54,10 @@ var (
 	errStuck    = errors.New("nothing happens any more")
 )
 
-// Check returns why an experiment can't be simulated, nil if it can.
+// Check returns an error if an experiment cannot be simulated.
 func Check(e *experiment.Experiment) error {
 	if len(e.Programs) > 0 {
-		return fmt.Errorf("the program %s has no part in a simulation", e.Programs[0].Name)
+		return fmt.Errorf("the program %s cannot run in a simulation", e.Programs[0].Name)
 	}
 	activities := e.Activities()
 	for _, name := range slices.Sorted(maps.Keys(e.Configuration)) {
@@ -69,9 +69,9 @@ func Check(e *experiment.Experiment) error {
 		var why error
 		switch p := a.Provider; {
 		case p.Process != nil:
-			why = fmt.Errorf("it runs the program %s, which has no part in a simulation", p.Process.Path)
+			why = fmt.Errorf("it runs the program %s, which is not possible in a simulation", p.Process.Path)
 		case p.HTTP != nil:
-			why = fmt.Errorf("it calls %s, which has no part in a simulation", p.HTTP.URL)
+			why = fmt.Errorf("it calls %s, which is not possible in a simulation", p.HTTP.URL)
 		case p.Postern.Fault.Kind != "":
 			why = unsupported(p.Postern.Fault)
 		}
@@ -82,8 +82,8 @@ func Check(e *experiment.Experiment) error {
 	return nil
 }
 
-// Run runs an experiment on a simulated cluster. It is done by the calling goroutine alone,
-// so several can run at once.
+// Run runs an experiment on a simulated cluster. It uses only the calling goroutine, so several runs can
+// execute concurrently.
 func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if err := Check(cfg.Experiment); err != nil {
 		return nil, err
@@ -106,14 +106,22 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	l.record = &recorder{world: w, logs: cfg.Log}
 	var tally calls.Tally
 	l.record.Recorder = history.New(cfg.History, l.record.time, func(l history.Line) { judges.Add(l); tally.Add(l) })
-	clients := &load{cluster: l, p: l.clients, rate: cfg.Rate, resumed: make(chan struct{}), deployed: map[string][]string{}, hashed: map[string]*hashed{}}
+	clients := &load{
+		cluster:  l,
+		p:        l.clients,
+		rate:     cfg.Rate,
+		resumed:  make(chan struct{}),
+		deployed: map[string][]string{},
+		hashed:   map[string]*hashed{},
+	}
 	for _, name := range l.nodes {
 		clients.hashed[name] = &hashed{}
 	}
-	b := &breaker{cluster: l, calls: &tally, stir: clients.stir, held: map[int]*held{}, down: map[string]bool{}, judge: func(g int) (bool, any) {
-		v := judges.Verdict(g)
-		return v.Result != check.Violated, v
-	}}
+	b := &breaker{cluster: l, calls: &tally, stir: clients.stir, held: map[int]*held{}, down: map[string]bool{},
+		judge: func(g int) (bool, any) {
+			v := judges.Verdict(g)
+			return v.Result != check.Violated, v
+		}}
 	l.stays = func(m *member) bool {
 		return b.down[m.name] || slices.ContainsFunc(l.inForce(), func(f fault.Fault) bool {
 			return f.Kind == fault.Process && f.Effect == fault.Kill && slices.Contains(f.On, m.name)
@@ -158,7 +166,7 @@ const (
 	warmUp = time.Second
 )
 
-// run is what the clients' process does: as chaos.Run does with real processes.
+// run is the main task of the clients' process. It follows the same steps as chaos.Run.
 func run(cfg Config, b *breaker, clients *load) (*runner.Journal, error) {
 	for _, m := range b.members {
 		if err := b.start(m); err != nil {
@@ -180,7 +188,13 @@ func run(cfg Config, b *breaker, clients *load) (*runner.Journal, error) {
 	clients.stir(stirred)
 	working := clients.run(ctx, cfg.Seed)
 	b.clients.Wait(ctx, warmUp)
-	journal, err := runner.Execute(ctx, runner.Config{Experiment: cfg.Experiment, Variables: cfg.Variables, Cluster: b, Watch: cfg.Watch, Sched: script{b.clients, clients}})
+	journal, err := runner.Execute(ctx, runner.Config{
+		Experiment: cfg.Experiment,
+		Variables:  cfg.Variables,
+		Cluster:    b,
+		Watch:      cfg.Watch,
+		Sched:      script{b.clients, clients},
+	})
 	stop()
 	clients.stir(stirred)
 	working.Wait()
@@ -199,8 +213,7 @@ func run(cfg Config, b *breaker, clients *load) (*runner.Journal, error) {
 	return journal, clients.list(context.Background(), node)
 }
 
-// script is the time of the experiment. Before a long pause of it ends, the clients begin to
-// work again.
+// script is the experiment's scheduler. It wakes the clients shortly before a long pause ends.
 type script struct {
 	*process
 	clients *load

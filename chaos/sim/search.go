@@ -15,12 +15,12 @@ import (
 
 // Search is a search for seeds that violate a guarantee.
 type Search struct {
-	// Config is that of all runs, without the experiment and the seed.
+	// Config applies to all runs. Its experiment and seed are set for each run.
 	Config Config
 	// First is the first seed, and Seeds is how many there are.
 	First uint64
 	Seeds int
-	// Experiment returns that of a seed.
+	// Experiment returns the experiment for a seed.
 	Experiment func(seed uint64) (*experiment.Experiment, error)
 	// Progress is called now and then, by one goroutine at a time. It may be nil.
 	Progress func(Found)
@@ -28,25 +28,29 @@ type Search struct {
 
 // Found is what a search has found so far.
 type Found struct {
-	Seeds   int
-	Lasted  time.Duration // virtual time of all runs
-	Skipped time.Duration // the quiet part of it
+	Seeds int
+	// Lasted is the total virtual time of all runs.
+	Lasted time.Duration
+	// Skipped is the part of Lasted that was idle and skipped.
+	Skipped time.Duration
 	// Results counts the verdicts on each guarantee, by its number.
 	Results [experiment.Guarantees + 1]map[check.Result]int
-	Failed  []Failure // by seed
+	// Failed is sorted by seed.
+	Failed []Failure
 }
 
-// Failure is a seed for which something did not hold, or that could not show it.
+// Failure describes a seed whose run failed or was inconclusive.
 type Failure struct {
-	Seed     uint64          `json:"seed"`
-	Deviated bool            `json:"deviated"`
-	Verdicts []check.Verdict `json:"verdicts"` // the violated ones
-	// ExitCode is that of a run with this seed alone, and Why has its reasons.
+	Seed     uint64 `json:"seed"`
+	Deviated bool   `json:"deviated"`
+	// Verdicts contains the violated guarantees.
+	Verdicts []check.Verdict `json:"verdicts"`
+	// ExitCode is the exit code of a run with only this seed, and Why lists the reasons.
 	ExitCode int      `json:"exit_code"`
 	Why      []string `json:"why"`
 }
 
-// Run tries all seeds, on all processors. An error means that a run could not be done.
+// Run tries all seeds, on all CPU cores. An error means that a run could not be executed.
 func (s Search) Run(ctx context.Context) (Found, error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)

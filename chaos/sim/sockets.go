@@ -11,16 +11,17 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// noNetwork gives processes sockets from which nothing ever comes: clients call their
-// handlers instead.
+// noNetwork gives processes sockets that never receive anything. Simulated clients call the handlers
+// directly.
 type noNetwork struct{}
 
-// noSocket is one of them.
+// noSocket is a socket of noNetwork.
 type noSocket struct {
-	net.PacketConn // nil: only what is below is called
-	address        net.Addr
-	once           sync.Once
-	closed         chan struct{}
+	// PacketConn is nil, because only the methods defined below are called.
+	net.PacketConn
+	address net.Addr
+	once    sync.Once
+	closed  chan struct{}
 }
 
 func open(kind, address string) (*noSocket, error) {
@@ -45,7 +46,7 @@ func (noNetwork) ListenPacket(_ context.Context, _, address string, _ ...netx.Op
 	return open("udp", address)
 }
 
-var errNoNetwork = errors.New("a simulated process calls nobody outside")
+var errNoNetwork = errors.New("a simulated process cannot connect to the real network")
 
 // Dial implements netx.Network.
 func (noNetwork) Dial(context.Context, string, string, ...netx.Option) (net.Conn, error) {

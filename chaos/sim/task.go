@@ -8,13 +8,13 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// task is what a process does at the same time as its other tasks. It runs until it waits.
+// task is the simulated equivalent of a goroutine. It runs until it waits.
 type task struct {
 	in     *process
 	number uint64
 	by     *worker
 
-	// While it waits:
+	// The following fields are set while the task waits.
 	ended <-chan struct{}
 	on    [3]<-chan struct{}
 	many  int
@@ -22,13 +22,13 @@ type task struct {
 	woke  int
 }
 
-// worker is a coroutine that runs one task after the other: a new one for each task would
-// have to grow its stack each time.
+// worker is a coroutine that runs tasks in sequence. Reusing it avoids growing a new stack for each task.
 type worker struct {
 	next  func() (struct{}, bool)
 	stop  func()
 	yield func(struct{}) bool
-	do    func() // nil while it is free
+	// do is nil while the worker is idle.
+	do func()
 }
 
 func newWorker() *worker {
@@ -121,7 +121,8 @@ func (p *process) Wait(ctx context.Context, d time.Duration, on ...<-chan struct
 	}
 	t.ended, t.many = ctx.Done(), copy(t.on[:], on)
 	first := 0
-	if t.many > 1 { // if there are several reasons to go on, one is chosen at random, as select does
+	// If several channels are ready, choose one at random, as select does.
+	if t.many > 1 {
 		first = int(w.random.Uint32() % uint32(t.many))
 	}
 	if found, ok := t.ready(first); ok {
@@ -140,7 +141,7 @@ func (p *process) Wait(ctx context.Context, d time.Duration, on ...<-chan struct
 	return t.woke
 }
 
-// ready returns what a waiting task can go on with. It begins with one of the channels.
+// ready returns the index of a ready channel that the task waits for. It starts looking at the index first.
 func (t *task) ready(first int) (int, bool) {
 	for i := range t.many {
 		n := first + i
@@ -163,7 +164,9 @@ func (t *task) ready(first int) (int, bool) {
 
 // look wakes the tasks whose channels are ready.
 func (p *process) look() {
-	var lasts <-chan struct{} // of a context that has not ended, and that many tasks wait for
+	// lasts is the Done channel of a live context. Many tasks wait for the same context, so it is checked
+	// only once.
+	var lasts <-chan struct{}
 	for i := 0; i < len(p.waiting); {
 		t := p.waiting[i]
 		if t.many == 0 && t.ended == lasts {
@@ -186,7 +189,7 @@ func (p *process) look() {
 	}
 }
 
-// wake continues a task that waits, after its time.
+// wake resumes a waiting task.
 func (t *task) wake(why int) {
 	t.alarm = nil
 	for i, other := range t.in.waiting {
@@ -206,8 +209,8 @@ func (t *task) resume(why int) {
 	t.run()
 }
 
-// sleep lets the running task of a process wait. Outside of a task, nothing waits: that is
-// only so while a process is assembled.
+// sleep suspends the running task of a process. Outside a task, which is the case only while a process is
+// being assembled, it returns immediately.
 func sleep(p *process, d time.Duration) {
 	if p.world.running != nil && p.world.running.in == p {
 		p.Wait(context.Background(), d)

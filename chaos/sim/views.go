@@ -105,8 +105,8 @@ func (c *consensus) readIndex(ctx context.Context) (uint64, bool) {
 	return index, err == nil && ok
 }
 
-// leaderReadIndex returns the index of the leader's View, after a majority has accepted the
-// leader in a round that began later.
+// leaderReadIndex returns the index of the leader's View, once a majority has confirmed the leader in a
+// heartbeat round that began after the call.
 func (c *consensus) leaderReadIndex(ctx context.Context) (uint64, bool) {
 	term := c.term
 	ctx, cancel := sched.WithTimeout(ctx, c.p, 2*electionTimeout, nil)
@@ -150,7 +150,7 @@ func (c *consensus) LeadershipChanged() <-chan struct{} { return c.changes }
 // Term returns the current term.
 func (c *consensus) Term() uint64 { return c.term }
 
-// lost is told that the process of another node has ended, and with it its connections.
+// lost is called when another node's process has exited and its connections have closed.
 func (c *consensus) lost(id string) {
 	if c.leader == id && c.role == follower {
 		c.leader = ""

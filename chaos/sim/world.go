@@ -12,26 +12,30 @@ import (
 // epoch is when every simulation begins: a virtual clock must not show the real date.
 var epoch = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// world has the time, and all that is going to happen. Nothing in it runs concurrently.
+// world contains the virtual time and all scheduled events. Nothing in it runs concurrently.
 //
-// There are two clocks. What the experiment and its clients do happens at instants of the
-// calendar. The timers of processes follow a steady clock, which stands still while quiet
-// time is skipped: in a cluster without load and faults, an hour of heartbeats ends in the
-// state in which it began.
+// There are two clocks. The experiment and its clients follow the calendar. The timers of processes follow
+// a steady clock, which stops while idle time is skipped. Skipping is safe because, without load and
+// faults, an hour of heartbeats leaves a cluster in the state in which it began.
 type world struct {
-	random  *rand.Rand
-	steady  time.Duration
-	skipped time.Duration // calendar - steady
+	random *rand.Rand
+	steady time.Duration
+	// skipped is the calendar time minus the steady time.
+	skipped time.Duration
 
-	timers   events // by the steady clock
+	// timers contains the events on the steady clock.
+	timers   events
 	calendar events
-	count    uint64 // events made
+	// count is the number of events created so far.
+	count uint64
 
 	running *task
-	free    []*worker // those without a task
-	// quiet reports whether only timers would do anything now.
-	quiet  func() bool
-	busyAt time.Duration // when quiet was last false, by the steady clock
+	// free contains the idle workers.
+	free []*worker
+	// quiet reports whether the cluster is idle apart from its timers.
+	quiet func() bool
+	// busyAt is when quiet last returned false, on the steady clock.
+	busyAt time.Duration
 }
 
 func newWorld(seed uint64) *world {
@@ -53,13 +57,14 @@ func (w *world) now() time.Duration { return w.steady + w.skipped }
 type event struct {
 	at time.Duration
 	in *process
-	do func() // nil if it was stopped
+	// do is nil if the event was canceled.
+	do func()
 }
 
 // events is a heap.
 type events []place
 
-// place is that of an event in the order of all.
+// place is an event's position in the heap's order.
 type place struct {
 	at     time.Duration
 	number uint64
@@ -114,7 +119,7 @@ func (q *events) first() *event {
 	return nil
 }
 
-// after makes an event of the steady clock.
+// after schedules an event on the steady clock.
 func (w *world) after(d time.Duration, in *process, do func()) *event {
 	w.count++
 	e := &event{at: w.steady + max(d, 0), in: in, do: do}
@@ -122,7 +127,7 @@ func (w *world) after(d time.Duration, in *process, do func()) *event {
 	return e
 }
 
-// at makes an event of the calendar.
+// at schedules an event on the calendar.
 func (w *world) at(at time.Duration, in *process, do func()) *event {
 	w.count++
 	e := &event{at: max(at, w.now()), in: in, do: do}
@@ -131,14 +136,14 @@ func (w *world) at(at time.Duration, in *process, do func()) *event {
 }
 
 const (
-	// settles is how long it must have been quiet before time is skipped.
+	// settles is how long the cluster must be idle before time is skipped.
 	settles = 3 * time.Second
-	// wakes is how long before the next event of the calendar skipping ends, so that the
-	// processes are in a usual state then.
+	// wakes is how long before the next calendar event skipping stops, so that the processes are in a
+	// normal state by then.
 	wakes = 2 * time.Second
 )
 
-// step lets the next event happen. It returns false if there is none.
+// step runs the next event. It returns false if there is none.
 func (w *world) step() bool {
 	timer, date := w.timers.first(), w.calendar.first()
 	switch {
@@ -179,25 +184,30 @@ func (w *world) happen(e *event) {
 
 // process is a process of the cluster, or all clients together.
 type process struct {
-	world   *world
-	name    string
-	ended   bool
-	paused  bool
-	dated   bool     // its timers follow the calendar
-	late    []*event // what did not happen while it was paused
-	waiting []*task  // for channels
+	world  *world
+	name   string
+	ended  bool
+	paused bool
+	// dated is true if the process's timers follow the calendar.
+	dated bool
+	// late contains the events that came due while the process was paused.
+	late []*event
+	// waiting contains the tasks that wait for channels.
+	waiting []*task
 	tasks   map[*task]bool
-	ahead   time.Duration // of its wall clock
-	rate    float64       // of its wall clock, since rated; 0 is 1
-	rated   time.Duration
-	onEnd   []func()
+	// ahead is the offset of the process's wall clock.
+	ahead time.Duration
+	// rate is the speed of the wall clock since the time rated. Zero means normal speed.
+	rate  float64
+	rated time.Duration
+	onEnd []func()
 }
 
 func (w *world) newProcess(name string) *process {
 	return &process{world: w, name: name, tasks: map[*task]bool{}}
 }
 
-// alarm makes an event of the process when d has passed.
+// alarm schedules an event in the process after d.
 func (p *process) alarm(d time.Duration, do func()) *event {
 	if p.dated {
 		return p.world.at(p.world.now()+max(d, 0), p, do)
@@ -205,7 +215,7 @@ func (p *process) alarm(d time.Duration, do func()) *event {
 	return p.world.after(d, p, do)
 }
 
-// wall is the time of day as the process believes it.
+// wall returns the process's wall clock, including any clock faults.
 func (p *process) wall() time.Time {
 	now := p.world.now()
 	t := epoch.Add(now + p.ahead)
@@ -215,7 +225,7 @@ func (p *process) wall() time.Time {
 	return t
 }
 
-// kill ends the process at once: nothing of it runs any more.
+// kill stops the process immediately. None of its tasks or timers run again.
 func (p *process) kill() {
 	if p.ended {
 		return
@@ -235,7 +245,7 @@ func (p *process) kill() {
 	}
 }
 
-// Level implements slog.Leveler. The tasks of a killed process have nothing to say while they unwind.
+// Level implements slog.Leveler. It silences the tasks of a killed process while they unwind.
 func (p *process) Level() slog.Level {
 	if p.ended {
 		return math.MaxInt
@@ -245,7 +255,7 @@ func (p *process) Level() slog.Level {
 
 func (p *process) pause() { p.paused = true }
 
-// resume lets everything happen at once that should have happened meanwhile.
+// resume immediately runs all events that came due during the pause.
 func (p *process) resume() {
 	if !p.paused {
 		return
@@ -254,7 +264,8 @@ func (p *process) resume() {
 	late := p.late
 	p.late = nil
 	for _, e := range late {
-		if e.do != nil { // and can still be stopped
+		// The event can still be canceled until it runs.
+		if e.do != nil {
 			p.world.count++
 			e.at = p.world.steady
 			p.world.timers.push(e, p.world.count)

@@ -10,14 +10,14 @@ import (
 	"github.com/posternhq/postern/chaos/runner"
 )
 
-// longest bounds what a sentence quotes. The journal has it whole.
+// longest limits the length of quoted output. The journal contains the full text.
 const longest = 160
 
-// Observed says what an activity gave, beside its tolerance if that was not met.
+// Observed describes the result of an activity, and its tolerance if that was not met.
 func Observed(r *runner.Run) string {
 	tolerance := r.Tolerance()
 	if r.Dry() {
-		return "left out, because it is dry"
+		return "skipped because of a dry run"
 	}
 	text := strings.Join(r.Exception, "; ")
 	if text == "" {
@@ -29,19 +29,21 @@ func Observed(r *runner.Run) string {
 	return text
 }
 
-// Expected says what the tolerance of an activity accepts, "" without one.
+// Expected describes what the tolerance of an activity accepts. It returns an empty string if there is no
+// tolerance.
 func Expected(r *runner.Run) string {
 	if r.Tolerance() == nil {
 		return ""
 	}
 	status, _ := r.Output.(map[string]any)
 	if list, ok := r.Tolerance().([]any); ok && len(list) == 2 && status["status"] == nil {
-		return quoted(list[0]) + " to " + quoted(list[1]) // of a status, it would be either
+		// Two values are a range, except for a status, where they are alternatives.
+		return quoted(list[0]) + " to " + quoted(list[1])
 	}
 	return expected(r.Tolerance())
 }
 
-// output is the part of a result that the tolerance is about.
+// output formats the part of a result that the tolerance applies to.
 func output(v, tolerance any) string {
 	result, ok := v.(map[string]any)
 	if !ok {
@@ -90,7 +92,7 @@ func expected(tolerance any) string {
 	return quoted(tolerance)
 }
 
-// without returns the values of a map but for some keys: the value alone if only one is left.
+// without returns a map without some keys. If only one entry remains, it returns that entry's value.
 func without(m map[string]any, keys ...string) any {
 	rest := maps.Clone(m)
 	for _, k := range keys {
@@ -115,7 +117,7 @@ func quoted(v any) string {
 	return short(string(text))
 }
 
-// short cuts a text at its last lines, which say most.
+// short truncates a text to its end, which is usually the most informative part.
 func short(text string) string {
 	text = strings.Join(strings.Fields(text), " ")
 	if runes := []rune(text); len(runes) > longest {

@@ -1,5 +1,5 @@
-// Package verdict says what a run came to, from its journal and the guarantees. The terminal,
-// the page, the journal, the JUnit file and the exit code all show this one story.
+// Package verdict computes the outcome of a run from its journal and the verdicts on the guarantees. The
+// terminal, the report, the journal, the JUnit file and the exit code all show this outcome.
 package verdict
 
 import (
@@ -15,26 +15,33 @@ import (
 	"github.com/posternhq/postern/chaos/runner"
 )
 
-// Result says what became of one thing that the run was to show.
+// Result is the result of one finding.
 type Result string
 
-// The results.
+// These are the possible results.
 const (
-	Deviated     Result = "deviated"      // from a tolerance
-	Violated     Result = "violated"      // a guarantee
-	Failed       Result = "failed"        // a program or a process ended though nobody ended it
-	NeverHeld    Result = "never held"    // a hypothesis that was wrong before the first step
-	NotDone      Result = "not done"      // a step, or the whole run
-	NotChecked   Result = "not checked"   // a hypothesis, or a guarantee that a step asks for
-	Held         Result = "held"          //
-	NotExercised Result = "not exercised" // nothing was broken that could have broken it
+	// Deviated means that a result was outside its tolerance.
+	Deviated Result = "deviated"
+	// Violated means that a guarantee was violated.
+	Violated Result = "violated"
+	// Failed means that a program or a process exited unexpectedly.
+	Failed Result = "failed"
+	// NeverHeld means that the hypothesis was already false before the first step.
+	NeverHeld Result = "never held"
+	// NotDone means that a step, or the whole run, did not complete.
+	NotDone Result = "not done"
+	// NotChecked means that the hypothesis, or a guarantee that a step asks about, could not be checked.
+	NotChecked Result = "not checked"
+	// Held means that the hypothesis or guarantee held.
+	Held Result = "held"
+	// NotExercised means that no fault of the run could have caused a violation.
+	NotExercised Result = "not exercised"
 )
 
-// order is that in which findings matter to a reader.
+// order lists the results from most to least important.
 var order = []Result{Deviated, Violated, Failed, NeverHeld, NotDone, NotChecked, Held, NotExercised}
 
-// ExitCode is 1 for what speaks against the system, and 2 if the run could not show what it was
-// to show.
+// ExitCode returns 1 for a failure of the system, 2 for an inconclusive result, and 0 otherwise.
 func (r Result) ExitCode() int {
 	switch r {
 	case Deviated, Violated, Failed:
@@ -45,38 +52,38 @@ func (r Result) ExitCode() int {
 	return 0
 }
 
-// Finding is one thing that the run was to show.
+// Finding is the result for one part of a run, such as the hypothesis or a guarantee.
 type Finding struct {
 	// Kind is hypothesis, guarantee, step, program, safeguard or run.
 	Kind   string `json:"kind"`
 	Name   string `json:"name"`
 	Result Result `json:"result"`
-	// Why has what was observed, beside what was expected.
+	// Why describes what was observed and what was expected.
 	Why string `json:"why,omitempty"`
 	// Guarantee is the number of a guarantee. Its verdict has the evidence.
 	Guarantee int `json:"guarantee,omitempty"`
 }
 
-// Outcome is what a run came to.
+// Outcome is the overall result of a run.
 type Outcome struct {
-	// Headline are one or two words, and Sentence says what was asked and what came out.
+	// Headline is the result in a few words, and Sentence summarizes the findings.
 	Headline string `json:"headline"`
 	Sentence string `json:"sentence"`
 	ExitCode int    `json:"exit_code"`
 	// Findings begin with the hypothesis. The others are ordered by how much they matter.
 	Findings []Finding `json:"findings"`
-	// Warnings say why the run shows less than others.
+	// Warnings lists the circumstances that weaken the run's conclusions.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// Config of a run that changes how it is judged.
+// Config controls how a run is judged.
 type Config struct {
-	// Drawn faults may find their member killed or paused by another one, so that they can't
-	// be done.
+	// Drawn is true for random faults. Such a fault may be impossible to inject, because another fault has
+	// killed or paused its target.
 	Drawn bool
-	// Running tells what is known before the end.
+	// Running is true if the run has not ended yet, so the outcome is provisional.
 	Running bool
-	// Warnings are those of the history.
+	// Warnings contains the warnings from checking the history.
 	Warnings []string
 }
 
@@ -106,7 +113,12 @@ func Of(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict,
 		}
 	}
 	if left > 0 {
-		cfg.Warnings = append(cfg.Warnings, fmt.Sprintf("%d of the %s could not be injected, as when another one has killed or paused their member. The steps say why.", left, counted(len(j.Run), "drawn fault")))
+		cfg.Warnings = append(
+			cfg.Warnings,
+			fmt.Sprintf(
+				"%d of the %s could not be injected, for example because another fault had killed or paused their target. The steps give the reasons.",
+				left, counted(len(j.Run), "drawn fault")),
+		)
 	}
 	if stopped := j.Status == runner.Interrupted || j.Deviated && e.Runtime.FailFast; !stopped {
 		for i, r := range j.Run {
@@ -114,7 +126,7 @@ func Of(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict,
 			case untested && !slices.ContainsFunc(j.Run[i+1:], func(later *runner.Run) bool { return later.ToleranceMet != nil }):
 				add("step", r.Name(), NotDone, why)
 			case why != "":
-				cfg.Warnings = append(cfg.Warnings, fmt.Sprintf("Of the step %q, %s.", r.Name(), why))
+				cfg.Warnings = append(cfg.Warnings, fmt.Sprintf("In the step %q, %s.", r.Name(), why))
 			}
 		}
 	}
@@ -155,11 +167,11 @@ func Of(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict,
 // Brief is how long a fault must last until a cluster has surely noticed it.
 const Brief = time.Second
 
-// cutShort tells if the end of the experiment has ended the fault of a step early. untested is
-// whether the fault was to last for a time, of which it got next to nothing.
+// cutShort returns an explanation if the end of the experiment ended a step's fault early. untested is true
+// if the fault had a duration but was active for almost none of it.
 func cutShort(j *runner.Journal, r *runner.Run) (why string, untested bool) {
 	lasted, wanted, ok := j.Lasted(r)
-	const advice = "the fault ended with the experiment after %.1f s%s; give it its time by pauses: {after: %.0f}"
+	const advice = "the fault ended with the experiment after %.1f s%s; to let it run longer, add pauses: {after: %.0f}"
 	switch {
 	case ok && wanted == 0 && lasted < Brief:
 		return fmt.Sprintf(advice, lasted.Seconds(), "", 5.0), false
@@ -174,9 +186,10 @@ func hypothesis(e *experiment.Experiment, j *runner.Journal, guarantees []check.
 	out := Finding{Kind: "hypothesis", Name: cmp.Or(e.Hypothesis.Title, "the hypothesis")}
 	none := "no check followed the first step"
 	if running {
-		none = "the first check goes on"
+		none = "the first check is still running"
 	}
-	open := none // why the last check has told nothing, "" if it has
+	// open explains why the last check was inconclusive. It is empty if the check had a result.
+	open := none
 	deviated := func(result Result, when string, s *runner.State) bool {
 		if s == nil {
 			return false
@@ -215,7 +228,8 @@ func hypothesis(e *experiment.Experiment, j *runner.Journal, guarantees []check.
 			case v.Result == check.Violated:
 				out.Result, out.Why = Deviated, fmt.Sprintf("guarantee %d was violated", p.Guarantee)
 				return out
-			case running: // a fault may still come
+			case running:
+				// A later fault may still exercise the guarantee.
 			case v.Result == check.NotExercised:
 				out.Result, out.Why = NotChecked, notExercised(v)
 			}
@@ -248,7 +262,7 @@ func verdictOf(guarantee int, all []check.Verdict) check.Verdict {
 	return check.Verdict{Guarantee: guarantee, Result: check.NotExercised}
 }
 
-// tell makes the sentence of findings that are in order.
+// tell summarizes sorted findings as an Outcome.
 func tell(all []Finding) Outcome {
 	out := Outcome{Headline: "Nothing was tested", Findings: all}
 	count := map[Result]int{}
@@ -268,22 +282,22 @@ func tell(all []Finding) Outcome {
 		said = append(said, counted(held, "guarantee")+" held.")
 	}
 	if n := count[NotExercised]; n > 0 {
-		said = append(said, counted(n, "guarantee")+" met no fault that could break them.")
+		said = append(said, "No fault exercised "+counted(n, "guarantee")+".")
 	}
 	if out.ExitCode == 0 && slices.ContainsFunc(all, func(f Finding) bool { return f.Result == Held }) {
 		out.Headline = "Held"
 	}
 	if len(said) == 0 {
-		said = []string{"Nothing was asked of this run: it has no hypothesis and no load."}
+		said = []string{"This run checked nothing: it has no hypothesis and no load."}
 	}
 	out.Sentence = strings.Join(said, " ")
 	return out
 }
 
-// ExitCode is that of the result.
+// ExitCode returns the exit code of the finding's result.
 func (f Finding) ExitCode() int { return f.Result.ExitCode() }
 
-// String is the finding in a sentence without its full stop.
+// String returns the finding as a sentence without a full stop.
 func (f Finding) String() string {
 	text := fmt.Sprintf("%q %s", f.Name, f.Result)
 	switch f.Kind {
@@ -297,10 +311,14 @@ func (f Finding) String() string {
 		text = fmt.Sprintf("The %s %q %s", f.Kind, f.Name, verb)
 	case "hypothesis":
 		switch f.Result {
+		case Held:
+			text = fmt.Sprintf("The hypothesis %q held", f.Name)
+		case Deviated:
+			text = fmt.Sprintf("The system deviated from the hypothesis %q", f.Name)
 		case NotChecked, NotExercised:
-			text = fmt.Sprintf("%q was %s", f.Name, f.Result)
+			text = fmt.Sprintf("The hypothesis %q was %s", f.Name, f.Result)
 		case NeverHeld:
-			text = fmt.Sprintf("The hypothesis did not hold, %q", f.Name)
+			text = fmt.Sprintf("The hypothesis did not hold (%q)", f.Name)
 		}
 	}
 	if f.Why != "" {

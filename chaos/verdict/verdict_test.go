@@ -26,10 +26,10 @@ func TestOf(t *testing.T) {
 		code     int
 	}{
 		"held":       {text: door("'true'") + step, headline: "Held", says: `"There is a door" held.`},
-		"never held": {text: door("'false'") + step, headline: "Never held", says: `The hypothesis did not hold, "There is a door": before the first step, door: exit code 1 instead of 0.`, code: 2},
+		"never held": {text: door("'false'") + step, headline: "Never held", says: `The hypothesis did not hold ("There is a door"): before the first step, door: exit code 1 instead of 0.`, code: 2},
 		"deviated": {
 			text:     "steady-state-hypothesis: {title: x, probes: [{type: probe, name: file, tolerance: 1, provider: {type: process, path: test, arguments: [-e, FILE]}}]}\nmethod: [{type: action, name: a, provider: {type: process, path: touch, arguments: [FILE]}}]",
-			headline: "Deviated", says: `"x" deviated: after the method, file: exit code 0 instead of 1.`, code: 1,
+			headline: "Deviated", says: `The system deviated from the hypothesis "x": after the method, file: exit code 0 instead of 1.`, code: 1,
 		},
 		"step outside its tolerance": {
 			text:     "method: [{type: probe, name: look, tolerance: 3, provider: {type: process, path: sh, arguments: [-c, 'echo no >&2; exit 4']}}]",
@@ -177,7 +177,7 @@ rollbacks: [{type: action, name: undo, provider: {type: process, path: 'true'}}]
 	ctx, stop := context.WithCancelCause(t.Context())
 	j, err := runner.Execute(ctx, runner.Config{Experiment: e, Changed: func(j runner.Journal) {
 		o := Of(e, &j, nil, Config{Running: true})
-		if j.Status == runner.Completed && (o.ExitCode != 0 || o.Headline != "Running" || !strings.HasPrefix(o.Sentence, `So far: "x" held.`)) {
+		if j.Status == runner.Completed && (o.ExitCode != 0 || o.Headline != "Running" || !strings.HasPrefix(o.Sentence, `So far: The hypothesis "x" held.`)) {
 			t.Errorf("exit code %d, %s: %s", o.ExitCode, o.Headline, o.Sentence)
 		}
 		stop(runner.StoppedBy("me"))

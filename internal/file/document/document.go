@@ -1,8 +1,8 @@
-// Package document reads files that people write in YAML or JSON, and keeps the place
-// of every value, so that a mistake can be named by its line and column.
+// Package document reads YAML and JSON files, and records the position of every value, so that errors can
+// name a line and column.
 //
-// It owns syntax: encodings, anchors, aliases and merge keys, tabs in JSON, duplicate
-// keys. What the keys mean is left to the callers. Values don't change after Parse, and
+// It handles syntax: encodings, anchors, aliases and merge keys, tabs in JSON, duplicate keys, and pasted
+// characters that only look like ASCII. Callers interpret the keys. Values do not change after Parse, and
 // may be shared between goroutines.
 package document
 
@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// maxDepth is far above what people nest, and keeps the stack small.
+	// maxDepth limits nesting, to keep the stack small. Real documents nest far less.
 	maxDepth = 200
 	// maxValues bounds a document after its aliases are replaced: a few lines of them
 	// can stand for billions of values.
@@ -30,7 +30,7 @@ const (
 // Kind is the type of a Value.
 type Kind int
 
-// The kinds of values.
+// These are the kinds of values.
 const (
 	Null Kind = iota
 	Bool
@@ -44,8 +44,8 @@ func (k Kind) String() string {
 	return [...]string{"null", "true or false", "a number", "text", "a list", "keys with values"}[k]
 }
 
-// Value is a value with the place where it stands, both counted from 1. The methods
-// that look into a value accept nil, which is what Get returns for a missing key.
+// Value is a value with its line and column, both counted from 1. The accessor methods accept a nil
+// receiver, which Get returns for a missing key.
 type Value struct {
 	Kind         Kind
 	Line, Column int
@@ -53,14 +53,17 @@ type Value struct {
 	Text string
 	// Items are the values of a list.
 	Items []*Value
-	// Fields are those of a map, in their order.
+	// Fields are the entries of a map, in document order.
 	Fields []Field
-	// Tag is a type of the document's own, such as Ref of !Ref in YAML.
+	// Tag is a custom YAML tag without its exclamation mark, such as Ref for !Ref.
 	Tag string
 
-	scalar any // bool, int64, uint64 or float64
-	values int // that this one stands for, itself included
-	bytes  int // bytes is the length of all scalars and keys inside the value.
+	// scalar is a bool, int64, uint64 or float64.
+	scalar any
+	// values counts this value and all values inside it, with aliases expanded.
+	values int
+	// bytes is the length of all scalars and keys inside the value.
+	bytes int
 }
 
 // Field is a key with its value. A key is always text: the number 200 is "200".
@@ -70,7 +73,7 @@ type Field struct {
 	Value *Value
 }
 
-// Error is a mistake in a document.
+// Error is an error at a position in a document.
 type Error struct {
 	Line, Column int
 	Message      string
@@ -104,8 +107,8 @@ func (v *Value) Errorf(format string, args ...any) *Error {
 // Parse reads one document. Its errors are of type *Error. maxBytes bounds its size.
 func Parse(text []byte, maxBytes int) (*Value, error) { return parse(text, maxBytes, false) }
 
-// ParseLax is Parse as CloudFormation has it: a map may have a key twice, which is then twice among its
-// Fields, and yes, no, on and off without quotes are true and false, as in YAML 1.1.
+// ParseLax is like Parse, but follows CloudFormation. A map may contain a key twice, and both entries
+// appear in Fields. Unquoted yes, no, on and off are booleans, as in YAML 1.1.
 func ParseLax(text []byte, maxBytes int) (*Value, error) { return parse(text, maxBytes, true) }
 
 func parse(text []byte, maxBytes int, lax bool) (*Value, error) {
@@ -125,7 +128,7 @@ func parse(text []byte, maxBytes int, lax bool) (*Value, error) {
 		if jsonErr == nil {
 			return v, nil
 		}
-		// YAML has the same brackets, with fewer quotes.
+		// The text may be YAML in flow style, which uses the same brackets.
 		if v, err := parseYAML(text, lax, maxAliased); err == nil {
 			return v, nil
 		}
@@ -134,7 +137,7 @@ func parse(text []byte, maxBytes int, lax bool) (*Value, error) {
 	return parseYAML(text, lax, maxAliased)
 }
 
-// count sets how many values a list or map stands for.
+// count computes the fields values and bytes of a list or map.
 func (v *Value) count() error {
 	v.values = 1
 	for _, item := range v.Items {
@@ -170,7 +173,7 @@ func (v *Value) Get(key string) *Value {
 // IsNull reports whether a value is missing or null.
 func (v *Value) IsNull() bool { return v == nil || v.Kind == Null }
 
-// Any returns the value as encoding/json would, but for numbers, which are json.Number.
+// Any returns the value as encoding/json would decode it, except that numbers are json.Number.
 func (v *Value) Any() any {
 	if v == nil {
 		return nil
@@ -182,7 +185,8 @@ func (v *Value) Any() any {
 		if b, err := json.Marshal(v.scalar); err == nil {
 			return json.Number(b)
 		}
-		return v.Text // infinity, which JSON lacks
+		// JSON cannot represent infinity.
+		return v.Text
 	case List:
 		out := make([]any, len(v.Items))
 		for i, item := range v.Items {
@@ -200,7 +204,7 @@ func (v *Value) Any() any {
 	}
 }
 
-// Float returns a number; false if the value is none.
+// Float returns the value of a number. The second result is false if the value is not a number.
 func (v *Value) Float() (float64, bool) {
 	if v == nil {
 		return 0, false

@@ -100,7 +100,7 @@ func TestErrors(t *testing.T) {
 		"tab":                     {"a:\n\tb: 1\n", "2:1: a tab: YAML is indented by spaces"},
 		"alias without anchor":    {"a: *x\n", "1:4: there is no anchor &x before this alias"},
 		"control character":       {"a: b\nc: é\vd\n", "2:5: the control character U+000B, which YAML doesn't allow: delete it"},
-		"alias in its anchor":     {"a: &x [*x]\n", "1:8: the alias *x stands inside its own anchor"},
+		"alias in its anchor":     {"a: &x [*x]\n", "1:8: the alias *x is used inside its own anchor"},
 		"too many values":         {laughs, "aliases repeat more than 1048576 bytes"},
 		"a long string, repeated": {"a: &a " + strings.Repeat("x", 100_000) + "\nb: [" + strings.Repeat("*a,", 10_000) + "]", "2:35: aliases repeat more than"},
 		"too deep, json":          {strings.Repeat("[", 100_000), "1:201: more than 200 levels"},

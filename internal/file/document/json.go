@@ -18,7 +18,7 @@ type jsonReader struct {
 	text    []byte
 	decoder *json.Decoder
 	lax     bool
-	// at is the place of the byte at offset.
+	// line and column are the position of the byte at offset.
 	offset       int
 	line, column int
 }
@@ -57,7 +57,7 @@ func next(text []byte) string {
 	return string(text[:size])
 }
 
-// to moves to an offset, which is not before the last one.
+// to advances the position to an offset. It never moves backwards.
 func (r *jsonReader) to(offset int) {
 	offset = min(offset, len(r.text))
 	if offset <= r.offset {
@@ -111,7 +111,9 @@ func (r *jsonReader) value(depth int) (*Value, error) {
 	case nil:
 		v.Text = "null"
 	case bool:
-		v.Kind, v.Text, v.scalar = Bool, strconv.FormatBool(t), t
+		v.Kind = Bool
+		v.Text = strconv.FormatBool(t)
+		v.scalar = t
 	case string:
 		v.Kind, v.Text = Text, t
 	case json.Number:

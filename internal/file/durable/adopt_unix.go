@@ -9,9 +9,9 @@ import (
 	"syscall"
 )
 
-// Adopt gives a file, or a folder with all that is in it, to the owner of the folder that it is in,
-// if this process is root's: what an administrator makes in the data folder of a service must stay
-// usable for the service. For other users it does nothing.
+// Adopt changes the owner of a file or directory tree to the owner of its parent directory, if this process
+// runs as root. Files that an administrator creates in a service's data directory thus remain usable by the
+// service. For other users, Adopt does nothing.
 func Adopt(path string) error {
 	if os.Geteuid() != 0 {
 		return nil

@@ -2,7 +2,7 @@ package durable
 
 import "os"
 
-// Files is a file system, as far as data that survives crashes needs one.
+// Files is the subset of a file system that crash-safe storage needs.
 type Files interface {
 	MkdirAll(dir string) error
 	// Open opens a file for reading and writing. With create, it is new and empty.

@@ -1,6 +1,6 @@
 //go:build !windows
 
-// Package durable makes changes of folders survive a crash.
+// Package durable makes changes to files and directories survive a crash.
 package durable
 
 import (
@@ -9,8 +9,7 @@ import (
 	"os"
 )
 
-// SyncFolder returns when the files that were created, renamed and removed in a folder would be the same
-// after a power failure.
+// SyncFolder makes the creation, renaming and removal of files in a directory survive a power failure.
 func SyncFolder(dir string) error {
 	d, err := os.Open(dir)
 	if err == nil {

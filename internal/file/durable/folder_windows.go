@@ -1,5 +1,5 @@
-// Package durable makes changes of folders survive a crash.
+// Package durable makes changes to files and directories survive a crash.
 package durable
 
-// SyncFolder does nothing: Windows has no such request, and NTFS keeps changes of folders in a log of its own.
+// SyncFolder does nothing. Windows cannot sync a directory, and NTFS journals directory changes itself.
 func SyncFolder(string) error { return nil }

@@ -1,5 +1,5 @@
-// Package ownfolder makes temporary folders that do not outlive their process for long: what
-// a killed process has left is removed when the next one makes a folder with the same prefix.
+// Package ownfolder creates temporary directories that are cleaned up even if their process is killed. A
+// leftover directory is removed when the next process creates one with the same prefix.
 package ownfolder
 
 import (
@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/internal/file/lockfile"
 )
 
-// lockName is the file that the process holds which uses the folder.
+// lockName is the name of the lock file that the directory's process holds.
 const lockName = "lock"
 
 // Folder is a folder that this process alone uses, until it removes it.
@@ -19,18 +19,19 @@ type Folder struct {
 	unlock func() error
 }
 
-// New makes a folder, whose name begins with the prefix. Only folders that New has made may
-// have such names.
+// New creates a directory whose name begins with prefix. No other directories may use that prefix.
 func New(prefix string) (*Folder, error) {
-	left, _ := filepath.Glob(filepath.Join(os.TempDir(), prefix+"*", lockName)) // fails for a bad pattern only
+	// Glob fails only for a malformed pattern.
+	left, _ := filepath.Glob(filepath.Join(os.TempDir(), prefix+"*", lockName))
 	for _, lock := range left {
 		if unlock, err := lockfile.Lock(lock); err == nil {
-			// The lock goes last: what can't be removed yet is left to the next process.
+			// Remove the lock file last, so that the next process retries whatever cannot be removed now.
 			if err := empty(filepath.Dir(lock)); err != nil {
 				_ = unlock()
 				continue
 			}
-			_ = unlock() // Windows removes no file that is open
+			// Windows cannot remove an open file.
+			_ = unlock()
 			_ = os.RemoveAll(filepath.Dir(lock))
 		}
 	}
@@ -41,7 +42,7 @@ func New(prefix string) (*Folder, error) {
 		}
 		unlock, err := lockfile.Lock(filepath.Join(path, lockName))
 		if err == nil {
-			// Before it was locked, another process may have taken it for one that was left.
+			// Before the directory was locked, another process may have removed it as a leftover.
 			if _, err = os.Stat(filepath.Join(path, lockName)); err == nil {
 				return &Folder{Path: path, unlock: unlock}, nil
 			}
@@ -54,7 +55,7 @@ func New(prefix string) (*Folder, error) {
 	}
 }
 
-// empty removes all but the lock.
+// empty removes everything in a directory except the lock file.
 func empty(path string) error {
 	entries, err := os.ReadDir(path)
 	errs := []error{err}
@@ -66,5 +67,5 @@ func empty(path string) error {
 	return errors.Join(errs...)
 }
 
-// Remove removes the folder with all that is in it.
+// Remove removes the directory and its contents.
 func (f *Folder) Remove() error { return errors.Join(f.unlock(), os.RemoveAll(f.Path)) }

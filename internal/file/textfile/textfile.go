@@ -1,12 +1,10 @@
-// Package textfile reads text as editors and shells save it: UTF-8 with or without
-// a byte-order mark, and UTF-16, which PowerShell and Notepad write. Every file
-// that a user can write goes through it.
+// Package textfile reads text as editors and shells save it: UTF-8 with or without a byte-order mark, and
+// UTF-16, which PowerShell and Notepad write. Every file that a user can write goes through it.
 //
-// It owns encodings and line ends. Lines that end in a carriage return alone, as those of
-// spreadsheets "for Macintosh" do, get the usual end; others stay. It does not check
-// that text without a byte-order mark is valid UTF-8, because some formats, such
-// as PEM, allow any bytes between their blocks; Check does that. All functions
-// are safe for concurrent use.
+// It handles encodings and line endings. Bare carriage returns, which spreadsheets write "for Macintosh",
+// become newlines; other line endings are unchanged. It does not check that text without a byte-order mark
+// is valid UTF-8, because some formats, such as PEM, allow any bytes between their blocks; Check does that.
+// All functions are safe for concurrent use.
 package textfile
 
 import (
@@ -27,7 +25,7 @@ const (
 	gzipMark = "\x1f\x8b"
 )
 
-// otherMarks are how other compressed files begin, none of them like text.
+// otherMarks contains the magic bytes of unsupported compression formats. No text file begins with them.
 var otherMarks = map[string]string{"\x28\xb5": "zstd", "\xfd7": "xz"}
 
 // Read reads a whole file.
@@ -59,7 +57,7 @@ func Decode(text []byte) ([]byte, error) {
 	return withLines(out), err
 }
 
-// withLines gives text its lines if it has carriage returns alone.
+// withLines converts carriage returns to newlines if the text contains no newline.
 func withLines(text []byte) []byte {
 	if bytes.IndexByte(text, '\r') < 0 || bytes.IndexByte(text, '\n') >= 0 {
 		return text
@@ -82,8 +80,8 @@ func utf16Order(text []byte) (order unicode.Endianness, wide bool) {
 	return order, false
 }
 
-// ByteError says where text is not UTF-8, both counted from 1. Editors on Windows save it so, in
-// the code page of the country.
+// ByteError is the position of a byte that is not valid UTF-8, counted from 1. The usual cause is a Windows
+// editor that saved the file in a legacy code page.
 type ByteError struct {
 	Line, Column int
 	Byte         byte
@@ -99,7 +97,8 @@ func (e *ByteError) Message() string {
 // Check returns a *ByteError for the first byte that is not UTF-8.
 func Check(text []byte) error {
 	if e := check(text); e != nil {
-		return e // not a typed nil
+		// Return the error only if it is non-nil, to avoid a typed nil.
+		return e
 	}
 	return nil
 }
@@ -124,15 +123,15 @@ func check(text []byte) *ByteError {
 	return nil
 }
 
-// NewReader returns a reader of the text of r as UTF-8 without a byte-order mark,
-// for text that is too large to hold. Such text is often compressed, as logs are, so
-// gzip is unpacked. It looks at the first bytes only, so that
-// UTF-8 is read without a copy and an answer never waits for a later line.
+// NewReader returns a reader that converts r to UTF-8 without a byte-order mark, for text that is too large
+// to hold in memory. It also decompresses gzip, since such text is often a compressed log. It inspects only
+// the first bytes, so UTF-8 is read without copying, and reading a line never waits for later input.
 func NewReader(r io.Reader) io.Reader { return &reader{in: r} }
 
 type reader struct {
-	in   io.Reader
-	text io.Reader // nil until the encoding is known
+	in io.Reader
+	// text is nil until the encoding is known.
+	text io.Reader
 }
 
 func (r *reader) Read(p []byte) (int, error) {
