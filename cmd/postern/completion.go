@@ -17,8 +17,8 @@ type completionCmd struct {
 
 // Help is shown by `postern completion --help`.
 func (completionCmd) Help() string {
-	return `Prints a script that completes commands, flags and their values. The script asks this binary, so it stays correct after an
-upgrade.
+	return `Prints a script that completes commands, flags and their values. The script queries this binary, so it stays correct
+after an upgrade.
 
 Examples:
   source <(postern completion bash)                                      # this shell
@@ -27,12 +27,12 @@ Examples:
   postern completion fish > ~/.config/fish/completions/postern.fish`
 }
 
-// completeWord is the command that the scripts call, with the words of the command
-// line up to the cursor. It prints one candidate a line.
+// completeWord is the hidden command that the completion scripts call with the words up to the cursor. It
+// prints one candidate per line.
 const completeWord = "__complete"
 
-// Without candidates, all three complete names of files. Bash splits words at = and :,
-// and wants back what follows the last of these.
+// completionScripts contains the script for each shell. If there are no candidates, the scripts complete
+// file names. Bash splits words at = and :, so it expects only the text after the last such character.
 var completionScripts = map[string]string{
 	"bash": `# bash completion for postern
 _postern() {
@@ -84,7 +84,7 @@ func (c *completionCmd) Run(g *cli.Globals) error {
 	return nil
 }
 
-// printCandidates prints what completeWord asks for.
+// printCandidates implements the command completeWord.
 func printCandidates(w io.Writer, words []string) error {
 	parser, err := cli.Parser(&commands{})
 	if err != nil {
@@ -96,13 +96,14 @@ func printCandidates(w io.Writer, words []string) error {
 	return nil
 }
 
-// complete returns what can replace the last of the words, sorted. None means that
-// anything may follow, such as the name of a file.
+// complete returns the sorted completions of the last word. An empty result means that anything may follow,
+// such as a file name.
 func complete(app *kong.Application, words []string) []string {
 	if len(words) == 0 {
 		words = []string{""}
 	}
-	if len(words) > 1 && words[0] == "help" { // its arguments are commands
+	// The arguments of help are commands.
+	if len(words) > 1 && words[0] == "help" {
 		words = words[1:]
 	}
 	at := cursor{node: app.Node}
@@ -116,16 +117,19 @@ func complete(app *kong.Application, words []string) []string {
 	return slices.Compact(out)
 }
 
-// cursor is a place in a command line.
+// cursor is the parser's state at a position in a command line.
 type cursor struct {
-	node     *kong.Node
-	args     int        // arguments of the command before the cursor
-	awaiting *kong.Flag // whose value comes next
-	ended    bool       // by --, or by a command that takes the rest as it is
+	node *kong.Node
+	// args counts the command's arguments before the cursor.
+	args int
+	// awaiting is the flag whose value comes next.
+	awaiting *kong.Flag
+	// ended is true after --, or after a passthrough argument. No flags follow then.
+	ended bool
 }
 
-// flags returns the flags that are valid here: those of the command, of a command that
-// it stands for, and of all commands above.
+// flags returns the flags that are valid at the cursor: the flags of the command, of its default
+// subcommand, and of its parents.
 func (c *cursor) flags() []*kong.Flag {
 	var out []*kong.Flag
 	for n := c.node; n != nil; n = n.Parent {
@@ -166,7 +170,8 @@ func (c *cursor) pass(word string) {
 			}
 		}
 		positional := c.node.Positional
-		c.ended = c.args < len(positional) && positional[c.args].Passthrough // a command of its own
+		// A passthrough argument starts the command line of another program.
+		c.ended = c.args < len(positional) && positional[c.args].Passthrough
 		c.args++
 	}
 }
@@ -208,14 +213,15 @@ func (c *cursor) candidates(last string) []string {
 	return out
 }
 
-// valuesOf returns the values that a flag or argument can have, if they are known. In a
-// list, they follow what is there already.
+// valuesOf returns the possible values of a flag or argument, if they are known. For a list, each value is
+// appended to the items already typed.
 func valuesOf(v *kong.Value, typed string) []string {
 	var out []string
 	switch {
 	case v.Enum != "":
 		out = v.EnumSlice()
-	case strings.Contains(v.Tag.PlaceHolder, "|"): // a setting that the cluster checks
+	case strings.Contains(v.Tag.PlaceHolder, "|"):
+		// The placeholder lists the values of a setting that the cluster validates.
 		out = strings.Split(v.Tag.PlaceHolder, "|")
 	case v.Target.Kind() == reflect.Bool:
 		out = []string{"true", "false"}

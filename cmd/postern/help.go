@@ -13,13 +13,16 @@ type versionCmd struct{}
 
 // Help is shown by `postern version --help`.
 func (versionCmd) Help() string {
-	return "With -o json, the commit stands beside it, if the build knew it.\n\nExamples:\n  postern version\n  postern version -o json"
+	return "With -o json, the output also contains the commit, if the build recorded it.\n\nExamples:\n  postern version\n  postern version -o json"
 }
 
 func (versionCmd) Run(g *cli.Globals) error {
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, map[string]string{
-			"version": buildinfo.Version, "commit": buildinfo.Commit(), "go": runtime.Version(), "platform": runtime.GOOS + "/" + runtime.GOARCH,
+			"version":  buildinfo.Version,
+			"commit":   buildinfo.Commit(),
+			"go":       runtime.Version(),
+			"platform": runtime.GOOS + "/" + runtime.GOARCH,
 		})
 		return nil
 	}
@@ -27,7 +30,8 @@ func (versionCmd) Run(g *cli.Globals) error {
 	return nil
 }
 
-// helpCmd shows the help of a command. Usually helpArguments has replaced it before.
+// helpCmd shows the help of a command. It is rarely reached, because helpArguments usually rewrites the
+// arguments first.
 type helpCmd struct {
 	Command []string `arg:"" optional:"" help:"Command to explain, such as policy eval."`
 }

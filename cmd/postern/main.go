@@ -37,7 +37,7 @@ import (
 	"github.com/posternhq/postern/internal/vpc/intercept"
 )
 
-// commands are in the order of the help.
+// commands lists the top-level commands, in the order in which the help shows them.
 type commands struct {
 	Demo   demo.Command   `group:"start" longrunning:"" help:"Walk through the life of a private API on a temporary cluster."`
 	Dev    role.Dev       `group:"start" longrunning:"" help:"Run a whole cluster on loopback, in one process."`
@@ -71,7 +71,7 @@ type commands struct {
 	Completion completionCmd `group:"other" help:"Print a shell completion script."`
 }
 
-// dnsCommands are a role and its tools.
+// dnsCommands combines the DNS server with the DNS tools.
 type dnsCommands struct {
 	Serve role.DNS `cmd:"" longrunning:"" default:"withargs" help:"Run the DNS server."`
 	dns.Commands
@@ -83,7 +83,7 @@ func (commands) Help() string {
   postern demo    # see a private API work, step by step
   postern dev     # run a cluster for your own AWS clients
 
-Flags that can also be set by an environment variable name it in their help. Commands that call a cluster sign their calls with
+If an environment variable can set a flag, the flag's help names the variable. Commands sign their requests to a cluster with
 the access key that the AWS CLI would use, from the environment or a profile.
 
 Exit codes: 0 for success, 1 for a failure, 2 for invalid arguments.`

@@ -98,7 +98,15 @@ func (c *accountListCmd) Run(ctx context.Context, g *cli.Globals) error {
 	rows := [][]string{{"ACCOUNT", "ALIAS", "CREATED", "ROOT KEYS", "USERS", "ROLES", "POLICIES"}}
 	for _, a := range answer.GetAccounts() {
 		row := newAccountJSON(a)
-		rows = append(rows, []string{row.ID, row.Alias, row.Created, number(row.RootAccessKeys), number(row.Users), number(row.Roles), number(row.Policies)})
+		rows = append(rows, []string{
+			row.ID,
+			row.Alias,
+			row.Created,
+			number(row.RootAccessKeys),
+			number(row.Users),
+			number(row.Roles),
+			number(row.Policies),
+		})
 	}
 	cli.Table(g.Stdout, rows)
 	return nil

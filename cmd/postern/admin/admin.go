@@ -1,4 +1,4 @@
-// Package admin has the commands that show and change a running cluster, as clients of its
+// Package admin contains the commands that show and change a running cluster, as clients of its
 // admin service: status, wait and the group admin.
 package admin
 
@@ -20,10 +20,10 @@ type Commands struct {
 	Fault          faultCmd          `cmd:"" hidden:"" help:"Inject faults into DNS and VPC endpoints."`
 	Audit          auditCmd          `cmd:"" help:"Show the audit log: every write to the control plane."`
 	Account        accountCmd        `cmd:"" help:"List and create accounts."`
-	Certificates   certificatesCmd   `cmd:"" help:"Show every certificate of the cluster, where it is and until when."`
+	Certificates   certificatesCmd   `cmd:"" help:"Show the location and expiry date of every certificate in the cluster."`
 	Certificate    certificateCmd    `cmd:"" help:"Issue the certificate of an edge or DNS server on another machine."`
-	Revoke         revokeCmd         `cmd:"" help:"Shut out a stolen edge or DNS server."`
-	RotateCA       rotateCACmd       `cmd:"" name:"rotate-ca" help:"Replace the cluster's CA, while calls go on."`
+	Revoke         revokeCmd         `cmd:"" help:"Revoke the certificates of a compromised edge or DNS server."`
+	RotateCA       rotateCACmd       `cmd:"" name:"rotate-ca" help:"Replace the cluster's CA without interrupting requests."`
 }
 
 type transferLeaderCmd struct {

@@ -14,8 +14,8 @@ import (
 
 type auditCmd struct {
 	cli.Client
-	Since  string `help:"Only writes since this time, such as 2026-01-02T15:04:05Z, or in this last period, such as 15m or 1d." placeholder:"TIME"`
-	Follow bool   `help:"Continue with new writes until interrupted."`
+	Since  string `help:"Show only writes since this time, such as 2026-01-02T15:04:05Z, or within this period, such as 15m or 1d." placeholder:"TIME"`
+	Follow bool   `help:"Keep printing new writes until interrupted."`
 }
 
 // Help is shown by `postern admin audit --help`.
@@ -76,7 +76,8 @@ func (c *auditCmd) Run(ctx context.Context, g *cli.Globals) error {
 		answer, err := client.ListAuditEvents(ctx, req)
 		if err != nil {
 			if c.Follow && ctx.Err() != nil {
-				return nil // the user ended --follow
+				// The user interrupted --follow.
+				return nil
 			}
 			return err
 		}
@@ -119,12 +120,14 @@ func (c *auditCmd) print(g *cli.Globals, events []*adminv1.AuditEvent, first boo
 		return
 	}
 	for _, e := range events {
-		// No table: with --follow, the widths of later cells are not known.
+		// Use fixed widths instead of a table, because the later rows of --follow are not known yet.
 		if first {
 			cli.Fprintf(g.Stdout, "%-30s  %-8s  %-38s  %s\n", "TIME", "VERSION", "OPERATION", "CALLER: CHANGES")
 			first = false
 		}
-		cli.Fprintf(g.Stdout, "%-30s  %-8s  %-38s  %s: %s\n", cli.Timestamp(time.Unix(0, e.GetTimeUnixNano())), strconv.FormatUint(e.GetIndex(), 10), e.GetOperation(), e.GetPrincipal(), changesText(e))
+		cli.Fprintf(g.Stdout, "%-30s  %-8s  %-38s  %s: %s\n",
+			cli.Timestamp(time.Unix(0, e.GetTimeUnixNano())), strconv.FormatUint(e.GetIndex(), 10), e.GetOperation(),
+			e.GetPrincipal(), changesText(e))
 	}
 }
 
@@ -167,7 +170,9 @@ func auditEventJSON(e *adminv1.AuditEvent) auditJSON {
 		Changes: []auditChangeJSON{}, MoreChanges: e.GetMoreChanges(),
 	}
 	for _, c := range e.GetChanges() {
-		out.Changes = append(out.Changes, auditChangeJSON{c.GetType(), c.GetAccount(), c.GetRegion(), c.GetId(), c.GetBefore(), c.GetAfter()})
+		out.Changes = append(out.Changes, auditChangeJSON{
+			c.GetType(), c.GetAccount(), c.GetRegion(), c.GetId(), c.GetBefore(), c.GetAfter(),
+		})
 	}
 	return out
 }

@@ -10,15 +10,15 @@ import (
 
 type certificateCmd struct {
 	Role string `arg:"" enum:"edge,dns" help:"Role of the process: edge or dns."`
-	ID   string `arg:"" help:"Its --id."`
-	Data string `required:"" help:"Data folder of a control-plane node; it has the CA's key." placeholder:"DIR"`
-	Out  string `required:"" help:"Folder to write the certificate, its key and ca.pem to." placeholder:"DIR"`
+	ID   string `arg:"" help:"The --id of that process."`
+	Data string `required:"" help:"Data directory of a control-plane node, which contains the CA's key." placeholder:"DIR"`
+	Out  string `required:"" help:"Directory to write the certificate, its key and ca.pem to." placeholder:"DIR"`
 }
 
 func (certificateCmd) Help() string {
-	return `Issues the certificate of an edge or DNS server that runs on another machine than the control plane. Run it on a
-control-plane node, and copy the output folder to the other machine. The certificate is valid for a year. To renew
-it, issue and copy it again: a running process reads the new files within a minute.
+	return `Issues the certificate of an edge or DNS server that runs on a different machine from the control plane. Run the
+command on a control-plane node, and copy the output directory to the other machine. The certificate is valid for a
+year. To renew it, issue and copy it again: a running process reads the new files within a minute.
 
 Example:
   postern admin certificate edge edge7 --data /var/lib/postern --out edge7`

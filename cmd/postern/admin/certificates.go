@@ -14,9 +14,9 @@ import (
 type certificatesCmd struct{ cli.Client }
 
 func (certificatesCmd) Help() string {
-	return `Asks every node, edge and DNS server for its certificates, and shows in which file each is on its machine. Certificates are renewed by
-themselves where the CA's key is. The others need ` + "`postern admin certificate`" + ` once a year. ADVICE says what to do about those that end
-within two weeks. The row "operator" is the file of --api-ca (AWS_CA_BUNDLE), by which this command trusts the cluster.
+	return `Asks every node, edge and DNS server for its certificates, and shows the file in which each is stored. Certificates
+are renewed automatically on machines that have the CA's key. On other machines, renew them with ` + "`postern admin certificate`" + ` once a year. ADVICE says what to do about certificates that expire within two weeks. The row "operator" is the
+--api-ca file (AWS_CA_BUNDLE), which this command uses to verify the cluster.
 
 Examples:
   postern admin certificates
@@ -38,7 +38,8 @@ func (c *certificatesCmd) Run(ctx context.Context, g *cli.Globals) error {
 		if err != nil {
 			return fmt.Errorf("--api-ca: %w", err)
 		}
-		for _, ca := range chain { // there may also be a system's whole bundle in it
+		// The file may contain a whole system bundle of certificates.
+		for _, ca := range chain {
 			if !slices.ContainsFunc(all, func(h cli.Held) bool { return h.Kind == pki.KindCA && h.Name == ca.Subject.CommonName }) {
 				continue
 			}
@@ -67,20 +68,21 @@ func certificateRows(all []cli.Held) [][]string {
 type revokeCmd struct {
 	cli.Client
 	Role string `arg:"" enum:"edge,dns" help:"Role of the process: edge or dns."`
-	ID   string `arg:"" help:"Its --id."`
+	ID   string `arg:"" help:"The --id of that process."`
 }
 
 func (revokeCmd) Help() string {
-	return `For an edge or a DNS server whose machine or key was stolen. Its places are removed, its connections end, and nodes refuse all
-certificates that it has got until now. It denies all calls once it hears of it. Clients go on trusting the certificate by which it
-serves APIs, for up to 90 days: ` + "`postern admin rotate-ca`" + ` ends that. To use the id again, issue another certificate.
+	return `Use this command when the machine or the key of an edge or DNS server was stolen. The cluster removes the process's
+places, closes its connections, and rejects every certificate issued to it so far. A revoked edge denies all requests
+once it learns of the revocation. Clients still trust the edge's serving certificate for up to 90 days; only ` + "`postern admin rotate-ca`" + ` ends that. To use the id again, issue another certificate.
 
 Example:
   postern admin revoke edge edge7`
 }
 
 func (c *revokeCmd) Run(ctx context.Context, g *cli.Globals) error {
-	answer, err := cli.Call(ctx, &c.Client, adminv1.AdminClient.RevokeCertificate, &adminv1.RevokeCertificateRequest{Role: c.Role, Id: c.ID})
+	answer, err := cli.Call(ctx, &c.Client, adminv1.AdminClient.RevokeCertificate,
+		&adminv1.RevokeCertificateRequest{Role: c.Role, Id: c.ID})
 	if err != nil {
 		return err
 	}

@@ -19,14 +19,14 @@ import (
 // Console is the command `postern console`.
 type Console struct {
 	cli.Client
-	Open bool `help:"Open the link in your browser, too."`
+	Open bool `help:"Also open the link in your browser."`
 }
 
 // Help is shown by `postern console --help`.
 func (Console) Help() string {
-	return `Prints a link to the cluster's web pages. Where callers are authenticated, it signs you in as the holder of the access key with
-which this command signs its call: once, and within a minute. A newer link of the same key replaces it. You stay signed in for 12
-hours, or until the key is deactivated or, with temporary credentials, expires.
+	return `Prints a link to the cluster's web console. If the cluster authenticates callers, the link signs you in as the owner
+of the access key that this command uses. The link works once, within a minute, and a newer link for the same key
+replaces it. You stay signed in for 12 hours, or until the key is deactivated or expires.
 
 Examples:
   postern console --open
@@ -64,7 +64,7 @@ func (c *Console) Run(ctx context.Context, g *cli.Globals) error {
 // openers open a URL in the browser of a desktop.
 var openers = map[string][]string{"linux": {"xdg-open"}, "darwin": {"open"}, "windows": {"rundll32", "url.dll,FileProtocolHandler"}}
 
-// link returns a link to the first node that makes one.
+// link returns a sign-in link from the first node that issues one.
 func (c *Console) link(ctx context.Context) (link consoleJSON, err error) {
 	err = cli.Usagef("--api: must not be empty")
 	for _, api := range c.API {

@@ -11,10 +11,11 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 )
 
-// faultCmd is what `postern fault` was for these faults before it took every cluster. Scripts use it.
+// faultCmd is the older `postern admin fault`, which is kept for scripts. `postern fault` now covers the
+// same faults.
 type faultCmd struct {
 	Set   faultSetCmd   `cmd:"" help:"Inject a fault: dns-lost, dns-reorder, dns-lag, dns-down, dns-servfail or eni-late."`
-	List  faultListCmd  `cmd:"" default:"withargs" help:"List the faults in force."`
+	List  faultListCmd  `cmd:"" default:"withargs" help:"List the active faults."`
 	Clear faultClearCmd `cmd:"" help:"Clear faults."`
 }
 
@@ -30,19 +31,19 @@ type faultSetCmd struct {
 
 // Help is shown by `postern admin fault set --help`.
 func (faultSetCmd) Help() string {
-	return `These faults affect DNS changes that are committed while the fault is in force, but no changes in flight:
+	return `These faults affect DNS changes that are committed while the fault is active, but not changes already in flight:
 
   dns-lost      a change never arrives, until the API is deployed or associated again
   dns-reorder   changes take effect in the order in which they arrive, so a name that is removed and added again may stay absent
   dns-lag       a change arrives later by --lag
 
-These affect all answers of name servers while they are in force:
+These faults affect all answers of the name servers while they are active:
 
   dns-down      a name server does not answer
   dns-servfail  a name server answers SERVFAIL
 
-This one affects VPC endpoints that are created, or given a subnet, while it is in force. To pick a region, pass its zone,
-execute-api.REGION.amazonaws.com, as --zone:
+This fault affects VPC endpoints that are created, or given a subnet, while it is active. To select a region, pass its
+zone, execute-api.REGION.amazonaws.com, as --zone:
 
   eni-late      the endpoint's names resolve, but its network interfaces accept no connections until --lag later
 

@@ -17,18 +17,18 @@ import (
 // Logs is the command `postern logs`.
 type Logs struct {
 	cli.Client
-	Stage     string `arg:"" name:"api/stage" help:"The API by its id or name, and the stage, such as orders/prod."`
-	Follow    bool   `short:"f" help:"Go on with new requests until Ctrl-C."`
-	RequestID string `name:"request-id" help:"Only this request: the id in the response header x-amzn-RequestId." placeholder:"ID"`
-	Status    string `help:"Only requests that got this status, such as 403, or one of a class, such as 5xx." placeholder:"STATUS"`
-	Path      string `help:"Only requests whose path, with the stage, contains this text." placeholder:"TEXT"`
+	Stage     string `arg:"" name:"api/stage" help:"Id or name of the API, and the stage, such as orders/prod."`
+	Follow    bool   `short:"f" help:"Keep printing new requests until Ctrl-C."`
+	RequestID string `name:"request-id" help:"Show only the request with this id, from the response header x-amzn-RequestId." placeholder:"ID"`
+	Status    string `help:"Show only requests with this status, such as 403, or class of statuses, such as 5xx." placeholder:"STATUS"`
+	Path      string `help:"Show only requests whose path, including the stage, contains this text." placeholder:"TEXT"`
 }
 
 // Help is shown by `postern logs --help`.
 func (Logs) Help() string {
-	return `Shows what a stage has logged about its latest requests, from all edges: the access log, in the stage's own format, and the
-execution log, which says step by step why a request got its answer. A stage logs what its settings say, as on AWS. These commands
-switch both logs on, without a new deployment:
+	return `Shows the logs of a stage's latest requests, from all edges. The access log uses the stage's own format, and the
+execution log explains each response step by step. As on AWS, the stage's settings determine what is logged. These
+commands enable both logs without a new deployment:
 
   aws iam create-role --role-name logs --assume-role-policy-document \
     '{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":{"Service":"apigateway.amazonaws.com"},"Action":"sts:AssumeRole"}}'
@@ -38,7 +38,8 @@ switch both logs on, without a new deployment:
     'op=replace,path=/accessLogSettings/destinationArn,value=arn:aws:logs:us-west-2:123456789012:log-group:calls' \
     'op=replace,path=/accessLogSettings/format,value=$context.requestId $context.status $context.path'
 
-An edge keeps the last 100 requests of each stage in memory, and more while somebody follows. postern edge --api-log keeps all in a file.
+An edge keeps the last 100 requests of each stage in memory, and more while --follow is running. To keep all requests
+in a file, use postern edge --api-log.
 
 Examples:
   postern logs orders/prod
@@ -69,7 +70,8 @@ func (c *Logs) Run(ctx context.Context, g *cli.Globals) error {
 		answer, err := client.ReadLogs(ctx, &adminv1.ReadLogsRequest{Query: q})
 		if err != nil {
 			if c.Follow && ctx.Err() != nil {
-				return nil // the user ended --follow
+				// The user interrupted --follow.
+				return nil
 			}
 			return err
 		}
@@ -101,7 +103,7 @@ func (c *Logs) Run(ctx context.Context, g *cli.Globals) error {
 	}
 }
 
-// complain says what is missing, once for each edge and reason.
+// complain reports missing logs, once for each edge and reason.
 func (c *Logs) complain(g *cli.Globals, answer *adminv1.ReadLogsResponse, before map[string]string) {
 	for _, edge := range slices.Sorted(maps.Keys(answer.GetUnreached())) {
 		if why := answer.GetUnreached()[edge]; before[edge] != why {
@@ -112,7 +114,7 @@ func (c *Logs) complain(g *cli.Globals, answer *adminv1.ReadLogsResponse, before
 	for _, edge := range slices.Sorted(maps.Keys(answer.GetPages())) {
 		delete(before, edge)
 		if n := answer.GetPages()[edge].GetMissed(); n > 0 {
-			g.Complain(fmt.Errorf("%d requests at edge %s were too fast to be shown", n, edge))
+			g.Complain(fmt.Errorf("%d requests at edge %s arrived too fast and were skipped", n, edge))
 		}
 	}
 }
@@ -170,6 +172,6 @@ func (l logLine) print(g *cli.Globals, stage string) {
 		})
 		return
 	}
-	// A body can have several lines, none of which may look like a line of the log.
+	// Indent the later lines of a multi-line body, so that they cannot be mistaken for log lines.
 	cli.Fprintf(g.Stdout, "%s  %s\n", at.Local().Format("15:04:05.000"), cli.Lines(strings.ReplaceAll(l.GetText(), "\n", `\n`)))
 }

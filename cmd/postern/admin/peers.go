@@ -40,7 +40,11 @@ type peersAddCmd struct {
 func (peersAddCmd) Help() string { return "Example:\n  postern admin peers add n4 10.0.0.14:4781" }
 
 func (c *peersAddCmd) Run(ctx context.Context, g *cli.Globals) error {
-	if _, err := cli.Call(ctx, &c.Client, adminv1.AdminClient.AddPeer, &adminv1.AddPeerRequest{Id: c.ID, Address: c.Address, Nonvoter: c.Nonvoter}); err != nil {
+	if _, err := cli.Call(ctx, &c.Client, adminv1.AdminClient.AddPeer, &adminv1.AddPeerRequest{
+		Id:       c.ID,
+		Address:  c.Address,
+		Nonvoter: c.Nonvoter,
+	}); err != nil {
 		return err
 	}
 	return g.Done("node %s added", c.ID)
@@ -49,16 +53,18 @@ func (c *peersAddCmd) Run(ctx context.Context, g *cli.Globals) error {
 type peersRemoveCmd struct {
 	cli.Client
 	ID    string `arg:"" help:"Id of the node."`
-	Force bool   `help:"Remove it even if the nodes that work are no majority afterwards: then nothing can be written until others return. Also remove it if the content of objects or functions can't be copied to the other nodes first."`
+	Force bool   `help:"Remove the node even if the remaining healthy nodes are not a majority, which blocks writes until more nodes return, or if the content of objects and functions cannot be copied to other nodes first."`
 }
 
 func (peersRemoveCmd) Help() string {
 	return "The content of objects and functions is first copied to enough of the other nodes, which can take a while.\n" +
-		"Afterwards a node with an empty data folder can join under the same id.\n\nExample:\n  postern admin peers remove n3"
+		"Afterwards a node with an empty data directory can join under the same id.\n\nExample:\n  postern admin peers remove n3"
 }
 
 func (c *peersRemoveCmd) Run(ctx context.Context, g *cli.Globals) error {
-	if _, err := cli.Call(ctx, &c.Client, adminv1.AdminClient.RemovePeer, &adminv1.RemovePeerRequest{Id: c.ID, Force: c.Force}); err != nil {
+	if _, err := cli.Call(
+		ctx, &c.Client, adminv1.AdminClient.RemovePeer, &adminv1.RemovePeerRequest{Id: c.ID, Force: c.Force},
+	); err != nil {
 		return err
 	}
 	return g.Done("node %s removed", c.ID)

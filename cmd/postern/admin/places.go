@@ -28,7 +28,15 @@ func (c *placesListCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	rows := [][]string{{"PLACE", "KIND", "AZ", "ADDRESS", "VERSION", "STATE", "REASON"}}
 	for _, p := range s.GetPlaces() {
-		rows = append(rows, []string{p.GetId(), p.GetKind(), p.GetAz(), p.GetAddress(), strconv.FormatUint(p.GetVersion(), 10), p.GetState(), p.GetReason()})
+		rows = append(rows, []string{
+			p.GetId(),
+			p.GetKind(),
+			p.GetAz(),
+			p.GetAddress(),
+			strconv.FormatUint(p.GetVersion(), 10),
+			p.GetState(),
+			p.GetReason(),
+		})
 	}
 	cli.Table(g.Stdout, rows)
 	return nil
@@ -36,16 +44,18 @@ func (c *placesListCmd) Run(ctx context.Context, g *cli.Globals) error {
 
 type placesRemoveCmd struct {
 	cli.Client
-	ID    string `arg:"" help:"Id of the place, as listed by admin places list, or of a DNS server, for all its places."`
-	Force bool   `help:"Remove it even if it serves: an edge then denies all calls at once."`
+	ID    string `arg:"" help:"Id of the place, as listed by admin places list. The id of a DNS server removes all its places."`
+	Force bool   `help:"Remove the place even if it is serving. A removed edge denies all requests immediately."`
 }
 
 func (placesRemoveCmd) Help() string {
-	return "For edges and DNS servers that no longer run. If a removed edge runs again, it denies all calls, until it is started with\nanother --id, or with the same one after its data folder (edges/ID) was removed.\n\nExample:\n  postern admin places remove edge2"
+	return "Use this command for edges and DNS servers that no longer run. If a removed edge runs again, it denies all requests.\nTo bring it back, start it with another --id, or delete its data directory (edges/ID) first.\n\nExample:\n  postern admin places remove edge2"
 }
 
 func (c *placesRemoveCmd) Run(ctx context.Context, g *cli.Globals) error {
-	if _, err := cli.Call(ctx, &c.Client, adminv1.AdminClient.RemovePlace, &adminv1.RemovePlaceRequest{Id: c.ID, Force: c.Force}); err != nil {
+	if _, err := cli.Call(
+		ctx, &c.Client, adminv1.AdminClient.RemovePlace, &adminv1.RemovePlaceRequest{Id: c.ID, Force: c.Force},
+	); err != nil {
 		return err
 	}
 	return g.Done("place %s removed", c.ID)

@@ -14,8 +14,8 @@ import (
 // ready asks the first node that answers whether it is ready.
 func (c *Status) ready(ctx context.Context, g *cli.Globals) error {
 	if role := roleBeside("/proc/1/cmdline"); role != "" && slices.Equal(c.API, []string{"http://127.0.0.1:4780"}) {
-		// The image's health check runs in every container, but only dev has a known address.
-		cli.Fprintf(g.Stdout, "not checked: the %s of this container tells it at its --listen-admin\n", role)
+		// The image's health check runs in every container, but only dev listens at a known address.
+		cli.Fprintf(g.Stdout, "not checked: the %s of this container reports its readiness at its --listen-admin address\n", role)
 		return nil
 	}
 	if _, err := c.Get(ctx, "/readyz"); err != nil {
@@ -29,10 +29,11 @@ func (c *Status) ready(ctx context.Context, g *cli.Globals) error {
 	return nil
 }
 
-// roleBeside returns the role that the main process of a container runs by itself, empty
-// if it is another program or dev.
+// roleBeside returns the role (server, edge or dns) of a container's main process. It returns an empty
+// string for dev and for other programs.
 func roleBeside(commandLine string) string {
-	text, _ := os.ReadFile(commandLine) // exists on Linux only
+	// The file exists only on Linux.
+	text, _ := os.ReadFile(commandLine)
 	words := strings.Split(string(text), "\x00")
 	if filepath.Base(words[0]) != "postern" {
 		return ""

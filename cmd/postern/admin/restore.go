@@ -20,22 +20,23 @@ import (
 
 type snapshotRestoreCmd struct {
 	File  string   `arg:"" help:"File that postern admin snapshot save wrote; - is standard input."`
-	Data  string   `required:"" help:"Data folder of the new node." placeholder:"DIR"`
+	Data  string   `required:"" help:"Data directory of the new node." placeholder:"DIR"`
 	ID    string   `default:"n1" help:"Id of the new node."`
 	Peers []string `help:"Initial voters with their gRPC addresses, as in postern server. By default the node starts alone, and others join it." placeholder:"ID=HOST:PORT"`
-	Keys  string   `help:"Data folder of the old cluster. Its keys are copied to the new one, and so is content that the backup lacks." placeholder:"DIR" type:"existingdir"`
-	Seen  uint64   `help:"Last version of a cluster that was restored from the same file before, as postern status shows it." placeholder:"VERSION"`
+	Keys  string   `help:"Data directory of the old cluster. Its keys, and any content that the backup lacks, are copied to the new node." placeholder:"DIR" type:"existingdir"`
+	Seen  uint64   `help:"If this file was restored before: the last version of that restored cluster, as postern status shows it." placeholder:"VERSION"`
 }
 
 // Help is shown by `postern admin snapshot restore --help`.
 func (snapshotRestoreCmd) Help() string {
-	return fmt.Sprintf(`Starts a new cluster with a saved state, after the old one is lost or to undo what can't be undone otherwise. Stop all old nodes
-first, and never start them again: edges and DNS servers could go back to them.
+	return fmt.Sprintf(`Starts a new cluster from a saved state, after the old cluster is lost or to undo an otherwise irreversible change.
+Stop all old nodes first, and never start them again, because edges and DNS servers could reconnect to them.
 
-The data folder needs ca.pem, pki/ca.key and pki/sealing.key of the old cluster, or access keys can't be used, and edges and DNS
-servers don't trust the new nodes: --keys copies them, or you do. The new cluster's versions begin at %d or more, above all of the old one's, so edges and DNS
-servers follow it at once. If you restore the same file again, they have also seen the versions of the first restored cluster: give
-its last one with --seen, or they refuse the new cluster.
+The data directory needs the old cluster's ca.pem, pki/ca.key and pki/sealing.key. Without them, access keys do not
+work, and edges and DNS servers do not trust the new nodes. Copy the files yourself, or use --keys. The new cluster's
+versions begin at %d or more, above all versions of the old cluster, so edges and DNS servers follow it immediately.
+If you restore the same file a second time, pass the last version of the first restored cluster with --seen. Otherwise
+edges and DNS servers, which have seen that version, reject the new cluster.
 
 Examples:
   postern admin snapshot restore monday.snapshot --data /var/lib/postern --keys /old/data
@@ -60,10 +61,11 @@ func (c *snapshotRestoreCmd) Run(_ context.Context, g *cli.Globals) error {
 	if nodes, err := controlplane.NodesIn(c.Data); err != nil {
 		return err
 	} else if len(nodes) > 0 && len(c.Peers) == 0 {
-		return fmt.Errorf("--data %s: has the data of %s already: choose another folder, or move the folder %s away", c.Data, strings.Join(nodes, ", "), controlplane.DataDir(c.Data, ""))
+		return fmt.Errorf("--data %s: has the data of %s already: choose another folder, or move the folder %s away",
+			c.Data, strings.Join(nodes, ", "), controlplane.DataDir(c.Data, ""))
 	}
 	dir := controlplane.DataDir(c.Data, c.ID)
-	// The content is collected beside the node's folder, which appears only when it is complete.
+	// The content is collected beside the node's directory, which appears only when it is complete.
 	staging := dir + ".content"
 	if err := os.RemoveAll(staging); err != nil { // An interrupted restore may have left it.
 		return err
@@ -111,13 +113,15 @@ func (c *snapshotRestoreCmd) Run(_ context.Context, g *cli.Globals) error {
 		cli.Fprintf(g.Stdout, "The backup is incomplete: %s. Upload it again, or copy nodes/ID/objects of an old node into the new folder.\n", describeMissing(lost))
 	}
 	if len(missing) > 0 {
-		cli.Fprintf(g.Stdout, "Before you start the node, copy from the data folder of an old one (--keys does it): %s\n", strings.Join(missing, ", "))
+		cli.Fprintf(g.Stdout,
+			"Before you start the node, copy from the data folder of an old one (--keys does it): %s\n",
+			strings.Join(missing, ", "))
 	}
 	return nil
 }
 
 // load reads the backup and stores its content in a directory. Backups of formats before 4 have no
-// content, so the old cluster's data folder supplies what is missing.
+// content, so the old cluster's data directory supplies what is missing.
 func (c *snapshotRestoreCmd) load(into string) (*savedState, error) {
 	saved, err := openSaved(c.File, into)
 	if err != nil || c.Keys == "" || len(saved.Missing()) == 0 {

@@ -14,14 +14,15 @@ import (
 )
 
 type rotateCACmd struct {
-	Begin  rotateBeginCmd  `cmd:"" help:"Create a new CA, which is trusted beside the old one."`
-	Switch rotateSwitchCmd `cmd:"" help:"Let the new CA sign. Refused while somebody doesn't trust it yet."`
-	Finish rotateFinishCmd `cmd:"" help:"End the trust in the old CA. Refused while somebody has a certificate from it."`
+	Begin  rotateBeginCmd  `cmd:"" help:"Create a new CA, and trust it alongside the old CA."`
+	Switch rotateSwitchCmd `cmd:"" help:"Start signing with the new CA. Fails while any process does not trust it yet."`
+	Finish rotateFinishCmd `cmd:"" help:"Stop trusting the old CA. Fails while any process still has a certificate from it."`
 }
 
 func (rotateCACmd) Help() string {
-	return `Replaces the cluster's CA while calls go on. Between the steps, copy the files that each of them names to the other machines. All
-processes read them within 10 seconds. Processes that share a data folder need no copies.
+	return `Replaces the cluster's CA in three steps, without interrupting requests. After each step, copy the files that it names
+to the other machines. All processes read the files within 10 seconds. Processes that share a data directory need no
+copies.
 
 Example:
   postern admin rotate-ca begin --data /var/lib/postern     # on one node
@@ -29,15 +30,15 @@ Example:
   postern admin rotate-ca finish --data /var/lib/postern    # on each node, after edges elsewhere got new certificates`
 }
 
-// rotateFlags are those of each step.
+// rotateFlags are the flags that all rotation steps share.
 type rotateFlags struct {
-	Data string `required:"" help:"Data folder of a control-plane node; it has the CA's key." placeholder:"DIR" type:"existingdir"`
+	Data string `required:"" help:"Data directory of a control-plane node, which contains the CA's key." placeholder:"DIR" type:"existingdir"`
 }
 
 type rotateBeginCmd struct{ rotateFlags }
 
 func (rotateBeginCmd) Help() string {
-	return "Clients of your APIs need the new ca.pem, too. Take your time: the old CA goes on signing until the next step.\n\nExample:\n  postern admin rotate-ca begin --data /var/lib/postern"
+	return "Clients of your APIs also need the new ca.pem. There is no hurry: the old CA keeps signing until the next step.\n\nExample:\n  postern admin rotate-ca begin --data /var/lib/postern"
 }
 
 func (c *rotateBeginCmd) Run(_ context.Context, g *cli.Globals) error {
@@ -57,15 +58,15 @@ Then run on each node: postern admin rotate-ca switch --data DIR
 	return nil
 }
 
-// checked is common to the steps that could cut somebody off.
+// checked contains the flags of the steps that could disconnect a process.
 type checked struct {
 	cli.Client
 	rotateFlags
-	Force bool `help:"Don't ask the cluster. Who isn't prepared is cut off."`
+	Force bool `help:"Skip the check of the cluster. Processes that are not prepared lose their connections."`
 }
 
-// await waits until all processes of the cluster are prepared, as far as they become so by
-// themselves. lacks says what one of them lacks, or "".
+// await waits until all processes of the cluster are ready for the next step. The function lacks describes
+// what a process is still missing, or returns an empty string.
 func (c *checked) await(ctx context.Context, lacks func([]*syncv1.Certificate) string) error {
 	if c.Force {
 		return nil
@@ -94,7 +95,9 @@ func (c *checked) await(ctx context.Context, lacks func([]*syncv1.Certificate) s
 			return nil
 		}
 		if time.Since(began) > rotatePatience {
-			return fmt.Errorf("not everybody is prepared. Repeat this command later, or with --force to leave them behind:\n- %s", strings.Join(missing, "\n- "))
+			return fmt.Errorf(
+				"some processes are not ready for this step. Repeat the command later, or use --force to disconnect them:\n- %s",
+				strings.Join(missing, "\n- "))
 		}
 		select {
 		case <-ctx.Done():
@@ -110,7 +113,7 @@ const rotatePatience = 25 * time.Second
 type rotateSwitchCmd struct{ checked }
 
 func (rotateSwitchCmd) Help() string {
-	return "Run it on each node, or once for nodes that share a data folder.\n\nExample:\n  postern admin rotate-ca switch --data /var/lib/postern"
+	return "Run it on each node, or once for nodes that share a data directory.\n\nExample:\n  postern admin rotate-ca switch --data /var/lib/postern"
 }
 
 func (c *rotateSwitchCmd) Run(ctx context.Context, g *cli.Globals) error {
@@ -122,7 +125,10 @@ func (c *rotateSwitchCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return fmt.Errorf("--data %s: has no pki/ca-next.key. `postern admin rotate-ca begin` creates it on one node; copy it from there. If this node has switched, go on with the next", c.Data)
 	}
 	err = c.await(ctx, func(list []*syncv1.Certificate) string {
-		if slices.ContainsFunc(list, func(held *syncv1.Certificate) bool { return held.GetKind() == pki.KindCA && held.GetSubject() == next }) {
+		if slices.ContainsFunc(
+			list,
+			func(held *syncv1.Certificate) bool { return held.GetKind() == pki.KindCA && held.GetSubject() == next },
+		) {
 			return ""
 		}
 		return "does not trust " + next + " yet: copy ca.pem to it"
@@ -147,7 +153,7 @@ Then run on each node: postern admin rotate-ca finish --data DIR
 type rotateFinishCmd struct{ checked }
 
 func (rotateFinishCmd) Help() string {
-	return "Afterwards, clients and machines elsewhere can get the shorter ca.pem, too: only then do they refuse certificates of the old CA.\n\nExample:\n  postern admin rotate-ca finish --data /var/lib/postern"
+	return "Afterwards ca.pem contains only the new CA. Distribute it to clients and other machines, which accept certificates of\nthe old CA until they have this file.\n\nExample:\n  postern admin rotate-ca finish --data /var/lib/postern"
 }
 
 func (c *rotateFinishCmd) Run(ctx context.Context, g *cli.Globals) error {

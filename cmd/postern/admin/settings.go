@@ -21,8 +21,8 @@ type settingsCmd struct {
 }
 
 func (settingsCmd) Help() string {
-	return `Shows the settings of the cluster, or changes those that are given. They apply at once, on all nodes, edges and DNS servers, and
-stay when nodes are restarted with other flags.
+	return `Shows the settings of the cluster, or changes the settings that you pass as flags. Changes apply immediately on all
+nodes, edges and DNS servers, and persist when nodes are restarted with other flags.
 
 Examples:
   postern admin settings
@@ -75,7 +75,7 @@ func (c *settingsCmd) Run(ctx context.Context, g *cli.Globals) error {
 	return nil
 }
 
-// settingsOf returns the settings by name. A custom DNS profile has its name alone.
+// settingsOf returns the settings by name. A custom DNS profile is represented only by its name.
 func settingsOf(s *adminv1.Settings) map[string]any {
 	all := map[string]any{}
 	fields := s.ProtoReflect().Descriptor().Fields()

@@ -24,8 +24,8 @@ import (
 )
 
 type snapshotCmd struct {
-	Save    snapshotSaveCmd    `cmd:"" help:"Save the state of a cluster, or of the folder of a stopped node."`
-	Inspect snapshotInspectCmd `cmd:"" help:"Check a saved state, and show what it has."`
+	Save    snapshotSaveCmd    `cmd:"" help:"Save the state of a running cluster, or of a stopped node's data directory."`
+	Inspect snapshotInspectCmd `cmd:"" help:"Verify a saved state, and summarize its contents."`
 	Restore snapshotRestoreCmd `cmd:"" help:"Create the data of a new cluster from a saved state."`
 }
 
@@ -35,18 +35,19 @@ const standardStream = "-"
 type snapshotSaveCmd struct {
 	cli.Client
 	File string `arg:"" help:"File to write; - is standard output. An existing file is replaced when the new one is complete."`
-	Data string `help:"Read the data folder of a stopped node instead of asking the cluster." placeholder:"DIR"`
-	ID   string `help:"Id of that node. By default, the one with the newest state is read, if the folder has several." placeholder:"ID"`
+	Data string `help:"Read the data directory of a stopped node instead of asking the cluster." placeholder:"DIR"`
+	ID   string `help:"Id of that node. If the directory contains several nodes, the default is the node with the newest state." placeholder:"ID"`
 }
 
 // Help is shown by `postern admin snapshot save --help`.
 func (snapshotSaveCmd) Help() string {
-	return `The file has everything that was written before: APIs, networks, DNS records, identities, settings, the audit log, objects and the
-code of functions. If no node has an intact copy of some content, the file is saved without it, and the exit code is 1. Secrets of
-access keys in it are encrypted with pki/sealing.key in the nodes' data folders, which you need to back up as well, with ca.pem
-and pki/ca.key.
+	return `The file contains everything written so far: APIs, networks, DNS records, identities, settings, the audit log, objects
+and the code of functions. If no node has an intact copy of some content, the file is saved without that content, and
+the exit code is 1. Secret access keys in the file are encrypted with pki/sealing.key from the nodes' data
+directories. Back up that key as well, together with ca.pem and pki/ca.key.
 
-With --data, it reads the disk of a node that has no cluster any more. Use the one that was the last to run: others may lack writes.
+With --data, the command reads the disk of a node whose cluster is gone. Use the node that stopped last, because the
+other nodes may lack writes.
 
 Examples:
   postern admin snapshot save monday.snapshot
@@ -78,7 +79,7 @@ func (c *snapshotSaveCmd) Run(ctx context.Context, g *cli.Globals) error {
 		if err := errors.Join(write(ctx, w), w.Flush()); err != nil {
 			return nil, err
 		}
-		// What can't be read again is no backup.
+		// Read the file back, because a backup that cannot be read is useless.
 		if _, err := f.Seek(0, io.SeekStart); err != nil {
 			return nil, err
 		}
@@ -111,7 +112,7 @@ func saveToStream(ctx context.Context, to io.Writer, write func(context.Context,
 	return saved.incomplete()
 }
 
-// contentDirs returns the content directories of all nodes in a data folder.
+// contentDirs returns the content directories of all nodes in a data directory.
 func contentDirs(data string) ([]string, error) {
 	nodes, err := os.ReadDir(controlplane.DataDir(data, ""))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -148,15 +149,15 @@ func (c *snapshotSaveCmd) fromCluster(ctx context.Context, w io.Writer) error {
 	}
 }
 
-// salvage returns the newest state of the nodes that have their data in a folder, or that
-// of the given one.
+// salvage returns the state of the given node in a data directory or, if id is empty, the newest state of
+// any node there.
 func salvage(data, id string) (newest *state.View, err error) {
 	nodes, err := controlplane.NodesIn(data)
 	switch {
 	case err != nil:
 		return nil, err
 	case len(nodes) == 0:
-		return nil, fmt.Errorf("--data %s: no node has its data here", data)
+		return nil, fmt.Errorf("--data %s: the directory contains no node's data", data)
 	case id != "" && !slices.Contains(nodes, id):
 		return nil, cli.Usagef("--id %s: %s has only %s", id, data, strings.Join(nodes, ", "))
 	case id != "":
@@ -305,7 +306,7 @@ type snapshotInspectCmd struct {
 }
 
 func (snapshotInspectCmd) Help() string {
-	return "Reads the whole file and its checksums. A damaged one is refused with the place of the damage.\n\nExample:\n  postern admin snapshot inspect monday.snapshot"
+	return "Reads the whole file and verifies its checksums. If the file is damaged, the error says where.\n\nExample:\n  postern admin snapshot inspect monday.snapshot"
 }
 
 func (c *snapshotInspectCmd) Run(_ context.Context, g *cli.Globals) error {

@@ -20,24 +20,24 @@ import (
 // Status is the command `postern status`.
 type Status struct {
 	cli.Client
-	Ready bool `help:"Only tell whether the node can be used, as /readyz does. The exit code is 1 if it can't, for health checks."`
+	Ready bool `help:"Report only whether the node is ready, as /readyz does. The exit code is 1 if it is not, for use in health checks."`
 }
 
 // Help is shown by `postern status --help`.
 func (Status) Help() string {
-	return `Shows the latest version (the raft index of the last write) and the leader. For each place, which is an edge, a name server or
-a resolver, it shows the version that the place acknowledged and by how many versions it lags. Faults of name servers are listed, too,
-in the words of postern fault add; postern fault list says how long they last. Under postern cluster, that list has only those that its
-supervisor has set; postern fault clear ends all.
+	return `Shows the latest version (the Raft index of the last write) and the leader. For each place (an edge, a name server or
+a resolver), it shows the acknowledged version and the lag in versions. Faults of name servers are listed in the
+syntax of postern fault add, and postern fault list shows how long they last. Under postern cluster, fault list shows
+only the faults that the supervisor has set; postern fault clear ends all faults.
 
-STATE is ready; starting; unreachable; nacked, if the place could not use some resources, which are listed with the reasons; or
-degraded, if it serves but can't do all that it should, such as write its cache.
+STATE is ready, starting, unreachable, nacked or degraded. A nacked place rejected some resources, which are listed
+with the reasons. A degraded place serves requests but has another problem, such as a cache that it cannot write.
 
-PROBLEM appears if a node's disk takes no writes, its state has diverged from the leader's, or it lacks the content of objects or
-functions. postern doctor says what to do.
+PROBLEM appears if a node's disk rejects writes, its state has diverged from the leader's, or it lacks the content of
+objects or functions. postern doctor suggests a fix.
 
-Without a leader, it shows what the node that answers knows: the nodes with their addresses, which of them can be reached, and its
-own version. The exit code is 1 then.
+If there is no leader, the exit code is 1, and the command shows what the responding node knows: the nodes and their
+addresses, which nodes are reachable, and its own version.
 
 Examples:
   postern status
@@ -46,7 +46,7 @@ Examples:
   postern status -o json | jq '.places[] | select(.state != "ready")'`
 }
 
-// The JSON output of status, which other commands share.
+// nodeJSON and the following types are the JSON output of status, which other commands share.
 type nodeJSON struct {
 	ID        string `json:"id"`
 	Address   string `json:"address"`
@@ -69,7 +69,7 @@ type placeJSON struct {
 	State       string `json:"state"`
 	Reason      string `json:"reason"`
 	LastContact string `json:"last_contact"`
-	// The resources that the place could not use in their newest form.
+	// Rejections lists the resources whose newest version the place rejected.
 	Rejections []cli.Rejection `json:"rejections,omitempty"`
 }
 
@@ -79,10 +79,10 @@ type statusJSON struct {
 	Nodes  []nodeJSON    `json:"nodes"`
 	Places []placeJSON   `json:"places"`
 	DNS    dnsStatusJSON `json:"dns"`
-	// What the addresses of VPCs are on this machine: loopback or sockets. It is missing
-	// if the cluster is on others.
+	// VPCAddresses says how VPC addresses are represented on this machine: loopback or sockets. It is
+	// omitted if the cluster runs on other machines.
 	VPCAddresses string `json:"vpc_addresses,omitempty"`
-	// Certificates that need attention.
+	// Certificates lists the certificates that need attention.
 	Certificates []cli.Held `json:"certificates,omitempty"`
 }
 
@@ -115,7 +115,17 @@ func placesJSON(places []*adminv1.Place) []placeJSON {
 		if ms := p.GetLastContactMs(); ms != 0 {
 			contact = cli.Timestamp(time.UnixMilli(ms))
 		}
-		out = append(out, placeJSON{p.GetId(), p.GetKind(), p.GetAz(), p.GetAddress(), p.GetVersion(), p.GetState(), p.GetReason(), contact, cli.Rejections(p.GetRejections())})
+		out = append(out, placeJSON{
+			p.GetId(),
+			p.GetKind(),
+			p.GetAz(),
+			p.GetAddress(),
+			p.GetVersion(),
+			p.GetState(),
+			p.GetReason(),
+			contact,
+			cli.Rejections(p.GetRejections()),
+		})
 	}
 	return out
 }
@@ -144,8 +154,7 @@ func (c *Status) Run(ctx context.Context, g *cli.Globals) error {
 	return nil
 }
 
-// translated reports whether the addresses of the cluster's VPCs stand for others on this
-// machine.
+// translated reports whether the cluster's VPC addresses are mapped to local addresses on this machine.
 func (c *Status) translated(ctx context.Context, client adminv1.AdminClient, s *adminv1.StatusResponse) bool {
 	for _, text := range c.API {
 		u, err := url.Parse(text)
@@ -209,7 +218,8 @@ func (c *Status) print(g *cli.Globals, s *adminv1.StatusResponse, translated boo
 	if leader == "" {
 		leader = "none"
 	}
-	cli.Fprintf(g.Stdout, "version %d   leader %s   dns profile %s, speed %g\n", s.GetIndex(), leader, s.GetDns().GetProfile(), s.GetDns().GetSpeed())
+	cli.Fprintf(g.Stdout, "version %d   leader %s   dns profile %s, speed %g\n",
+		s.GetIndex(), leader, s.GetDns().GetProfile(), s.GetDns().GetSpeed())
 	if translated {
 		cli.Fprintf(g.Stdout, "addresses in VPCs: %s\n", cli.VPCAddresses())
 	}
@@ -226,7 +236,16 @@ func (c *Status) print(g *cli.Globals, s *adminv1.StatusResponse, translated boo
 		if p.GetVersion() < s.GetIndex() {
 			lag = strconv.FormatUint(s.GetIndex()-p.GetVersion(), 10)
 		}
-		rows = append(rows, []string{p.GetId(), p.GetKind(), p.GetAz(), p.GetAddress(), strconv.FormatUint(p.GetVersion(), 10), lag, p.GetState(), p.GetReason()})
+		rows = append(rows, []string{
+			p.GetId(),
+			p.GetKind(),
+			p.GetAz(),
+			p.GetAddress(),
+			strconv.FormatUint(p.GetVersion(), 10),
+			lag,
+			p.GetState(),
+			p.GetReason(),
+		})
 	}
 	cli.Table(g.Stdout, rows)
 	cli.PrintRejections(g.Stdout, rejections)
@@ -247,7 +266,14 @@ func (c *Status) print(g *cli.Globals, s *adminv1.StatusResponse, translated boo
 func printNodes(w io.Writer, nodes []*adminv1.Node) {
 	rows := [][]string{{"NODE", "ADDRESS", "ROLE", "APPLIED", "REACHABLE", "PROBLEM"}}
 	for _, n := range nodes {
-		rows = append(rows, []string{n.GetId(), n.GetAddress(), n.GetRole(), strconv.FormatUint(n.GetApplied(), 10), yesNo(n.GetReachable()), problems(n)})
+		rows = append(rows, []string{
+			n.GetId(),
+			n.GetAddress(),
+			n.GetRole(),
+			strconv.FormatUint(n.GetApplied(), 10),
+			yesNo(n.GetReachable()),
+			problems(n),
+		})
 	}
 	if !slices.ContainsFunc(nodes, func(n *adminv1.Node) bool { return problems(n) != "" }) {
 		for i := range rows {

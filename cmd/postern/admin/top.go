@@ -18,16 +18,17 @@ import (
 // Top is the command `postern top`.
 type Top struct {
 	cli.Client
-	Every   float64 `short:"n" default:"1" help:"Seconds between two looks." placeholder:"SECONDS"`
-	Metrics string  `help:"Show the calls to each edge, too, from these metrics: those of the cluster, or of one edge." placeholder:"URL"`
+	Every   float64 `short:"n" default:"1" help:"Seconds between updates." placeholder:"SECONDS"`
+	Metrics string  `help:"Also show the requests to each edge, read from the metrics of the cluster or of one edge at this address." placeholder:"URL"`
 }
 
 // Help is shown by `postern top --help`.
 func (Top) Help() string {
-	return `Shows the cluster until Ctrl-C: the leader and the other nodes, how many versions a second are committed, which edges and places of
-DNS are behind or reject something, and the faults in force. A version has one write or, if many come at once, several.
+	return `Shows the cluster until Ctrl-C: the leader and the other nodes, the versions committed per second, the edges and DNS
+places that lag or reject resources, and the active faults. A version contains one write, or several if they arrive
+together.
 
-If the output is no terminal, it looks once. With -o json it prints an object a line.
+If the output is not a terminal, the command prints the view once. With -o json it prints one object per line.
 
 Examples:
   postern top
@@ -43,22 +44,24 @@ func (c *Top) Validate() error {
 	return nil
 }
 
-// glance is the cluster at one moment.
+// glance is a snapshot of the cluster's status.
 type glance struct {
 	at     time.Time
 	status *adminv1.StatusResponse
-	calls  []edgeCalls // up to now
+	// calls contains the cumulative request counts.
+	calls []edgeCalls
 }
 
 type topJSON struct {
 	Time string `json:"time"`
-	// What happens in a second is missing at the first look.
+	// The rates are omitted in the first snapshot.
 	PerSecond *float64    `json:"versions_per_second,omitempty"`
 	Calls     []edgeCalls `json:"calls,omitempty"`
 	statusJSON
 }
 
-// Run shows the cluster. A node that doesn't answer for a while ends nothing: that is when people look.
+// Run shows the cluster. It keeps running while a node does not respond, because that is when the view is
+// most useful.
 func (c *Top) Run(ctx context.Context, g *cli.Globals) error {
 	client, closeConn, err := c.Admin()
 	if err != nil {
@@ -113,7 +116,7 @@ func (c *Top) look(ctx context.Context, client adminv1.AdminClient) (*glance, er
 	return now, err
 }
 
-// since returns what has happened in a second since an earlier look, if there was one.
+// since returns the rates per second since an earlier snapshot, which may be nil.
 func (g *glance) since(last *glance) (versions *float64, calls []edgeCalls) {
 	if last == nil {
 		return nil, nil
@@ -125,7 +128,7 @@ func (g *glance) since(last *glance) (versions *float64, calls []edgeCalls) {
 // busiest is how many edges are shown with their calls.
 const busiest = 10
 
-// rows is what a look shows.
+// rows formats the snapshot for the screen.
 func (g *glance) rows(last *glance) []string {
 	s := g.status
 	rate, calls := g.since(last)
@@ -137,7 +140,8 @@ func (g *glance) rows(last *glance) []string {
 	if rate != nil {
 		speed = fmt.Sprintf(" (%.0f a second)", *rate)
 	}
-	cli.Fprintf(&b, "version %d%s   leader %s   dns profile %s, speed %g\n\n", s.GetIndex(), speed, leader, s.GetDns().GetProfile(), s.GetDns().GetSpeed())
+	cli.Fprintf(&b, "version %d%s   leader %s   dns profile %s, speed %g\n\n",
+		s.GetIndex(), speed, leader, s.GetDns().GetProfile(), s.GetDns().GetSpeed())
 	printNodes(&b, s.GetNodes())
 	for _, kind := range []struct{ name, is string }{{"edges", "edge"}, {"name servers", "authority"}, {"resolvers", "resolver"}} {
 		var places []*adminv1.Place
@@ -146,7 +150,8 @@ func (g *glance) rows(last *glance) []string {
 				places = append(places, p)
 			}
 		}
-		if len(places) == 0 || s.GetLeader() == "" { // who alone knows how far they are
+		// Only the leader knows the versions of the places.
+		if len(places) == 0 || s.GetLeader() == "" {
 			continue
 		}
 		cli.Fprintf(&b, "\n%d of %d %s show the version\n", progress.Shows(places, s.GetIndex()), len(places), kind.name)

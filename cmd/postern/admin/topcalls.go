@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// edgeCalls is what an edge was asked: up to now, or in a second.
+// edgeCalls counts an edge's requests, either in total or per second.
 type edgeCalls struct {
 	Edge    string  `json:"edge"`
 	Calls   float64 `json:"calls_per_second"`
@@ -47,7 +47,8 @@ func readCalls(metrics io.Reader) (all []edgeCalls, err error) {
 		for _, l := range m.GetLabel() {
 			labels[l.GetName()] = l.GetValue()
 		}
-		edge := cmp.Or(labels["edge"], "edge") // one that runs by itself does not say its name
+		// The metrics of a standalone edge have no edge label.
+		edge := cmp.Or(labels["edge"], "edge")
 		i := slices.IndexFunc(all, func(c edgeCalls) bool { return c.Edge == edge })
 		if i < 0 {
 			i, all = len(all), append(all, edgeCalls{Edge: edge})
@@ -60,8 +61,8 @@ func readCalls(metrics io.Reader) (all []edgeCalls, err error) {
 	return all, nil
 }
 
-// perSecond returns the calls between two looks, the busiest edge first. An edge that has started
-// between them is left out.
+// perSecond returns the request rates between two snapshots, with the busiest edge first. It omits edges
+// that started in between.
 func perSecond(before, now []edgeCalls, seconds float64) []edgeCalls {
 	out := []edgeCalls{}
 	for _, n := range now {

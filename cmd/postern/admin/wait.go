@@ -58,14 +58,14 @@ func (c *Wait) Run(ctx context.Context, g *cli.Globals) error {
 		if !heard || status.Code(err) != codes.Unavailable || ctx.Err() != nil {
 			return err
 		}
-		// The node stopped, or lost the leader, while the wait went on. Another may do.
+		// The node stopped or lost its leader during the wait, so retry with another node.
 		if c.Timeout > 0 {
 			req.TimeoutMs = max(1, (c.Timeout - time.Since(began)).Milliseconds())
 		}
 	}
 }
 
-// follow waits through one node. heard reports whether the node said anything.
+// follow waits through one node. heard reports whether the node sent any progress.
 func (c *Wait) follow(ctx context.Context, g *cli.Globals, client adminv1.AdminClient, req *adminv1.WaitRequest) (heard bool, err error) {
 	stream, err := client.Wait(ctx, req)
 	if err != nil {
@@ -84,7 +84,9 @@ func (c *Wait) follow(ctx context.Context, g *cli.Globals, client adminv1.AdminC
 		if !m.GetDone() {
 			if interactive {
 				done := int(m.GetTotal()) - len(m.GetBlocking())
-				cli.Fprintf(g.Stderr, "\r\033[K%s %d/%d places at version %d  %s", cli.Bar(done, int(m.GetTotal()), 30), done, m.GetTotal(), m.GetIndex(), cli.Blockers(m.GetBlocking()))
+				cli.Fprintf(g.Stderr, "\r\033[K%s %d/%d places at version %d  %s",
+					cli.Bar(done, int(m.GetTotal()), 30), done, m.GetTotal(), m.GetIndex(),
+					cli.Blockers(m.GetBlocking()))
 			}
 			continue
 		}
@@ -97,7 +99,9 @@ func (c *Wait) follow(ctx context.Context, g *cli.Globals, client adminv1.AdminC
 
 func (c *Wait) answer(g *cli.Globals, m *adminv1.WaitResponse) error {
 	if g.Output == "json" {
-		cli.JSON(g.Stdout, waitJSON{m.GetIndex(), m.GetReached(), m.GetWaitedMs(), placesJSON(m.GetBlocking()), placesJSON(m.GetDegraded())})
+		cli.JSON(g.Stdout, waitJSON{
+			m.GetIndex(), m.GetReached(), m.GetWaitedMs(), placesJSON(m.GetBlocking()), placesJSON(m.GetDegraded()),
+		})
 	} else if m.GetReached() {
 		places := fmt.Sprintf("all %d places show", m.GetTotal())
 		if m.GetTotal() == 1 {
@@ -108,7 +112,8 @@ func (c *Wait) answer(g *cli.Globals, m *adminv1.WaitResponse) error {
 			cli.Fprintf(g.Stdout, "  %s  %s  %s\n", p.GetId(), p.GetState(), p.GetReason())
 		}
 	} else {
-		cli.Fprintf(g.Stdout, "%d of %d places do not show version %d (waited %d ms)\n", len(m.GetBlocking()), m.GetTotal(), m.GetIndex(), m.GetWaitedMs())
+		cli.Fprintf(g.Stdout, "%d of %d places do not show version %d (waited %d ms)\n",
+			len(m.GetBlocking()), m.GetTotal(), m.GetIndex(), m.GetWaitedMs())
 		for _, p := range m.GetBlocking() {
 			cli.Fprintf(g.Stdout, "  %s  version %d  %s  %s\n", p.GetId(), p.GetVersion(), p.GetState(), p.GetReason())
 		}

@@ -1,13 +1,13 @@
-// Package api has the commands that work on whole APIs.
+// Package api contains the commands that work on whole APIs.
 package api
 
 // Commands are the commands `postern api …`.
 type Commands struct {
 	Example  exampleCmd       `cmd:"" help:"Print an example OpenAPI file."`
-	Import   importCmd        `cmd:"" longrunning:"" help:"Make or change an API as an OpenAPI file says, and deploy it."`
-	Diff     diffCmd          `cmd:"" help:"Say what an OpenAPI file would change at a stage, and who would gain or lose access."`
+	Import   importCmd        `cmd:"" longrunning:"" help:"Create or update an API from an OpenAPI file, and deploy it."`
+	Diff     diffCmd          `cmd:"" help:"Show what an OpenAPI file would change at a stage, and who would gain or lose access."`
 	List     listCmd          `cmd:"" help:"List the APIs and their stages."`
-	Balancer balancerCommands `cmd:"" help:"Say where the load balancers of VPC links are."`
+	Balancer balancerCommands `cmd:"" help:"Register the addresses of the load balancers behind VPC links."`
 }
 
 // Help is shown by `postern api --help`.

@@ -10,15 +10,16 @@ import (
 )
 
 type balancerCommands struct {
-	Set    setBalancerCmd             `cmd:"" help:"Say where a load balancer is."`
+	Set    setBalancerCmd             `cmd:"" help:"Set the addresses of a load balancer."`
 	List   cli.ListEntries[balancing] `cmd:"" default:"withargs" help:"List the addresses of load balancers."`
-	Remove cli.RemoveEntry[balancing] `cmd:"" help:"Forget where a load balancer is."`
+	Remove cli.RemoveEntry[balancing] `cmd:"" help:"Remove the addresses of a load balancer."`
 }
 
 // Help is shown by `postern api balancer --help`.
 func (balancerCommands) Help() string {
-	return `Integrations with a VPC link are sent to its network load balancer, which is on AWS. Edges send them to the addresses that these
-commands name in its place: any server that accepts connections, also one that has its address in a VPC.
+	return `On AWS, an integration with a VPC link sends requests to the link's network load balancer. In Postern, edges send them
+to the addresses that you register with these commands. Any server that accepts connections will do, including a
+server with an address in a VPC.
 
 Examples:
   postern api balancer set orders 127.0.0.1:8080
@@ -37,12 +38,12 @@ func (balancing) Entries() *cli.Entries { return &balancers }
 
 type setBalancerCmd struct {
 	cli.Client
-	Balancer  string   `arg:"" help:"The load balancer's name or ARN, or a pattern of it with * and ?."`
-	Addresses []string `arg:"" name:"address" help:"HOST:PORT, or HOST for the port of the integration's URI. Several take turns."`
+	Balancer  string   `arg:"" help:"Name or ARN of the load balancer, or a pattern with * and ?."`
+	Addresses []string `arg:"" name:"address" help:"HOST:PORT, or HOST to use the port of the integration's URI. Several addresses are used in turn."`
 }
 
 func (setBalancerCmd) Help() string {
-	return `An exact name wins over all patterns, and the longest pattern over others.
+	return `An exact name takes precedence over patterns, and a longer pattern over a shorter one.
 
 Examples:
   postern api balancer set orders 10.0.0.5:80 10.0.1.5:80

@@ -24,11 +24,12 @@ type diffCmd struct {
 
 // Help is shown by `postern api diff --help`.
 func (diffCmd) Help() string {
-	return `Says what would change for callers of a stage if the file were imported and deployed to it: methods, models and settings, and who
-gains and who loses access, by the methods' authorization, by API keys and by the resource policy. Nothing is changed. The file
-is compared with what the stage serves, not with the API as it was changed since.
+	return `Shows what would change for the callers of a stage if the file were imported and deployed: methods, models and
+settings. It also shows who would gain or lose access through the methods' authorization, API keys and the resource
+policy. Nothing is changed. The file is compared with the stage's current deployment, so undeployed changes to the API
+are ignored.
 
-The exit code is 0 if nothing would change, 1 if something would, and 2 if the command can't tell.
+The exit code is 0 if nothing would change, 1 if something would, and 2 if the comparison failed.
 
 Examples:
   postern api diff shop.yaml prod
@@ -50,11 +51,19 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	t, err := c.compare(ctx)
 	if err != nil {
 		g.Complain(err)
-		return cli.ExitUsage // as diff has it
+		// Like diff(1), exit with 2 on errors.
+		return cli.ExitUsage
 	}
 	d := t.difference
 	if g.Output == "json" {
-		cli.JSON(g.Stdout, differences{API: t.id, Stage: t.stage, Made: t.served == nil, Equal: d.None(), Warnings: append([]string{}, t.warnings...), Difference: d})
+		cli.JSON(g.Stdout, differences{
+			API:        t.id,
+			Stage:      t.stage,
+			Made:       t.served == nil,
+			Equal:      d.None(),
+			Warnings:   append([]string{}, t.warnings...),
+			Difference: d,
+		})
 	} else {
 		for _, warning := range t.warnings {
 			cli.Fprintf(g.Stderr, "warning: %s\n", warning)
@@ -81,7 +90,7 @@ func (c *diffCmd) compare(ctx context.Context) (*target, error) {
 		return nil, err
 	}
 	if id == "" {
-		return nil, fmt.Errorf("there is no API with the title of %s: postern api import makes it, and --id names one with another name", c.File)
+		return nil, fmt.Errorf("there is no API with the title of %s: create it with postern api import, or select another API with --id", c.File)
 	}
 	t, err := targetOf(ctx, config, id, c.Stage)
 	if err != nil {
@@ -119,7 +128,7 @@ func write(w io.Writer, t *target) {
 	}
 }
 
-// shortList names some of many methods.
+// shortList joins the methods, and abbreviates a long list.
 func shortList(methods []string) string {
 	const most = 5
 	if more := len(methods) - most; more > 1 {

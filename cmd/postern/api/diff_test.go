@@ -40,7 +40,7 @@ components:
 `
 	before := shop + "  /a: " + method + "  /b: " + method + more
 
-	if exit, _, said := run(before, "diff", file, "dev"); exit != 2 || !strings.Contains(said, "postern api import makes it") {
+	if exit, _, said := run(before, "diff", file, "dev"); exit != 2 || !strings.Contains(said, "create it with postern api import") {
 		t.Errorf("no API: exit code %d, %s", exit, said)
 	}
 	if exit, _, said := run(before, "import", file); exit != 0 {

@@ -26,21 +26,22 @@ type importCmd struct {
 	cli.Client
 	cli.Regional
 	File    string `arg:"" help:"OpenAPI 3.0 or Swagger 2.0, in YAML or JSON."`
-	Stage   string `default:"dev" help:"The stage to deploy to. It is made if it does not exist."`
+	Stage   string `default:"dev" help:"Stage to deploy to. It is created if it does not exist."`
 	ID      string `name:"id" help:"Id or name of the API to update. By default the file's title selects the API, which is created if it does not exist." placeholder:"API"`
-	Private bool   `help:"Make a new API private. The file then needs x-amazon-apigateway-policy. An API that exists keeps its type."`
+	Private bool   `help:"Create the API as a private API, which requires x-amazon-apigateway-policy in the file. An existing API keeps its type."`
 	Watch   bool   `help:"Import and deploy the file again whenever it is saved, until Ctrl-C."`
 
-	last deployment // of --watch
+	// last is the previous deployment of --watch.
+	last deployment
 }
 
 type deployment struct{ api, id string }
 
 // Help is shown by `postern api import --help`.
 func (importCmd) Help() string {
-	return `The API becomes what the file says: what the file lacks is removed from it. Stages, API keys and usage plans stay. The extensions of
-API Gateway, x-amazon-apigateway-..., say what answers the calls. After the first time, the command prints what has changed for
-callers of the stage; postern api diff says so beforehand.
+	return `The file replaces the API's definition, so anything that the file lacks is removed. Stages, API keys and usage plans
+are kept. API Gateway's extensions (x-amazon-apigateway-...) define the integrations. When it updates an API, the
+command prints what has changed for the stage's callers; postern api diff shows the same in advance.
 
 Examples:
   postern api import shop.yaml
@@ -67,7 +68,8 @@ func (c *importCmd) Run(ctx context.Context, g *cli.Globals) error {
 			return err
 		}
 		if ctx.Err() != nil {
-			return nil // the user ended --watch
+			// The user interrupted --watch.
+			return nil
 		}
 		if err != nil {
 			g.Complain(err)
@@ -78,8 +80,9 @@ func (c *importCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 }
 
-// changed waits until the file has another text, and returns that. It returns nil when the user ends
-// the command. While an editor replaces the file, it may be missing or empty.
+// changed waits until the file's content changes, and returns the new content. It returns nil if the user
+// interrupts the command. It ignores a missing or empty file, which an editor may leave briefly while
+// saving.
 func (c *importCmd) changed(ctx context.Context, before []byte) []byte {
 	for {
 		if !sched.Sleep(ctx, lookEvery) {
@@ -91,7 +94,7 @@ func (c *importCmd) changed(ctx context.Context, before []byte) []byte {
 	}
 }
 
-// deployed is what one import did.
+// deployed is the result of one import.
 type deployed struct {
 	API      string   `json:"api_id"`
 	Name     string   `json:"name"`
@@ -101,8 +104,10 @@ type deployed struct {
 	Changes  []string `json:"changes"`
 	Warnings []string `json:"warnings"`
 
-	methods int  // of a new API
-	private bool // clients in VPCs find a new API at once
+	// methods is the number of methods of a new API.
+	methods int
+	// private is true for a private API, whose name resolves in VPCs immediately.
+	private bool
 }
 
 func (c *importCmd) deploy(ctx context.Context, g *cli.Globals, config aws.Config, text []byte) error {
@@ -156,7 +161,7 @@ func (c *importCmd) deploy(ctx context.Context, g *cli.Globals, config aws.Confi
 		}
 		return err
 	}
-	// What the import has said already is not said again.
+	// Do not repeat the warnings of the import.
 	more := slices.DeleteFunc(remarks(made.ResultMetadata), func(r string) bool { return slices.Contains(out.Warnings, r) })
 	out.warn(g, more)
 	out.Warnings = append(out.Warnings, more...)
@@ -168,17 +173,18 @@ func (c *importCmd) deploy(ctx context.Context, g *cli.Globals, config aws.Confi
 	return nil
 }
 
-// replace deletes the deployment that --watch made before this one. Each has all of the API, and
-// nobody would delete those of a day of saving.
+// replace deletes the previous deployment of --watch. Each deployment stores the whole API, and a day of
+// editing would otherwise leave many behind.
 func (c *importCmd) replace(ctx context.Context, client *apigateway.Client, by deployment) {
 	if c.last.api == by.api {
-		// It is refused if another stage has the deployment now, which then stays.
+		// The deletion fails if another stage now uses the deployment, which is then kept.
 		_, _ = client.DeleteDeployment(ctx, &apigateway.DeleteDeploymentInput{RestApiId: &c.last.api, DeploymentId: &c.last.id})
 	}
 	c.last = by
 }
 
-// explained returns the service's message and remarks alone, or the cause of a call that did not arrive.
+// explained reduces an SDK error to the service's message and Postern's warnings. It returns other errors
+// unchanged.
 func explained(err error) error {
 	refused, ok := errors.AsType[smithy.APIError](err)
 	if !ok {
@@ -191,7 +197,7 @@ func explained(err error) error {
 	return errors.New(strings.Join(lines, "\n"))
 }
 
-// remarkHeader has what Postern says about a call beside AWS's answer.
+// remarkHeader is the response header in which Postern adds its own warnings to AWS's response.
 const remarkHeader = "X-Postern-Warning"
 
 func remarks(answer middleware.Metadata) []string {
@@ -201,7 +207,7 @@ func remarks(answer middleware.Metadata) []string {
 	return nil
 }
 
-// warn prints warnings, which JSON output has as a member.
+// warn prints warnings. It does nothing with -o json, where they are part of the result.
 func (d *deployed) warn(g *cli.Globals, warnings []string) {
 	if g.Output == "json" {
 		return
@@ -229,7 +235,7 @@ func (d *deployed) print(g *cli.Globals) {
 	}
 	cli.Fprintf(g.Stdout, "Deployed: %s\n", d.URL)
 	if d.Made && !d.private {
-		// A call before that gets "no such host", which its resolver then remembers.
+		// An earlier request would get "no such host", which the resolver then caches.
 		cli.Fprintf(g.Stdout, "When postern wait --latest returns, its name resolves everywhere.\n")
 	}
 }

@@ -19,16 +19,19 @@ import (
 
 // target is a stage to which a definition may be deployed.
 type target struct {
-	client          *apigateway.Client
-	id, stage       string // of the API
+	client *apigateway.Client
+	// id is the API's id, and stage is the stage's name.
+	id, stage       string
 	account, region string
 	private         bool
-	served          *statev1.Deployment // nil: there is no such stage
-	warnings        []string            // about the definition, after compare
-	difference      *difference.Difference
+	// served is the stage's current deployment, or nil if the stage does not exist.
+	served *statev1.Deployment
+	// warnings contains the warnings about the definition. It is set by compare.
+	warnings   []string
+	difference *difference.Difference
 }
 
-// targetOf asks what a stage of an API serves.
+// targetOf fetches the current deployment of a stage.
 func targetOf(ctx context.Context, config aws.Config, id, stage string) (*target, error) {
 	t := &target{client: apigateway.NewFromConfig(config), id: id, stage: stage, region: config.Region}
 	who, err := sts.NewFromConfig(config).GetCallerIdentity(ctx, &sts.GetCallerIdentityInput{})
@@ -44,7 +47,11 @@ func targetOf(ctx context.Context, config aws.Config, id, stage string) (*target
 		t.private = len(c.Types) == 1 && c.Types[0] == types.EndpointTypePrivate
 	}
 	export, err := t.client.GetExport(ctx, &apigateway.GetExportInput{
-		RestApiId: &id, StageName: &stage, ExportType: aws.String("oas30"), Accepts: aws.String("application/json"), Parameters: map[string]string{"extensions": "apigateway"},
+		RestApiId:  &id,
+		StageName:  &stage,
+		ExportType: aws.String("oas30"),
+		Accepts:    aws.String("application/json"),
+		Parameters: map[string]string{"extensions": "apigateway"},
 	})
 	if isNotFound(err) {
 		return t, nil
@@ -54,7 +61,7 @@ func targetOf(ctx context.Context, config aws.Config, id, stage string) (*target
 	}
 	read, err := t.read(export.Body)
 	if err != nil {
-		return nil, fmt.Errorf("read what the stage %s serves: %w", stage, err)
+		return nil, fmt.Errorf("read the deployment of stage %s: %w", stage, err)
 	}
 	t.served = read.Content
 	return t, nil
@@ -90,7 +97,7 @@ func (t *target) compare(text []byte) error {
 	return err
 }
 
-// methods counts those of a definition.
+// methods counts the methods of a definition.
 func methods(read *openapi.API) (n int) {
 	for _, r := range read.Content.GetResources() {
 		n += len(r.GetResourceMethods())

@@ -1,4 +1,4 @@
-// Package chaos has the commands that run experiments against a cluster and judge it by its
+// Package chaos contains the commands that run experiments against a cluster and judge it by its
 // guarantees. Their work is done by the packages below chaos.
 package chaos
 
@@ -18,20 +18,21 @@ import (
 type Commands struct {
 	Run    runCmd    `cmd:"" help:"Run an experiment, and check every guarantee."`
 	List   listCmd   `cmd:"" help:"List the built-in experiments."`
-	Random randomCmd `cmd:"" help:"Run faults that are drawn by a seed."`
+	Random randomCmd `cmd:"" help:"Inject random faults, chosen by a seed."`
 	Pairs  pairsCmd  `cmd:"" help:"Run all pairs of faults."`
-	Stop   stopCmd   `cmd:"" help:"Stop the experiment that runs on a cluster, and roll back."`
-	Shrink shrinkCmd `cmd:"" help:"Reduce an experiment that fails to the steps that it needs."`
-	Check  checkCmd  `cmd:"" help:"Find the mistakes of experiments, without running them."`
-	Import importCmd `cmd:"" help:"Turn a template of AWS Fault Injection Service into an experiment."`
+	Stop   stopCmd   `cmd:"" help:"Stop the running experiment, and roll it back."`
+	Shrink shrinkCmd `cmd:"" help:"Reduce a failing experiment to the steps that cause the failure."`
+	Check  checkCmd  `cmd:"" help:"Check experiments for errors without running them."`
+	Import importCmd `cmd:"" help:"Convert an AWS Fault Injection Service template to an experiment."`
 }
 
 // Help is shown by `postern chaos --help`.
 func (Commands) Help() string {
-	return `An experiment says what must hold, breaks the cluster, and checks that it still does. Postern reads the format of Chaos Toolkit.
+	return `An experiment states a hypothesis, injects faults into the cluster, and checks that the hypothesis still holds.
+Experiments use the format of Chaos Toolkit.
 
-Exit codes: 0 if everything held, 1 if something speaks against the system (a deviation, a violated guarantee, a process that ended by
-itself), 2 if the run could not show what it was to show.
+Exit codes: 0 if everything held; 1 if the system failed (a deviation from the hypothesis, a violated guarantee, or a
+process that exited unexpectedly); 2 if the run was inconclusive.
 
 Examples:
   postern chaos list
@@ -40,12 +41,12 @@ Examples:
   postern chaos random --for 2m --seed 7`
 }
 
-// reading are the flags of commands that read experiments.
+// reading contains the flags of commands that read experiments.
 type reading struct {
-	SkipControls bool `help:"Leave out the controls that can't run here, such as logging by a function in Python. Safeguards stay."`
+	SkipControls bool `help:"Skip the controls that Postern cannot run, such as logging through a Python function. Safeguards still run."`
 }
 
-// note is something that is wrong with a file, or ignored in it.
+// note is an error in a file, or a remark about an ignored part of the file.
 type note struct {
 	File    string `json:"file,omitempty"`
 	Line    int    `json:"line"`
@@ -65,7 +66,7 @@ func notes(file string, all []*document.Error) []note {
 	return out
 }
 
-// read reads an experiment. It is nil if there are mistakes.
+// read reads an experiment. The experiment is nil if the file contains errors.
 func (r reading) read(file string, variables map[string]any) (e *experiment.Experiment, text []byte, mistakes, ignored []note, err error) {
 	if text, err = load(file); err != nil {
 		return nil, nil, nil, nil, err
@@ -83,13 +84,14 @@ func (r reading) read(file string, variables map[string]any) (e *experiment.Expe
 	return e, text, notes(file, wrong), ignored, nil
 }
 
-// parse reads an experiment to run it, and prints its mistakes, or else what is ignored.
+// parse reads an experiment for a run, and prints its errors and ignored parts.
 func (r reading) parse(g *cli.Globals, file string, variables map[string]any) (*experiment.Experiment, []byte, error) {
 	e, text, mistakes, ignored, err := r.read(file, variables)
 	if err != nil {
 		return nil, nil, err
 	}
-	if g.Output != "json" { // there, the results have them
+	// With -o json, the ignored parts are included in the result instead.
+	if g.Output != "json" {
 		mistakes = slices.Concat(mistakes, ignored)
 	}
 	for _, n := range mistakes {
@@ -108,8 +110,8 @@ type checkCmd struct {
 
 // Help is shown by `postern chaos check --help`.
 func (checkCmd) Help() string {
-	return `Names every mistake with its line and column, and whatever of Chaos Toolkit Postern can't run, such as functions in Python.
-What is ignored, such as the keys of other tools, is named on standard error, and is no mistake.
+	return `Reports every error with its line and column, including features of Chaos Toolkit that Postern cannot run, such as
+Python functions. Ignored parts, such as the keys of other tools, are listed on standard error and are not errors.
 
 Example:
   postern chaos check experiments/*.yaml`
@@ -143,7 +145,7 @@ func (c *checkCmd) Run(g *cli.Globals) error {
 	return nil
 }
 
-// folder returns the name of a new folder for results.
+// folder returns the given directory, or else an unused name for a results directory.
 func folder(given, kind string) (string, error) {
 	if given != "" {
 		return given, nil

@@ -17,13 +17,14 @@ import (
 type randomCmd struct {
 	onCluster
 	simulated
-	For   time.Duration `default:"1m" help:"How long the faults take together. To begin and end them takes a little longer." placeholder:"DURATION"`
-	Apart time.Duration `help:"Quiet time between groups of five faults, on average. A simulation skips it." placeholder:"DURATION"`
+	For   time.Duration `default:"1m" help:"Total duration of the faults. Starting and ending them adds a little time." placeholder:"DURATION"`
+	Apart time.Duration `help:"Average quiet time between groups of five faults. A simulation skips this time." placeholder:"DURATION"`
 }
 
 // Help is shown by `postern chaos random --help`.
 func (randomCmd) Help() string {
-	return `Draws faults by --seed, which may overlap, and checks that no guarantee breaks. The same seed draws the same faults.
+	return `Injects random faults, which may overlap, and checks that no guarantee is violated. The same --seed selects the same
+faults.
 
 Examples:
   postern chaos random --for 10m --seed 42
@@ -36,7 +37,7 @@ func (c *randomCmd) Validate() error {
 		return fmt.Errorf("--for %v: must be 1s to 24h", c.For)
 	}
 	if c.Apart < 0 || c.Apart > c.For {
-		return fmt.Errorf("--apart %v: must be 0 to the time of --for", c.Apart)
+		return fmt.Errorf("--apart %v: must be between 0 and the value of --for", c.Apart)
 	}
 	return errors.Join(c.onCluster.Validate(), c.check(&c.onCluster))
 }
@@ -67,12 +68,13 @@ func (c *randomCmd) apart() string {
 
 type pairsCmd struct {
 	onCluster
-	For time.Duration `help:"Draw the pairs by --seed for about this long, with one report. By default each pair comes once, in several parts." placeholder:"DURATION"`
+	For time.Duration `help:"Run random pairs, chosen by --seed, for about this long, and write one report. By default every pair runs once, in several parts." placeholder:"DURATION"`
 }
 
 // Help is shown by `postern chaos pairs --help`.
 func (pairsCmd) Help() string {
-	return `Injects each two of the usual faults at the same time, which takes about 20 minutes. Each part of it has a report of its own.
+	return `Injects every pair of the common faults, two at a time. This takes about 20 minutes, and is split into parts with one
+report each.
 
 Examples:
   postern chaos pairs
@@ -104,7 +106,7 @@ func (c *pairsCmd) Run(ctx context.Context, g *cli.Globals) error {
 	return c.all(ctx, g, "pairs", chaos.Pairs(pairsAtOnce), "postern chaos pairs")
 }
 
-// all runs experiments that were drawn, on one cluster.
+// all runs generated experiments on one cluster.
 func (c *onCluster) all(ctx context.Context, g *cli.Globals, name string, texts [][]byte, again string) error {
 	c.drawn = true
 	dir, end, err := c.cluster(ctx, g)
@@ -130,23 +132,24 @@ func (c *onCluster) all(ctx context.Context, g *cli.Globals, name string, texts 
 	return cli.ExitCode(worst)
 }
 
-// worse returns the exit code of two runs together.
+// worse returns the combined exit code of two runs.
 func worse(a, b int) int {
 	if a == 0 || b == 0 {
 		return max(a, b)
 	}
-	return min(a, b) // 1 speaks against the system, 2 says nothing about it
+	// A failure (1) outweighs an inconclusive run (2).
+	return min(a, b)
 }
 
 type shrinkCmd struct {
 	onCluster
-	Results string `arg:"" name:"results" help:"Folder of a run that failed."`
+	Results string `arg:"" name:"results" help:"Results directory of a failed run."`
 }
 
 // Help is shown by `postern chaos shrink --help`.
 func (shrinkCmd) Help() string {
-	return `Repeats the run with fewer and fewer steps, each time on a new cluster, as long as it still fails. It writes the shortest
-experiment into the folder, and prints the command that runs it.
+	return `Repeats the run with fewer and fewer steps, each time on a new cluster, as long as it still fails. The command writes
+the shortest failing experiment to the directory, and prints the command that runs it.
 
 Example:
   postern chaos shrink chaos-random-1`
@@ -154,7 +157,8 @@ Example:
 
 // Validate is called by kong.
 func (c *shrinkCmd) Validate() error {
-	c.JUnit = "" // a file is for one run
+	// A JUnit file describes a single run, and shrinking makes many.
+	c.JUnit = ""
 	return c.onCluster.Validate()
 }
 
@@ -167,7 +171,7 @@ func (c *shrinkCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return couldNot(g, err)
 	}
-	// Of a flag that comes twice, the last one counts.
+	// If a flag is given twice, the last value wins.
 	if c.Rate != nil {
 		again = append(again, "--rate", fmt.Sprint(*c.Rate))
 	}
@@ -182,7 +186,8 @@ func (c *shrinkCmd) Run(ctx context.Context, g *cli.Globals) error {
 		runs++
 		failed, err := again.fails(ctx, text)
 		if err == nil {
-			cli.Fprintf(g.Stderr, "run %d, %s: %s\n", runs, cli.Counted(steps, "step"), map[bool]string{true: "fails", false: "passes"}[failed])
+			cli.Fprintf(g.Stderr, "run %d, %s: %s\n",
+				runs, cli.Counted(steps, "step"), map[bool]string{true: "fails", false: "passes"}[failed])
 		}
 		return failed, err
 	})

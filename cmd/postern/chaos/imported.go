@@ -8,13 +8,13 @@ import (
 )
 
 type importCmd struct {
-	File    string            `arg:"" help:"Experiment template, as JSON: what you pass to aws fis create-experiment-template, or get from get-experiment-template."`
-	Targets map[string]string `name:"target" help:"Members of the cluster that stand for a target of the template, such as Instances=edge1." placeholder:"NAME=MEMBERS"`
+	File    string            `arg:"" help:"Experiment template in JSON: the input of aws fis create-experiment-template, or the output of get-experiment-template."`
+	Targets map[string]string `name:"target" help:"Cluster members to use for a target of the template, such as Instances=edge1." placeholder:"NAME=MEMBERS"`
 }
 
 // Help is shown by `postern chaos import --help`.
 func (importCmd) Help() string {
-	return `Prints the experiment. What has no counterpart in a Postern cluster, or another one, is named on standard error.
+	return `Prints the experiment. Parts of the template that Postern omits or approximates are listed on standard error.
 
 Example:
   postern chaos import template.json --target Instances=az\ a > zone.yaml`

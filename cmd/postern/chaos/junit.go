@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/chaos/verdict"
 )
 
-// The part of JUnit's format that CI systems show.
+// testSuite is the subset of the JUnit format that CI systems display.
 type testSuite struct {
 	XMLName  xml.Name   `xml:"testsuite"`
 	Name     string     `xml:"name,attr"`
@@ -36,14 +36,21 @@ type message struct {
 	Text    string `xml:",chardata"`
 }
 
-// unfinished is what the file says until the run has a result.
+// unfinished is the content of the JUnit file until the run has a result.
 var unfinished = testSuite{Name: "chaos", Tests: 1, Errors: 1, Cases: []testCase{{
-	Name: "the run has a result", Class: "run", Error: &message{Message: "The run has no result: it could not start, or it was ended. What it printed says why."},
+	Name:  "the run has a result",
+	Class: "run",
+	Error: &message{Message: "The run has no result: it could not start, or it was ended. What it printed says why."},
 }}}
 
 // writeJUnit writes a test for each finding.
 func writeJUnit(name, title string, result *chaos.Result) error {
-	suite := testSuite{Name: title, Time: result.Journal.Duration, Tests: len(result.Outcome.Findings), Warnings: strings.Join(result.Outcome.Warnings, "\n")}
+	suite := testSuite{
+		Name:     title,
+		Time:     result.Journal.Duration,
+		Tests:    len(result.Outcome.Findings),
+		Warnings: strings.Join(result.Outcome.Warnings, "\n"),
+	}
 	for _, f := range result.Outcome.Findings {
 		one := testCase{Name: f.Name, Class: f.Kind}
 		said := &message{Message: f.String()}

@@ -11,10 +11,11 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 )
 
-// live prints what a run does. On a terminal, the last line says how it is, and is renewed.
+// live prints the progress of a run. On a terminal, it keeps a status line updated at the bottom.
 type live struct {
 	began time.Time
-	quiet bool // for scripts
+	// quiet is true if the output is for scripts.
+	quiet bool
 	renew bool
 
 	mu     sync.Mutex
@@ -23,10 +24,15 @@ type live struct {
 }
 
 func newLive(g *cli.Globals) *live {
-	return &live{began: time.Now(), quiet: g.Output == "json", renew: cli.IsTerminal(g.Stderr) && g.Output != "json", screen: cli.Screen{W: g.Stderr}}
+	return &live{
+		began:  time.Now(),
+		quiet:  g.Output == "json",
+		renew:  cli.IsTerminal(g.Stderr) && g.Output != "json",
+		screen: cli.Screen{W: g.Stderr},
+	}
 }
 
-// say prints a line that stays.
+// say prints a permanent line.
 func (l *live) say(format string, args ...any) {
 	if l.quiet {
 		return
@@ -40,7 +46,7 @@ func (l *live) say(format string, args ...any) {
 	}
 }
 
-// show renews the last line.
+// show updates the status line.
 func (l *live) show(now chaos.Now) {
 	if !l.renew {
 		return
@@ -51,7 +57,7 @@ func (l *live) show(now chaos.Now) {
 	l.screen.Draw(l.last)
 }
 
-// end removes the line that is renewed.
+// end removes the status line.
 func (l *live) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -75,7 +81,8 @@ func describe(now chaos.Now) string {
 		if f[0].Result == verdict.Held {
 			state = "holds"
 		}
-		parts = append(parts, fmt.Sprintf("%s: %q", state, f[0].Name)) // a narrow terminal cuts off the end
+		// Put the name last, because a narrow terminal truncates the line.
+		parts = append(parts, fmt.Sprintf("%s: %q", state, f[0].Name))
 	}
 	return strings.Join(parts, " · ")
 }

@@ -15,12 +15,13 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 )
 
-// flags are those with which `postern chaos run` repeats a run. The results have them in a file.
+// flags are the flags with which `postern chaos run` repeats a run. They are saved in the results
+// directory.
 type flags []string
 
 const flagsFile = "flags.json"
 
-// special are the characters that a shell does not take as they are.
+// special contains the characters that must be quoted for a shell.
 const special = " \t\n'\"`\\$!*?[]{}()<>|&;#~^"
 
 // String quotes the flags for a shell. Each has a space before it.
@@ -35,7 +36,7 @@ func (f flags) String() string {
 	return b.String()
 }
 
-// keep writes what a repetition needs beside the results.
+// keep saves the flags and the experiment in the results directory, so that the run can be repeated.
 func (f flags) keep(out string, experiment []byte) error {
 	text, err := json.Marshal(f)
 	if err != nil {
@@ -44,7 +45,7 @@ func (f flags) keep(out string, experiment []byte) error {
 	return errors.Join(chaos.Copy(out, experiment), os.WriteFile(filepath.Join(out, flagsFile), append(text, '\n'), 0o600))
 }
 
-// flagsOf returns the flags that repeat the run whose results are in a folder.
+// flagsOf returns the flags that repeat the run whose results are in a directory.
 func flagsOf(results string) (f flags, err error) {
 	text, err := os.ReadFile(filepath.Join(results, flagsFile))
 	if errors.Is(err, os.ErrNotExist) {
@@ -54,12 +55,13 @@ func flagsOf(results string) (f flags, err error) {
 		err = json.Unmarshal(text, &f)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("how to repeat the run: %w", err)
+		return nil, fmt.Errorf("read the flags of the run: %w", err)
 	}
 	return f, nil
 }
 
-// olderFlags reads the results of versions without flagsFile, which kept those of simulations alone.
+// olderFlags reads the flags from results that predate flagsFile. Those versions saved only the settings of
+// simulations.
 func olderFlags(results string) (flags, error) {
 	text, err := os.ReadFile(filepath.Join(results, "simulation.json"))
 	if errors.Is(err, os.ErrNotExist) {
@@ -79,11 +81,10 @@ func olderFlags(results string) (flags, error) {
 	return append((&simulated{Nodes: s.Nodes, Edges: s.Edges}).flags(s.Rate), "--seed", fmt.Sprint(s.Seed)), nil
 }
 
-// ending is how long a run that is interrupted may take to end its cluster.
+// ending is how long an interrupted run may take to stop its cluster.
 const ending = 30 * time.Second
 
-// fails runs an experiment as a command of its own, and reports whether something speaks against
-// the system.
+// fails runs an experiment in a child process, and reports whether it found a failure of the system.
 func (f flags) fails(ctx context.Context, text []byte) (bool, error) {
 	dir, err := os.MkdirTemp("", "postern-shrink-")
 	if err != nil {

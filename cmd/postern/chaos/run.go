@@ -23,15 +23,17 @@ import (
 	"github.com/posternhq/postern/internal/file/ownfolder"
 )
 
-// onCluster are the flags of commands that run experiments.
+// onCluster contains the flags of commands that run experiments.
 type onCluster struct {
-	Dir   string   `env:"POSTERN_CLUSTER_DIR" help:"Folder of a cluster that runs already (postern cluster up). By default the experiment gets a new cluster, which ends with it." placeholder:"DIR" type:"path"`
-	Out   string   `help:"New folder for the results: the report, the journal, the history and the verdicts. By default chaos-NAME-N in the current folder." placeholder:"DIR" type:"path"`
-	Rate  *float64 `help:"Operations that each client of the load begins in a second. There are about ten clients for each process. 0 is without load, and without verdicts. By default 20, and 2 with --sim." placeholder:"N"`
-	Seed  uint64   `default:"1" help:"Seed of everything that is random." placeholder:"N"`
-	again flags    // repeat this run, besides --seed and --rate
-	drawn bool     // the faults are drawn, and some may find their member killed or paused by another
-	JUnit string   `name:"junit" help:"Also write the verdicts to this file, in the format that CI systems read." placeholder:"FILE" type:"path"`
+	Dir  string   `env:"POSTERN_CLUSTER_DIR" help:"Directory of a running cluster (see postern cluster up). By default the experiment runs on a new, temporary cluster." placeholder:"DIR" type:"path"`
+	Out  string   `help:"New directory for the results: the report, the journal, the history and the verdicts. By default chaos-NAME-N in the current directory." placeholder:"DIR" type:"path"`
+	Rate *float64 `help:"Operations per second that each load client starts. There are about ten clients per process. 0 disables the load and the verdicts. The default is 20, or 2 with --sim." placeholder:"N"`
+	Seed uint64   `default:"1" help:"Seed of all random choices." placeholder:"N"`
+	// again contains the flags that repeat this run, except --seed and --rate.
+	again flags
+	// drawn is true for random faults, whose target another fault may have killed or paused.
+	drawn bool
+	JUnit string `name:"junit" help:"Also write the verdicts to this file as JUnit XML, for CI systems." placeholder:"FILE" type:"path"`
 }
 
 // Validate is called by kong.
@@ -39,7 +41,7 @@ func (c *onCluster) Validate() error {
 	if rate := c.rate(0); rate < 0 || rate > 1000 {
 		return fmt.Errorf("--rate %g: must be 0 to 1000", rate)
 	}
-	// Known before a run that takes minutes.
+	// Check the output paths now, rather than after a run that takes minutes.
 	if c.Out != "" {
 		if _, err := os.Lstat(c.Out); err == nil {
 			return fmt.Errorf("--out %s: exists already; name a new folder", c.Out)
@@ -56,7 +58,8 @@ func (c *onCluster) Validate() error {
 // Refused is called if the flags are wrong.
 func (c *onCluster) Refused() error { return c.begin() }
 
-// begin replaces the JUnit file of an earlier run, so that it stays in no case.
+// begin overwrites the JUnit file, so that the result of an earlier run can never be mistaken for this
+// run's.
 func (c *onCluster) begin() error {
 	if c.JUnit == "" {
 		return nil
@@ -64,7 +67,7 @@ func (c *onCluster) begin() error {
 	return writeSuite(c.JUnit, unfinished)
 }
 
-// usualRate is the load of a cluster of processes.
+// usualRate is the default of --rate for a cluster of real processes.
 const usualRate = 20
 
 // rate returns --rate, or another value if it was not given.
@@ -75,10 +78,10 @@ func (c *onCluster) rate(usual float64) float64 {
 	return *c.Rate
 }
 
-// cluster returns the folder of the cluster to break, and what ends it.
+// cluster returns the directory of the cluster to test, and a function that stops the cluster if it is
+// temporary.
 func (c *onCluster) cluster(ctx context.Context, g *cli.Globals) (dir string, end func() error, err error) {
-	// What is broken is mended, too, when whoever reads the output has gone: writing to them is an
-	// error then, and not the end of this process.
+	// Catch SIGPIPE, so that the faults are still cleaned up if the reader of the output exits.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	if c.Dir != "" {
 		return c.Dir, func() error { return nil }, nil
@@ -87,7 +90,8 @@ func (c *onCluster) cluster(ctx context.Context, g *cli.Globals) (dir string, en
 	if err != nil {
 		return "", nil, fmt.Errorf("find the postern binary: %w", err)
 	}
-	// It has the key of the cluster's CA, so it must not stay if this process is killed.
+	// The directory contains the key of the cluster's CA, so it must be cleaned up even if this process is
+	// killed.
 	own, err := ownfolder.New("postern-chaos-")
 	if err != nil {
 		return "", nil, err
@@ -114,11 +118,12 @@ type runCmd struct {
 
 // Help is shown by `postern chaos run --help`.
 func (runCmd) Help() string {
-	return `Checks the hypothesis, runs the method and the rollbacks, and checks again. Meanwhile writers, readers, callers of APIs and DNS
-clients put the cluster under load. What they were answered is judged by the guarantees (docs/guarantees.md).
+	return `Checks the hypothesis, runs the method and the rollbacks, and checks the hypothesis again. Meanwhile, writers,
+readers, API callers and DNS clients put the cluster under load. The responses that they receive are checked against
+the guarantees (docs/guarantees.md).
 
-Exit codes: 0 if everything held, 1 if something speaks against the system (a deviation, a violated guarantee, a process that ended by
-itself), 2 if the run could not show what it was to show.
+Exit codes: 0 if everything held; 1 if the system failed (a deviation from the hypothesis, a violated guarantee, or a
+process that exited unexpectedly); 2 if the run was inconclusive.
 
 An experiment that cuts the leader off for 20 seconds:
 
@@ -214,7 +219,10 @@ func couldNot(g *cli.Globals, err error) error {
 }
 
 // one runs an experiment, prints its results and returns its exit code.
-func (c *onCluster) one(ctx context.Context, g *cli.Globals, dir, name string, e *experiment.Experiment, text []byte, variables map[string]any, again string) (code int, err error) {
+func (c *onCluster) one(
+	ctx context.Context, g *cli.Globals, dir, name string,
+	e *experiment.Experiment, text []byte, variables map[string]any, again string,
+) (code int, err error) {
 	out, err := folder(c.Out, name)
 	if err != nil {
 		return 0, err
@@ -237,13 +245,20 @@ func (c *onCluster) one(ctx context.Context, g *cli.Globals, dir, name string, e
 		}
 		shown.say("%-9s  %s: %s", phase, r.Name(), state)
 	}
-	judging := func() { shown.say("judging what the clients were answered") }
-	begun := func() error { // so that a run that is killed can be repeated, too
+	judging := func() { shown.say("checking the clients' responses against the guarantees") }
+	// Save the flags at the start, so that even a killed run can be repeated.
+	begun := func() error {
 		return append(c.again, "--seed", fmt.Sprint(c.Seed), "--rate", fmt.Sprint(c.rate(usualRate))).keep(out, text)
 	}
 	result, err := chaos.Run(ctx, chaos.Config{
-		Experiment: e, Variables: variables, Cluster: dir, Out: out, Rate: c.rate(usualRate), Seed: c.Seed, Judged: verdict.Config{Drawn: c.drawn},
-		Replay: c.Dir == "", Command: again, Watch: watch, Begun: begun, Judging: judging, Now: shown.show,
+		Experiment: e,
+		Variables:  variables,
+		Cluster:    dir,
+		Out:        out,
+		Rate:       c.rate(usualRate),
+		Seed:       c.Seed,
+		Judged:     verdict.Config{Drawn: c.drawn},
+		Replay:     c.Dir == "", Command: again, Watch: watch, Begun: begun, Judging: judging, Now: shown.show,
 	})
 	shown.end()
 	if err != nil {
@@ -261,7 +276,14 @@ func (c *onCluster) tell(g *cli.Globals, e *experiment.Experiment, result *chaos
 		}
 	}
 	if g.Output == "json" {
-		cli.JSON(g.Stdout, map[string]any{"status": result.Journal.Status, "deviated": result.Journal.Deviated, "outcome": result.Outcome, "verdicts": result.Verdicts, "ignored": notes("", e.Notes), "report": page})
+		cli.JSON(g.Stdout, map[string]any{
+			"status":   result.Journal.Status,
+			"deviated": result.Journal.Deviated,
+			"outcome":  result.Outcome,
+			"verdicts": result.Verdicts,
+			"ignored":  notes("", e.Notes),
+			"report":   page,
+		})
 		return nil
 	}
 	rows := [][]string{{"GUARANTEE", "RESULT", "OBSERVATIONS", ""}}

@@ -19,10 +19,10 @@ import (
 	"github.com/posternhq/postern/deploy/processes"
 )
 
-// simulated are the flags of commands that can run in simulation.
+// simulated contains the flags of commands that can run in simulation.
 type simulated struct {
 	Sim   bool `help:"Simulate the cluster in this process, on virtual time, network and disks. The same seed gives the same history. See docs/chaos.md for what is simulated."`
-	Seeds int  `default:"1" help:"With --sim: how many seeds to try, from --seed on, on all processors." placeholder:"N"`
+	Seeds int  `default:"1" help:"With --sim: number of seeds to try, starting at --seed. They run on all CPU cores." placeholder:"N"`
 	Nodes int  `default:"3" help:"With --sim: control-plane nodes of the cluster." placeholder:"N"`
 	Edges int  `default:"2" help:"With --sim: edges of the cluster." placeholder:"N"`
 }
@@ -32,12 +32,13 @@ func (s *simulated) check(c *onCluster) error {
 	switch {
 	case !s.Sim && (s.Seeds != 1 || s.Nodes != 3 || s.Edges != 2):
 		return errors.New("--seeds, --nodes and --edges need --sim")
-	case s.Sim && c.Dir != "" && os.Getenv(processes.DirVariable) == "": // which is for other commands
-		return errors.New("--sim and --dir: a simulation has a cluster of its own")
+	case s.Sim && c.Dir != "" && os.Getenv(processes.DirVariable) == "":
+		// A directory from the environment is meant for other commands, and is ignored.
+		return errors.New("--sim and --dir can't be used together: a simulation creates its own cluster")
 	case s.Seeds < 1 || s.Seeds > 1_000_000:
 		return fmt.Errorf("--seeds %d: must be 1 to 1000000", s.Seeds)
 	case s.Seeds > 1 && (c.Out != "" || c.JUnit != ""):
-		return errors.New("--seeds: only a run with one seed has results for --out and --junit; repeat one that fails")
+		return errors.New("--seeds: --out and --junit require a single seed; use them when you repeat a failing seed")
 	case s.Nodes < 1 || s.Nodes > 7:
 		return fmt.Errorf("--nodes %d: must be 1 to 7", s.Nodes)
 	case s.Edges < 1 || s.Edges > 200:
@@ -48,7 +49,7 @@ func (s *simulated) check(c *onCluster) error {
 	return nil
 }
 
-// flags are those that repeat a simulation, but the seed.
+// flags returns the flags that repeat a simulation, except the seed.
 func (s *simulated) flags(rate float64) flags {
 	f := flags{"--sim"}
 	if s.Nodes != 3 {
@@ -67,9 +68,10 @@ func (s *simulated) flags(rate float64) flags {
 type drawn struct {
 	name string
 	text func(seed uint64) []byte
-	same *experiment.Experiment // nil if it depends on the seed
+	// same is the experiment if it is the same for all seeds, and nil otherwise.
+	same *experiment.Experiment
 	vars map[string]any
-	// again repeats the run with a seed.
+	// again returns the command that repeats the run with a seed.
 	again func(seed uint64) string
 }
 
@@ -86,9 +88,15 @@ func (d drawn) parse(seed uint64) (*experiment.Experiment, error) {
 
 // simulate runs an experiment with one seed or many.
 func (c *onCluster) simulate(ctx context.Context, g *cli.Globals, s simulated, d drawn) error {
-	// Simulations keep little and allocate much.
+	// Simulations allocate much but retain little, so collect garbage less often.
 	debug.SetGCPercent(400)
-	cfg := sim.Config{Variables: d.vars, Judged: verdict.Config{Drawn: c.drawn}, Nodes: s.Nodes, Edges: s.Edges, Rate: c.rate(sim.DefaultRate)}
+	cfg := sim.Config{
+		Variables: d.vars,
+		Judged:    verdict.Config{Drawn: c.drawn},
+		Nodes:     s.Nodes,
+		Edges:     s.Edges,
+		Rate:      c.rate(sim.DefaultRate),
+	}
 	if s.Seeds > 1 {
 		return search(ctx, g, sim.Search{Config: cfg, First: c.Seed, Seeds: s.Seeds, Experiment: d.parse}, d.again)
 	}
@@ -114,7 +122,7 @@ func (c *onCluster) simulate(ctx context.Context, g *cli.Globals, s simulated, d
 	return cli.ExitCode(result.Outcome.ExitCode)
 }
 
-// progressEvery is how often a search says how far it is.
+// progressEvery is how often a search prints its progress.
 const progressEvery = 2 * time.Second
 
 // search tries many seeds, and prints the command for each that fails.
@@ -129,7 +137,8 @@ func search(ctx context.Context, g *cli.Globals, s sim.Search, again func(seed u
 			return
 		}
 		said = time.Now()
-		cli.Fprintf(g.Stderr, "%s %d of %d seeds, %s simulated, %d failed\n", cli.Bar(f.Seeds, s.Seeds, 20), f.Seeds, s.Seeds, f.Lasted.Round(time.Second), len(f.Failed))
+		cli.Fprintf(g.Stderr, "%s %d of %d seeds, %s simulated, %d failed\n",
+			cli.Bar(f.Seeds, s.Seeds, 20), f.Seeds, s.Seeds, f.Lasted.Round(time.Second), len(f.Failed))
 	}
 	found, err := s.Run(ctx)
 	if err != nil {
@@ -142,10 +151,18 @@ func search(ctx context.Context, g *cli.Globals, s sim.Search, again func(seed u
 	}
 	rows := [][]string{{"GUARANTEE", "HELD", "VIOLATED", "NOT EXERCISED", ""}}
 	for n, results := range found.Results[1:] {
-		rows = append(rows, []string{fmt.Sprint(n + 1), fmt.Sprint(results[check.Held]), fmt.Sprint(results[check.Violated]), fmt.Sprint(results[check.NotExercised]), check.Titles[n+1]})
+		rows = append(rows, []string{
+			fmt.Sprint(n + 1),
+			fmt.Sprint(results[check.Held]),
+			fmt.Sprint(results[check.Violated]),
+			fmt.Sprint(results[check.NotExercised]),
+			check.Titles[n+1],
+		})
 	}
 	cli.Table(g.Stdout, rows)
-	cli.Fprintf(g.Stdout, "\n%s, %s simulated in %s, %s of it quiet and skipped\n", cli.Counted(found.Seeds, "seed"), found.Lasted.Round(time.Second), took.Round(100*time.Millisecond), found.Skipped.Round(time.Second))
+	cli.Fprintf(g.Stdout, "\n%s, %s simulated in %s, %s of it quiet and skipped\n",
+		cli.Counted(found.Seeds, "seed"), found.Lasted.Round(time.Second), took.Round(100*time.Millisecond),
+		found.Skipped.Round(time.Second))
 	for _, f := range found.Failed[:min(len(found.Failed), 10)] {
 		cli.Fprintf(g.Stdout, "\nseed %d: %s\n  %s\n", f.Seed, strings.Join(f.Why, "; "), again(f.Seed))
 	}
@@ -155,8 +172,7 @@ func search(ctx context.Context, g *cli.Globals, s sim.Search, again func(seed u
 	return failed(found)
 }
 
-// failed returns the exit code of all seeds: something that speaks against the system outweighs what
-// could not be shown.
+// failed returns the combined exit code of all seeds. A failure outweighs an inconclusive run.
 func failed(found sim.Found) error {
 	worst := 0
 	for _, f := range found.Failed {
@@ -168,9 +184,21 @@ func failed(found sim.Found) error {
 func searched(f sim.Found, took time.Duration, again func(seed uint64) string) map[string]any {
 	failed := []map[string]any{}
 	for _, one := range f.Failed {
-		failed = append(failed, map[string]any{"seed": one.Seed, "verdicts": one.Verdicts, "deviated": one.Deviated, "exit_code": one.ExitCode, "why": one.Why, "command": again(one.Seed)})
+		failed = append(failed, map[string]any{
+			"seed":      one.Seed,
+			"verdicts":  one.Verdicts,
+			"deviated":  one.Deviated,
+			"exit_code": one.ExitCode,
+			"why":       one.Why,
+			"command":   again(one.Seed),
+		})
 	}
 	return map[string]any{
-		"seeds": f.Seeds, "simulated_seconds": f.Lasted.Seconds(), "skipped_seconds": f.Skipped.Seconds(), "seconds": took.Seconds(), "results": f.Results[1:], "failed": failed,
+		"seeds":             f.Seeds,
+		"simulated_seconds": f.Lasted.Seconds(),
+		"skipped_seconds":   f.Skipped.Seconds(),
+		"seconds":           took.Seconds(),
+		"results":           f.Results[1:],
+		"failed":            failed,
 	}
 }

@@ -12,7 +12,8 @@ type stopCmd struct{ cli.Processes }
 
 // Help is shown by `postern chaos stop --help`.
 func (stopCmd) Help() string {
-	return `The experiment rolls back, ends its faults, and reports what it has seen. So does the button on its page in the console.
+	return `The experiment rolls back, ends its faults, and reports its observations. The stop button on the experiment's page in
+the console does the same.
 
 Example:
   postern chaos stop`
@@ -20,7 +21,9 @@ Example:
 
 func (c *stopCmd) Run(ctx context.Context, g *cli.Globals) error {
 	var stopped processes.Experiment
-	if err := c.Call(ctx, http.MethodPost, "/experiment/stop", processes.Experiment{StoppedBy: "postern chaos stop"}, &stopped); err != nil {
+	if err := c.Call(
+		ctx, http.MethodPost, "/experiment/stop", processes.Experiment{StoppedBy: "postern chaos stop"}, &stopped,
+	); err != nil {
 		return err
 	}
 	return g.Done("%s stops", stopped.Title)

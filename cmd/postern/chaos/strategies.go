@@ -9,13 +9,12 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 )
 
-// strategies are the flags of Chaos Toolkit that take precedence over the key runtime of an
-// experiment.
+// strategies contains Chaos Toolkit's flags that override the key runtime of an experiment.
 type strategies struct {
 	RollbackStrategy    string  `help:"When to roll back: default (unless the run was interrupted or the hypothesis did not hold before), always, never or deviated." placeholder:"WHEN"`
 	HypothesisStrategy  string  `help:"When to check the hypothesis: default (before and after), before-method-only, after-method-only, during-method-only, continuously or skip." placeholder:"WHEN"`
 	HypothesisFrequency float64 `help:"Seconds between two checks during the method." placeholder:"SECONDS"`
-	FailFast            bool    `help:"End the method at the first deviation during it."`
+	FailFast            bool    `help:"Stop the method as soon as a check during the method deviates."`
 }
 
 func (s *strategies) valid() error {
@@ -49,7 +48,7 @@ func (s *strategies) apply(r *experiment.Runtime) {
 	r.FailFast = r.FailFast || s.FailFast
 }
 
-// flags are those that were given, to repeat a run.
+// given returns the flags that were set, for repeating a run.
 func (s *strategies) given() (text string) {
 	if s.RollbackStrategy != "" {
 		text += " --rollback-strategy " + s.RollbackStrategy

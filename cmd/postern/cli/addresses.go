@@ -7,7 +7,7 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// VPCAddresses says what the addresses of VPCs are on this machine.
+// VPCAddresses describes how VPC addresses are represented on this machine.
 func VPCAddresses() string {
 	if folder := netx.Doors(); folder != "" {
 		return fmt.Sprintf("sockets in %s, since loopback has 127.0.0.1 alone", folder)
@@ -15,7 +15,7 @@ func VPCAddresses() string {
 	return "127.x.x.x, on loopback"
 }
 
-// VPCAddressKind is the same for JSON.
+// VPCAddressKind is like VPCAddresses, but returns a single word for JSON output.
 func VPCAddressKind() string {
 	if netx.Doors() != "" {
 		return "sockets"
@@ -26,8 +26,8 @@ func VPCAddressKind() string {
 // exampleResolver is the address of the resolver of a VPC 10.1.0.0/16.
 var exampleResolver = netip.AddrFrom4([4]byte{127, 1, 0, 2})
 
-// VPCAddressHint says, where VPC addresses are sockets, how other programs can use them; it
-// is empty elsewhere.
+// VPCAddressHint explains how other programs can reach VPC addresses that are represented by sockets. It is
+// empty on systems that use loopback addresses.
 func VPCAddressHint() string {
 	if netx.Doors() == "" {
 		return ""

@@ -11,8 +11,8 @@ import (
 	"github.com/posternhq/postern/deploy/setup"
 )
 
-// Announce prints the addresses of a cluster on this machine, and what to paste to use it.
-// title is the first line, end tells how to stop it. open means that others can reach it.
+// Announce prints the addresses of a cluster on this machine, and the commands for using it. title is the
+// first line, and end says how to stop the cluster. open is true if other machines can reach the cluster.
 func Announce(g *Globals, a setup.Addresses, title, end string, open bool) {
 	if g.Output == "json" {
 		if open {
@@ -22,7 +22,8 @@ func Announce(g *Globals, a setup.Addresses, title, end string, open bool) {
 		return
 	}
 	Fprintf(g.Stdout, "%s\n\n", title)
-	rows := [][]string{{"  AWS-compatible API", "http://" + a.API}} // scripts take the first URL for the API's
+	// Keep this row first, because scripts take the first URL as the API's.
+	rows := [][]string{{"  AWS-compatible API", "http://" + a.API}}
 	if a.Console != "" {
 		rows = append(rows, []string{"  console", a.Console})
 	}
@@ -72,7 +73,7 @@ Point AWS clients and postern's other commands at it:
 const openWarning = "WARNING: callers are not authenticated. Everyone who reaches these ports can change everything, and have the\n" +
 	"cluster call what it can reach. To authenticate callers, run `postern server` instead."
 
-// sayOpen prints what others paste who reach the cluster's ports.
+// sayOpen prints the commands for clients on other machines or in other containers.
 func sayOpen(w io.Writer, a setup.Addresses) {
 	port := func(address string) string {
 		_, p, _ := net.SplitHostPort(address)

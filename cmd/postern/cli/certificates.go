@@ -22,7 +22,7 @@ type Held struct {
 	Unanswered string `json:"unanswered,omitempty"`
 }
 
-// Certificates asks all processes of a cluster for theirs.
+// Certificates returns the certificates of all processes of a cluster.
 func Certificates(ctx context.Context, client adminv1.AdminClient, now time.Time) ([]Held, error) {
 	answer, err := client.ListCertificates(ctx, &adminv1.ListCertificatesRequest{})
 	if err != nil {
@@ -63,8 +63,8 @@ func DescribeCertificate(holder, role string, c *syncv1.Certificate, now time.Ti
 	return h
 }
 
-// EndingSoon returns the certificates of a cluster that need attention. It is an addition to the
-// status, which must not fail or wait for it.
+// EndingSoon returns the certificates of a cluster that need attention. It only supplements the status, so
+// it ignores errors and does not wait long.
 func EndingSoon(ctx context.Context, client adminv1.AdminClient) (soon []Held) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

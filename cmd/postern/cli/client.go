@@ -26,11 +26,11 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Client locate the cluster. Client commands need only its AWS-compatible
-// address, which also serves gRPC.
+// Client contains the flags that locate the cluster. Commands need only its AWS-compatible address, which
+// also serves gRPC.
 type Client struct {
-	API    []string `name:"api" env:"POSTERN_API,AWS_ENDPOINT_URL" default:"http://127.0.0.1:4780" help:"URL of the cluster's AWS-compatible API; by default the endpoint_url of the AWS CLI's configuration file, or http://127.0.0.1:4780. Of several URLs, separated by commas, the first is used whose node can be reached and has a leader. Calls are signed with the access key that the AWS CLI would use, from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or from a profile." placeholder:"URL"`
-	CAFile string   `name:"api-ca" env:"POSTERN_API_CA,AWS_CA_BUNDLE" help:"CA certificate for an https URL: ca.pem in a node's data folder. By default the system's CAs are trusted." placeholder:"FILE"`
+	API    []string `name:"api" env:"POSTERN_API,AWS_ENDPOINT_URL" default:"http://127.0.0.1:4780" help:"URL of the cluster's AWS-compatible API. The default is the endpoint_url in the AWS CLI's configuration file, or http://127.0.0.1:4780. Given several URLs, separated by commas, the command uses the first node that is reachable and has a leader. Requests are signed with the access key that the AWS CLI would use, from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or from a profile." placeholder:"URL"`
+	CAFile string   `name:"api-ca" env:"POSTERN_API_CA,AWS_CA_BUNDLE" help:"CA certificate for an https URL: ca.pem in a node's data directory. By default the system's CAs are trusted." placeholder:"FILE"`
 }
 
 // dial returns a connection; nothing is sent until the first call.
@@ -102,7 +102,10 @@ func (f *Client) Admin() (adminv1.AdminClient, func(), error) {
 
 // Call makes one call of the admin service, such as adminv1.AdminClient.ListPeers.
 func Call[Request, Answer any](
-	ctx context.Context, to *Client, operation func(adminv1.AdminClient, context.Context, Request, ...grpc.CallOption) (Answer, error), r Request,
+	ctx context.Context,
+	to *Client,
+	operation func(adminv1.AdminClient, context.Context, Request, ...grpc.CallOption) (Answer, error),
+	r Request,
 ) (none Answer, err error) {
 	client, closeConn, err := to.Admin()
 	if err != nil {
@@ -135,13 +138,15 @@ func (f *Client) FetchCA(ctx context.Context) ([]byte, error) {
 	return pem, nil
 }
 
-// Get returns a page of the first node that has it.
+// Get fetches a path from the first node that serves it.
 func (f *Client) Get(ctx context.Context, path string) (page []byte, err error) {
-	if len(f.API) == 0 { // such as with an empty AWS_ENDPOINT_URL
+	// This happens if AWS_ENDPOINT_URL is set but empty.
+	if len(f.API) == 0 {
 		return nil, Usagef("--api: must not be empty")
 	}
 	var config *tls.Config
-	if strings.HasPrefix(f.API[0], "https:") { // all are, or none: see dial
+	// Either all URLs use https or none does; see dial.
+	if strings.HasPrefix(f.API[0], "https:") {
 		if config, err = f.tls(); err != nil {
 			return nil, err
 		}
@@ -178,8 +183,8 @@ func get(ctx context.Context, page string, config *tls.Config) ([]byte, error) {
 	return body, nil
 }
 
-// Connect opens a connection to the first node that can be reached, for what the API's
-// port serves besides HTTP.
+// Connect opens a raw connection to the first reachable node, for the protocols other than HTTP that the
+// API's port serves.
 func (f *Client) Connect(ctx context.Context) (net.Conn, error) {
 	var failed error
 	for _, api := range f.API {
@@ -207,8 +212,9 @@ func (f *Client) Connect(ctx context.Context) (net.Conn, error) {
 	return nil, failed
 }
 
-// AWS returns the configuration of AWS clients for the cluster. They call the first URL, with the
-// access key and in the region of the AWS CLI, or without these as postern dev suggests.
+// AWS returns the configuration of AWS SDK clients for the cluster. The clients call the first URL, with
+// the AWS CLI's access key and region. If those are not configured, they use the values that postern dev
+// suggests.
 func (f *Client) AWS(ctx context.Context) (aws.Config, error) { return f.AWSIn(ctx, "") }
 
 // AWSIn is like AWS, but uses the given region unless it is empty.

@@ -22,20 +22,22 @@ import (
 type settingsFile struct {
 	name   string
 	values map[string]configValue
-	keys   []string // in the order of the file
+	// keys lists the keys in file order.
+	keys []string
 }
 
 // configValue is the value of one key.
 type configValue struct {
-	at   string // file:line:column
+	// at is the value's position, as file:line:column.
+	at   string
 	text []string
 	list bool
 }
 
-// maxSettings is far above a file with every flag.
+// maxSettings limits the size of a configuration file. A file with every flag is far smaller.
 const maxSettings = 1 << 20
 
-// notInFile are flags that concern one call and not its settings.
+// notInFile lists the flags that are not settings, and cannot appear in a file.
 var notInFile = []string{"config", "help", "version"}
 
 // resolveFile is called by kong before it looks for values of the flags that the command
@@ -179,7 +181,7 @@ func (v configValue) of(flag *kong.Flag) (any, error) {
 	case flag.Tag.Sep != -1:
 		return kong.JoinEscaped(v.text, flag.Tag.Sep), nil
 	}
-	// A flag that is repeated instead of split; all of these hold text.
+	// The flag is repeated rather than split at a separator. All such flags contain strings.
 	list := make([]any, len(v.text))
 	for i, text := range v.text {
 		list[i] = text
@@ -197,7 +199,8 @@ func didYouMean(wrong string, known []string) string {
 		}
 	}
 	if best == "" {
-		for _, name := range known { // a part of the name, such as speed
+		// Accept a part of a name, such as speed for dns-speed.
+		for _, name := range known {
 			if len(plain) > 3 && strings.Contains(name, plain) {
 				best = name
 				break
@@ -210,8 +213,7 @@ func didYouMean(wrong string, known []string) string {
 	return fmt.Sprintf("; did you mean %s?", best)
 }
 
-// distance returns how many letters must be inserted, removed or replaced to make b
-// of a.
+// distance returns the edit distance between a and b.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {

@@ -26,12 +26,12 @@ import (
 	"github.com/posternhq/postern/internal/file/textfile"
 )
 
-// The SDK's own search for credentials ends at metadata addresses of EC2 and ECS. A command for a
-// cluster on this machine must not ask them, so it reads the same sources without that end.
+// The SDK's default credential chain ends by querying the metadata addresses of EC2 and ECS. A command for
+// a local cluster must not query them, so this file reads the same sources without that last step.
 
-// callerConfig returns the region and the credentials that the AWS CLI would use, from the
-// environment and the shared configuration files. The region can be missing, and credentials are
-// nil if there are none: postern dev needs none. What the AWS CLI refuses is an error.
+// callerConfig returns the region and the credentials that the AWS CLI would use, from the environment and
+// the shared configuration files. The region may be empty, and the credentials may be nil, because postern
+// dev needs none. A configuration that the AWS CLI rejects is an error.
 func (f *Client) callerConfig(ctx context.Context) (region string, keys aws.CredentialsProvider, err error) {
 	env, err := config.NewEnvConfig()
 	if err != nil {
@@ -56,16 +56,17 @@ func (f *Client) callerConfig(ctx context.Context) (region string, keys aws.Cred
 		return "", nil, fmt.Errorf("profile %s: %w", profile.Profile, err)
 	}
 	if keys == nil {
-		return region, nil, refuseChosen("access key", "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", "AWS_PROFILE", "AWS_DEFAULT_PROFILE", "AWS_SHARED_CREDENTIALS_FILE")
+		return region, nil, refuseChosen("access key", "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", "AWS_PROFILE",
+			"AWS_DEFAULT_PROFILE", "AWS_SHARED_CREDENTIALS_FILE")
 	}
 	return region, aws.NewCredentialsCache(keys), nil
 }
 
-// defaultRegion is the one that postern dev suggests.
+// defaultRegion is the region that postern dev suggests.
 const defaultRegion = "us-west-2"
 
-// refuseChosen returns an error if one of the variables chooses a profile or a file, which then should
-// have named what is missing. Otherwise the default serves.
+// refuseChosen returns an error if one of the variables selects a profile or a file, because that selection
+// should have supplied the missing setting. Otherwise the caller may use a default.
 func refuseChosen(missing, fix string, variables ...string) error {
 	for _, name := range variables {
 		if value := os.Getenv(name); value != "" {
@@ -79,14 +80,15 @@ func staticKeys(keys aws.Credentials) aws.CredentialsProvider {
 	return credentials.StaticCredentialsProvider{Value: keys}
 }
 
-// configuredEndpoint is the value of --api where the AWS CLI has more than AWS_ENDPOINT_URL: a
-// variable of the service, which comes first, and its configuration file.
+// configuredEndpoint resolves --api from the AWS CLI's other sources besides AWS_ENDPOINT_URL: the
+// service-specific variable, which takes precedence, and the configuration file.
 type configuredEndpoint struct{}
 
 // Validate implements kong.Resolver.
 func (configuredEndpoint) Validate(*kong.Application) error { return nil }
 
-// Resolve implements kong.Resolver. What can't be read is an error when the call is signed.
+// Resolve implements kong.Resolver. It ignores an unreadable configuration, which is reported when a call
+// is signed.
 func (configuredEndpoint) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
 	_, own := os.LookupEnv("POSTERN_API")
 	_, general := os.LookupEnv("AWS_ENDPOINT_URL")
@@ -119,11 +121,13 @@ func readProfile(ctx context.Context, env config.EnvConfig) (config.SharedConfig
 	for _, name := range []string{keyFile, file} {
 		text, err := os.ReadFile(name)
 		if err != nil {
-			continue // it need not exist
+			// The file need not exist.
+			continue
 		}
-		// The SDK would overlook the first profile, or all.
+		// With another encoding, the SDK would silently miss the first profile, or all profiles.
 		if plain, err := textfile.Decode(text); err != nil || !bytes.Equal(plain, text) {
-			return config.SharedConfig{}, Usagef("%s: save it as UTF-8 without a byte-order mark, and with the line ends of this system", name)
+			return config.SharedConfig{}, Usagef(
+				"%s: save it as UTF-8 without a byte-order mark, and with the line ends of this system", name)
 		}
 	}
 	profile, err := config.LoadSharedConfigProfile(ctx, name, func(o *config.LoadSharedConfigOptions) {
@@ -141,7 +145,7 @@ func readProfile(ctx context.Context, env config.EnvConfig) (config.SharedConfig
 	return profile, nil
 }
 
-// underHome replaces a leading ~ as the AWS CLI does: not every place that sets variables has a shell.
+// underHome expands a leading ~ as the AWS CLI does, because variables are not always set by a shell.
 func underHome(name string) string {
 	rest, ok := strings.CutPrefix(name, "~/")
 	home, err := os.UserHomeDir()
@@ -210,9 +214,10 @@ func (f *Client) assumeRole(p *config.SharedConfig, source aws.CredentialsProvid
 
 // signatures signs calls with the caller's access key, if there is one.
 type signatures struct {
-	keys aws.CredentialsProvider // nil: none
-	// optional is true for the default profile that nobody chose. Where it needs a role or a login,
-	// calls are not signed, and a cluster without authentication accepts them.
+	// keys is nil if there are no credentials.
+	keys aws.CredentialsProvider
+	// optional is true if no profile was selected explicitly. If the default profile then needs a role or a
+	// login, calls are sent unsigned, which a cluster without authentication accepts.
 	optional bool
 }
 

@@ -14,11 +14,15 @@ import (
 // Entries is a setting of the cluster that has a URL, or another value, for each of several
 // names.
 type Entries struct {
-	Command string // of which list and remove are commands, such as function
-	Noun    string // in singular
-	To      string // heading of the values; empty: URL
-	None    string // what the list says if there are none
-	// In returns where settings have them.
+	// Command is the parent of the list and remove commands, such as function.
+	Command string
+	// Noun names one entry, in the singular.
+	Noun string
+	// To is the column heading of the values. The default is URL.
+	To string
+	// None is the message for an empty list.
+	None string
+	// In returns the field of the settings that contains the entries.
 	In func(*adminv1.Settings) *map[string]string
 }
 
@@ -39,7 +43,7 @@ func (e *Entries) All(ctx context.Context, from *Client) (map[string]string, err
 	return *e.In(answer.GetSettings()), nil
 }
 
-// Setting names a setting by its type, for the commands that all such settings have.
+// Setting selects an Entries through a type parameter, for the generic list and remove commands.
 type Setting interface{ Entries() *Entries }
 
 // ListEntries is the command that lists the entries of a setting.
@@ -81,7 +85,7 @@ func (c *ListEntries[S]) Run(ctx context.Context, g *Globals) error {
 // RemoveEntry is the command that removes an entry of a setting.
 type RemoveEntry[S Setting] struct {
 	Client
-	Name string `arg:"" help:"The name or pattern, as the list has it."`
+	Name string `arg:"" help:"Name or pattern, exactly as the list command prints it."`
 }
 
 // Help is shown by `postern COMMAND remove --help`.

@@ -6,7 +6,8 @@ import "fmt"
 // with this code.
 type ExitCode int
 
-// Exit codes of every command. Those that run a program return the program's.
+// These are the exit codes of all commands. A command that runs a program returns that program's exit code
+// instead.
 const (
 	ExitDid      ExitCode = 0
 	ExitCouldNot ExitCode = 1

@@ -8,8 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inForeground reports whether this process belongs to those that the keys of its
-// terminal signal.
+// inForeground reports whether this process is in its terminal's foreground process group.
 func inForeground() bool {
 	terminal, err := os.Open("/dev/tty")
 	if err != nil {

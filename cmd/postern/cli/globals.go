@@ -1,9 +1,8 @@
-// Package cli is what the commands of postern share: the global flags, output for people
-// and as JSON, exit codes, the connection to a cluster, and Run, which parses arguments and
-// runs the command that they name.
+// Package cli contains what the commands of postern share: the global flags, text and JSON output, exit
+// codes, the connection to a cluster, and Run, which parses the arguments and runs the selected command.
 //
-// Each group of commands is a package beside this one, and knows only this one and the
-// packages that do its work. Nothing here knows a command.
+// Each group of commands is a sibling package, which imports only this package and the packages that do its
+// work. This package imports no command.
 package cli
 
 import (
@@ -22,10 +21,11 @@ type Globals struct {
 	Config   string           `help:"YAML file with flags, such as dns-speed: 60. Flags on the command line and POSTERN_… variables take precedence." placeholder:"FILE"`
 	Version  kong.VersionFlag `env:"-" help:"Print the version and exit."`
 
-	Stdin   io.Reader `kong:"-"`
-	Stdout  io.Writer `kong:"-"`
-	Stderr  io.Writer `kong:"-"`
-	command string    // full name, such as "postern dns explain"
+	Stdin  io.Reader `kong:"-"`
+	Stdout io.Writer `kong:"-"`
+	Stderr io.Writer `kong:"-"`
+	// command is the full name, such as "postern dns explain".
+	command string
 }
 
 // Logger returns a logger with the level of --log-level, or else with the
@@ -49,7 +49,7 @@ func (g *Globals) Done(format string, args ...any) error {
 	return nil
 }
 
-// Complain prints an error and lets the command go on.
+// Complain prints an error without ending the command.
 func (g *Globals) Complain(err error) { _ = g.fail(err, ExitCouldNot) }
 
 // fail prints an error, and returns the exit code.

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 )
 
-// CheckHost checks the flags --host, --listen-api and --listen-proxy of a cluster that
-// doesn't authenticate callers: only --host may open it.
+// CheckHost validates --host, --listen-api and --listen-proxy for a cluster that does not authenticate
+// callers. Only --host may expose such a cluster beyond loopback.
 func CheckHost(host, api, proxy string) error {
 	if _, err := netip.ParseAddr(host); err != nil && host != "" {
 		return fmt.Errorf("--host %s: must be an IP address of this machine, such as 0.0.0.0 for all of them", host)

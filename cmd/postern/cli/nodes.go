@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// askPatience limits how long nodes may take to say whether they have contact with
-	// the cluster's leader. Once one has it, the nodes before it get preferPatience more.
+	// askPatience limits how long nodes may take to report whether they are in contact with the leader.
+	// Once one node reports contact, the nodes listed before it get another preferPatience.
 	askPatience    = 2 * time.Second
 	preferPatience = 200 * time.Millisecond
-	// askAgain is how long the choice of a node holds.
+	// askAgain is how long a chosen node is used before choosing again.
 	askAgain = time.Second
 )
 
@@ -29,9 +29,10 @@ const (
 type nodes struct {
 	conns []*grpc.ClientConn
 
-	mu     sync.Mutex
-	at     int
-	chosen time.Time // zero: choose before the next call
+	mu sync.Mutex
+	at int
+	// chosen is when the node was chosen. If it is zero, the next call chooses again.
+	chosen time.Time
 }
 
 // nodeState is what a node says about itself.
@@ -97,7 +98,8 @@ func nodeStateOf(ctx context.Context, conn grpc.ClientConnInterface) nodeState {
 	answer, err := healthv1.NewHealthClient(conn).Check(ctx, &healthv1.HealthCheckRequest{Service: adminv1.Admin_ServiceDesc.ServiceName})
 	switch code := status.Code(err); {
 	case code == codes.NotFound, code == codes.Unimplemented:
-		return inContact // an older node, which knows only that it runs
+		// An older node cannot report contact, so assume that it has contact.
+		return inContact
 	case err != nil:
 		return silent
 	case answer.GetStatus() == healthv1.HealthCheckResponse_SERVING:
@@ -106,8 +108,8 @@ func nodeStateOf(ctx context.Context, conn grpc.ClientConnInterface) nodeState {
 	return alone
 }
 
-// failed makes the next call choose again after an error that another node may not
-// have. It reports whether the same call can be made there.
+// failed makes the next call choose a node again if the error may be specific to this node. It reports
+// whether the call can safely be retried.
 func (n *nodes) failed(err error) (repeat bool) {
 	if status.Code(err) != codes.Unavailable || len(n.conns) == 1 {
 		return false
@@ -133,7 +135,8 @@ func (n *nodes) Invoke(ctx context.Context, method string, args, reply any, opts
 
 // NewStream implements grpc.ClientConnInterface.
 func (n *nodes) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	n.forget() // a stream stays where it is opened, and may follow one that broke
+	// Choose again, because a stream stays on its node, and the previous stream may have broken.
+	n.forget()
 	return n.choose(ctx).NewStream(ctx, desc, method, opts...)
 }
 

@@ -4,7 +4,7 @@ import (
 	"strconv"
 )
 
-// Thousands writes a large number in groups of three digits.
+// Thousands formats a large number in groups of three digits.
 func Thousands(v float64) string {
 	s := strconv.FormatInt(int64(v), 10)
 	for i := len(s) - 3; i > 0; i -= 3 {

@@ -43,7 +43,8 @@ func plain(err error) string {
 			return text + "\n(" + whereToLook(text) + ")"
 		}
 		if file := new(fs.PathError); errors.As(err, &file) && errors.Is(file, fs.ErrPermission) {
-			if os.Getuid() < 0 { // Windows
+			// Windows has no user ids.
+			if os.Getuid() < 0 {
 				return fmt.Sprintf("%v (%s must be accessible to the user that runs postern)", err, file.Path)
 			}
 			return fmt.Sprintf("%v (%s must be accessible to the user that runs postern, uid %d)", err, file.Path, os.Getuid())
@@ -98,7 +99,7 @@ func Bar(done, total, width int) string {
 	return strings.Repeat("█", full) + strings.Repeat("░", width-full)
 }
 
-// Timestamp writes a time as all output has it: RFC 3339, in UTC.
+// Timestamp formats a time for output, as RFC 3339 in UTC.
 func Timestamp(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
 // Counted returns a number with its noun, in the plural if needed.

@@ -8,23 +8,22 @@ import (
 	"strings"
 )
 
-// Everything that a command prints for people goes through this file, which a test
-// checks. Text from users, files and servers can contain anything: terminal commands,
-// or a line break and a line that looks like the command's own. Formats are trusted,
-// arguments are not. JSON output is exact data, and goes through JSON instead.
+// All text that a command prints for people goes through this file, and a test enforces that. Text from
+// users, files and servers can contain anything, such as terminal escape sequences, or a line break
+// followed by a forged line. Format strings are trusted, but arguments are not. JSON output must be exact,
+// and goes through JSON instead.
 
-// Fprintf is like fmt.Fprintf, but quotes arguments that a terminal would not show as
-// one piece of text.
+// Fprintf is like fmt.Fprintf, but quotes arguments that contain unprintable characters or line breaks.
 func Fprintf(w io.Writer, format string, args ...any) {
 	// The writers are standard output and error, whose errors can't be reported.
 	_, _ = fmt.Fprintf(w, format, inert(args)...)
 }
 
-// Fprintln is like fmt.Fprintln, in the same way.
+// Fprintln is like fmt.Fprintln, but quotes arguments as Fprintf does.
 func Fprintln(w io.Writer, args ...any) { _, _ = fmt.Fprintln(w, inert(args)...) }
 
-// Lines is text of several lines that this program has composed. Its line breaks are
-// kept, and everything else in a line but tabs is treated as text from elsewhere.
+// Lines is multi-line text that this program has composed. Its line breaks and tabs are kept, and other
+// unprintable characters are escaped.
 type Lines string
 
 // Raw writes text that has been through Fprintf or Table already, or a drawing.

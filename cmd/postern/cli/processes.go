@@ -9,9 +9,9 @@ import (
 	"github.com/posternhq/postern/deploy/processes"
 )
 
-// Processes say which cluster a command is for.
+// Processes contains the flag that selects a cluster of `postern cluster`.
 type Processes struct {
-	Dir string `env:"POSTERN_CLUSTER_DIR" help:"Folder of the cluster, with its data and logs. By default postern/cluster in the user's cache folder, so that the commands work from any folder." placeholder:"DIR" type:"path"`
+	Dir string `env:"POSTERN_CLUSTER_DIR" help:"Directory of the cluster, with its data and logs. By default postern/cluster in the user's cache directory, so that the commands work from any directory." placeholder:"DIR" type:"path"`
 }
 
 // Call sends a command to the supervisor of the cluster, and decodes the answer.
@@ -29,8 +29,8 @@ func (p *Processes) NotFound(err error) error {
 	if p.Dir != "" {
 		return err
 	}
-	return fmt.Errorf("%w\nthis command works only on a cluster from `postern cluster up`; "+
-		"for `postern dev` or `postern server`, use `postern status`", err)
+	return fmt.Errorf("%w\na cluster that runs under `postern dev` or `postern server` is separate; "+
+		"to see it, use `postern status`", err)
 }
 
 // Misused turns a refusal that is the caller's fault into a usage error.

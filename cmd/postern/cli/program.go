@@ -13,7 +13,9 @@ import (
 // returns its exit code as an error.
 func RunProgram(g *Globals, command []string) error {
 	run := exec.Command(command[0], command[1:]...)
-	run.Stdin, run.Stdout, run.Stderr = g.Stdin, g.Stdout, g.Stderr
+	run.Stdin = g.Stdin
+	run.Stdout = g.Stdout
+	run.Stderr = g.Stderr
 	signals := CatchSignals()
 	defer signal.Stop(signals)
 	if err := run.Start(); err != nil {
@@ -23,7 +25,7 @@ func RunProgram(g *Globals, command []string) error {
 	return ExitOf(run, run.Wait())
 }
 
-// ExitOf returns the exit code of a program, as an error, from what Wait has returned.
+// ExitOf converts the error from Wait to the program's exit code, as an ExitCode error.
 func ExitOf(run *exec.Cmd, err error) error {
 	exit, ended := errors.AsType[*exec.ExitError](err)
 	switch {
@@ -33,12 +35,13 @@ func ExitOf(run *exec.Cmd, err error) error {
 		return fmt.Errorf("run %s: %w", run.Path, err)
 	}
 	if status, ok := exit.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		return ExitCode(128 + int(status.Signal())) // as shells do
+		// Follow the convention of shells.
+		return ExitCode(128 + int(status.Signal()))
 	}
 	return ExitCode(exit.ExitCode())
 }
 
-// CatchSignals collects the signals for the program that this process gets.
+// CatchSignals catches the signals that this process should forward to the program.
 func CatchSignals() chan os.Signal {
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, append(requests(), syscall.SIGQUIT)...)
@@ -50,7 +53,8 @@ func Forward(signals <-chan os.Signal, to *os.Process) {
 	for s := range signals {
 		// A terminal signals all processes in the foreground, the program included.
 		if s == syscall.SIGTERM || !inForeground() {
-			_ = to.Signal(s) // it may have ended
+			// The program may have exited already.
+			_ = to.Signal(s)
 		}
 	}
 }

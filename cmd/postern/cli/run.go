@@ -17,8 +17,8 @@ import (
 	"github.com/posternhq/postern/internal/start"
 )
 
-// application is what the parser fills: the flags that every command takes, and commands,
-// which is a pointer to a struct with a field for each command.
+// application is the parser's target. It contains the global flags, and commands, which points to a struct
+// with a field for each command.
 type application struct {
 	Globals  `group:"global"`
 	commands any `kong:"-"`
@@ -32,11 +32,11 @@ func (a *application) Help() string {
 	return ""
 }
 
-// standIn is a command that stands for another one, whose arguments it returns.
+// standIn is a command that is an alias. Instead returns the arguments of the real command.
 type standIn interface{ Instead() []string }
 
-// refusable is a command that also tells others than its caller that it does not run, since its
-// arguments are wrong.
+// refusable is a command that must record that it did not run because its arguments were invalid, for
+// example in a JUnit file.
 type refusable interface{ Refused() error }
 
 // Run parses args, runs the command that they name, and returns the exit code.
@@ -44,7 +44,10 @@ type refusable interface{ Refused() error }
 // help. Tests of a few commands run them with a struct of their own.
 func Run(ctx context.Context, commands any, args []string, stdout, stderr io.Writer) ExitCode {
 	a := &application{commands: commands}
-	a.Stdin, a.Stdout, a.Stderr, a.command = os.Stdin, stdout, stderr, "postern"
+	a.Stdin = os.Stdin
+	a.Stdout = stdout
+	a.Stderr = stderr
+	a.command = "postern"
 	if len(args) == 0 {
 		args = []string{"--help"}
 	}
@@ -60,7 +63,8 @@ func Run(ctx context.Context, commands any, args []string, stdout, stderr io.Wri
 			parsed, err = parser.Parse(c.Instead())
 		}
 	}
-	if exited >= 0 { // --help or --version answered
+	// The parser has handled --help or --version.
+	if exited >= 0 {
 		return ExitCode(exited)
 	}
 	if invalid, ok := errors.AsType[*kong.ParseError](err); ok {
@@ -98,8 +102,8 @@ func Run(ctx context.Context, commands any, args []string, stdout, stderr io.Wri
 	}
 }
 
-// only returns the name of the command that args call, if a parser can do without the
-// others. To build the model of all commands takes longer than most commands run.
+// only returns the name of the command that args select, if the parser does not need the other commands.
+// Building the model of all commands takes longer than most commands run.
 func only(args []string) string {
 	// A configuration file may have the flags of any command.
 	_, config := os.LookupEnv("POSTERN_CONFIG")
@@ -115,18 +119,20 @@ func Parser(commands any) (*kong.Kong, error) {
 	return newParser(context.Background(), &application{commands: commands}, "", io.Discard, io.Discard, func(int) {})
 }
 
-// newParser returns a parser that knows the command with the name only, or all commands
-// if none has that name. It calls exit after --help and --version.
+// newParser returns a parser for the command named by only, or for all commands if there is no such
+// command. It calls exit after --help and --version.
 func newParser(ctx context.Context, a *application, only string, stdout, stderr io.Writer, exit func(code int)) (*kong.Kong, error) {
 	options := []kong.Option{
 		kong.Name("postern"),
-		kong.Description("A self-hosted private API gateway that is compatible with the private REST APIs of Amazon API Gateway, and a laboratory for eventual consistency."),
+		kong.Description("A self-hosted gateway that is compatible with the private REST APIs of Amazon API Gateway, " +
+			"and a lab for eventual consistency."),
 		kong.Writers(stdout, stderr),
 		kong.Exit(exit),
 		kong.DefaultEnvars("POSTERN"),
 		kong.PostBuild(withoutEnvironment),
 		kong.Resolvers(configuredEndpoint{}),
-		kong.WithBeforeResolve(resolveFile), // its values take precedence
+		// The file's values take precedence over the AWS CLI's configuration.
+		kong.WithBeforeResolve(resolveFile),
 		kong.KindMapper(reflect.Bool, switchValue{}),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(durationValue)),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: 100}),
@@ -139,7 +145,11 @@ func newParser(ctx context.Context, a *application, only string, stdout, stderr 
 			{Key: "operate", Title: "Run in production:"},
 			{Key: "other", Title: "Other commands:"},
 			{Key: "global", Title: "Global flags:"},
-			{Key: "settings", Title: "Cluster settings:", Description: "They apply to the whole cluster, which records them. Without a flag, the recorded value stays."},
+			{
+				Key:         "settings",
+				Title:       "Cluster settings:",
+				Description: "They apply to the whole cluster, which records them. Without a flag, the recorded value stays.",
+			},
 		}),
 		kong.Vars{"version": buildinfo.Version},
 		kong.BindTo(ctx, (*context.Context)(nil)),
@@ -171,19 +181,18 @@ func printHelp(options kong.HelpOptions, ctx *kong.Context) error {
 	return kong.DefaultHelpPrinter(options, ctx)
 }
 
-// commandName returns the name of the command that a field of the commands is.
+// commandName returns the command name for a field of the commands struct.
 func commandName(field reflect.StructField) string {
 	return cmp.Or(field.Tag.Get("name"), strings.ToLower(field.Name))
 }
 
-// isLongRunning reports whether a command runs parts of a cluster, which the tag
-// longrunning says.
+// isLongRunning reports whether a command has the tag longrunning, which marks the commands that run parts
+// of a cluster.
 func isLongRunning(command *kong.Node) bool { return command.Tag.Has("longrunning") }
 
-// withoutEnvironment removes the environment variables of flags that are arguments of
-// one call, such as --name and --for: their variables would mean something else to
-// another command. Settings of a process keep theirs, and so do the flags that tell
-// where a cluster is.
+// withoutEnvironment removes the environment variables of per-invocation flags, such as --name and --for,
+// because the same variable would mean something else to another command. The flags of long-running
+// commands, and the flags that locate a cluster, keep their variables.
 func withoutEnvironment(k *kong.Kong) error {
 	addresses := []string{"api", "api-ca", "edge-port", "dns-port", "dir"}
 	for _, command := range k.Model.Leaves(false) {

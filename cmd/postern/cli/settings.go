@@ -11,8 +11,8 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Settings are the settings that influence answers. They are one record in
-// the state. Those given at the start are committed.
+// Settings contains the cluster-wide settings, which are stored as one record in the state. Settings that
+// are given at startup are committed to that record.
 type Settings struct {
 	DNSProfile        *string  `name:"dns-profile" help:"How fast changes of DNS names propagate: instant, fast, aws or hostile. A new cluster starts with fast under dev, and with instant under server." placeholder:"NAME"`
 	DNSProfileFile    string   `name:"dns-profile-file" help:"YAML file with a custom profile, instead of --dns-profile." placeholder:"FILE" type:"path"`
@@ -22,13 +22,13 @@ type Settings struct {
 	TLSMax            *string  `name:"tls-max" help:"Highest TLS version of the edges: 1.2 (default) or 1.3." placeholder:"1.2|1.3"`
 	DenyDetail        *string  `name:"deny-detail" help:"Error message of denied calls: detailed (default) names the kind of policy that denied, classic does not." placeholder:"detailed|classic"`
 	SourceIPOnPrivate *string  `name:"source-ip-on-private" help:"Condition key aws:SourceIp in calls of private APIs: absent (default), or the address of the endpoint's network interface (eni) or of the client." placeholder:"absent|eni|client"`
-	AccountLimit      *string  `name:"account-limit" help:"How many calls the APIs of an account may get in a region, each second and at once: 10000:5000 is AWS's. Default none." placeholder:"RATE:BURST|none"`
+	AccountLimit      *string  `name:"account-limit" help:"Request limit of an account's APIs per region, as requests per second and burst. AWS uses 10000:5000. The default is none." placeholder:"RATE:BURST|none"`
 	PrivateDomains    *string  `name:"private-domain-names" help:"Whether private APIs can have custom domain names: on (default), or off as on AWS before November 2024." placeholder:"on|off"`
 	ResourcesPerAPI   *uint32  `name:"resources-per-api" help:"How many resources an API can have, up to 3000. Default 300, as on AWS, which raises it on request." placeholder:"N"`
-	SkipUnknown       *bool    `name:"skip-unknown" negatable:"" help:"Let stacks of CloudFormation leave out the resource types that AWS has and Postern lacks, instead of refusing them."`
-	Function          []string `sep:"none" help:"Where functions are invoked: the function's name, ARN or a pattern with * and ?, and the base URL of a server with Lambda's Invoke API. Repeatable. See also postern function." placeholder:"FUNCTION=URL"`
-	LoadBalancer      []string `sep:"none" help:"Where the network load balancers of VPC links are: the balancer's name, ARN or a pattern with * and ?, and addresses HOST:PORT with commas between them. Repeatable. See also postern api balancer." placeholder:"BALANCER=ADDRESS"`
-	Issuer            []string `sep:"none" help:"Who issues the tokens of user pools: the pool's id, ARN or a pattern with * and ?, and the URL of an OpenID Connect issuer, maybe followed by a space and the URL of its keys. Repeatable. See also postern issuer." placeholder:"POOL=URL"`
+	SkipUnknown       *bool    `name:"skip-unknown" negatable:"" help:"Let CloudFormation stacks skip the AWS resource types that Postern does not implement, instead of rejecting them."`
+	Function          []string `sep:"none" help:"Register where a function is invoked. FUNCTION is a name, an ARN or a pattern with * and ?. URL is the base URL of a server with Lambda's Invoke API. Repeatable. See also postern function." placeholder:"FUNCTION=URL"`
+	LoadBalancer      []string `sep:"none" help:"Register the addresses of a VPC link's network load balancer. BALANCER is a name, an ARN or a pattern with * and ?. ADDRESS is a comma-separated list of HOST:PORT. Repeatable. See also postern api balancer." placeholder:"BALANCER=ADDRESS"`
+	Issuer            []string `sep:"none" help:"Register the token issuer of a user pool. POOL is an id, an ARN or a pattern with * and ?. URL is that of an OpenID Connect issuer, optionally followed by a space and the URL of its keys. Repeatable. See also postern issuer." placeholder:"POOL=URL"`
 }
 
 func (f *Settings) Record() (*adminv1.Settings, error) {
@@ -41,7 +41,9 @@ func (f *Settings) Record() (*adminv1.Settings, error) {
 	if s.Functions, err = entries("--function", "FUNCTION=URL, such as orders=http://127.0.0.1:3001", f.Function); err != nil {
 		return nil, err
 	}
-	if s.Issuers, err = entries("--issuer", "POOL=URL, such as us-west-2_pets=https://keycloak.example.com/realms/pets", f.Issuer); err != nil {
+	if s.Issuers, err = entries(
+		"--issuer", "POOL=URL, such as us-west-2_pets=https://keycloak.example.com/realms/pets", f.Issuer,
+	); err != nil {
 		return nil, err
 	}
 	if s.LoadBalancers, err = entries("--load-balancer", "BALANCER=ADDRESS, such as orders=127.0.0.1:8080", f.LoadBalancer); err != nil {

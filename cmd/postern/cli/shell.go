@@ -2,8 +2,8 @@ package cli
 
 import "strings"
 
-// assignment returns a command that sets variables, a NAME=VALUE each, in the shell that people use on a
-// system: PowerShell on Windows. The values need no quotes in other shells.
+// assignment returns a shell command that sets variables, each given as NAME=VALUE. It uses PowerShell's
+// syntax on Windows. In other shells, the values must not need quoting.
 func assignment(system string, variables ...string) string {
 	if system != "windows" {
 		return "export " + strings.Join(variables, " ")

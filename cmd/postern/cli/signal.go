@@ -21,8 +21,8 @@ func UntilSignal(parent context.Context) context.Context {
 	return ctx
 }
 
-// requests are the signals that ask a process to stop. A terminal that closes is one of them, unless
-// the process was started to outlive it, as by nohup.
+// requests returns the signals that ask a process to stop. They include SIGHUP, unless the process was
+// started to outlive its terminal, for example by nohup.
 func requests() []os.Signal {
 	all := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) {

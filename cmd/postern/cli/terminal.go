@@ -18,8 +18,9 @@ func IsTerminal(w io.Writer) bool {
 
 // Screen is a block of rows at the bottom of a terminal that is redrawn in place.
 type Screen struct {
-	W     io.Writer
-	drawn int // rows
+	W io.Writer
+	// drawn is the number of rows on the screen.
+	drawn int
 }
 
 // Clear removes the rows.
@@ -37,7 +38,7 @@ func (s *Screen) Draw(rows []string) {
 		Fprintf(&b, "\033[%dA", s.drawn)
 	}
 	for _, row := range rows {
-		// Without line wrapping, a long row still counts as one.
+		// Disable line wrapping, so that a long row still occupies one line.
 		b.WriteString("\033[?7l" + Quoted(row) + "\033[K\033[?7h\n")
 	}
 	b.WriteString("\033[J")

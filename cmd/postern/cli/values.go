@@ -12,9 +12,9 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// How values of flags are read, wherever they come from.
+// This file parses flag values, whether they come from the command line, the environment or a file.
 
-// switchValue reads booleans: those of kong, and on and off.
+// switchValue parses booleans. It accepts on and off in addition to kong's spellings.
 type switchValue struct{}
 
 // IsBool tells kong that the flag needs no value.
@@ -64,7 +64,7 @@ func parseDuration(text string) (time.Duration, error) {
 	return 0, fmt.Errorf("%q is not a duration; write a number with a unit, such as 500ms, 30s, 5m or 24h", text)
 }
 
-// kongsWords are its messages about wrong values, which speak of types of Go, with ours.
+// kongsWords maps kong's messages about invalid values, which mention Go types, to plainer messages.
 var kongsWords = []struct {
 	theirs func() *regexp.Regexp
 	ours   string
@@ -73,10 +73,11 @@ var kongsWords = []struct {
 	{pattern.Lazy(`expected a valid \d+ bit int but got (".*?")`), "$1 is not a whole number"},
 	{pattern.Lazy(`expected a valid \d+ bit uint but got (".*?")`), "$1 is not a whole number from 0 on"},
 	{pattern.Lazy(`expected a float but got (".*?") \(string\)`), "$1 is not a number"},
-	{pattern.Lazy(`,"" but got`), " but got"}, // that a flag may be empty is of no use to anybody
+	// Do not list the empty string among the allowed values.
+	{pattern.Lazy(`,"" but got`), " but got"},
 }
 
-// aboutValues returns the message of a usage error in our own words.
+// aboutValues applies kongsWords to the message of a usage error.
 func aboutValues(message string) string {
 	for _, w := range kongsWords {
 		message = w.theirs().ReplaceAllString(message, w.ours)

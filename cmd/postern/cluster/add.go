@@ -11,8 +11,8 @@ import (
 type addCmd struct {
 	cli.Processes
 	Role  string   `arg:"" enum:"node,edge,dns" help:"What to add: node, edge or dns."`
-	Count int      `arg:"" default:"1" help:"How many."`
-	AZs   []string `name:"azs" help:"Availability zones of the new processes. By default they get the one whose turn it is." placeholder:"AZ"`
+	Count int      `arg:"" default:"1" help:"Number of processes to add."`
+	AZs   []string `name:"azs" help:"Availability zones of the new processes. By default the zones are assigned in turn." placeholder:"AZ"`
 }
 
 func (addCmd) Help() string {

@@ -1,5 +1,5 @@
-// Package cluster has the commands that run a cluster of real processes on this machine, and
-// stop, pause and part its processes. They are clients of its supervisor.
+// Package cluster contains the commands that run a cluster of real processes on this machine, and that
+// kill, pause and partition its processes. The commands are clients of the cluster's supervisor.
 package cluster
 
 import (
@@ -11,28 +11,29 @@ import (
 
 // Commands are the commands `postern cluster …`.
 type Commands struct {
-	Up        upCmd        `cmd:"" longrunning:"" help:"Start a cluster of real processes on this machine, or go on with one."`
-	Status    statusCmd    `cmd:"" help:"Show the processes, who leads, their versions, and the faults in force."`
+	Up        upCmd        `cmd:"" longrunning:"" help:"Start a cluster of real processes on this machine, or restart an existing cluster."`
+	Status    statusCmd    `cmd:"" help:"Show the processes with their roles and versions, and the active faults."`
 	Logs      logsCmd      `cmd:"" help:"Show the logs of all processes, merged by time."`
 	Kill      killCmd      `cmd:"" help:"Kill processes, as a crash or a power failure does."`
 	Pause     pauseCmd     `cmd:"" help:"Suspend processes. Their connections stay open."`
-	Resume    resumeCmd    `cmd:"" help:"Let paused processes go on."`
-	Restart   restartCmd   `cmd:"" help:"Stop processes gracefully, if they run, and start them."`
+	Resume    resumeCmd    `cmd:"" help:"Resume paused processes."`
+	Restart   restartCmd   `cmd:"" help:"Restart processes, stopping them gracefully if they are running."`
 	Partition partitionCmd `cmd:"" help:"Cut groups of processes off from each other."`
 	Heal      healCmd      `cmd:"" help:"End all partitions."`
 	Add       addCmd       `cmd:"" help:"Add nodes, edges or DNS servers."`
 	Remove    removeCmd    `cmd:"" help:"Remove processes from the cluster, with their data."`
 	Upgrade   upgradeCmd   `cmd:"" help:"Restart all processes with another binary, one after another."`
-	Down      downCmd      `cmd:"" help:"Stop the cluster. Its data stays."`
+	Down      downCmd      `cmd:"" help:"Stop the cluster, and keep its data."`
 	Supervise superviseCmd `cmd:"" longrunning:"" hidden:"" help:"Run the supervisor of a cluster. Only postern cluster up starts it."`
 }
 
 // Help is shown by `postern cluster --help`.
 func (Commands) Help() string {
-	return `Runs a cluster whose nodes, edges and DNS servers are processes of their own, so that you can break it and watch.
+	return `Runs a cluster in which every node, edge and DNS server is a separate process, so that you can break it and observe
+the effects.
 
-Commands take processes by name or by role, several with spaces or commas: n1, edge2, dns1, leader, follower, followers, majority,
-minority, nodes, edges, dns, all, edges of n2, az a.
+Commands select processes by name or by role, separated by spaces or commas: n1, edge2, dns1, leader, follower,
+followers, majority, minority, nodes, edges, dns, all, edges of n2, az a.
 
 Examples:
   postern cluster up
@@ -51,7 +52,7 @@ func (superviseCmd) Run(ctx context.Context, g *cli.Globals) error {
 type downCmd struct{ cli.Processes }
 
 func (downCmd) Help() string {
-	return "The data and the logs stay in the folder, and `postern cluster up` goes on with them.\n\nExample:\n  postern cluster down"
+	return "The data and the logs stay in the directory, and `postern cluster up` restarts the cluster from them.\n\nExample:\n  postern cluster down"
 }
 
 func (c *downCmd) Run(ctx context.Context, g *cli.Globals) error {

@@ -12,9 +12,9 @@ import (
 type logsCmd struct {
 	cli.Processes
 	Targets []string `arg:"" optional:"" name:"process" help:"Names or roles of the processes, or supervisor; all by default."`
-	Follow  bool     `short:"f" help:"Go on with new lines until Ctrl-C."`
-	Last    int      `short:"n" default:"200" help:"How many lines to begin with." placeholder:"N"`
-	All     bool     `help:"Begin with the first line."`
+	Follow  bool     `short:"f" help:"Keep printing new lines until Ctrl-C."`
+	Last    int      `short:"n" default:"200" help:"Number of recent lines to print first." placeholder:"N"`
+	All     bool     `help:"Print the logs from their first line."`
 }
 
 // Help is shown by `postern cluster logs --help`.
@@ -50,12 +50,13 @@ func (c *logsCmd) Run(ctx context.Context, g *cli.Globals) error {
 		if l.Level != "INFO" {
 			level = l.Level + " "
 		}
-		cli.Fprintf(g.Stdout, "%s %s  %s%s\n", pad(l.Process, 10), l.Time.Local().Format("15:04:05.000"), level, cli.Lines(l.Message+rest.String()))
+		cli.Fprintf(g.Stdout, "%s %s  %s%s\n",
+			pad(l.Process, 10), l.Time.Local().Format("15:04:05.000"), level, cli.Lines(l.Message+rest.String()))
 	})
 }
 
-// names returns the processes whose logs are asked for. Names work without a cluster that
-// runs; roles need one.
+// names returns the processes whose logs were requested. Names also work for a stopped cluster, but roles
+// require a running cluster.
 func (c *logsCmd) names(ctx context.Context, state *processes.State) ([]string, error) {
 	wanted := selectors(c.Targets)
 	known := []string{"supervisor"}

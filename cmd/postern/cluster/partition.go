@@ -10,13 +10,13 @@ import (
 
 type partitionCmd struct {
 	cli.Processes
-	Groups []string `arg:"" name:"group" help:"Groups of processes, by names or roles with commas between them. Groups are separated by spaces or by |."`
+	Groups []string `arg:"" name:"group" help:"Groups of processes, separated by spaces or by |. Each group is a comma-separated list of names or roles."`
 }
 
 // Help is shown by `postern cluster partition --help`.
 func (partitionCmd) Help() string {
-	return `Nothing that one group sends reaches another, until postern cluster heal. As in a real network, nobody is told that it is lost. A
-single group is cut off from all other processes; processes in no group reach everyone.
+	return `Drops all traffic between the groups until postern cluster heal. As in a real network, senders get no error. If you
+give a single group, it is cut off from all other processes. Otherwise, processes in no group can reach every process.
 
 Examples:
   postern cluster partition n1 n2,n3
@@ -34,7 +34,7 @@ func groups(words []string) (out [][]string) {
 		}
 		return out
 	}
-	// A space ends a group, but not within a selector nor beside a comma.
+	// A space separates groups, except inside a selector or next to a comma.
 	text = strings.Join(strings.Fields(strings.ReplaceAll(text, ",", " , ")), " ")
 	text = strings.ReplaceAll(text, " , ", ",")
 	for _, list := range selectorWords(text) {

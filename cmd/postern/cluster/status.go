@@ -15,13 +15,14 @@ import (
 
 type statusCmd struct {
 	cli.Processes
-	Watch bool `short:"w" help:"Show it anew each second, until Ctrl-C."`
+	Watch bool `short:"w" help:"Refresh the status every second, until Ctrl-C."`
 }
 
 // Help is shown by `postern cluster status --help`.
 func (statusCmd) Help() string {
-	return `STATE is ready, not ready (with the reason), paused, restarting or ended. VERSION is what a process shows, and LAG by how many versions it is
-behind. FROM is the node from which an edge or a DNS server gets its configuration.
+	return `STATE is ready, not ready (with the reason), paused, restarting or ended. VERSION is the version that a process
+serves, and LAG is how many versions it is behind. FROM is the node from which an edge or a DNS server gets its
+configuration.
 
 Examples:
   postern cluster status
@@ -58,7 +59,10 @@ func printStatus(g *cli.Globals, s processes.Status) {
 	rows := [][]string{{"PROCESS", "ROLE", "AZ", "STATE", "PID", "VERSION", "LAG", "FROM", "ADDRESS", "REASON"}}
 	zones := false
 	for _, m := range s.Members {
-		role, state, pid, lag, address := string(m.Role), m.State, "-", "-", m.GRPC+m.Public+m.DNS // each has one
+		role, state := string(m.Role), m.State
+		pid, lag := "-", "-"
+		// Each member has only one of these addresses.
+		address := m.GRPC + m.Public + m.DNS
 		version := "-"
 		if m.Version > 0 {
 			version = strconv.FormatUint(m.Version, 10)

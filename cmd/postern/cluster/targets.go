@@ -39,7 +39,7 @@ func incomplete(list, next string) bool {
 	return last == "az" || last == "edges of" || last == "edges" && next == "of"
 }
 
-// change asks the supervisor to do something with the targets, and says what was done.
+// change asks the supervisor to apply an operation to the targets, and prints the result.
 func (f *targetFlags) change(ctx context.Context, g *cli.Globals, path, done string) error {
 	return f.ask(ctx, g, path, done, processes.Selection{})
 }
@@ -93,7 +93,7 @@ func (c *resumeCmd) Run(ctx context.Context, g *cli.Globals) error {
 type restartCmd struct{ targetFlags }
 
 func (restartCmd) Help() string {
-	return "All of them restart at the same time, and the command returns when they are ready. To restart a cluster that is in use, name one after\nanother.\n\nExamples:\n  postern cluster restart n2\n  postern cluster restart all"
+	return "The processes restart at the same time, and the command returns when they are ready. To restart a cluster that is in\nuse, run the command for one process at a time.\n\nExamples:\n  postern cluster restart n2\n  postern cluster restart all"
 }
 
 func (c *restartCmd) Run(ctx context.Context, g *cli.Globals) error {
@@ -102,11 +102,11 @@ func (c *restartCmd) Run(ctx context.Context, g *cli.Globals) error {
 
 type removeCmd struct {
 	targetFlags
-	Force bool `help:"Remove nodes even if those that work are no majority afterwards: then nothing can be written until others return."`
+	Force bool `help:"Remove nodes even if the remaining healthy nodes are not a majority, which blocks writes until more nodes return."`
 }
 
 func (removeCmd) Help() string {
-	return "Nobody waits for a removed process any more, and its name is not used again.\n\nExample:\n  postern cluster remove n3"
+	return "postern wait no longer waits for a removed process, and its name is never reused.\n\nExample:\n  postern cluster remove n3"
 }
 
 func (c *removeCmd) Run(ctx context.Context, g *cli.Globals) error {

@@ -24,12 +24,12 @@ type upCmd struct {
 	Nodes      count    `help:"Number of control-plane nodes: 1, 3 or 5. A new cluster has 3." placeholder:"N"`
 	Edges      count    `help:"Number of edges. A new cluster has 2." placeholder:"N"`
 	DNS        count    `name:"dns" help:"Number of DNS servers. A new cluster has 1." placeholder:"N"`
-	AZs        []string `name:"azs" help:"Availability zones among which the processes are distributed, as a,b or us-west-2a,us-west-2b. Each edge then serves only endpoints in its own. By default each serves all." placeholder:"AZ"`
+	AZs        []string `name:"azs" help:"Availability zones across which the processes are distributed, such as a,b or us-west-2a,us-west-2b. Each edge then serves only the endpoints in its zone. By default every edge serves all zones." placeholder:"AZ"`
 	Accounts   int      `help:"Number of accounts to create, up to 5, each with an access key of its root user. The first is 123456789012, the second 444455556666." placeholder:"N"`
 	Foreground bool     `help:"Stay in the foreground, and stop the cluster at Ctrl-C."`
-	Ports      string   `enum:"default,auto" default:"default" help:"Ports of all addresses that no flag sets: default for those of postern dev, auto for free ones, so that several clusters can run side by side." placeholder:"default|auto"`
-	Host       string   `help:"Address at which the API, the public resolver and the proxy into VPCs listen, 127.0.0.1 by default. 0.0.0.0 stands for all addresses, also those of IPv6, and opens them to other containers and, through published ports, to the host. Callers are not authenticated: everyone who reaches these ports can change everything, and have the cluster call what it can reach." placeholder:"IP"`
-	API        string   `name:"listen-api" help:"Address of the AWS-compatible API. It leads to a node that works. 127.0.0.1:4780 by default." placeholder:"HOST:PORT"`
+	Ports      string   `enum:"default,auto" default:"default" help:"How to choose the ports that no flag sets: default uses the ports of postern dev, and auto picks free ports, so that several clusters can run side by side." placeholder:"default|auto"`
+	Host       string   `help:"Address on which the API, the public resolver and the VPC proxy listen; 127.0.0.1 by default. 0.0.0.0 means all IPv4 and IPv6 addresses, which exposes the cluster to other containers and, through published ports, to the host. Callers are not authenticated: anyone who reaches these ports can change everything, and can make the cluster call any server that it can reach." placeholder:"IP"`
+	API        string   `name:"listen-api" help:"Address of the AWS-compatible API, which forwards to a healthy node. 127.0.0.1:4780 by default." placeholder:"HOST:PORT"`
 	GRPC       string   `name:"listen-grpc" help:"gRPC address of the first node. 127.0.0.1:4781 by default." placeholder:"HOST:PORT"`
 	Admin      string   `name:"listen-admin" help:"Address of /readyz and of the /metrics of all processes. 127.0.0.1:4782 by default." placeholder:"HOST:PORT"`
 	Resolver   string   `name:"listen-dns" help:"Address of the public resolver. 127.0.0.1:4753 by default." placeholder:"HOST:PORT"`
@@ -58,11 +58,12 @@ func (c *count) UnmarshalText(text []byte) error {
 
 // Help is shown by `postern cluster up --help`.
 func (upCmd) Help() string {
-	return `Starts control-plane nodes, edges and DNS servers, each as a process of its own, and prints their addresses and the environment
-variables for AWS clients. They run in the background until postern cluster down.
+	return `Starts control-plane nodes, edges and DNS servers as separate processes, and prints their addresses and the
+environment variables for AWS clients. The processes run in the background until postern cluster down.
 
-A cluster that is in the folder goes on, with its data and addresses. If it runs already, what has ended is started again, and settings
-and accounts are added. Addresses and resolvers change only with a new start, after postern cluster down.
+If the directory already contains a cluster, that cluster restarts with its data and addresses. If it is running, the
+command restarts the processes that have exited, and adds the given settings and accounts. To change addresses or
+resolvers, run postern cluster down first.
 
 Examples:
   postern cluster up
@@ -96,7 +97,7 @@ func (c *upCmd) Validate() error {
 	return nil
 }
 
-// dnsArguments returns the flags that the DNS servers get as they are; nil if there are none.
+// dnsArguments returns the flags that are passed on to the DNS servers, or nil if there are none.
 func (c *upCmd) dnsArguments() (args []string) {
 	for _, text := range c.Resolvers {
 		args = append(args, "--resolver="+text)
@@ -117,8 +118,16 @@ func (c *upCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	layout := processes.Layout{
 		Nodes: int(c.Nodes), Edges: int(c.Edges), DNS: int(c.DNS), AZs: c.AZs, FreePorts: c.Ports == "auto", Host: c.Host,
-		API: c.API, GRPC: c.GRPC, Admin: c.Admin, Resolver: c.Resolver, Proxy: c.Proxy, AuthorityPort: c.DNSPort, EdgePort: c.EdgePort, DNSArgs: c.dnsArguments(), OtherServices: c.OtherServices.String(),
-		Settings: settings, Accounts: c.Accounts, ReadyFile: c.ReadyFile,
+		API:           c.API,
+		GRPC:          c.GRPC,
+		Admin:         c.Admin,
+		Resolver:      c.Resolver,
+		Proxy:         c.Proxy,
+		AuthorityPort: c.DNSPort,
+		EdgePort:      c.EdgePort,
+		DNSArgs:       c.dnsArguments(),
+		OtherServices: c.OtherServices.String(),
+		Settings:      settings, Accounts: c.Accounts, ReadyFile: c.ReadyFile,
 	}
 	binary, err := os.Executable()
 	if err != nil {
@@ -144,7 +153,7 @@ func (c *upCmd) Run(ctx context.Context, g *cli.Globals) error {
 	return cli.Misused(processes.Launch(ctx, cfg, []string{"cluster", "supervise"}, report))
 }
 
-// again starts what has ended of a cluster that runs, and prints its addresses.
+// again restarts the exited processes of a running cluster, and prints its addresses.
 func (c *upCmd) again(ctx context.Context, g *cli.Globals, running *processes.Client, layout *processes.Layout) error {
 	if err := cmp.Or(layout.Agrees(running.State), layout.Differs(running.State)); err != nil {
 		return cli.Misused(err)
@@ -173,7 +182,10 @@ func (c *upCmd) again(ctx context.Context, g *cli.Globals, running *processes.Cl
 			return err
 		}
 		defer closeConn()
-		if addresses.Accounts, err = setup.Commit(ctx, client, setup.Config{Settings: layout.Settings, Accounts: layout.Accounts}); err != nil {
+		if addresses.Accounts, err = setup.Commit(ctx, client, setup.Config{
+			Settings: layout.Settings,
+			Accounts: layout.Accounts,
+		}); err != nil {
 			return err
 		}
 	}
@@ -184,7 +196,7 @@ func (c *upCmd) again(ctx context.Context, g *cli.Globals, running *processes.Cl
 	return nil
 }
 
-// ending tells how to stop the cluster.
+// ending returns the hint on how to stop the cluster.
 func (c *upCmd) ending() string {
 	if c.Foreground {
 		return "Ctrl-C stops the cluster."
@@ -196,7 +208,8 @@ func (c *upCmd) ending() string {
 func (c *upCmd) progress(g *cli.Globals, dir string) func(processes.Progress) {
 	ready, all := map[string]bool{}, map[string]bool{}
 	interactive := cli.IsTerminal(g.Stderr) && g.Output == "text"
-	var mu sync.Mutex // members report at the same time
+	// mu is needed because members report concurrently.
+	var mu sync.Mutex
 	return func(p processes.Progress) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -213,7 +226,7 @@ func (c *upCmd) progress(g *cli.Globals, dir string) func(processes.Progress) {
 			ready[p.Member] = ready[p.Member] || p.State == "ready"
 			if p.Error != "" {
 				delete(all, p.Member)
-				cli.Fprintf(g.Stderr, "postern: the cluster goes on without %s: %s\n", p.Member, p.Error)
+				cli.Fprintf(g.Stderr, "postern: the cluster continues without %s: %s\n", p.Member, p.Error)
 			}
 		}
 		if interactive && p.Error == "" {
@@ -223,7 +236,9 @@ func (c *upCmd) progress(g *cli.Globals, dir string) func(processes.Progress) {
 					waiting = append(waiting, name)
 				}
 			}
-			cli.Fprintf(g.Stderr, "%s %d/%d ready  %s", cli.Bar(len(ready)-len(waiting), len(all), 30), len(all)-len(waiting), len(all), strings.Join(waiting, " "))
+			cli.Fprintf(g.Stderr, "%s %d/%d ready  %s",
+				cli.Bar(len(ready)-len(waiting), len(all), 30), len(all)-len(waiting), len(all),
+				strings.Join(waiting, " "))
 		}
 	}
 }

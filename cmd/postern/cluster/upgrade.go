@@ -13,12 +13,13 @@ import (
 
 type upgradeCmd struct {
 	cli.Processes
-	Binary string `required:"" help:"The postern binary that the processes run until the cluster stops. postern cluster up starts them with its own." placeholder:"FILE" type:"path"`
+	Binary string `required:"" help:"The postern binary to upgrade to. It is used until the cluster stops; the next postern cluster up uses its own binary." placeholder:"FILE" type:"path"`
 }
 
 func (upgradeCmd) Help() string {
-	return `Restarts the edges, the DNS servers and the nodes, the leader last. Each is ready and has caught up before the next one stops, so
-calls and writes go on. If one can't run with the binary, it gets the former one back, and the upgrade ends.
+	return `Restarts the edges, the DNS servers and the nodes, with the leader last. Each process is ready and has caught up
+before the next one stops, so requests and writes continue. If a process cannot run with the new binary, it is
+restarted with the previous binary, and the upgrade stops.
 
 Example:
   postern cluster upgrade --binary ./postern-next`
@@ -35,7 +36,7 @@ func (c *upgradeCmd) Run(ctx context.Context, g *cli.Globals) error {
 			if err := d.Decode(&p); errors.Is(err, io.EOF) {
 				return nil
 			} else if err != nil {
-				return fmt.Errorf("the supervisor stopped telling how the upgrade goes on: %w", err)
+				return fmt.Errorf("the supervisor stopped reporting the upgrade's progress: %w", err)
 			}
 			if p.Error != "" {
 				return errors.New(p.Error)

@@ -17,7 +17,7 @@ import (
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 )
 
-// The accounts of the story: one owns the API, the other calls it.
+// These are the demo's accounts: one owns the API, and the other calls it.
 const (
 	ownerAccount  = "123456789012"
 	callerAccount = "444455556666"
@@ -102,7 +102,10 @@ func (s *story) policy(statements ...map[string]any) error {
 	if _, err := s.setPolicy(statements...); err != nil {
 		return err
 	}
-	if _, err := s.gateway.CreateDeployment(s.ctx, &apigateway.CreateDeploymentInput{RestApiId: &s.api, StageName: aws.String("test")}); err != nil {
+	if _, err := s.gateway.CreateDeployment(s.ctx, &apigateway.CreateDeploymentInput{
+		RestApiId: &s.api,
+		StageName: aws.String("test"),
+	}); err != nil {
 		return err
 	}
 	return s.awaitEdges()
@@ -110,7 +113,9 @@ func (s *story) policy(statements ...map[string]any) error {
 
 func (s *story) shareByEndpoint() error {
 	s.chapter("Share the API with the endpoint: allow all calls through it")
-	if err := s.policy(statementOf("Allow", "*", map[string]any{"StringEquals": map[string]any{"aws:SourceVpce": s.endpoint}})); err != nil {
+	if err := s.policy(statementOf("Allow", "*", map[string]any{
+		"StringEquals": map[string]any{"aws:SourceVpce": s.endpoint},
+	})); err != nil {
 		return err
 	}
 	s.check("call from the other account's VPC, through the allowed endpoint", "200", statusOf(s.call(s.vpc, s.privateURL("/pets"), nil)))
@@ -164,7 +169,11 @@ func (s *story) shareByIdentity(owner, caller aws.Credentials) error {
 		return err
 	}
 	s.as(callerAccount, caller)
-	if _, err := s.iam.UpdateAccessKey(s.asCaller(), &iamv1.UpdateAccessKeyRequest{UserName: new("bob"), AccessKeyId: &bob.AccessKeyID, Status: new("Inactive")}); err != nil {
+	if _, err := s.iam.UpdateAccessKey(s.asCaller(), &iamv1.UpdateAccessKeyRequest{
+		UserName:    new("bob"),
+		AccessKeyId: &bob.AccessKeyID,
+		Status:      new("Inactive"),
+	}); err != nil {
 		return err
 	}
 	if err := s.awaitEdges(); err != nil {
@@ -185,10 +194,13 @@ func (s *story) user(name string) (aws.Credentials, error) {
 		return aws.Credentials{}, err
 	}
 	s.say("   user %s of account %s", name, callerAccount)
-	return aws.Credentials{AccessKeyID: made.GetAccessKey().GetAccessKeyId(), SecretAccessKey: made.GetAccessKey().GetSecretAccessKey()}, nil
+	return aws.Credentials{
+		AccessKeyID:     made.GetAccessKey().GetAccessKeyId(),
+		SecretAccessKey: made.GetAccessKey().GetSecretAccessKey(),
+	}, nil
 }
 
-// callSigned is call from the VPC with a signed request.
+// callSigned calls the API from the VPC with a signed request.
 func (s *story) callSigned(who aws.Credentials) string {
 	req, err := http.NewRequestWithContext(s.ctx, http.MethodGet, s.privateURL("/pets"), nil)
 	if err != nil {

@@ -26,12 +26,15 @@ var handlers embed.FS
 
 // functions are the processes that run the handlers.
 type functions struct {
-	dir     string // removed at the end
-	source  string // the handlers' folder in it
+	// dir is a temporary directory, which is removed at the end.
+	dir string
+	// source is the handlers' directory inside dir.
+	source  string
 	command []string
 	hosts   []*function.Host
 	servers []*http.Server
-	asked   atomic.Int32 // how many events gate got
+	// asked counts the events that the authorizer function received.
+	asked atomic.Int32
 }
 
 var errNoInterpreter = errors.New("--lambda: the functions of this story need Node.js or Python, and neither node nor python3 is in PATH; install one of them")
@@ -56,7 +59,7 @@ func newFunctions(look func(program string) (path string, err error)) (*function
 	return nil, errNoInterpreter
 }
 
-// write writes the handlers in one language into a folder of their own.
+// write writes the handlers in one language into a directory of their own.
 func (f *functions) write(language string) error {
 	f.source = filepath.Join(f.dir, language)
 	if err := os.Mkdir(f.source, 0o700); err != nil {
@@ -86,7 +89,8 @@ func (f *functions) run(name string, done func(function.Report)) (string, error)
 	host.Start()
 	server := httpguard.NewServer(host)
 	f.hosts, f.servers = append(f.hosts, host), append(f.servers, server)
-	go func() { _ = server.Serve(l) }() // until close
+	// Serve returns when close is called.
+	go func() { _ = server.Serve(l) }()
 	return "http://" + l.Addr().String(), nil
 }
 
@@ -137,13 +141,15 @@ func (s *story) runFunctions(f *functions) error {
 
 // invocationOf returns the URI by which integrations and authorizers name a function.
 func invocationOf(name string) *string {
-	return aws.String("arn:aws:apigateway:" + region + ":lambda:path/2015-03-31/functions/arn:aws:lambda:" + region + ":" + ownerAccount + ":function:" + name + "/invocations")
+	arn := "arn:aws:lambda:" + region + ":" + ownerAccount + ":function:" + name
+	return aws.String("arn:aws:apigateway:" + region + ":lambda:path/2015-03-31/functions/" + arn + "/invocations")
 }
 
 func (s *story) functionsAPI() error {
 	s.chapter("Create a private API: ANY /orders calls the function orders, and the authorizer asks gate first")
 	made, err := s.gateway.CreateRestApi(s.ctx, &apigateway.CreateRestApiInput{
-		Name: aws.String("orders"), EndpointConfiguration: &types.EndpointConfiguration{Types: []types.EndpointType{types.EndpointTypePrivate}},
+		Name:                  aws.String("orders"),
+		EndpointConfiguration: &types.EndpointConfiguration{Types: []types.EndpointType{types.EndpointTypePrivate}},
 	})
 	if err != nil {
 		return err
@@ -156,7 +162,11 @@ func (s *story) functionsAPI() error {
 	if err != nil {
 		return err
 	}
-	orders, err := s.gateway.CreateResource(s.ctx, &apigateway.CreateResourceInput{RestApiId: &s.api, ParentId: made.RootResourceId, PathPart: aws.String("orders")})
+	orders, err := s.gateway.CreateResource(s.ctx, &apigateway.CreateResourceInput{
+		RestApiId: &s.api,
+		ParentId:  made.RootResourceId,
+		PathPart:  aws.String("orders"),
+	})
 	if err != nil {
 		return err
 	}
@@ -167,7 +177,12 @@ func (s *story) functionsAPI() error {
 		return err
 	}
 	if _, err := s.gateway.PutIntegration(s.ctx, &apigateway.PutIntegrationInput{
-		RestApiId: &s.api, ResourceId: orders.Id, HttpMethod: verb, Type: types.IntegrationTypeAwsProxy, IntegrationHttpMethod: aws.String("POST"), Uri: invocationOf("orders"),
+		RestApiId:             &s.api,
+		ResourceId:            orders.Id,
+		HttpMethod:            verb,
+		Type:                  types.IntegrationTypeAwsProxy,
+		IntegrationHttpMethod: aws.String("POST"),
+		Uri:                   invocationOf("orders"),
 	}); err != nil {
 		return err
 	}

@@ -10,10 +10,10 @@ import (
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
-// The story calls EC2 and IAM by gRPC, which each node serves beside AWS's protocols: the
-// SDK's client for EC2 alone is a quarter of a binary and takes minutes to compile.
+// The demo calls EC2 and IAM through gRPC, which every node serves alongside AWS's protocols. The SDK's EC2
+// client alone would be a quarter of the binary, and takes minutes to compile.
 
-// network creates a VPC that has DNS hostnames, and a subnet in a zone of its own for each block.
+// network creates a VPC with DNS hostnames, and one subnet per CIDR block, each in a different zone.
 func (s *story) network(cidr string, subnets ...string) (id string, ids []string, err error) {
 	made, err := s.ec2.CreateVpc(s.asCaller(), &ec2v1.CreateVpcRequest{CidrBlock: &cidr})
 	if err != nil {
@@ -104,6 +104,7 @@ func (s *story) callersNetwork(chapter string) error {
 		return err
 	}
 	s.say("   %s, %s", s.vpc, s.endpoint)
-	_, err = s.available(s.endpoint) // until then, no private name resolves to it
+	// No private name resolves to the endpoint until it is available.
+	_, err = s.available(s.endpoint)
 	return err
 }

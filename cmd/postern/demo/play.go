@@ -15,7 +15,16 @@ import (
 // endpoint, API, policy, deployment, association, disassociation.
 func (s *story) play() error {
 	for _, act := range []func() error{
-		s.networks, s.endpoints, s.createAPI, s.denyWithoutPolicy, s.attachPolicy, s.deploy, s.callEveryForm, s.associate, s.refuseOthers, s.disassociate,
+		s.networks,
+		s.endpoints,
+		s.createAPI,
+		s.denyWithoutPolicy,
+		s.attachPolicy,
+		s.deploy,
+		s.callEveryForm,
+		s.associate,
+		s.refuseOthers,
+		s.disassociate,
 	} {
 		if err := act(); err != nil {
 			return err
@@ -62,7 +71,8 @@ func (s *story) endpoints() error {
 func (s *story) createAPI() error {
 	s.chapter("Create a private API: GET /pets and GET /pets/{petId}, integrated with an HTTP backend")
 	made, err := s.gateway.ImportRestApi(s.ctx, &apigateway.ImportRestApiInput{
-		Parameters: map[string]string{"endpointConfigurationTypes": "PRIVATE"}, Body: []byte(strings.ReplaceAll(petStore, "BACKEND", s.backURL)),
+		Parameters: map[string]string{"endpointConfigurationTypes": "PRIVATE"},
+		Body:       []byte(strings.ReplaceAll(petStore, "BACKEND", s.backURL)),
 	})
 	if err != nil {
 		return err
@@ -135,7 +145,11 @@ func (s *story) attachPolicy() error {
 
 func (s *story) deploy() error {
 	s.chapter("Deploy to stage \"test\", and wait until both edges have that version")
-	if _, err := s.gateway.CreateDeployment(s.ctx, &apigateway.CreateDeploymentInput{RestApiId: &s.api, StageName: aws.String("test"), Description: aws.String("first")}); err != nil {
+	if _, err := s.gateway.CreateDeployment(s.ctx, &apigateway.CreateDeploymentInput{
+		RestApiId:   &s.api,
+		StageName:   aws.String("test"),
+		Description: aws.String("first"),
+	}); err != nil {
 		return err
 	}
 	if err := s.awaitEdges(); err != nil {
@@ -172,7 +186,8 @@ func (s *story) associate() error {
 	if err != nil {
 		return err
 	}
-	s.check("endpoint name, while the alias name propagates", "200", statusOf(s.call(s.vpc, "https://"+s.endpointDNS[0]+"/test/pets", map[string]string{"x-apigw-api-id": s.api})))
+	s.check("endpoint name, while the alias name propagates", "200",
+		statusOf(s.call(s.vpc, "https://"+s.endpointDNS[0]+"/test/pets", map[string]string{"x-apigw-api-id": s.api})))
 	if err := s.watch("the alias name", s.api, s.aliasHost(), true); err != nil {
 		return err
 	}
@@ -186,7 +201,8 @@ func (s *story) refuseOthers() error {
 	answer := s.call(s.otherVPC, s.privateURL("/pets"), nil)
 	s.check("from the other VPC, through its own endpoint", "403", statusOf(answer))
 	s.say("     %s", answer)
-	s.check("the response names the explicit deny", "true", fmt.Sprint(strings.Contains(answer, "with an explicit deny in a resource-based policy")))
+	s.check("the response names the explicit deny", "true",
+		fmt.Sprint(strings.Contains(answer, "with an explicit deny in a resource-based policy")))
 	if err := s.watch("the other endpoint's public names", s.otherEndpoint, s.otherDNS, true); err != nil {
 		return err
 	}

@@ -36,10 +36,12 @@ const region = "us-west-2"
 // story holds the clients, the backend, the resources and the results of the
 // demo.
 type story struct {
-	g       *cli.Globals
-	ctx     context.Context // the story ends with the command
-	addr    local.Addresses
-	caller  string // an account
+	g *cli.Globals
+	// ctx is the command's context, whose cancellation ends the demo.
+	ctx  context.Context
+	addr local.Addresses
+	// caller is the id of the calling account.
+	caller  string
 	gateway *apigateway.Client
 	ec2     ec2v1.EC2Client
 	iam     iamv1.IAMClient
@@ -53,9 +55,10 @@ type story struct {
 	vpc, otherVPC           string
 	subnets                 []string
 	endpoint, otherEndpoint string
-	endpointDNS             []string // regional first, then zonal
-	otherDNS                string
-	api                     string
+	// endpointDNS lists the regional name first, then the zonal names.
+	endpointDNS []string
+	otherDNS    string
+	api         string
 }
 
 // check is a row of the final table.
@@ -78,11 +81,13 @@ func newStory(ctx context.Context, g *cli.Globals, addr local.Addresses) (*story
 	if err != nil {
 		return nil, err
 	}
-	s.admin, s.ec2, s.iam = adminv1.NewAdminClient(s.conn), ec2v1.NewEC2Client(s.conn), iamv1.NewIAMClient(s.conn)
+	s.admin = adminv1.NewAdminClient(s.conn)
+	s.ec2 = ec2v1.NewEC2Client(s.conn)
+	s.iam = iamv1.NewIAMClient(s.conn)
 	return s, s.startBackend()
 }
 
-// as makes the next calls those of an account, with one of its access keys.
+// as switches the following calls to an account and one of its access keys.
 func (s *story) as(account string, key aws.Credentials) {
 	s.caller = account
 	s.gateway = apigateway.New(apigateway.Options{

@@ -17,8 +17,8 @@ import (
 // speed.
 const watchPatience = 3 * time.Minute
 
-// watch shows, live, how a name becomes visible or, unless present is set, disappears: a
-// bar for each authority and one for the public resolver, until all agree.
+// watch shows live how a name appears or, if present is false, disappears. It draws a bar for each
+// authority and for the public resolver, until all agree.
 func (s *story) watch(what, subject, name string, present bool) error {
 	ctx, cancel := context.WithTimeout(s.ctx, watchPatience)
 	defer cancel()

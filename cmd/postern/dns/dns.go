@@ -1,4 +1,4 @@
-// Package dns has the commands that explain, trace and simulate how names propagate, and
+// Package dns contains the commands that explain, trace and simulate how names propagate, and
 // control the DNS clock.
 package dns
 
@@ -14,8 +14,8 @@ import (
 
 // Commands are the commands `postern dns …`, except the server itself.
 type Commands struct {
-	Explain explainCmd `cmd:"" help:"Explain what each place answers for a name, and when the answer will change."`
-	Trace   traceCmd   `cmd:"" help:"Show at which name servers changes are visible, and when they will be at the others."`
+	Explain explainCmd `cmd:"" help:"Explain what each name server and resolver answers for a name, and when that will change."`
+	Trace   traceCmd   `cmd:"" help:"Show which name servers have received each change, and when the rest will."`
 	Advance advanceCmd `cmd:"" help:"Move the DNS clock forward."`
 	Clock   clockCmd   `cmd:"" help:"Show the DNS clock, or set its speed."`
 
@@ -64,7 +64,9 @@ func (c *clockCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	defer closeConn()
 	if c.Speed != nil {
-		if _, err := client.UpdateSettings(ctx, &adminv1.UpdateSettingsRequest{Settings: &adminv1.Settings{DnsSpeed: proto.Float64(*c.Speed)}}); err != nil {
+		if _, err := client.UpdateSettings(ctx, &adminv1.UpdateSettingsRequest{
+			Settings: &adminv1.Settings{DnsSpeed: proto.Float64(*c.Speed)},
+		}); err != nil {
 			return err
 		}
 	}

@@ -22,10 +22,10 @@ type explainCmd struct {
 
 // Help is shown by `postern dns explain --help`.
 func (explainCmd) Help() string {
-	return `Prints for each place its current answer, where the answer comes from, and when it will change if nothing is committed and no
-client asks. A place is a name server, or a resolver's cache for one availability zone. The output also names changes that are
-not visible yet, cache entries with the client whose query created them, and faults. The command does not change any cache.
-Exit code 1 if there is no such place.
+	return `Prints each place's current answer, where the answer comes from, and when it will change if there are no further
+writes or queries. A place is a name server, or a resolver's cache for one availability zone. The output also lists
+changes that are not visible yet, cache entries with the client whose query created them, and faults. The command does
+not modify any cache. The exit code is 1 if --at names no place.
 
 Examples:
   postern dns explain a1b2c3d4e5-vpce-0f1e2d3c4b5a69788.execute-api.us-west-2.amazonaws.com
@@ -34,7 +34,9 @@ Examples:
 }
 
 func (c *explainCmd) Run(ctx context.Context, g *cli.Globals) error {
-	answer, err := cli.Call(ctx, &c.Client, adminv1.AdminClient.ExplainName, &adminv1.ExplainNameRequest{Question: &dnsv1.Question{Name: c.Name, Type: c.Type, Place: c.At}})
+	answer, err := cli.Call(ctx, &c.Client, adminv1.AdminClient.ExplainName, &adminv1.ExplainNameRequest{
+		Question: &dnsv1.Question{Name: c.Name, Type: c.Type, Place: c.At},
+	})
 	if err != nil {
 		return err
 	}

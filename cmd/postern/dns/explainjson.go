@@ -25,8 +25,8 @@ type placeAnswerJSON struct {
 	Place    string        `json:"place"`
 	Kind     string        `json:"kind"`
 	Outcomes []outcomeJSON `json:"outcomes"`
-	// Absent if the answer does not change by itself. The wall time is also absent if the DNS
-	// clock is frozen.
+	// ChangesAt is omitted if the answer will not change on its own. The wall time is also omitted if the
+	// DNS clock is frozen.
 	ChangesAt     string      `json:"changes_at,omitempty"`
 	ChangesAtWall string      `json:"changes_at_wall_time,omitempty"`
 	NotBefore     bool        `json:"not_before,omitempty"`
@@ -97,7 +97,11 @@ type inForceJSON struct {
 func explanationOf(answer *adminv1.ExplainNameResponse) explanationJSON {
 	first := answer.GetServers()[0].GetExplanation()
 	out := explanationJSON{
-		Name: first.GetName(), Type: first.GetType(), Now: cli.Timestamp(time.Unix(0, first.GetNow())), Speed: first.GetSpeed(), Frozen: first.GetSpeed() == 0,
+		Name:   first.GetName(),
+		Type:   first.GetType(),
+		Now:    cli.Timestamp(time.Unix(0, first.GetNow())),
+		Speed:  first.GetSpeed(),
+		Frozen: first.GetSpeed() == 0,
 		Places: []placeAnswerJSON{}, Unreached: answer.GetUnreached(),
 	}
 	for _, server := range answer.GetServers() {
@@ -145,7 +149,14 @@ func linkOf(e *dnsv1.Explanation, link *dnsv1.Link) linkJSON {
 		}
 	}
 	for _, w := range link.GetWaiting() {
-		j.Waiting = append(j.Waiting, waitingJSON{w.GetChange(), w.GetIndex(), instantText(w.GetShownAt()), w.GetLost(), w.GetOvertaken(), time.Duration(w.GetLag()).Milliseconds()})
+		j.Waiting = append(j.Waiting, waitingJSON{
+			w.GetChange(),
+			w.GetIndex(),
+			instantText(w.GetShownAt()),
+			w.GetLost(),
+			w.GetOvertaken(),
+			time.Duration(w.GetLag()).Milliseconds(),
+		})
 	}
 	for _, f := range link.GetFaults() {
 		j.Faults = append(j.Faults, inForceJSON{f.GetId(), f.GetAuthority(), instantText(f.GetEndsAt())})

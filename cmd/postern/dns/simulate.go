@@ -32,7 +32,7 @@ type simulateCmd struct {
 	Operation string          `enum:"associate,disassociate,reassociate" default:"associate" help:"Effect of a change: associate adds a name, disassociate removes it, reassociate removes it and adds it again after --gap."`
 	Gap       time.Duration   `help:"Time between removal and addition, for --operation reassociate." placeholder:"DURATION"`
 	Deploy    []time.Duration `help:"Deploy the API this long after the change. A deployment sends the change again to name servers that do not have it. Repeatable." placeholder:"DURATION"`
-	Fault     []string        `sep:"none" help:"Inject a fault of one name server or all, in the words of postern fault add. Options are from= (time after the change, 0 by default) and for= (until the end by default), as in 'dns ns3 down:from=1m,for=10m'. Repeatable." placeholder:"FAULT[:OPTIONS]"`
+	Fault     []string        `sep:"none" help:"Inject a fault into one name server or all, in the syntax of postern fault add. The options are from= (time after the change, 0 by default) and for= (until the end by default), as in 'dns ns3 down:from=1m,for=10m'. Repeatable." placeholder:"FAULT[:OPTIONS]"`
 
 	Resolvers     int    `default:"10000" help:"Number of resolvers."`
 	ResolverCache string `name:"resolver-cache" help:"Cache options of the resolvers, as for --resolver of postern dev, such as ttl-min=300,negative-ttl-max=60,serve-stale=1d,prefetch." placeholder:"OPTIONS"`
@@ -47,7 +47,7 @@ type simulateCmd struct {
 
 	Sweep string `help:"Compare up to 8 values of an option of --resolver-cache, or of profile, queries or client-cache, such as negative-ttl=5,60,900. Clients send the same queries for each." placeholder:"KEY=VALUES"`
 	SVG   string `name:"svg" help:"Write a chart to this file: the share of name servers, resolvers and clients that see the change, over time." placeholder:"FILE"`
-	CSV   string `name:"csv" help:"Write these shares to this file." placeholder:"FILE"`
+	CSV   string `name:"csv" help:"Write the chart's data to this file as CSV." placeholder:"FILE"`
 }
 
 // Help is shown by `postern dns simulate --help`.
@@ -85,9 +85,10 @@ func (c *simulateCmd) AfterApply(parsed *kong.Context) error {
 	return nil
 }
 
-// setting is one of the settings to compare, or the only one.
+// setting is one configuration to simulate. A sweep has several.
 type setting struct {
-	name string // empty for the only one
+	// name is empty if there is no sweep.
+	name string
 	cfg  simulate.Config
 }
 
@@ -140,7 +141,8 @@ func (c *simulateCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	a.print(g)
 	// Standard output is the same in every run, so this goes to standard error.
-	cli.Fprintf(g.Stderr, "%s events in %v: %s/s\n", cli.Thousands(float64(events)), took.Round(time.Millisecond), cli.Thousands(float64(events)/took.Seconds()))
+	cli.Fprintf(g.Stderr, "%s events in %v: %s/s\n",
+		cli.Thousands(float64(events)), took.Round(time.Millisecond), cli.Thousands(float64(events)/took.Seconds()))
 	return nil
 }
 
@@ -160,7 +162,10 @@ func (c *simulateCmd) settings() ([]setting, error) {
 	}
 	var all []setting
 	for _, value := range values {
-		profile, queries, clients, cache := c.Profile, c.Queries, c.ClientCache, c.ResolverCache
+		profile := c.Profile
+		queries := c.Queries
+		clients := c.ClientCache
+		cache := c.ResolverCache
 		switch key {
 		case "profile":
 			if profile = value; c.ProfileFile != "" {
@@ -212,7 +217,8 @@ func (c *simulateCmd) config(profile, queries, clients, cache, cacheFlag string)
 		return cfg, fmt.Errorf("%s: %w", cacheFlag, err)
 	}
 	if own {
-		cfg.Cache.Capacity = 0 // capacity is for servers; here, names are simulated one by one
+		// Capacity applies only to real resolvers, because the simulation handles one name at a time.
+		cfg.Cache.Capacity = 0
 	}
 	if cfg.Every, err = simulate.ParseRate(queries); err != nil {
 		return cfg, fmt.Errorf("--queries: %w", err)
@@ -237,8 +243,8 @@ func (c *simulateCmd) config(profile, queries, clients, cache, cacheFlag string)
 	return cfg, nil
 }
 
-// asSimulated writes a fault in the words of `postern fault add` as package simulate takes
-// it: dns-lag@ns3:lag=5m,from=1m. Other texts may be in that form already.
+// asSimulated converts a fault from the syntax of `postern fault add` to that of package simulate, such as
+// dns-lag@ns3:lag=5m,from=1m. It returns other text unchanged.
 func asSimulated(text string) (string, error) {
 	words, options, _ := strings.Cut(text, ":")
 	if !strings.HasPrefix(words, "dns ") {

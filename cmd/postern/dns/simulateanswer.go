@@ -79,8 +79,13 @@ func wrongAnswer(operation string) string {
 
 func answerOf(c *simulateCmd, cfg *simulate.Config, all []played) simulateJSON {
 	a := simulateJSON{
-		Profile: cfg.Profile, Seed: cfg.Seed, Operation: string(cfg.Operation), Changes: cfg.Changes, Resolvers: cfg.Resolvers, Clients: cfg.Clients,
-		Begin: milliseconds(cfg.Begin), Duration: milliseconds(cfg.Duration),
+		Profile:   cfg.Profile,
+		Seed:      cfg.Seed,
+		Operation: string(cfg.Operation),
+		Changes:   cfg.Changes,
+		Resolvers: cfg.Resolvers,
+		Clients:   cfg.Clients,
+		Begin:     milliseconds(cfg.Begin), Duration: milliseconds(cfg.Duration),
 	}
 	if strings.HasPrefix(c.Sweep, "profile=") {
 		a.Profile = ""
@@ -88,8 +93,11 @@ func answerOf(c *simulateCmd, cfg *simulate.Config, all []played) simulateJSON {
 	for _, p := range all {
 		clients := p.ClientGood.Count()
 		s := simulatedJSON{
-			Setting: p.name, WrongShare: share(p.Wrong.Count(), clients), WrongAfterInsync: share(p.Late.Count(), clients), ServfailShare: share(p.Failed, clients),
-			Queries: p.Queries, ResolverQueries: p.ResolverQueries, AuthorityQueries: p.AuthorityQueries,
+			Setting:          p.name,
+			WrongShare:       share(p.Wrong.Count(), clients),
+			WrongAfterInsync: share(p.Late.Count(), clients),
+			ServfailShare:    share(p.Failed, clients),
+			Queries:          p.Queries, ResolverQueries: p.ResolverQueries, AuthorityQueries: p.AuthorityQueries,
 		}
 		for _, d := range distributions(p.Result, a.Operation) {
 			t := timeJSON{Of: d.id, Count: d.times.Count(), Never: d.times.Never()}
@@ -154,7 +162,8 @@ func (a *simulateJSON) heading() string {
 	if a.Profile != "" {
 		subject += ", profile " + a.Profile
 	}
-	return fmt.Sprintf("%s: %s resolvers, %s clients, seed %d", subject, cli.Thousands(float64(a.Resolvers)), cli.Thousands(float64(a.Clients)), a.Seed)
+	return fmt.Sprintf("%s: %s resolvers, %s clients, seed %d",
+		subject, cli.Thousands(float64(a.Resolvers)), cli.Thousands(float64(a.Clients)), a.Seed)
 }
 
 var timeHeader = []string{"p50", "p90", "p99", "p99.9", "max", "never"}
@@ -202,7 +211,9 @@ func (a *simulateJSON) print(g *cli.Globals) {
 // the change for good.
 func (a *simulateJSON) printComparison(g *cli.Globals) {
 	wrong := wrongAnswer(a.Operation)
-	rows := [][]string{append(append([]string{"CLIENTS, FOR GOOD"}, timeHeader...), wrong, "after INSYNC", "SERVFAIL", "queries to name servers")}
+	rows := [][]string{
+		append(append([]string{"CLIENTS, FOR GOOD"}, timeHeader...), wrong, "after INSYNC", "SERVFAIL", "queries to name servers"),
+	}
 	for i := range a.Settings {
 		s := &a.Settings[i]
 		good := s.time("client_good")

@@ -10,15 +10,17 @@ import (
 	"github.com/posternhq/postern/internal/display/chart"
 )
 
-// Positions in the chart of `dns simulate`.
+// These are the coordinates of the chart of `dns simulate`.
 const (
-	simWidth  = 840
-	simLeft   = 64
-	simRight  = 24
-	simTop    = 64
-	simPlot   = 280 // height
+	simWidth = 840
+	simLeft  = 64
+	simRight = 24
+	simTop   = 64
+	// simPlot is the height of the plot.
+	simPlot   = 280
 	simBottom = simTop + simPlot
-	simLegend = simBottom + 70 // the first line of it
+	// simLegend is the position of the legend's first line.
+	simLegend = simBottom + 70
 	simLine   = 20
 )
 
@@ -45,10 +47,17 @@ func simulationChart(c *simulateCmd, a *simulateJSON, all []played) string {
 		}
 	} else {
 		if !strings.HasPrefix(c.Sweep, "profile=") {
-			curves = append(curves, curve{"name servers", chart.Series(7) + " " + chart.Dashed, &all[0].Authority, a.Settings[0].time("authority")})
+			curves = append(curves, curve{
+				"name servers",
+				chart.Series(7) + " " + chart.Dashed,
+				&all[0].Authority,
+				a.Settings[0].time("authority"),
+			})
 		}
 		for i := range all {
-			curves = append(curves, curve{"clients, " + all[i].name, chart.Series(i), &all[i].ClientGood, a.Settings[i].time("client_good")})
+			curves = append(curves, curve{
+				"clients, " + all[i].name, chart.Series(i), &all[i].ClientGood, a.Settings[i].time("client_good"),
+			})
 		}
 	}
 	d := chart.New(simWidth, simLegend+simLine*len(curves), a.heading())

@@ -16,7 +16,7 @@ import (
 type traceCmd struct {
 	cli.Client
 	Subject string        `arg:"" optional:"" help:"Show only the changes for this API (id or name), endpoint id, change id or DNS name. By default all changes are shown."`
-	Watch   bool          `help:"Follow the changes until no place, caches included, gives older answers."`
+	Watch   bool          `help:"Follow the changes until no name server or cache returns an older answer."`
 	Every   time.Duration `default:"500ms" help:"Polling interval of --watch."`
 }
 
@@ -25,8 +25,8 @@ func (traceCmd) Help() string {
 never arrives, "overtaken" that an older change of the same name took effect after it, and "frozen" that the DNS clock is stopped.
 What a name server or resolver rejected is listed below, with the reason. The status of a rejected change is REJECTED.
 
---watch shows a progress bar for each place on a terminal. Otherwise it prints a line whenever a place makes progress, or with
--o json an object.
+On a terminal, --watch shows a progress bar for each place. Otherwise it prints a line, or a JSON object with -o json,
+whenever a place makes progress.
 
 Examples:
   postern dns trace u67n3ov968 --watch
@@ -54,7 +54,7 @@ type instantJSON struct {
 	Lost    bool   `json:"lost"`
 	// Overtaken means that an older change arrived later and replaced this one.
 	Overtaken bool `json:"overtaken"`
-	// The reason why the name server rejected the change.
+	// Rejected is the reason why the name server rejected the change.
 	Rejected string `json:"rejected,omitempty"`
 }
 
@@ -82,8 +82,8 @@ func (c *traceCmd) Run(ctx context.Context, g *cli.Globals) error {
 	return printChanges(g, answer.GetChanges(), answer.GetRejections())
 }
 
-// rejectedAt returns the reason why a name server rejected a change, empty if none
-// with this number did. Each DNS server has one.
+// rejectedAt returns the reason why the name server at a place, such as ns1, rejected a change on any DNS
+// server. It returns an empty string if none did.
 func rejectedAt(list []*adminv1.Rejection, change, place string) string {
 	for _, r := range list {
 		if r.GetResource() == "change/"+change && strings.HasSuffix(r.GetPlace(), "-"+place) {
@@ -99,10 +99,19 @@ func printChanges(g *cli.Globals, changes []*adminv1.DnsChangeStatus, rejections
 		for _, change := range changes {
 			j := changeJSON{
 				ID: "/change/" + change.GetId(), Subject: change.GetSubject(), Index: change.GetIndex(), Status: change.GetStatus(),
-				Names: change.GetNames(), Removed: change.GetRemoved(), Submitted: cli.Timestamp(time.Unix(0, change.GetSubmittedAtUnixNano())), Attempts: change.GetAttempts(),
+				Names:     change.GetNames(),
+				Removed:   change.GetRemoved(),
+				Submitted: cli.Timestamp(time.Unix(0, change.GetSubmittedAtUnixNano())),
+				Attempts:  change.GetAttempts(),
 			}
 			for _, i := range change.GetInstants() {
-				instant := instantJSON{Place: i.GetPlace(), Visible: i.GetVisible(), Lost: i.GetLost(), Overtaken: i.GetOvertaken(), Rejected: rejectedAt(rejections, change.GetId(), i.GetPlace())}
+				instant := instantJSON{
+					Place:     i.GetPlace(),
+					Visible:   i.GetVisible(),
+					Lost:      i.GetLost(),
+					Overtaken: i.GetOvertaken(),
+					Rejected:  rejectedAt(rejections, change.GetId(), i.GetPlace()),
+				}
 				instant.Visible = instant.Visible && instant.Rejected == ""
 				if !i.GetLost() {
 					instant.DNS = cli.Timestamp(time.Unix(0, i.GetDnsUnixNano()))

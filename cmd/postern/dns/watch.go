@@ -79,7 +79,13 @@ func tell(g *cli.Globals, all []progress.Step, shown map[string]string) {
 		}
 		shown[key] = s.State
 		if g.Output == "json" {
-			j := stepJSON{Time: cli.Timestamp(s.Now), Change: "/change/" + s.Change.GetId(), Place: s.Place, Kind: s.Kind, State: strings.ReplaceAll(s.State, " ", "_")}
+			j := stepJSON{
+				Time:   cli.Timestamp(s.Now),
+				Change: "/change/" + s.Change.GetId(),
+				Place:  s.Place,
+				Kind:   s.Kind,
+				State:  strings.ReplaceAll(s.State, " ", "_"),
+			}
 			if !s.Until.IsZero() {
 				j.Until = cli.Timestamp(s.Until)
 			}

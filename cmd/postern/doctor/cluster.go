@@ -19,10 +19,12 @@ import (
 )
 
 const (
-	patience = 5 * time.Second // for each question
+	// patience is the timeout of each request.
+	patience = 5 * time.Second
 	// tolerance is how far clocks may differ. Signatures are valid for five minutes.
 	tolerance = 30 * time.Second
-	local     = "http://127.0.0.1:4780" // the default of --api
+	// local is the default of --api.
+	local = "http://127.0.0.1:4780"
 )
 
 // cluster asks each node that --api names, and then the cluster as a whole.
@@ -44,7 +46,8 @@ func (c *Command) cluster(ctx context.Context) (all []finding) {
 	defer cancel()
 	s, err := client.Status(asking, &adminv1.StatusRequest{})
 	if err != nil {
-		return append(all, problem("cluster", status.Convert(err).Message(), "use an access key of the cluster, with the permission postern:Status"))
+		return append(all,
+			problem("cluster", status.Convert(err).Message(), "use an access key of the cluster, with the permission postern:Status"))
 	}
 	before := len(all)
 	if s.GetLeader() == "" {
@@ -56,7 +59,11 @@ func (c *Command) cluster(ctx context.Context) (all []finding) {
 	for _, p := range s.GetPlaces() {
 		switch p.GetState() {
 		case "unreachable":
-			all = append(all, problem(p.GetKind()+" "+p.GetId(), p.GetReason(), "start it; if it is gone for good: postern admin places remove "+p.GetId()))
+			all = append(
+				all,
+				problem(p.GetKind()+" "+p.GetId(), p.GetReason(),
+					"start it; if it is gone for good: postern admin places remove "+p.GetId()),
+			)
 		case "nacked", "degraded":
 			all = append(all, problem(p.GetKind()+" "+p.GetId(), p.GetReason(), "the reason says what it lacks; its log says more"))
 		}
@@ -65,7 +72,15 @@ func (c *Command) cluster(ctx context.Context) (all []finding) {
 		all = append(all, problem("certificate of "+held.Holder, held.File+" expires at "+held.Expires, held.Advice))
 	}
 	if len(all) == before {
-		all = append(all, good("cluster", fmt.Sprintf("version %d, leader %s, %s, %s", s.GetIndex(), s.GetLeader(), cli.Counted(len(s.GetNodes()), "node"), cli.Counted(len(s.GetPlaces()), "place"))))
+		all = append(
+			all,
+			good(
+				"cluster",
+				fmt.Sprintf("version %d, leader %s, %s, %s",
+					s.GetIndex(), s.GetLeader(), cli.Counted(len(s.GetNodes()), "node"),
+					cli.Counted(len(s.GetPlaces()), "place")),
+			),
+		)
 	}
 	return all
 }
@@ -77,7 +92,11 @@ func nodeProblems(n *adminv1.Node) (all []finding) {
 	case n.GetProblem() != "":
 		all = append(all, problem(name, n.GetProblem(), "make room on its disk, or replace it"))
 	case !n.GetReachable():
-		all = append(all, problem(name, "it can't be reached at "+n.GetAddress(), "start it; if it is gone for good: postern admin peers remove "+n.GetId()))
+		all = append(
+			all,
+			problem(name, "it can't be reached at "+n.GetAddress(),
+				"start it; if it is gone for good: postern admin peers remove "+n.GetId()),
+		)
 	}
 	if n.GetDivergence() != "" {
 		all = append(all, problem(name, n.GetDivergence(),
@@ -100,15 +119,24 @@ func (c *Command) node(ctx context.Context, url string) (all []finding, usable b
 	at, err := clockOf(ctx, &one)
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return []finding{problem("trust", fmt.Sprintf("%s has a certificate from a CA that is not trusted", url), "set AWS_CA_BUNDLE to the cluster's ca.pem, from the data folder of a node")}, false
+		return []finding{
+			problem("trust", fmt.Sprintf("%s has a certificate from a CA that is not trusted", url),
+				"set AWS_CA_BUNDLE to the cluster's ca.pem, from the data folder of a node"),
+		}, false
 	case err != nil && slices.Equal(c.API, []string{local}):
 		return []finding{good("cluster", "none runs at "+local+": `postern dev` starts one, AWS_ENDPOINT_URL names another"), ports(ctx)}, false
 	case err != nil:
-		return []finding{problem("reach", fmt.Sprintf("%s: %v", url, err), "start the node, or correct AWS_ENDPOINT_URL or --api; a firewall must let its port through")}, false
+		return []finding{
+			problem("reach", fmt.Sprintf("%s: %v", url, err),
+				"start the node, or correct AWS_ENDPOINT_URL or --api; a firewall must let its port through"),
+		}, false
 	}
 	skew := time.Since(at).Round(time.Second)
 	if skew.Abs() > tolerance {
-		return []finding{problem("clock", fmt.Sprintf("this machine is %v from the clock of %s", skew, url), "synchronize both by NTP (timedatectl set-ntp true): signatures and certificates depend on the time")}, true
+		return []finding{
+			problem("clock", fmt.Sprintf("this machine is %v from the clock of %s", skew, url),
+				"synchronize both by NTP (timedatectl set-ntp true): signatures and certificates depend on the time"),
+		}, true
 	}
 	return []finding{good("node", url+" answers, and has the same time")}, true
 }
@@ -140,7 +168,7 @@ func clockOf(ctx context.Context, client *cli.Client) (time.Time, error) {
 	defer resp.Body.Close()
 	at, err := http.ParseTime(resp.Header.Get("Date"))
 	if err != nil {
-		return time.Time{}, fmt.Errorf("the answer %s has no date: another program may have this port", resp.Status)
+		return time.Time{}, fmt.Errorf("the response %s has no Date header: another program may be using this port", resp.Status)
 	}
 	return at, nil
 }

@@ -1,5 +1,5 @@
-// Package doctor has the command that looks for the usual troubles of operators and users: on this
-// machine, and in the cluster that it is pointed at. It asks nobody else and changes nothing.
+// Package doctor contains the command that checks this machine and the selected cluster for common
+// problems. It contacts nothing else and changes nothing.
 package doctor
 
 import (
@@ -12,14 +12,15 @@ import (
 // Command is the command `postern doctor`.
 type Command struct {
 	cli.Client
-	Data string `help:"Data folder to look at, too: that of a node, an edge or a DNS server." placeholder:"DIR"`
+	Data string `help:"Also check this data directory of a node, an edge or a DNS server." placeholder:"DIR"`
 }
 
 // Help is shown by `postern doctor --help`.
 func (Command) Help() string {
-	return `Checks whether the cluster at --api can be reached, is trusted and has a leader, what its nodes, edges, DNS servers and certificates
-complain about, and whether its clock is that of this machine. On this machine it looks at ports, the limit of open files, the AWS
-CLI and the disk, and with --data at the owner of the data. For each problem it says what to do.
+	return `Checks that the cluster at --api is reachable, is trusted and has a leader, and that its clock agrees with this
+machine's. It reports problems of nodes, edges, DNS servers and certificates. On this machine, it checks ports, the
+limit on open files, the AWS CLI and the disk, and with --data the owner of the data. Each problem comes with a
+suggested fix.
 
 The exit code is 1 if there is a problem.
 
@@ -29,7 +30,7 @@ Examples:
   postern doctor -o json | jq '.checks[] | select(.ok | not)'`
 }
 
-// finding is the result of a check. Fix says what to do about a problem; without it there is none.
+// finding is the result of a check. Fix suggests a remedy, and is empty if there is no problem.
 type finding struct {
 	Check string `json:"check"`
 	OK    bool   `json:"ok"`

@@ -16,7 +16,7 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// ports checks those that a cluster on this machine uses by default.
+// ports checks the default ports of a cluster on this machine.
 func ports(ctx context.Context) finding {
 	var taken []string
 	for _, port := range []int{4753, 4754, 4755, 4756, 4757, 4780, 4781, 4782, 4790, 8443} {
@@ -35,7 +35,7 @@ func ports(ctx context.Context) finding {
 	return good("ports", "those of a local cluster are free")
 }
 
-// leastFiles is what an edge or a node needs for some thousand connections.
+// leastFiles is the number of open files that an edge or a node needs for a few thousand connections.
 const leastFiles = 4096
 
 func openFiles() finding {
@@ -59,7 +59,8 @@ func awsCLI(ctx context.Context) finding {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*patience)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, "aws", "--version").CombinedOutput() // version 1 printed it as an error
+	// Version 1 prints its version to standard error.
+	out, err := exec.CommandContext(ctx, "aws", "--version").CombinedOutput()
 	if errors.Is(err, exec.ErrNotFound) {
 		return good(check, "not installed")
 	}
@@ -70,13 +71,14 @@ func awsCLI(ctx context.Context) finding {
 	major, _ := strconv.Atoi(m[1])
 	minor, _ := strconv.Atoi(m[2])
 	if major < 2 && minor < 29 || major == 2 && minor < 13 {
-		return problem(check, m[0]+" ignores AWS_ENDPOINT_URL, so it calls AWS instead of the cluster", "install 1.29, 2.13 or later, or add --endpoint-url to each command")
+		return problem(check, m[0]+" ignores AWS_ENDPOINT_URL, so it calls AWS instead of the cluster",
+			"install 1.29, 2.13 or later, or add --endpoint-url to each command")
 	}
 	return good(check, m[0]+" obeys AWS_ENDPOINT_URL")
 }
 
-// folder checks the disk of a data folder, and whether one user owns all that is in it. Without a
-// folder, it checks the disk for temporary files, which postern dev uses.
+// folder checks the disk of a data directory, and that one user owns all its files. Without a directory, it
+// checks the disk for temporary files, which postern dev uses.
 func folder(data string) []finding {
 	dir := data
 	if dir == "" {
@@ -104,16 +106,21 @@ func owner(data string) finding {
 	}
 	files := []string{data}
 	for _, pattern := range []string{"*", "pki/*", "nodes/*", "nodes/*/*", "edges/*", "edges/*/*", "dns/*"} {
-		found, _ := filepath.Glob(filepath.Join(data, pattern)) // the pattern is valid
+		// Glob fails only for a malformed pattern.
+		found, _ := filepath.Glob(filepath.Join(data, pattern))
 		files = append(files, found...)
 	}
 	for _, file := range files {
 		if other, readable := userOf(file); readable && other != user {
-			return problem(check, fmt.Sprintf("%s belongs to user %s, and %s to user %s", file, nameOf(other), data, nameOf(user)), fmt.Sprintf("chown -R %s %s/", nameOf(user), strings.TrimSuffix(data, "/")))
+			return problem(check,
+				fmt.Sprintf("%s belongs to user %s, and %s to user %s", file, nameOf(other), data, nameOf(user)),
+				fmt.Sprintf("chown -R %s %s/", nameOf(user), strings.TrimSuffix(data, "/")))
 		}
 	}
 	if own := os.Geteuid(); own != 0 && own != user {
-		return problem(check, fmt.Sprintf("%s belongs to user %s, and this is user %s", data, nameOf(user), nameOf(own)), "run Postern as "+nameOf(user)+", or choose another --data")
+		return problem(check,
+			fmt.Sprintf("%s belongs to user %s, and this is user %s", data, nameOf(user), nameOf(own)),
+			"run Postern as "+nameOf(user)+", or choose another --data")
 	}
 	return good(check, fmt.Sprintf("%s belongs to user %s", data, nameOf(user)))
 }

@@ -20,18 +20,18 @@ import (
 
 type addCmd struct {
 	cluster
-	For   *time.Duration `help:"End the fault after this time, and return at once." placeholder:"DURATION"`
-	Words []string       `arg:"" name:"fault" help:"The fault, in the words above. Behind -- can be a program with its arguments: the fault lasts while it runs."`
+	For   *time.Duration `help:"End the fault after this time. The command returns immediately." placeholder:"DURATION"`
+	Words []string       `arg:"" name:"fault" help:"The fault, in the syntax above. If a program follows after --, the fault lasts while that program runs."`
 }
 
 // Help is shown by `postern fault add --help`.
 func (addCmd) Help() string {
-	return `The fault lasts until you stop this command by Ctrl-C. Every cluster can have faults of DNS and of VPC endpoints:
+	return `The fault lasts until you stop this command with Ctrl-C. DNS and VPC endpoint faults work on any cluster:
 
   dns NAME            down | servfail | lag TIME | lost | reorder
   endpoints WHERE     late TIME
 
-The others break processes that postern cluster up has started:
+The remaining faults require a cluster that was started with postern cluster up:
 
   link FROM TO        what FROM sends to TO; links FROM TO are both directions:
                       cut | blackhole | delay TIME [JITTER] | loss PERCENT | duplicate PERCENT | reorder PERCENT | corrupt PERCENT | rate SIZE
@@ -42,23 +42,23 @@ The others break processes that postern cluster up has started:
   certificate WHO     expired | wrong-name
   backend HOST:PORT   slow TIME [first N] | refuse [first N] | cut SIZE [first N]
 
-NAME is a name server, ns1 to ns4, a DNS name, a name with all below it, as *.example.com, either at one name server, as
-api.example.com@ns3, or all. While such a fault is in force, name servers don't answer (down) or answer SERVFAIL, and changes that
-are committed arrive later (lag), never (lost), or in the wrong order (reorder), even after the fault has ended. WHERE is a region,
-an availability zone, or all: the network interfaces of endpoints that are created there accept connections later than their names
-resolve.
+NAME is a name server (ns1 to ns4), a DNS name, a wildcard such as *.example.com, a name at one name server such as
+api.example.com@ns3, or all. While the fault is active, name servers do not answer (down) or answer SERVFAIL. Changes
+committed during the fault arrive late (lag), never (lost) or out of order (reorder), even after the fault has ended.
+WHERE is a region, an availability zone, or all. The network interfaces of endpoints created there start to accept
+connections only some time after their names resolve.
 
-WHO, FROM and TO are names or roles, several with commas: n1, edge2, dns1, leader, follower, followers, majority, minority, nodes,
-edges, dns, all, edges of n2, az a. Links can also end at an address outside the cluster, or at clients: whoever is not part of it.
-A role means whoever has it when the fault begins.
+WHO, FROM and TO are names or roles, separated by commas: n1, edge2, dns1, leader, follower, followers, majority,
+minority, nodes, edges, dns, all, edges of n2, az a. A link can also end at an address outside the cluster, or at
+clients, which means everything outside the cluster. Roles are resolved when the fault begins.
 
-A loop kills the process again and again, each time after TIME, and memory whenever it uses more than SIZE; it starts again.
-With first N, only the first N requests of each edge have the fault, then the backend is well: does your client try again?
-The rate of a link is in bytes a second. TCP hides some effects: what is lost comes later, nothing arrives twice or in another
-order, and what is corrupted breaks TLS.
+The loop fault kills the process every TIME, and the memory fault kills it whenever it uses more than SIZE; the
+process restarts each time. With first N, only the first N requests of each edge fail, which tests whether your client
+retries. The rate of a link is in bytes per second. TCP hides some effects: lost packets arrive late, nothing arrives
+twice or out of order, and corruption breaks the TLS connection.
 
-If postern cluster has not started the cluster, --for is a time on the DNS clock, and the fault of a command that is killed stays
-until postern fault clear.
+On a cluster that was not started with postern cluster up, --for is measured on the DNS clock. If this command is
+killed there, the fault stays until postern fault clear.
 
 Examples:
   postern fault add dns ns3 lag 5m
@@ -94,7 +94,10 @@ func Arguments(args []string) []string {
 			return slices.Concat(flags, words, args[i:])
 		case len(arg) < 2 || arg[0] != '-' || arg[1] >= '0' && arg[1] <= '9' || arg[1] == '.':
 			words = append(words, arg)
-		case slices.Contains([]string{"-h", "--help", "--version"}, arg) || strings.Contains(arg, "=") || arg[1] != '-' && len(arg) > 2 || i+1 == len(args):
+		case slices.Contains([]string{"-h", "--help", "--version"}, arg),
+			strings.Contains(arg, "="),
+			arg[1] != '-' && len(arg) > 2,
+			i+1 == len(args):
 			flags = append(flags, arg)
 		default:
 			flags = append(flags, arg, args[i+1])
@@ -117,7 +120,8 @@ func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return cli.Usagef("--for: the fault already lasts as long as the program")
 	}
 	if len(command) > 0 {
-		if _, err := exec.LookPath(command[0]); err != nil { // before anything breaks
+		// Check the program before injecting the fault.
+		if _, err := exec.LookPath(command[0]); err != nil {
 			return err
 		}
 	}
@@ -136,9 +140,9 @@ func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
 		}
 	case !supervised:
 		if err == nil {
-			err = errors.New("the one in the default folder has another API; --dir names it")
+			err = errors.New("the cluster in the default directory has a different API address; select that cluster with --dir")
 		}
-		return fmt.Errorf("%s: other faults than dns and endpoints need a cluster that `postern cluster up` has started: %w", wanted, err)
+		return fmt.Errorf("%s: faults other than dns and endpoints need a cluster that `postern cluster up` has started: %w", wanted, err)
 	case err != nil:
 		return err
 	default:
@@ -166,14 +170,16 @@ func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
 	return held.during(ctx, func(ctx context.Context) error { <-ctx.Done(); return nil })
 }
 
-// lasting is a fault that lasts as long as something else.
+// lasting is a fault that is held for the duration of a function.
 type lasting interface {
-	// during keeps the fault in force while do runs, and ends it then.
+	// during keeps the fault active while do runs, and then ends it.
 	during(ctx context.Context, do func(context.Context) error) error
 }
 
-// impose has a supervisor put a fault in force.
-func (c *addCmd) impose(ctx context.Context, g *cli.Globals, client *processes.Client, wanted fault.Fault) (processes.Held, lasting, error) {
+// impose asks a supervisor to inject a fault.
+func (c *addCmd) impose(
+	ctx context.Context, g *cli.Globals, client *processes.Client, wanted fault.Fault,
+) (processes.Held, lasting, error) {
 	request := processes.Wanted{Fault: wanted}
 	if c.For != nil {
 		request.ForMS = c.For.Milliseconds()
@@ -188,7 +194,7 @@ func (c *addCmd) impose(ctx context.Context, g *cli.Globals, client *processes.C
 	return added.Fault, holder{client, added.Fault}, nil
 }
 
-// holder keeps a fault in force that a supervisor ends soon if nobody renews it.
+// holder renews the lease of a fault, which the supervisor would otherwise end.
 type holder struct {
 	client *processes.Client
 	fault  processes.Held
@@ -221,7 +227,7 @@ func (h holder) during(ctx context.Context, do func(context.Context) error) erro
 	if early != nil && !errors.Is(early, context.Canceled) {
 		return errors.Join(early, err)
 	}
-	// The command ends at once; whoever does not confirm ends the fault by itself.
+	// Do not wait longer than the lease, after which an unresponsive process ends the fault itself.
 	ending, stop := context.WithTimeout(context.WithoutCancel(ctx), fault.Lease)
 	defer stop()
 	return errors.Join(err, h.client.Call(ending, http.MethodDelete, "/faults", processes.Unwanted{IDs: []string{h.fault.ID}}, nil))

@@ -11,22 +11,22 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// cluster is what a command is for: a cluster that `postern cluster` has started, or any
-// other, whose faults are only those that it records itself.
+// cluster selects the target of a command. That is either a cluster of `postern cluster`, or any other
+// cluster, which supports only the faults that its control plane records.
 type cluster struct {
 	cli.Processes
 	API    []string `name:"api" env:"POSTERN_API,AWS_ENDPOINT_URL" help:"URL of the AWS-compatible API of a cluster that postern cluster has not started. By default that of postern dev, http://127.0.0.1:4780, unless the cluster in --dir runs." placeholder:"URL"`
-	CAFile string   `name:"api-ca" env:"POSTERN_API_CA,AWS_CA_BUNDLE" help:"CA certificate for an https URL: ca.pem in a node's data folder. By default the system's CAs are trusted." placeholder:"FILE"`
+	CAFile string   `name:"api-ca" env:"POSTERN_API_CA,AWS_CA_BUNDLE" help:"CA certificate for an https URL: ca.pem in a node's data directory. By default the system's CAs are trusted." placeholder:"FILE"`
 }
 
-// supervisor returns the supervisor of the cluster. Without one, supervised tells whether
-// there should be: then err says what to do.
+// supervisor returns the supervisor of the cluster. If there is none, supervised reports whether one was
+// expected, in which case err suggests a fix.
 func (c *cluster) supervisor() (client *processes.Client, supervised bool, err error) {
 	client, err = processes.Find(c.Dir)
 	return client, c.Dir != "" || err == nil && c.isAt(client.State), err
 }
 
-// isAt reports whether the API is that of a cluster on this machine, or not given.
+// isAt reports whether --api is unset or refers to the given local cluster.
 func (c *cluster) isAt(state *processes.State) bool {
 	addresses := []string{state.Addresses.API}
 	for _, m := range state.Members {
@@ -45,7 +45,7 @@ func (c *cluster) isAt(state *processes.State) bool {
 	})
 }
 
-// control returns a client of the control plane, and what closes it.
+// control returns a client of the control plane, and a function that closes it.
 func (c *cluster) control() (adminv1.AdminClient, func(), error) {
 	client := cli.Client{API: c.API, CAFile: c.CAFile}
 	if len(client.API) == 0 {

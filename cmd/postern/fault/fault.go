@@ -1,19 +1,18 @@
-// Package fault has the commands that put faults in force. They are clients of the supervisor
-// of `postern cluster`, and for faults that every cluster can have, of its control plane.
+// Package fault contains the commands that inject faults. They are clients of the supervisor of `postern
+// cluster` or, for the faults that every cluster supports, of the control plane.
 package fault
 
 // Commands are the commands `postern fault …`.
 type Commands struct {
-	Add   addCmd   `cmd:"" help:"Break something, until Ctrl-C, for a time, or while a program runs."`
-	List  listCmd  `cmd:"" default:"withargs" help:"List the faults in force."`
-	Clear clearCmd `cmd:"" help:"End faults, and confirm that nothing is left of them."`
+	Add   addCmd   `cmd:"" help:"Inject a fault until Ctrl-C, for a given time, or while a program runs."`
+	List  listCmd  `cmd:"" default:"withargs" help:"List the active faults."`
+	Clear clearCmd `cmd:"" help:"End faults, and confirm that they are gone."`
 }
 
 // Help is shown by `postern fault --help`.
 func (Commands) Help() string {
-	return `Breaks name servers and VPC endpoints of any cluster, and also links, disks, processes, clocks, snapshots, certificates and
-backends of one that ` + "`postern cluster up`" + ` has started. There, every fault ends by itself when nobody wants it any more: also if
-this command is killed.
+	return `Injects faults into the name servers and VPC endpoints of any cluster. Faults of links, disks, processes, clocks,
+snapshots, certificates and backends require a cluster that ` + "`postern cluster up`" + ` has started. On such a cluster, a fault ends automatically when the command that holds it exits or is killed.
 
 Examples:
   postern fault add dns ns3 lag 5m

@@ -51,8 +51,9 @@ type clearCmd struct {
 
 // Help is shown by `postern fault clear --help`.
 func (clearCmd) Help() string {
-	return `Asks every process of postern cluster which faults it has then. The exit code is 1 if one does not answer; its faults end by
-themselves. Changes and endpoints that a fault has already affected stay affected.
+	return `Afterwards, the command asks every process of postern cluster for its remaining faults. The exit code is 1 if a
+process does not respond; its faults then expire on their own. Changes and endpoints that a fault has already affected
+stay affected.
 
 Examples:
   postern fault clear
@@ -71,14 +72,15 @@ func (c *clearCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err := client.Call(ctx, http.MethodDelete, "/faults", processes.Unwanted{IDs: c.IDs}, &cleared); err != nil {
 		return cli.Misused(err)
 	}
-	// What is left in the records of the cluster was set there, or by a supervisor that was killed.
+	// The remaining recorded faults were set directly, or by a supervisor that was killed.
 	var records []recorded
 	if len(c.IDs) == 0 {
 		c.API = []string{"http://" + client.State.Addresses.API}
 		asking, stop := context.WithTimeout(ctx, endPatience)
 		defer stop()
 		if records, err = c.clearRecords(asking); err != nil {
-			cli.Fprintf(g.Stderr, "the cluster can't tell whether it has recorded faults of DNS or endpoints: %s\n", status.Convert(err).Message())
+			cli.Fprintf(g.Stderr, "the cluster can't tell whether it has recorded faults of DNS or endpoints: %s\n",
+				status.Convert(err).Message())
 		}
 	}
 	if g.Output == "json" {
@@ -97,7 +99,8 @@ func (c *clearCmd) Run(ctx context.Context, g *cli.Globals) error {
 			cli.Fprintf(g.Stdout, "no faults in %s\n", strings.Join(cleared.Clean, ", "))
 		}
 		for _, name := range slices.Sorted(maps.Keys(cleared.Silent)) {
-			cli.Fprintf(g.Stderr, "%s has not confirmed: %s; its faults end within %s of its own time\n", name, cleared.Silent[name], fault.Lease)
+			cli.Fprintf(g.Stderr, "%s has not confirmed: %s; its faults end within %s of its own time\n",
+				name, cleared.Silent[name], fault.Lease)
 		}
 	}
 	if len(cleared.Silent) > 0 {

@@ -15,13 +15,13 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// record is a fault in force in a cluster without a supervisor.
+// record is an active fault in a cluster without a supervisor.
 type record struct {
 	client adminv1.AdminClient
 	id     string
 }
 
-// record puts a fault in force, for a time on the DNS clock or until somebody ends it.
+// record injects a fault, for a duration on the DNS clock or until it is cleared.
 func (c *addCmd) record(ctx context.Context, client adminv1.AdminClient, wanted fault.Fault) (processes.Held, lasting, error) {
 	request := fault.Record(wanted)
 	held := processes.Held{Fault: wanted, Renewed: c.For == nil}
@@ -44,7 +44,8 @@ func (r record) during(ctx context.Context, do func(context.Context) error) erro
 	ending, stop := context.WithTimeout(context.WithoutCancel(ctx), endPatience)
 	defer stop()
 	_, ended := r.client.ClearDnsFaults(ending, &adminv1.ClearDnsFaultsRequest{Ids: []string{r.id}})
-	if ended != nil && status.Code(ended) != codes.NotFound { // else somebody has cleared it
+	// NotFound means that the fault was already cleared.
+	if ended != nil && status.Code(ended) != codes.NotFound {
 		err = errors.Join(err, fmt.Errorf("the fault is still in force; `postern fault clear %s` ends it: %w", r.id, ended))
 	}
 	return err
@@ -52,9 +53,10 @@ func (r record) during(ctx context.Context, do func(context.Context) error) erro
 
 // recorded is a fault in a list.
 type recorded struct {
-	ID     string `json:"id"`
-	Fault  string `json:"fault"`
-	LeftMS int64  `json:"left_ms,omitempty"` // on the DNS clock
+	ID    string `json:"id"`
+	Fault string `json:"fault"`
+	// LeftMS is measured on the DNS clock.
+	LeftMS int64 `json:"left_ms,omitempty"`
 }
 
 // records lists the faults of a cluster without a supervisor.
@@ -114,7 +116,7 @@ func (c *clearCmd) records(ctx context.Context, g *cli.Globals) error {
 	return nil
 }
 
-// clearRecords ends faults that the control plane has recorded: all without ids.
+// clearRecords ends faults that the control plane has recorded. Without ids, it ends all of them.
 func (c *clearCmd) clearRecords(ctx context.Context) ([]recorded, error) {
 	client, closeConn, err := c.control()
 	if err != nil {

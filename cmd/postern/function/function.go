@@ -1,5 +1,5 @@
-// Package function has the commands that say where Lambda functions run, and that run the
-// handlers of functions on this machine.
+// Package function contains the commands that register where Lambda functions run, and that run function
+// handlers on this machine.
 package function
 
 import (
@@ -13,9 +13,9 @@ import (
 // Commands are the commands `postern function …`.
 type Commands struct {
 	Serve  serveCmd                  `cmd:"" longrunning:"" help:"Run the handler of a function on this machine, without a container."`
-	Set    setCmd                    `cmd:"" help:"Say where a function is invoked."`
-	List   cli.ListEntries[invoking] `cmd:"" default:"withargs" help:"List where functions are invoked."`
-	Remove cli.RemoveEntry[invoking] `cmd:"" help:"Forget where a function is invoked."`
+	Set    setCmd                    `cmd:"" help:"Register the URL at which a function is invoked."`
+	List   cli.ListEntries[invoking] `cmd:"" default:"withargs" help:"List the registered functions."`
+	Remove cli.RemoveEntry[invoking] `cmd:"" help:"Remove the registration of a function."`
 }
 
 var functions = cli.Entries{
@@ -42,13 +42,13 @@ Examples:
 
 type setCmd struct {
 	cli.Client
-	Function string `arg:"" help:"The function's name or ARN, or a pattern of it with * and ?."`
+	Function string `arg:"" help:"Name or ARN of the function, or a pattern with * and ?."`
 	URL      string `arg:"" help:"Base URL of a server with Lambda's Invoke API, or the whole URL of one function if it ends with /invocations."`
 }
 
 func (setCmd) Help() string {
-	return `The longest name that matches a function wins, and an exact one over all patterns. Edges sign the calls with the AWS credentials of
-their own environment, if they have any.
+	return `An exact name takes precedence over patterns, and a longer pattern over a shorter one. Edges sign the requests with
+the AWS credentials in their own environment, if there are any.
 
 Examples:
   postern function set orders http://127.0.0.1:3001
@@ -58,7 +58,7 @@ Examples:
 
 func (c *setCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if c.URL == "" {
-		return cli.Usagef("URL must not be empty; postern function remove forgets a function")
+		return cli.Usagef("URL must not be empty; use postern function remove to unregister a function")
 	}
 	if _, err := lambda.ParseEndpoint(c.Function, c.URL); err != nil {
 		return cli.Usagef("%w", err)

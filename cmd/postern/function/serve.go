@@ -25,20 +25,20 @@ import (
 
 type serveCmd struct {
 	cli.Client
-	Name        string        `arg:"" optional:"" help:"The function's name, as in its ARN. Without a name, all functions run that are deployed to the cluster."`
+	Name        string        `arg:"" optional:"" help:"Name of the function, as in its ARN. Without a name, the command runs all functions that are deployed to the cluster."`
 	Command     []string      `arg:"" optional:"" passthrough:"" help:"Program that speaks Lambda's Runtime API, such as a Go handler or a bootstrap file."`
 	Handler     string        `help:"Module and function of a handler for Node.js or Python, instead of a program." placeholder:"index.handler"`
-	Dir         string        `default:"." help:"Folder of the handler. When a file in it changes, the handler is started again." type:"path"`
+	Dir         string        `default:"." help:"Directory of the handler. When a file in it changes, the handler is started again." type:"path"`
 	Listen      string        `default:"127.0.0.1:0" help:"Address of the Invoke API. Port 0 picks a free one."`
 	Timeout     time.Duration `default:"30s" help:"Time for one event, after which the handler is killed."`
-	ReadyFile   string        `name:"ready-file" help:"Write the function's URL to this file, as JSON, when the cluster invokes it there. It is removed when the command ends." placeholder:"FILE"`
-	Concurrency int           `default:"10" help:"Events at the same time, each in a process of its own. More wait."`
+	ReadyFile   string        `name:"ready-file" help:"Write the function's URL to this file, as JSON, once the cluster has registered it. The file is removed when the command exits." placeholder:"FILE"`
+	Concurrency int           `default:"10" help:"Maximum number of concurrent events, each in its own process. Further events wait."`
 }
 
 // Help is shown by `postern function serve --help`.
 func (serveCmd) Help() string {
-	return `Runs a handler as AWS Lambda does, and tells the cluster where it is, until Ctrl-C. What the handler prints appears here. If there is
-no cluster yet, the command goes on trying. Any client of Lambda can call the function, too:
+	return `Runs a handler as AWS Lambda does, and registers it with the cluster until Ctrl-C. The handler's output appears here.
+If no cluster is running yet, the command keeps retrying. Any Lambda client can also call the function:
 
   curl -d '{}' URL/2015-03-31/functions/orders/invocations
 
@@ -66,7 +66,7 @@ func (c *serveCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
-	// A wrong profile or URL stays wrong, other than a cluster that starts later.
+	// Fail now on an invalid profile or URL. Unlike a missing cluster, those errors will not go away.
 	_, closeConn, err := c.Conn()
 	if err != nil {
 		return err
@@ -115,7 +115,7 @@ func (c *serveCmd) Run(ctx context.Context, g *cli.Globals) error {
 	return err
 }
 
-// place is where functions answer, in the output and the ready file.
+// place is the address of the functions, as written to the output and the ready file.
 type place struct {
 	Function string `json:"function,omitempty"`
 	URL      string `json:"url"`
@@ -184,7 +184,8 @@ func (c *serveCmd) command() ([]string, error) {
 		return nil, cli.Usagef("--handler and a program can't be used together")
 	case len(command) > 0:
 		if path, err := filepath.Abs(command[0]); err == nil && filepath.Base(command[0]) != command[0] {
-			command = append([]string{path}, command[1:]...) // it is started in another folder
+			// Use the resolved path, because the program starts in another directory.
+			command = append([]string{path}, command[1:]...)
 		}
 		return command, nil
 	case c.Handler == "":
@@ -197,37 +198,40 @@ func (c *serveCmd) command() ([]string, error) {
 	return command, nil
 }
 
-// registerEvery is how often the command checks that the cluster knows the function: the
-// cluster may start later, or be a new one.
+// registerEvery is how often the command checks that the function is registered, because the cluster may
+// start later or be replaced.
 const registerEvery = 2 * time.Second
 
-// register tells the cluster where the function is, and in the end that it is gone. It ends early
-// only if it can't write the ready file.
+// register keeps the function registered with the cluster, and unregisters it at the end. It returns early
+// only if it cannot write the ready file.
 func (c *serveCmd) register(ctx context.Context, g *cli.Globals, here place) error {
 	url := here.URL
 	defer setup.RemoveReadyFile(c.ReadyFile, here)
 	defer c.leave(context.WithoutCancel(ctx), url)
 	tick := time.NewTicker(registerEvery)
 	defer tick.Stop()
-	said := "" // each state is told once
+	// said is the last message, so that each state is reported once.
+	said := ""
 	say := func(state string, tell func()) {
 		if state != said {
 			said = state
 			tell()
 		}
 	}
-	known := false // to the cluster, by this command
-	ready := false // says the ready file
+	// known is true once this command has registered the function.
+	known := false
+	// ready is true while the ready file exists.
+	ready := false
 	for {
 		at, err := c.tell(ctx, url, known)
 		known = known || err == nil
 		switch {
 		case ctx.Err() != nil:
 		case err != nil:
-			say(err.Error(), func() { g.Complain(fmt.Errorf("no cluster knows the function yet: %w", err)) })
+			say(err.Error(), func() { g.Complain(fmt.Errorf("the function is not registered with a cluster yet: %w", err)) })
 		case at != url:
 			say(at, func() {
-				cli.Fprintf(g.Stderr, "The cluster now invokes %s at %s, as another command has said. Once that entry is removed, it is invoked here again.\n", c.Name, at)
+				cli.Fprintf(g.Stderr, "The cluster now invokes %s at %s, because another command registered that URL. Once that entry is removed, it is invoked here again.\n", c.Name, at)
 			})
 		default:
 			say("known", func() { cli.Fprintln(g.Stderr, "The cluster invokes the function here.") })
@@ -246,9 +250,9 @@ func (c *serveCmd) register(ctx context.Context, g *cli.Globals, here place) err
 	}
 }
 
-// tell tells the cluster where the function is, and returns where the cluster invokes it.
-// Once the cluster has known it, an entry of another command stays: else two commands would
-// take the function from each other all the time.
+// tell registers the function, and returns the URL at which the cluster invokes it. After the first
+// registration, it does not overwrite another command's entry. Otherwise two commands would keep taking the
+// function from each other.
 func (c *serveCmd) tell(ctx context.Context, url string, known bool) (at string, err error) {
 	urls, err := functions.All(ctx, &c.Client)
 	if at = urls[c.Name]; err != nil || at == url || known && at != "" {
@@ -262,11 +266,12 @@ func (c *serveCmd) leave(ctx context.Context, url string) {
 	ctx, cancel := context.WithTimeout(ctx, registerEvery)
 	defer cancel()
 	if urls, err := functions.All(ctx, &c.Client); err == nil && urls[c.Name] == url {
-		_ = functions.Put(ctx, &c.Client, c.Name, "") // an entry that stays is replaced by the next serve
+		// If this fails, the next serve command replaces the entry.
+		_ = functions.Put(ctx, &c.Client, c.Name, "")
 	}
 }
 
-// journal prints what the handler prints, and how its events end.
+// journal prints the handler's output and the result of each event.
 type journal struct {
 	g    *cli.Globals
 	name string

@@ -1,4 +1,4 @@
-// Package issuer has the commands that say who issues the tokens of user pools.
+// Package issuer contains the commands that register the token issuers of user pools.
 package issuer
 
 import (
@@ -12,9 +12,9 @@ import (
 
 // Commands are the commands `postern issuer …`.
 type Commands struct {
-	Set    setCmd                   `cmd:"" help:"Say who issues the tokens of a user pool."`
+	Set    setCmd                   `cmd:"" help:"Register the token issuer of a user pool."`
 	List   cli.ListEntries[issuing] `cmd:"" default:"withargs" help:"List the issuers of user pools."`
-	Remove cli.RemoveEntry[issuing] `cmd:"" help:"Forget who issues the tokens of a user pool."`
+	Remove cli.RemoveEntry[issuing] `cmd:"" help:"Remove the token issuer of a user pool."`
 }
 
 var issuers = cli.Entries{
@@ -29,8 +29,9 @@ func (issuing) Entries() *cli.Entries { return &issuers }
 
 // Help is shown by `postern issuer --help`.
 func (Commands) Help() string {
-	return `Authorizers of the type COGNITO_USER_POOLS name user pools by their ARN. Edges verify the tokens of any issuer with OpenID Connect
-discovery in place of a pool: Keycloak, Dex, an emulator, or Cognito itself. They ask nobody whom these commands have not named.
+	return `Authorizers of type COGNITO_USER_POOLS name user pools by their ARN. In place of a pool, edges can verify the tokens
+of any issuer that supports OpenID Connect discovery: Keycloak, Dex, an emulator, or Cognito itself. Edges contact
+only the issuers that you register with these commands.
 
 Examples:
   postern issuer set us-west-2_pets https://keycloak.example.com/realms/pets
@@ -39,14 +40,14 @@ Examples:
 
 type setCmd struct {
 	cli.Client
-	Pool string `arg:"" help:"The user pool's id or ARN, or a pattern of it with * and ?."`
-	URL  string `arg:"" help:"URL of the issuer, exactly as its tokens have it in iss."`
+	Pool string `arg:"" help:"Id or ARN of the user pool, or a pattern with * and ?."`
+	URL  string `arg:"" help:"URL of the issuer, exactly as in the iss claim of its tokens."`
 	Keys string `help:"URL of the issuer's JSON Web Key Set, if edges can't reach the issuer at its own URL, or it has no discovery." placeholder:"URL"`
 }
 
 func (setCmd) Help() string {
-	return `An exact name wins over all patterns, and the longest pattern over others. In the URLs, {region} and {pool} stand for those of the
-user pool.
+	return `An exact name takes precedence over patterns, and a longer pattern over a shorter one. In the URLs, {region} and
+{pool} are replaced by the user pool's region and id.
 
 Examples:
   postern issuer set us-west-2_pets http://localhost:8080/realms/pets --keys http://keycloak:8080/realms/pets/protocol/openid-connect/certs

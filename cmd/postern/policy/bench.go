@@ -20,22 +20,22 @@ type benchCmd struct {
 	policyFlag
 	Requests   string        `aliases:"request" help:"File with requests, one JSON object per line, as for policy eval; - is standard input. By default, the command makes requests that reach each statement." placeholder:"FILE"`
 	Bind       []string      `sep:"none" help:"Specialize the policy for a value that all requests share: action, resource (the beginning of the ARN) or a condition key. A condition key without a value means that it is absent, and anonymous means anonymous callers. Repeatable." placeholder:"KEY[=VALUE]"`
-	Duration   time.Duration `default:"2s" help:"Duration of the measurement for each number of processors."`
-	Processors []int         `help:"Numbers of processors to measure with; by default each from 1 to all." placeholder:"N"`
+	Duration   time.Duration `default:"2s" help:"Duration of the measurement for each number of CPU cores."`
+	Processors []int         `help:"Numbers of CPU cores to measure with. By default every number from 1 to all cores is measured." placeholder:"N"`
 	SVG        string        `name:"svg" help:"Also write a chart to this file." placeholder:"FILE"`
 	kindFlag
 }
 
 // Help is shown by `postern policy bench --help`.
 func (benchCmd) Help() string {
-	return `Without a policy, the command measures built-in workloads: policies from 2 to 10,000 statements with 10,000 requests each. It
-measures a policy with requests that it makes for each statement, or with those of --requests.
+	return `Without a policy, the command measures built-in workloads: policies of 2 to 10,000 statements, with 10,000 requests
+each. With a policy, it generates requests for each statement, or reads them from --requests.
 
-It evaluates the requests repeatedly, in random order, and prints one line for each number of processors. One evaluation takes
-less time than reading the clock, so the command times batches. Percentiles are those of the batches' means, accurate to 2%.
-ns is the wall time of a decision on one processor, and CPU ns the part of it in which the processor worked for this command. If
-other processes take more than 5% of the processors, a warning says so.
-The times don't include reading files, compiling the policy and building requests. Bytes and allocations are those of the whole
+The command evaluates the requests repeatedly, in random order, and prints one line for each number of CPU cores. One
+evaluation takes less time than reading the clock, so the command times batches. Percentiles are computed over the
+batches' means, and are accurate to 2%. ns is the wall time of a decision on one core, and CPU ns is the CPU time that
+this command spent on the decision. A warning appears if other processes use more than 5% of the CPU. The times
+exclude reading files, compiling the policy and building requests. Bytes and allocations are those of the whole
 process during the measurement, divided by the number of evaluations.
 
 Examples:
@@ -46,15 +46,17 @@ Examples:
 }
 
 type benchJSON struct {
-	Workload   string         `json:"workload,omitempty"` // of a built-in one
+	// Workload names a built-in workload.
+	Workload   string         `json:"workload,omitempty"`
 	Statements int            `json:"statements"`
 	Size       int            `json:"size"`
 	Requests   int            `json:"requests"`
 	Decisions  map[string]int `json:"decisions"`
 	Bound      bool           `json:"bound"`
-	Constant   bool           `json:"constant"` // bound until nothing is left to decide
-	ClockNS    float64        `json:"clock_ns"`
-	Runs       []benchRun     `json:"runs"`
+	// Constant is true if the bound values alone determine the decision.
+	Constant bool       `json:"constant"`
+	ClockNS  float64    `json:"clock_ns"`
+	Runs     []benchRun `json:"runs"`
 }
 
 func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
@@ -171,7 +173,8 @@ func (c *benchCmd) decisions(program, bound *policy.Program, queries []*policy.Q
 		}
 		d := program.Eval(r)
 		if b := bound.Eval(r); b != d {
-			return nil, fmt.Errorf("%s: request %d contradicts --bind: %s becomes %s", c.Requests, i, jsonlines.Word(d.Effect), jsonlines.Word(b.Effect))
+			return nil, fmt.Errorf("%s: request %d contradicts --bind: %s becomes %s",
+				c.Requests, i, jsonlines.Word(d.Effect), jsonlines.Word(b.Effect))
 		}
 		count[jsonlines.Word(d.Effect)]++
 	}
@@ -229,7 +232,9 @@ func (a *benchJSON) print(g *cli.Globals) {
 			decided = append(decided, fmt.Sprintf("%d %s", n, d))
 		}
 	}
-	cli.Fprintf(g.Stdout, "%s, %d characters; %s: %s\n", cli.Counted(a.Statements, "statement"), a.Size, cli.Counted(a.Requests, "request"), strings.Join(decided, ", "))
+	cli.Fprintf(g.Stdout, "%s, %d characters; %s: %s\n",
+		cli.Counted(a.Statements, "statement"), a.Size, cli.Counted(a.Requests, "request"),
+		strings.Join(decided, ", "))
 	switch {
 	case a.Constant:
 		cli.Fprintln(g.Stdout, "bound: the decision is the same for all requests")
@@ -238,21 +243,32 @@ func (a *benchJSON) print(g *cli.Globals) {
 	}
 	rows := [][]string{{"processors", "decisions/s", "ns", "CPU ns", "p50", "p90", "p99", "p99.9", "bytes", "allocations"}}
 	for _, r := range a.Runs {
-		rows = append(rows, []string{strconv.Itoa(r.Processors), cli.Thousands(r.PerSecond), short(r.NS), short(r.CPU), short(r.P50), short(r.P90), short(r.P99), short(r.P999), short(r.Bytes), short(r.Allocations)})
+		rows = append(rows, []string{
+			strconv.Itoa(r.Processors),
+			cli.Thousands(r.PerSecond),
+			short(r.NS),
+			short(r.CPU),
+			short(r.P50),
+			short(r.P90),
+			short(r.P99),
+			short(r.P999),
+			short(r.Bytes),
+			short(r.Allocations),
+		})
 	}
 	cli.Table(g.Stdout, rows)
 	cli.Fprintf(g.Stdout, "ns (wall time), CPU ns, bytes and allocations are per decision; percentiles are of the means of batches of %d\n", a.Runs[0].Batch)
 	warnBusy(g, a.Runs)
 }
 
-// muchElsewhere is the percentage that an idle machine stays below.
+// muchElsewhere is the CPU percentage used by other processes above which the machine counts as busy.
 const muchElsewhere = 5
 
-// warnBusy warns if others took a part of the processors.
+// warnBusy warns if other processes used much of the CPU.
 func warnBusy(g *cli.Globals, runs []benchRun) {
 	most := slices.MaxFunc(runs, func(a, b benchRun) int { return cmp.Compare(a.Elsewhere, b.Elsewhere) })
 	if most.Elsewhere > muchElsewhere {
-		cli.Fprintf(g.Stderr, "warning: this machine is busy: other processes took up to %g %% of the processors meanwhile. An idle one decides faster; CPU ns suffers least from that.\n", most.Elsewhere)
+		cli.Fprintf(g.Stderr, "warning: this machine is busy: other processes took up to %g %% of the processors meanwhile. Expect faster results on an idle machine; CPU ns is the least affected column.\n", most.Elsewhere)
 	}
 }
 

@@ -9,16 +9,18 @@ import (
 	"github.com/posternhq/postern/internal/display/chart"
 )
 
-// Positions of the two charts in a drawing of benchmark results.
+// These are the coordinates of the two benchmark charts.
 const (
 	chartWidth  = 760
 	chartHeight = 310
 	plotTop     = 70
 	plotHeight  = 200
-	leftPlot    = 60  // latency
-	rightPlot   = 450 // throughput
-	plotWidth   = 270
-	plotBottom  = plotTop + plotHeight
+	// leftPlot is the latency chart.
+	leftPlot = 60
+	// rightPlot is the throughput chart.
+	rightPlot  = 450
+	plotWidth  = 270
+	plotBottom = plotTop + plotHeight
 )
 
 // benchChart draws the latencies of the first run and the throughput of all
@@ -39,9 +41,11 @@ func benchChart(a *benchJSON, latencies *histogram) string {
 // drawLatencies draws a histogram of the times of the batches, without the
 // slowest, on a logarithmic axis.
 func drawLatencies(d *chart.Drawing, run benchRun, h *histogram) {
-	d.Text(leftPlot, plotTop-16, chart.Start, 12, fmt.Sprintf("ns per decision (means of batches of %d, %s)", run.Batch, cli.Counted(run.Processors, "processor")))
+	d.Text(leftPlot, plotTop-16, chart.Start, 12,
+		fmt.Sprintf("ns per decision (means of batches of %d, %s)", run.Batch, cli.Counted(run.Processors, "processor")))
 	first, last := -1, 0
-	beyond := min(run.P999*1.1, run.P99*4) // a long tail would leave no room for the rest
+	// Cut off a long tail, which would squeeze the rest of the histogram.
+	beyond := min(run.P999*1.1, run.P99*4)
 	most := uint64(1)
 	for i, n := range h.counts {
 		if n > 0 && h.at(i) <= beyond {
@@ -52,7 +56,8 @@ func drawLatencies(d *chart.Drawing, run benchRun, h *histogram) {
 			most = max(most, n)
 		}
 	}
-	if first < 0 { // stopped before the first batch
+	// The run was stopped before the first batch.
+	if first < 0 {
 		return
 	}
 	first, last = max(first-2, 0), last+2
@@ -70,7 +75,8 @@ func drawLatencies(d *chart.Drawing, run benchRun, h *histogram) {
 	right := math.Inf(-1)
 	for _, tick := range chart.LogTicks(low, high) {
 		at := position(tick)
-		if at < right { // no room for its number
+		// A label at the right edge would not fit.
+		if at < right {
 			continue
 		}
 		d.Line(at, plotBottom, at, plotBottom+4, chart.Ink)

@@ -51,7 +51,8 @@ type checkJSON struct {
 	Limit      int           `json:"limit"`
 	Findings   []findingJSON `json:"findings"`
 
-	guessed bool // the kind
+	// guessed is true if the kind was inferred from the policy.
+	guessed bool
 }
 
 func (c *checkCmd) Run(g *cli.Globals) error {
@@ -88,7 +89,8 @@ func (c *checkCmd) check(name string, text []byte) checkJSON {
 	}
 	doc, err := parsePolicy(text, policy.Parse)
 	if answer.Kind == "auto" {
-		answer.Kind = "resource" // a policy of an API may lack the Principal by mistake
+		// Never infer identity, because a resource policy may lack its Principal by mistake.
+		answer.Kind = "resource"
 		if err == nil && (kindFlag{}).of(doc) == policy.PrivateResourcePolicy {
 			answer.Kind, answer.guessed = "private", true
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// cpuTime returns how long processors have worked for this process; 0 if nobody knows.
+// cpuTime returns the CPU time of this process, or 0 if it is unknown.
 func cpuTime() time.Duration {
 	var used syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {

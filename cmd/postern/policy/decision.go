@@ -108,7 +108,11 @@ func writeDecision(w io.Writer, d *edgev1.Decision) {
 	}
 	who := cmp.Or(d.GetPrincipal(), "anonymous")
 	rows := [][]string{
-		{"decision", d.GetId() + " at " + cli.Timestamp(time.Unix(0, d.GetTimeUnixNano())) + " by " + d.GetEdge() + " at version " + strconv.FormatUint(d.GetVersion(), 10)},
+		{
+			"decision",
+			d.GetId() + " at " + cli.Timestamp(time.Unix(0, d.GetTimeUnixNano())) +
+				" by " + d.GetEdge() + " at version " + strconv.FormatUint(d.GetVersion(), 10),
+		},
 		{"request", cli.Quoted(d.GetMethod()) + " " + cli.Quoted("https://"+d.GetHost()+d.GetPath())},
 		{"request id", d.GetRequestId()},
 		{"target", target},
@@ -129,7 +133,8 @@ func writeDecision(w io.Writer, d *edgev1.Decision) {
 		word := ""
 		switch {
 		case p.GetDecided() && p.GetEffect() == "allow":
-			word = ", which allowed the request" // it was refused later, as for its API key
+			// The request was denied by a later check, such as that of its API key.
+			word = ", which allowed the request"
 		case p.GetDecided():
 			word = ", which decided"
 		}

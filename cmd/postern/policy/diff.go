@@ -13,7 +13,7 @@ type diffCmd struct {
 	cli.Client
 	Old       string `arg:"" help:"File with the current policy; - is standard input. An empty file means no policy."`
 	New       string `arg:"" optional:"" help:"File with the changed policy."`
-	Live      string `help:"Take the policy that this stage has as the current one, and compare on the latest requests that its edges remember. Only the changed policy is given." placeholder:"API/STAGE"`
+	Live      string `help:"Compare the given policy with this stage's deployed policy, on the latest requests that the edges have recorded. Pass only the changed policy." placeholder:"API/STAGE"`
 	Context   string `help:"Compare only requests with the values in this file: a request as for policy eval, in which every member is optional and an empty list means an absent key." placeholder:"FILE"`
 	Under     string `help:"Compare only requests for resources whose ARN begins with this text." placeholder:"ARN"`
 	Anonymous bool   `help:"Compare only requests by anonymous callers."`
@@ -29,8 +29,8 @@ denied. Exit code 0 for every result; with --exit-code 1 unless the policies are
 
 The policies may be resource, endpoint, identity or trust policies, of any service.
 
-With --live it tells how many real requests would be newly allowed and denied. An edge remembers 32 allowed and 32 denied ones of
-each stage.
+With --live, the command counts the real requests that would be newly allowed or denied. An edge records the last 32
+allowed and 32 denied requests of each stage.
 
 Examples:
   postern policy diff --live orders/prod new.json

@@ -17,7 +17,9 @@ import (
 // listDecisions prints the latest denials of all edges, newest first.
 func listDecisions(ctx context.Context, g *cli.Globals, api cli.Client, of string, limit uint32) error {
 	id, stage, _ := strings.Cut(of, "/")
-	answer, err := cli.Call(ctx, &api, adminv1.AdminClient.ListDecisions, &adminv1.ListDecisionsRequest{Query: &edgev1.DecisionQuery{ApiId: id, Stage: stage, Limit: limit}})
+	answer, err := cli.Call(ctx, &api, adminv1.AdminClient.ListDecisions, &adminv1.ListDecisionsRequest{
+		Query: &edgev1.DecisionQuery{ApiId: id, Stage: stage, Limit: limit},
+	})
 	if err != nil {
 		return err
 	}
@@ -29,14 +31,15 @@ func listDecisions(ctx context.Context, g *cli.Globals, api cli.Client, of strin
 		return nil
 	}
 	if len(answer.GetDecisions()) == 0 {
-		cli.Fprintln(g.Stdout, "No edge has refused a call that it remembers.")
+		cli.Fprintln(g.Stdout, "The edges have no record of a denied request.")
 		return nil
 	}
 	rows := [][]string{{"TIME", "DECISION", "RESULT", "FROM", "REQUEST"}}
 	for _, d := range answer.GetDecisions() {
 		rows = append(rows, []string{
 			cli.Timestamp(time.Unix(0, d.GetTimeUnixNano()).Truncate(time.Second)), d.GetId(), d.GetResult(),
-			strings.TrimSpace(d.GetSource() + " " + d.GetEndpoint()), cli.Quoted(d.GetMethod()) + " " + cli.Quoted("https://"+d.GetHost()+d.GetPath()),
+			strings.TrimSpace(d.GetSource() + " " + d.GetEndpoint()),
+			cli.Quoted(d.GetMethod()) + " " + cli.Quoted("https://"+d.GetHost()+d.GetPath()),
 		})
 	}
 	cli.Table(g.Stdout, rows)
@@ -81,14 +84,16 @@ func changedOf(n uint32, c *edgev1.Call) changed {
 	}}
 }
 
-// tryPolicy prints what a policy would change for the latest requests to a stage. It reports
-// whether that is anything.
+// tryPolicy prints how a policy would change the decisions on a stage's latest requests. It reports whether
+// any decision would change.
 func tryPolicy(ctx context.Context, g *cli.Globals, api cli.Client, of string, text []byte) (different bool, err error) {
 	id, stage, ok := strings.Cut(of, "/")
 	if !ok || id == "" || stage == "" {
 		return false, cli.Usagef("--live %q: must be an API and its stage with a slash between them, such as orders/prod", of)
 	}
-	answer, err := cli.Call(ctx, &api, adminv1.AdminClient.TryPolicy, &adminv1.TryPolicyRequest{Trial: &edgev1.PolicyTrial{ApiId: id, Stage: stage, Policy: string(text)}})
+	answer, err := cli.Call(ctx, &api, adminv1.AdminClient.TryPolicy, &adminv1.TryPolicyRequest{
+		Trial: &edgev1.PolicyTrial{ApiId: id, Stage: stage, Policy: string(text)},
+	})
 	if err != nil {
 		return false, err
 	}
@@ -98,7 +103,8 @@ func tryPolicy(ctx context.Context, g *cli.Globals, api cli.Client, of string, t
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, trialJSON{
 			Requests: r.GetRequests(), NewlyAllowed: changedOf(r.GetNewlyAllowed(), r.GetAllowedExample()),
-			NewlyDenied: changedOf(r.GetNewlyRefused(), r.GetRefusedExample()), Undecided: changedOf(r.GetUndecided(), r.GetUndecidedExample()),
+			NewlyDenied: changedOf(r.GetNewlyRefused(), r.GetRefusedExample()),
+			Undecided:   changedOf(r.GetUndecided(), r.GetUndecidedExample()),
 		})
 		return different, nil
 	}
@@ -108,7 +114,11 @@ func tryPolicy(ctx context.Context, g *cli.Globals, api cli.Client, of string, t
 		{"  newly denied", fmt.Sprint(r.GetNewlyRefused()), exampleWords(r.GetRefusedExample())},
 	}
 	if r.GetUndecided() > 0 {
-		rows = append(rows, []string{"  up to the caller's policies or authorizer", fmt.Sprint(r.GetUndecided()), exampleWords(r.GetUndecidedExample())})
+		rows = append(rows, []string{
+			"  up to the caller's policies or authorizer",
+			fmt.Sprint(r.GetUndecided()),
+			exampleWords(r.GetUndecidedExample()),
+		})
 	}
 	cli.Table(g.Stdout, rows)
 	return different, nil

@@ -36,7 +36,8 @@ func (f *requestFlags) queries(g *cli.Globals) ([]*policy.Query, error) {
 		return nil, cli.Usagef("one of --request FILE and --resource ARN must be given")
 	}
 	q := &policy.Query{Principal: f.Principal, Action: f.Action, Resource: f.Resource, Context: map[string]policy.Values{}}
-	spelled := map[string]string{} // first spelling of each key
+	// spelled contains the first spelling of each key.
+	spelled := map[string]string{}
 	for _, kv := range f.Context {
 		key, value, ok := strings.Cut(kv, "=")
 		if !ok || key == "" {
@@ -70,8 +71,9 @@ error. A request in a file is a JSON object, in which only resource is required:
 
 A file with one request on each line can have any length, such as the access log of a day.
 
---batch prints a line for each line of its input, in the same order: {"id":N,"decision":"…","statement":I} or
-{"id":N,"error":"…"}. It also decides by a policy that can't be saved, and then adds the member problem. Exit code 0 for every decision; with --exit-code 1 unless all requests are allowed.
+--batch prints one line for each input line, in the same order: {"id":N,"decision":"…","statement":I} or
+{"id":N,"error":"…"}. It also evaluates a policy that cannot be saved, and then adds the member problem. The exit code
+is 0 whatever the decisions are; with --exit-code it is 1 unless all requests are allowed.
 
 Examples:
   postern policy eval policy.json --resource arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/GET/pets -c aws:SourceVpce=vpce-0123456789abcdef0
@@ -79,7 +81,7 @@ Examples:
   postern policy eval --batch < questions.jsonl > answers.jsonl`
 }
 
-// evalJSON is a decision about the request at a position of its file, from 0.
+// evalJSON is the decision on one request. Requests are numbered from 0 in their file.
 type evalJSON struct {
 	Request   int    `json:"request"`
 	Decision  string `json:"decision"`
@@ -131,7 +133,7 @@ func (c *evalCmd) exit(allowed bool) error {
 	return nil
 }
 
-// replay decides the requests of a file, which can be longer than memory.
+// replay evaluates the requests of a file, which may be larger than memory.
 func (c *evalCmd) replay(ctx context.Context, g *cli.Globals, program *policy.Program) error {
 	in, closeFile, err := openInput(g, c.Request)
 	if err != nil {
@@ -161,7 +163,7 @@ func inFile(file string, i int, err error) error {
 	return fmt.Errorf("%s: request %d: %w", file, i, err)
 }
 
-// decisionText returns how decisions by a policy are printed.
+// decisionText returns a function that formats the decisions of a policy.
 func decisionText(g *cli.Globals, doc *policy.Document) func(position int, d policy.Decision) string {
 	if g.Output == "json" {
 		return func(position int, d policy.Decision) string {

@@ -19,10 +19,10 @@ type explainCmd struct {
 
 // Help is shown by `postern policy explain --help`.
 func (explainCmd) Help() string {
-	return `Prints for each statement whether it applies, or the first element that does not match the request, and which single changes to
-the request would allow it. The request is described by flags or in a file, as for policy eval. With --decision the command
-explains a real call that an edge denied. Without a policy and --decision it lists the latest of them. Each edge keeps its latest
-denials in memory.
+	return `For each statement, prints whether it applies, or else the first element that does not match the request. It also
+lists the single changes that would get the request allowed. Describe the request with flags or in a file, as for
+policy eval. With --decision, the command explains a real request that an edge denied. With neither a policy nor
+--decision, it lists the latest denials, which each edge keeps in memory.
 
 Examples:
   postern policy explain --of orders/prod

@@ -49,7 +49,7 @@ type policyFlag struct {
 	Policy string `help:"The same as the argument." placeholder:"FILE"`
 }
 
-// take makes the argument the flag's value.
+// take copies the positional argument into the flag.
 func (f *policyFlag) take() error {
 	if f.File != "" && f.Policy != "" {
 		return cli.Usagef("the policy is given twice: %s, and --policy %s", f.File, f.Policy)
@@ -58,8 +58,8 @@ func (f *policyFlag) take() error {
 	return nil
 }
 
-// load reads and compiles the policy in a file. A policy that can't be saved is an
-// error: a decision by it would never come true.
+// load reads and compiles the policy in a file. A policy that cannot be saved is an error, because its
+// decisions could never apply.
 func (f kindFlag) load(g *cli.Globals, name string) (*policy.Program, error) {
 	doc, err := loadDocument(g, name)
 	if err != nil {
@@ -82,8 +82,8 @@ func (f kindFlag) load(g *cli.Globals, name string) (*policy.Program, error) {
 	return program, nil
 }
 
-// savable returns the first problem of a document. Its size counts only if the kind is
-// stated: people also evaluate what they are about to split.
+// savable returns the first problem of a document. It checks the size only if the kind is given explicitly,
+// because people also evaluate oversized policies before splitting them.
 func (f kindFlag) savable(name string, doc *policy.Document) error {
 	kind := f.of(doc)
 	problems, _ := doc.Validate(kind)

@@ -16,18 +16,20 @@ import (
 type bench struct {
 	program *policy.Program
 	queries []*policy.Query
-	clock   time.Duration // time that two readings of the clock take
-	batch   int           // decisions timed together; 0: not calibrated yet
+	// clock is the cost of reading the clock twice.
+	clock time.Duration
+	// batch is the number of decisions timed together, or 0 before calibration.
+	batch int
 }
 
-// benchRun is the result for one number of processors. Times, bytes and
-// allocations are those of one decision. Elsewhere is the part of the processors that other
-// processes took.
+// benchRun is the result for one number of CPU cores. Times, bytes and allocations are per decision.
+// Elsewhere is the share of the CPU that other processes used.
 type benchRun struct {
-	Processors  int     `json:"processors"`
-	PerSecond   float64 `json:"decisions_per_second"`
-	NS          float64 `json:"ns"`
-	CPU         float64 `json:"cpu_ns"` // without the time in which the processors did something else
+	Processors int     `json:"processors"`
+	PerSecond  float64 `json:"decisions_per_second"`
+	NS         float64 `json:"ns"`
+	// CPU excludes the time in which the cores ran other processes.
+	CPU         float64 `json:"cpu_ns"`
 	Elsewhere   float64 `json:"elsewhere_percent"`
 	P50         float64 `json:"p50_ns"`
 	P90         float64 `json:"p90_ns"`
@@ -35,7 +37,8 @@ type benchRun struct {
 	P999        float64 `json:"p999_ns"`
 	Bytes       float64 `json:"bytes"`
 	Allocations float64 `json:"allocations"`
-	Batch       int     `json:"batch"` // decisions timed together
+	// Batch is the number of decisions timed together.
+	Batch int `json:"batch"`
 }
 
 // clockCost returns the shortest time between two readings of the clock.
@@ -58,12 +61,14 @@ type benchWorker struct {
 // run measures with a number of processors. Each has its own goroutine and
 // requests. progress, if not nil, is called from time to time with the elapsed
 // time.
-func (b *bench) run(ctx context.Context, processors int, duration time.Duration, progress func(time.Duration)) (benchRun, histogram, error) {
+func (b *bench) run(
+	ctx context.Context, processors int, duration time.Duration, progress func(time.Duration),
+) (benchRun, histogram, error) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(processors))
 	workers := make([]benchWorker, processors)
 	for i := range workers {
-		// The requests lie in memory in the order in which they are decided: an edge has just
-		// read the request that it decides, so it doesn't wait for memory either.
+		// Lay out the requests in memory in evaluation order. An edge has just read the request that it
+		// evaluates, so it does not wait for memory either.
 		order := rand.New(rand.NewPCG(uint64(i), 1)).Perm(len(b.queries))
 		for _, at := range order {
 			r, err := b.queries[at].Request()
@@ -107,12 +112,14 @@ func (b *bench) run(ctx context.Context, processors int, duration time.Duration,
 		Processors: processors, PerSecond: n / elapsed.Seconds(), NS: float64(elapsed.Nanoseconds()) * float64(processors) / n,
 		CPU: float64(used.Nanoseconds()) / n, Elsewhere: lostShare(used, elapsed*time.Duration(processors)),
 		P50: all.percentile(50), P90: all.percentile(90), P99: all.percentile(99), P999: all.percentile(99.9),
-		Bytes: perDecision(after.TotalAlloc-before.TotalAlloc, n), Allocations: perDecision(after.Mallocs-before.Mallocs, n), Batch: b.batch,
+		Bytes:       perDecision(after.TotalAlloc-before.TotalAlloc, n),
+		Allocations: perDecision(after.Mallocs-before.Mallocs, n),
+		Batch:       b.batch,
 	}, all, nil
 }
 
-// lostShare returns the percentage of the wall time of processors in which they did not work for
-// this process, whose goroutines never rest.
+// lostShare returns the percentage of the cores' wall time that this process did not get. Its goroutines
+// never sleep, so other processes used that time.
 func lostShare(used, wall time.Duration) float64 {
 	if used <= 0 || used >= wall {
 		return 0
@@ -168,7 +175,8 @@ func (b *bench) calibrate(w *benchWorker) int {
 
 func (b *bench) work(w *benchWorker, stop *atomic.Bool) {
 	at := 0
-	for w.decisions == 0 || !stop.Load() { // at least one batch, however late it starts
+	// Run at least one batch, even if the worker starts after the stop.
+	for w.decisions == 0 || !stop.Load() {
 		start := time.Now()
 		at = b.decide(w, at, b.batch)
 		took := time.Since(start) - b.clock
@@ -197,8 +205,9 @@ type histogram struct {
 
 const (
 	stepsPerDoubling = 32
-	doublings        = 40 // from a 32nd of a nanosecond to half a minute
-	leastDoubling    = -5
+	// doublings covers the range from 1/32 of a nanosecond to half a minute.
+	doublings     = 40
+	leastDoubling = -5
 )
 
 func (h *histogram) record(ns float64) {

@@ -1,5 +1,5 @@
-// Package policy has the commands that check, evaluate, compare and measure policies. They
-// need a cluster only for what its edges remember.
+// Package policy contains the commands that check, evaluate, compare and benchmark policies. They need a
+// cluster only for the requests that its edges have recorded.
 package policy
 
 import (
@@ -55,14 +55,16 @@ func readInput(g *cli.Globals, name string) ([]byte, error) {
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
 	if len(text) > maxInputFile {
-		return nil, fmt.Errorf("%s: longer than %d MiB, the limit for policies, and for requests except in policy eval", name, maxInputFile>>20)
+		return nil, fmt.Errorf(
+			"%s: longer than %d MiB, the limit for policies, and for requests except in policy eval",
+			name, maxInputFile>>20)
 	}
 	return text, nil
 }
 
-// requestLines returns a reader of the same requests with one on each line. Only a file
-// that has them so can be longer than maxInputFile: others are a request on several
-// lines, several of these, or a list.
+// requestLines returns a reader that yields the requests one per line. Only input that is already in this
+// form may exceed maxInputFile. The other accepted forms are one or more multi-line requests, and a JSON
+// list.
 func requestLines(in io.Reader) (io.Reader, error) {
 	r := bufio.NewReaderSize(in, 64<<10)
 	var start []byte
@@ -94,8 +96,8 @@ func requestLines(in io.Reader) (io.Reader, error) {
 	return nil, wrong
 }
 
-// compact writes each value of a JSON text on a line of its own, and those of lists
-// likewise. n is 0 if the text is not JSON.
+// compact writes each top-level JSON value on its own line, and splits top-level lists into their items. n
+// counts the lines, and is 0 if the text is not JSON.
 func compact(text []byte) (out []byte, n int) {
 	var b bytes.Buffer
 	for dec := json.NewDecoder(bytes.NewReader(text)); ; {
@@ -189,8 +191,8 @@ type templateCmd struct {
 
 // Help is shown by `postern policy template --help`.
 func (templateCmd) Help() string {
-	return `Replace the placeholders in double braces, with the braces: the id of the VPC or endpoint, and the stage, method and path that
-the policy covers, or * for all.
+	return `Replace each placeholder, including its double braces. The placeholders are the id of the VPC or endpoint, and the
+stage, method and path that the policy covers (* for all).
 
 Example:
   postern policy template source-vpce | sed 's/{{vpceID}}/vpce-0123456789abcdef0/; s/{{[a-zA-Z]*OrWildcard}}/*/g'`

@@ -12,18 +12,19 @@ import (
 	"github.com/posternhq/postern/dataplane/policy/workload"
 )
 
-// What policy bench measures when it is not given any requests, or no policy either.
+// This file provides the requests and policies that policy bench measures when none are given.
 
-// Limits of the requests that reach makes: a comparison takes about a millisecond.
+// These constants limit the requests that reach generates, because each costs a policy comparison of about
+// a millisecond.
 const (
 	maxReached  = 500
 	maxDenies   = 20
 	reachBudget = 5_000_000
 )
 
-// reach makes a request for each statement of a policy that the statement applies to,
-// by asking what that statement alone changes. Of a long policy it takes statements at
-// equal distances. missed counts statements that no request to an API reaches.
+// reach generates, for each statement of a policy, a request that the statement applies to. It finds the
+// request by comparing policies with and without the statement. For a long policy, it samples evenly spaced
+// statements. missed counts the statements that no API request can reach.
 func reach(doc *policy.Document) (queries []*policy.Query, missed int, err error) {
 	text, err := doc.MarshalJSON()
 	if err != nil {
@@ -73,7 +74,8 @@ func reach(doc *policy.Document) (queries []*policy.Query, missed int, err error
 	step := max(1, (len(statements)+maxReached-1)/maxReached)
 	for i := 0; i < len(statements); i += step {
 		var q *policy.Query
-		if doc.View(i).Effect == policy.Allow && len(denies) > 0 { // one that no Deny stops
+		// Prefer a request that no Deny statement matches.
+		if doc.View(i).Effect == policy.Allow && len(denies) > 0 {
 			if q, err = only(append([]json.RawMessage{statements[i]}, denies...)...); err != nil {
 				return nil, 0, err
 			}

@@ -8,13 +8,13 @@ import (
 	"github.com/posternhq/postern/dataplane/stagelog"
 )
 
-// apiLogFlags say where the logs of APIs go besides postern logs.
+// apiLogFlags configure a file for the logs of APIs, in addition to postern logs.
 type apiLogFlags struct {
-	APILog     string `name:"api-log" help:"Append the access and execution logs of APIs to this file, a JSON object a line; - is standard output. A full file gets the suffix .1, in place of the one before." placeholder:"FILE"`
-	APILogSize int    `name:"api-log-size" default:"100" help:"Size in MiB at which the file of --api-log is full."`
+	APILog     string `name:"api-log" help:"Append the access and execution logs of APIs to this file, one JSON object per line; - is standard output. A full file is renamed with the suffix .1, replacing the previous one." placeholder:"FILE"`
+	APILogSize int    `name:"api-log-size" default:"100" help:"Size in MiB at which the --api-log file is rotated."`
 }
 
-// open returns nil if the logs go nowhere.
+// open returns the writer for the logs, or nil if no file is configured.
 func (f *apiLogFlags) open(stdout io.Writer) (to io.Writer, end func(), err error) {
 	switch {
 	case f.APILogSize < 1:

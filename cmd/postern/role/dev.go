@@ -20,12 +20,12 @@ import (
 
 // Dev is the command `postern dev`.
 type Dev struct {
-	Nodes     int    `default:"3" help:"Number of control-plane nodes: 1, 3 or 5. It can't change while the data is kept."`
+	Nodes     int    `default:"3" help:"Number of control-plane nodes: 1, 3 or 5. It cannot be changed for an existing data directory."`
 	Edges     int    `default:"2" help:"Number of edges: 1 to 64."`
 	Accounts  int    `help:"Number of accounts to create, up to 5, each with an access key of its root user. The first is 123456789012, the second 444455556666." placeholder:"N"`
-	Data      string `help:"Data folder. A cluster that is in it continues. By default a temporary folder, which is removed at exit." placeholder:"DIR"`
-	Ports     string `enum:"default,auto" default:"default" help:"Ports of all addresses that no flag sets: default for those below, auto for free ones, so that several clusters can run side by side." placeholder:"default|auto"`
-	Host      string `default:"127.0.0.1" help:"Address at which the API, the public resolver and the proxy into VPCs listen. 0.0.0.0 stands for all addresses, also those of IPv6, and opens them to other containers and, through published ports, to the host. Callers are not authenticated: everyone who reaches these ports can change everything, and have the cluster call what it can reach." placeholder:"IP"`
+	Data      string `help:"Data directory. If it contains a cluster, that cluster restarts. The default is a temporary directory, which is removed at exit." placeholder:"DIR"`
+	Ports     string `enum:"default,auto" default:"default" help:"How to choose the ports that no flag sets: default uses the ports listed below, and auto picks free ports, so that several clusters can run side by side." placeholder:"default|auto"`
+	Host      string `default:"127.0.0.1" help:"Address on which the API, the public resolver and the VPC proxy listen. 0.0.0.0 means all IPv4 and IPv6 addresses, which exposes the cluster to other containers and, through published ports, to the host. Callers are not authenticated: anyone who reaches these ports can change everything, and can make the cluster call any server that it can reach." placeholder:"IP"`
 	API       string `name:"listen-api" default:"127.0.0.1:4780" help:"Address of the AWS-compatible API, over HTTP. Port 0 picks a free port, as in the other flags."`
 	GRPC      string `name:"listen-grpc" default:"127.0.0.1:4781" help:"gRPC address of the first node. The others use free ports."`
 	Admin     string `name:"listen-admin" default:"127.0.0.1:4782" help:"Admin listener, with /livez, /readyz, /metrics and, for callers on this machine only, /debug/pprof/."`
@@ -72,8 +72,8 @@ func (c *Dev) Validate() error {
 	return cli.CheckHost(c.Host, c.API, c.Proxy)
 }
 
-// AfterApply is called by kong. It replaces the default hosts and ports, but none that
-// was given.
+// AfterApply is called by kong. It applies --host and --ports to the addresses that were not set
+// explicitly.
 func (c *Dev) AfterApply(parsed *kong.Context) error {
 	given := func(name string) bool {
 		return slices.ContainsFunc(parsed.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == name }) ||
@@ -89,7 +89,13 @@ func (c *Dev) AfterApply(parsed *kong.Context) error {
 	if c.Ports != "auto" {
 		return nil
 	}
-	for name, address := range map[string]*string{"listen-api": &c.API, "listen-grpc": &c.GRPC, "listen-admin": &c.Admin, "listen-dns": &c.DNS, "listen-proxy": &c.Proxy} {
+	for name, address := range map[string]*string{
+		"listen-api":   &c.API,
+		"listen-grpc":  &c.GRPC,
+		"listen-admin": &c.Admin,
+		"listen-dns":   &c.DNS,
+		"listen-proxy": &c.Proxy,
+	} {
 		if host, _, err := net.SplitHostPort(*address); err == nil && !given(name) {
 			*address = net.JoinHostPort(host, "0")
 		}
@@ -153,7 +159,8 @@ func (c *Dev) announce(g *cli.Globals, a setup.Addresses, took time.Duration) er
 	if err := setup.WriteReadyFile(c.ReadyFile, a); err != nil {
 		return err
 	}
-	title := fmt.Sprintf("Postern is ready: %s, %s, DNS (%d ms)", cli.Counted(c.Nodes, "node"), cli.Counted(c.Edges, "edge"), took.Milliseconds())
+	title := fmt.Sprintf("Postern is ready: %s, %s, DNS (%d ms)",
+		cli.Counted(c.Nodes, "node"), cli.Counted(c.Edges, "edge"), took.Milliseconds())
 	cli.Announce(g, a, title, "Ctrl-C stops the cluster.", cli.Opens(c.Host))
 	return nil
 }

@@ -67,7 +67,18 @@ func (c *DNS) Run(ctx context.Context, g *cli.Globals) error {
 	if netx.FromHere(c.DNS) != c.DNS {
 		network = netx.SharingPorts(network)
 	}
-	cfg := dnsprop.Config{ID: c.ID, Network: network, Resolver: c.DNS, Authorities: dnsprop.LoopbackAuthorities(c.AuthorityPort), Forward: c.Forward, Notify: c.Notify, Transfer: c.AllowTransfer, Resolvers: c.Resolvers, Logger: g.Logger(slog.LevelInfo), Registerer: registry}
+	cfg := dnsprop.Config{
+		ID:          c.ID,
+		Network:     network,
+		Resolver:    c.DNS,
+		Authorities: dnsprop.LoopbackAuthorities(c.AuthorityPort),
+		Forward:     c.Forward,
+		Notify:      c.Notify,
+		Transfer:    c.AllowTransfer,
+		Resolvers:   c.Resolvers,
+		Logger:      g.Logger(slog.LevelInfo),
+		Registerer:  registry,
+	}
 	server, err := dnsprop.New(cfg)
 	if err != nil {
 		return err
@@ -75,9 +86,22 @@ func (c *DNS) Run(ctx context.Context, g *cli.Globals) error {
 	peers := rpc.NewPeers(credentials.NewTLS(identity.ClientTLS([]pki.Role{pki.RoleServer}, "h2")))
 	defer peers.Close()
 	peers.Dial = channel.Over(network)
-	supply, err := receive.New(receive.Config{ID: c.ID, Server: server, Dir: dir, Seal: seal, Faults: faults, Servers: c.Servers, Dial: peers.Conn, Verify: identity.Verify, Certificates: identity.Certificates, Logger: g.Logger(slog.LevelInfo), Registerer: registry})
+	supply, err := receive.New(receive.Config{
+		ID:           c.ID,
+		Server:       server,
+		Dir:          dir,
+		Seal:         seal,
+		Faults:       faults,
+		Servers:      c.Servers,
+		Dial:         peers.Conn,
+		Verify:       identity.Verify,
+		Certificates: identity.Certificates,
+		Logger:       g.Logger(slog.LevelInfo),
+		Registerer:   registry,
+	})
 	if err != nil {
 		return err
 	}
-	return c.serve(ctx, g, identity, registry, faults, server.Ready, c.trusting(identity, network, pki.RoleDNS, c.Servers, server.Ready, supply.Run))
+	return c.serve(ctx, g, identity, registry, faults, server.Ready,
+		c.trusting(identity, network, pki.RoleDNS, c.Servers, server.Ready, supply.Run))
 }

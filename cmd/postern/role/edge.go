@@ -26,16 +26,16 @@ import (
 type Edge struct {
 	flags
 	Servers        []string      `required:"" help:"gRPC addresses of one or more control-plane nodes (their --listen-grpc)." placeholder:"HOST:PORT"`
-	AZ             []string      `name:"az" help:"Serve only the endpoint addresses in these availability zones; all by default, and none with none. A letter, such as a, stands for that zone of every region." placeholder:"NAME"`
+	AZ             []string      `name:"az" help:"Serve only the endpoint addresses in these availability zones. The default is all zones, and the value none selects no zone. A letter, such as a, means that zone in every region." placeholder:"NAME"`
 	VPC            []string      `name:"vpc" help:"Receive only the endpoints of these VPCs; all by default." placeholder:"ID"`
 	Port           int           `name:"edge-port" default:"8443" help:"Port of the endpoints' addresses."`
-	Public         string        `name:"listen-public" default:"127.0.0.1:8443" help:"Address for calls of REGIONAL and EDGE APIs, or several with commas; empty for none."`
-	MaxStaleness   time.Duration `name:"max-staleness" default:"0s" help:"Deny all calls after this long without news from the control plane; 0 means no limit."`
-	TrustedProxies []string      `name:"trusted-proxies" help:"Load balancers that may pass on the client's address, and which endpoint's address it called, by the PROXY protocol, version 1 or 2. They must send its header on each connection; in their health checks it may be LOCAL or UNKNOWN." placeholder:"CIDR"`
+	Public         string        `name:"listen-public" default:"127.0.0.1:8443" help:"Comma-separated addresses for requests to REGIONAL and EDGE APIs. An empty value disables them."`
+	MaxStaleness   time.Duration `name:"max-staleness" default:"0s" help:"Deny all requests after this long without contact with the control plane; 0 means no limit."`
+	TrustedProxies []string      `name:"trusted-proxies" help:"Load balancers that may report the client's address and the endpoint address that it called, using PROXY protocol version 1 or 2. They must send the PROXY header on every connection; in health checks it may be LOCAL or UNKNOWN." placeholder:"CIDR"`
 	PosternHeaders string        `name:"postern-headers" enum:"on,off" default:"on" help:"Add the headers x-postern-version, x-postern-decision and x-postern-warning to responses."`
 	Denials        int           `default:"4096" help:"Number of latest denials to keep in memory for postern policy explain --decision: 0 to 1048576."`
 	BodyMemory     int           `name:"body-memory" default:"256" help:"Memory in MiB for the bodies of signed requests in flight, at least 10. One access key can use a quarter of it. Requests beyond these limits get status 503."`
-	Leave          bool          `help:"Run the edge until this process is stopped, and only then remove it from the cluster, so that postern wait no longer waits for it. To remove an edge that does not run, use postern admin places remove."`
+	Leave          bool          `help:"When this process is stopped, remove the edge from the cluster, so that postern wait no longer waits for it. To remove an edge that is not running, use postern admin places remove."`
 	apiLogFlags
 	cacheFlags
 }
@@ -107,16 +107,34 @@ func (c *Edge) Run(ctx context.Context, g *cli.Globals) error {
 	faults, network := c.faults()
 	peers.Dial = channel.Over(network)
 	edge, err := dataplane.New(dataplane.Config{
-		ID: c.ID, Dir: dir, Identity: identity, Seal: seal, Servers: c.Servers, Dial: peers.Conn, AZs: c.AZ, VPCs: c.VPC, Port: c.Port, Public: c.Public,
-		Credentials: lambda.Environment(),
-		Network:     network, Faults: faults, MaxStaleness: c.MaxStaleness, TrustedProxies: trusted, NoPosternHeaders: c.PosternHeaders == "off", Denials: c.Denials, BodyMemory: int64(c.BodyMemory) << 20, Leave: c.leave(peers),
-		APILog: apiLog,
-		Logger: g.Logger(slog.LevelInfo), Registerer: registry,
+		ID:               c.ID,
+		Dir:              dir,
+		Identity:         identity,
+		Seal:             seal,
+		Servers:          c.Servers,
+		Dial:             peers.Conn,
+		AZs:              c.AZ,
+		VPCs:             c.VPC,
+		Port:             c.Port,
+		Public:           c.Public,
+		Credentials:      lambda.Environment(),
+		Network:          network,
+		Faults:           faults,
+		MaxStaleness:     c.MaxStaleness,
+		TrustedProxies:   trusted,
+		NoPosternHeaders: c.PosternHeaders == "off",
+		Denials:          c.Denials,
+		BodyMemory:       int64(c.BodyMemory) << 20,
+		Leave:            c.leave(peers),
+		APILog:           apiLog,
+		Logger:           g.Logger(slog.LevelInfo),
+		Registerer:       registry,
 	})
 	if err != nil {
 		return err
 	}
-	return c.serve(ctx, g, identity, registry, faults, edge.Ready, c.trusting(identity, network, pki.RoleEdge, c.Servers, edge.Ready, edge.Run))
+	return c.serve(ctx, g, identity, registry, faults, edge.Ready,
+		c.trusting(identity, network, pki.RoleEdge, c.Servers, edge.Ready, edge.Run))
 }
 
 // leave returns the function that removes the edge from barriers; nil without

@@ -1,5 +1,5 @@
-// Package role has the commands that run parts of a cluster: a node, an edge or a DNS server
-// as a process of its own, and dev, which runs all of them in one.
+// Package role contains the commands that run parts of a cluster: a node, an edge or a DNS server as its
+// own process, and dev, which runs all of them in one process.
 package role
 
 import (
@@ -19,9 +19,9 @@ import (
 // flags are common to the roles that run as processes of their own.
 type flags struct {
 	ID       string `required:"" help:"Unique name of this process in the cluster. It must stay the same after a restart." placeholder:"NAME"`
-	Data     string `required:"" help:"Data folder. Processes on one machine can share it: each uses its own subfolder, and all use the CA in it." placeholder:"DIR"`
+	Data     string `required:"" help:"Data directory. Processes on one machine can share it: each uses its own subfolder, and all use the CA in it." placeholder:"DIR"`
 	Admin    string `name:"listen-admin" default:"127.0.0.1:0" help:"Admin listener, with /livez, /readyz, /metrics and, for callers on this machine only, /debug/pprof/. Port 0 picks a free port, which the first log line names."`
-	CertFile string `name:"cert" help:"TLS certificate of this process. By default the CA in the data folder issues one. For other machines, see postern admin certificate." placeholder:"FILE"`
+	CertFile string `name:"cert" help:"TLS certificate of this process. By default the CA in the data directory issues one. For other machines, see postern admin certificate." placeholder:"FILE"`
 	KeyFile  string `name:"key" help:"Private key of --cert." placeholder:"FILE"`
 	Secret   string `name:"faults" hidden:"" help:"Accept faults from the supervisor that knows the secret in this file." placeholder:"FILE"`
 	CAFile   string `name:"ca" help:"Certificate of the cluster's CA, given together with --cert and --key." placeholder:"FILE"`
@@ -42,8 +42,8 @@ func (f *flags) Validate() error {
 	return nil
 }
 
-// faults returns the faults of this process, and the network that has them. Without
-// --faults there are none, and the network is the host's.
+// faults returns the fault set of this process, and a network that applies it. Without --faults there is no
+// fault set, and the network is the host's.
 func (f *flags) faults() (*fault.Set, netx.Network) {
 	if f.Secret == "" {
 		return nil, netx.Host()
@@ -52,7 +52,7 @@ func (f *flags) faults() (*fault.Set, netx.Network) {
 	return set, fault.Network(netx.Host(), set)
 }
 
-// faultsHandler lets the supervisor change them.
+// faultsHandler returns the handler through which the supervisor changes the faults.
 func (f *flags) faultsHandler(set *fault.Set) (http.Handler, error) {
 	if set == nil {
 		return nil, nil
@@ -64,8 +64,8 @@ func (f *flags) faultsHandler(set *fault.Set) (http.Handler, error) {
 	return set.Handler(strings.TrimSpace(string(secret))), nil
 }
 
-// checkNodes returns an error if no address of a flag can be that of a node, so that the
-// process would retry for ever.
+// checkNodes returns an error if none of a flag's addresses can belong to a node, because the process would
+// then retry forever.
 func checkNodes(flag string, addresses []string) error {
 	for _, address := range addresses {
 		if _, port, err := net.SplitHostPort(address); err == nil && port != "" {
@@ -94,8 +94,8 @@ func (f *cacheFlags) seal(identity *pki.Identity) (*pki.Keyring, error) {
 	return k, nil
 }
 
-// identity loads the role's certificate, or issues one from the CA in the data folder.
-// That one is valid for hosts, in addition to loopback.
+// identity loads the role's certificate, or issues one from the CA in the data directory. An issued
+// certificate is valid for hosts and for loopback.
 func (f *flags) identity(role pki.Role, hosts ...string) (*pki.Identity, error) {
 	if f.CertFile != "" {
 		return pki.LoadIdentity(f.CertFile, f.KeyFile, f.CAFile)
@@ -107,7 +107,7 @@ func (f *flags) identity(role pki.Role, hosts ...string) (*pki.Identity, error) 
 	return ca.Identity(role, f.ID, hosts...)
 }
 
-// folder creates and locks the role's own folder.
+// folder creates and locks the role's own directory.
 func (f *flags) folder(parts ...string) (dir string, unlock func() error, err error) {
 	dir = filepath.Join(append([]string{f.Data}, parts...)...)
 	if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -21,9 +21,12 @@ import (
 	"github.com/posternhq/postern/internal/tracing"
 )
 
-// trusting returns run, which ends with an error if the servers have another CA than this
-// process. An edge or a DNS server that has a snapshot goes on, as without servers.
-func (f *flags) trusting(identity *pki.Identity, network netx.Network, role pki.Role, servers []string, ready func() error, run func(context.Context) error) func(context.Context) error {
+// trusting wraps run, so that it fails if the servers use a different CA from this process. An edge or a
+// DNS server that has a cached snapshot keeps running, as it would without servers.
+func (f *flags) trusting(
+	identity *pki.Identity, network netx.Network, role pki.Role, servers []string,
+	ready func() error, run func(context.Context) error,
+) func(context.Context) error {
 	probe := func(ctx context.Context) error {
 		for {
 			other := ""
@@ -83,7 +86,8 @@ func (f *flags) serve(
 	admin := debughttp.New(debughttp.Config{Listener: ln, Gatherer: registry, Ready: ready, Faults: handler})
 	logger := g.Logger(slog.LevelInfo)
 	if folder := netx.Doors(); folder != "" {
-		addresses = append(addresses, "vpc_addresses", folder) // sockets, as loopback lacks them
+		// VPC addresses are sockets in this directory, because loopback lacks those addresses.
+		addresses = append(addresses, "vpc_addresses", folder)
 	}
 	logger.Info("starting", append([]any{"id", f.ID, "admin", ln.Addr().String()}, addresses...)...)
 	f.underSupervisor(g, identity)

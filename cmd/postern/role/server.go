@@ -33,7 +33,7 @@ type Server struct {
 	APINames     []string      `name:"api-names" help:"More host names and IP addresses for the API's certificate, which is valid for those in --listen-api and --advertise and for this machine's host name." placeholder:"HOST"`
 	GRPC         string        `name:"listen-grpc" default:"127.0.0.1:4781" help:"Address of gRPC and raft, over mutual TLS."`
 	Advertise    string        `help:"Address at which other nodes, edges and DNS servers reach --listen-grpc, if it differs." placeholder:"HOST:PORT"`
-	Peers        []string      `help:"Initial voters with their gRPC addresses, including this node; the same list on each of them. Used only while the node has no data. Without --peers and --join the node starts a cluster of its own, which requires a data folder without other nodes." placeholder:"ID=HOST:PORT"`
+	Peers        []string      `help:"Initial voters with their gRPC addresses, including this node; the same list on each of them. Used only while the node has no data. Without --peers and --join the node starts a cluster of its own, which requires a data directory without other nodes." placeholder:"ID=HOST:PORT"`
 	Join         []string      `help:"gRPC addresses of running nodes, one of which adds this node to their cluster." placeholder:"HOST:PORT"`
 	Auth         string        `enum:"sigv4,none" default:"sigv4" help:"How callers are authenticated: sigv4 verifies signatures and enforces policies, none accepts any signature."`
 	NewRoot      bool          `name:"new-root-key" help:"Replace the access keys of the first account's root user with a new one, and print it. For clusters whose access keys are lost."`
@@ -77,7 +77,7 @@ func (c *Server) voters(address string) ([]cluster.Server, error) {
 }
 
 // checkNewCluster returns an error if the node would start a cluster of its own
-// in a data folder that another cluster uses.
+// in a data directory that another cluster uses.
 func (c *Server) checkNewCluster() error {
 	if len(c.Peers) > 0 || len(c.Join) > 0 {
 		return nil
@@ -121,8 +121,8 @@ func (c *Server) hosts() []string {
 }
 
 func (c *Server) Run(ctx context.Context, g *cli.Globals) error {
-	// A write leaves much garbage beside a small state. To collect it less often saves a quarter of
-	// its processor time, and at most doubles the memory.
+	// Writes produce much garbage relative to the small state. Collecting less often saves a quarter of
+	// their CPU time, and at most doubles the memory.
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(250)
 	}
@@ -130,13 +130,16 @@ func (c *Server) Run(ctx context.Context, g *cli.Globals) error {
 		return cli.Usagef("--new-root-key: requires --auth=sigv4")
 	}
 	if _, err := c.voters(""); err != nil {
-		return err // before anything is created
+		// Fail before anything is created.
+		return err
 	}
 	if err := c.checkNewCluster(); err != nil {
 		return err
 	}
 	if missing := pki.Missing(c.Data); len(c.Join) > 0 && len(missing) > 0 {
-		return fmt.Errorf("--join: a node needs the keys of the cluster that it joins: copy ca.pem, pki/ca.key and pki/sealing.key from the data folder of one of its nodes to %s (missing: %s)", c.Data, strings.Join(missing, ", "))
+		return fmt.Errorf(
+			"--join: a node needs the keys of the cluster that it joins: copy ca.pem, pki/ca.key and pki/sealing.key from the data folder of one of its nodes to %s (missing: %s)",
+			c.Data, strings.Join(missing, ", "))
 	}
 	identity, err := c.identity(pki.RoleServer, c.hosts()...)
 	if err != nil {
@@ -179,12 +182,21 @@ func (c *Server) Run(ctx context.Context, g *cli.Globals) error {
 	settings.Addresses = c.Addresses
 	registry := newRegistry()
 	faults, network := c.faults()
-	// Whoever connects to gRPC is a member, and makes the faults of that link itself.
+	// Only the API listener needs faults. Every gRPC client is a cluster member, which applies the faults
+	// of its own link.
 	apiListener = fault.Listener(apiListener, faults)
 	cfg := controlplane.Config{
 		ID: c.ID, Dir: dir, CA: ca, Identity: identity, GRPC: grpcListener, API: apiListener, APITLS: c.APITLS, Advertise: c.Advertise,
-		Network: network, Faults: faults, Bootstrap: voters, Join: c.Join, Settings: settings, Auth: c.Auth, OtherServices: c.OtherServices, RootKey: func(account, id, secret string) { printRootKey(g, account, id, secret) }, NewRootKey: c.NewRoot,
-		Credentials: lambda.Environment(), HeartbeatTimeout: c.Heartbeat, ElectionTimeout: c.Heartbeat,
+		Network:       network,
+		Faults:        faults,
+		Bootstrap:     voters,
+		Join:          c.Join,
+		Settings:      settings,
+		Auth:          c.Auth,
+		OtherServices: c.OtherServices,
+		RootKey:       func(account, id, secret string) { printRootKey(g, account, id, secret) },
+		NewRootKey:    c.NewRoot,
+		Credentials:   lambda.Environment(), HeartbeatTimeout: c.Heartbeat, ElectionTimeout: c.Heartbeat,
 		Logger: g.Logger(slog.LevelInfo), Registerer: registry,
 	}
 	if dir := os.Getenv(processes.DirVariable); c.Supervised && dir != "" && c.Auth == controlplane.AuthNone {

@@ -12,11 +12,11 @@ import (
 
 // supervisedFlags are set by the supervisor of `postern cluster` alone.
 type supervisedFlags struct {
-	Supervised bool `hidden:"" help:"End at once when standard input ends: whoever has started this process has died."`
+	Supervised bool `hidden:"" help:"Exit immediately when standard input is closed, which means that the parent process has died."`
 }
 
-// underSupervisor lets the supervisor replace the certificate at any time. When it has died,
-// this process is killed, so that nothing goes on that nobody can stop.
+// underSupervisor lets the supervisor replace the certificate at any time. It also kills this process when
+// the supervisor dies, so that no orphan keeps running.
 func (f *supervisedFlags) underSupervisor(g *cli.Globals, identity *pki.Identity) {
 	if !f.Supervised {
 		return
@@ -30,7 +30,7 @@ func (f *supervisedFlags) underSupervisor(g *cli.Globals, identity *pki.Identity
 	}()
 }
 
-// supervisor is that of the cluster in a folder, as a member of the cluster sees it.
+// supervisor gives a cluster member access to the supervisor of the cluster in a directory.
 type supervisor struct{ dir string }
 
 // Call implements console.Supervisor.

@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	// laterKnown stands in change sets for what only the deployment will know.
+	// laterKnown is the placeholder in change sets for a value that is known only after the deployment.
 	laterKnown = "{{changeSet:KNOWN_AFTER_APPLY}}"
-	// open is what an endpoint without a policy allows, and an API that is not private.
+	// open is the effective policy of an endpoint or a non-private API that has no policy.
 	open = `{"Statement":{"Effect":"Allow","Principal":"*","Action":"*","Resource":"*"}}`
 	api  = "AWS::ApiGateway::RestApi"
 )
 
-// access compares the policies of a resource that changes, or says what it can't compare.
+// access compares the policies of a changed resource, or returns a note on why it cannot.
 func access(r *cfnv1.ResourceChange, stack string) (result *diff.Result, note string) {
 	kind := r.GetResourceType()
 	if kind == "AWS::CloudFormation::Stack" {
@@ -38,7 +38,8 @@ func access(r *cfnv1.ResourceChange, stack string) (result *diff.Result, note st
 	case !reflect.DeepEqual(before["BodyS3Location"], after["BodyS3Location"]):
 		note = "The definition in the bucket is not compared, nor a policy in it."
 	}
-	if after["Mode"] == "merge" && before["Policy"] == nil && after.written() == "" { // a definition that is merged takes nothing away
+	// Merging a definition does not remove the existing policy.
+	if after["Mode"] == "merge" && before["Policy"] == nil && after.written() == "" {
 		next = cmp.Or(before.written(), next)
 	}
 	if strings.Contains(old+next, "****") {
@@ -69,21 +70,23 @@ func access(r *cfnv1.ResourceChange, stack string) (result *diff.Result, note st
 		note = strings.TrimSpace(note + " " + laterKnown + " stands for what only the deployment will know, such as the id of a new endpoint.")
 		for _, w := range []*diff.Witness{compared.NewlyAllowed, compared.NewlyDenied, compared.NewlyExplicit, compared.NewlySilent} {
 			if w != nil {
-				w.Hypothetical = false // no id looks like that
+				// The placeholder cannot be a real id.
+				w.Hypothetical = false
 			}
 		}
 	}
 	return &compared, note
 }
 
-// properties are those of a resource.
+// properties contains the properties of a resource.
 type properties map[string]any
 
-// propertiesOf returns those before and after a change. The former come from its details, which have the
-// values of the deployed resource: its BeforeContext hides the ids of resources that go.
+// propertiesOf returns a resource's properties before and after a change. The old values come from the
+// change's details, because its BeforeContext hides the ids of resources that will be deleted.
 func propertiesOf(r *cfnv1.ResourceChange) (before, after properties) {
 	context := struct{ Properties properties }{properties{}}
-	_ = json.Unmarshal([]byte(r.GetAfterContext()), &context) // which the cluster has written
+	// The cluster wrote this JSON, so it is valid.
+	_ = json.Unmarshal([]byte(r.GetAfterContext()), &context)
 	before = maps.Clone(context.Properties)
 	for _, d := range r.GetDetails() {
 		var was any
@@ -110,14 +113,15 @@ func (p properties) written() string {
 		if text, _ := v.(string); text != "" {
 			return text
 		} else if document, ok := v.(map[string]any); ok {
-			text, _ := json.Marshal(document) // which came from JSON
+			// The value came from JSON, so encoding cannot fail.
+			text, _ := json.Marshal(document)
 			return string(text)
 		}
 	}
 	return ""
 }
 
-// policy returns the policy that holds for a resource, "" if that allows nothing.
+// policy returns the effective policy of a resource, or an empty string if it allows nothing.
 func (p properties) policy(kind string) string {
 	if kind == "AWS::EC2::VPCEndpoint" || kind == api && !p.isPrivate() {
 		return cmp.Or(p.written(), open)

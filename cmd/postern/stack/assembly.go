@@ -21,7 +21,7 @@ type deployment struct{ stack, template string }
 
 var stackName = pattern.Lazy(`^[a-zA-Z][-a-zA-Z0-9]*$`)
 
-// deployments reads a template, or the templates of a folder that cdk synth has written.
+// deployments reads a template, or the templates of a directory that cdk synth has written.
 func deployments(path, stack string) ([]deployment, error) {
 	if info, err := os.Stat(path); err != nil {
 		return nil, err
@@ -42,7 +42,7 @@ func deployments(path, stack string) ([]deployment, error) {
 	if stack == "" {
 		stack, _, _ = strings.Cut(filepath.Base(path), ".")
 		if err == nil && !stackName().MatchString(stack) {
-			err = fmt.Errorf("no stack can be called %q, as the file is: name it with --stack", stack)
+			err = fmt.Errorf("the file's name %q is not a valid stack name: name it with --stack", stack)
 		}
 	}
 	return []deployment{{stack, text}}, err
@@ -59,7 +59,7 @@ func readTemplate(path string) (string, error) {
 	return string(text), cli.TemplateFile.Check(path, text)
 }
 
-// assembly reads a folder of the CDK, with those of its stages.
+// assembly reads a CDK output directory, including the directories of its stages.
 func assembly(folder string) ([]deployment, error) {
 	text, err := os.ReadFile(filepath.Join(folder, "manifest.json"))
 	if errors.Is(err, os.ErrNotExist) {

@@ -19,41 +19,43 @@ import (
 type diffCmd struct {
 	cli.Client
 	cli.Regional
-	Path      string            `arg:"" help:"A template, or the folder that cdk synth writes."`
-	Stack     string            `help:"The stack to compare it with. By default it has the name of the file; a folder names its stacks." placeholder:"NAME"`
+	Path      string            `arg:"" help:"A template, or the directory that cdk synth writes."`
+	Stack     string            `help:"Stack to compare with. The default is the file's name, or all stacks in a cdk synth directory." placeholder:"NAME"`
 	Parameter map[string]string `help:"Value of a parameter, repeatable. By default the stack keeps its values." placeholder:"NAME=VALUE"`
 }
 
 // Help is shown by `postern stack diff --help`.
 func (diffCmd) Help() string {
-	return `Says which resources would be made, changed, replaced and deleted if the template were deployed, and which requests the changed
-policies of APIs and endpoints would newly allow and deny. No resource is changed: the command makes a change set, and deletes it.
-Nested stacks are not looked into. Local files that a template of SAM names must have been uploaded by aws cloudformation package.
+	return `Shows which resources would be created, changed, replaced and deleted if the template were deployed, and which
+requests the changed policies of APIs and endpoints would newly allow or deny. No resource is changed: the command
+creates a change set and deletes it again. Nested stacks are not compared. If a SAM template refers to local files,
+upload them with aws cloudformation package first.
 
-The exit code is 0 if nothing would change, 1 if something would, and 2 if the command can't tell.
+The exit code is 0 if nothing would change, 1 if something would, and 2 if the comparison failed.
 
 Examples:
   postern stack diff cdk.out
   postern stack diff shop.yaml --stack shop --parameter Stage=prod -o json`
 }
 
-// difference is what a deployment would change of one stack.
+// difference describes what a deployment would change in one stack.
 type difference struct {
 	Stack   string   `json:"stack"`
 	Changes []change `json:"changes"`
-	// Other means that no resource changes, but the deployment would do something all the same.
+	// Other means that no resource changes, but something else does, such as an output.
 	Other bool `json:"other,omitempty"`
 }
 
 type change struct {
 	ID   string `json:"id"`
 	Type string `json:"type"`
-	// Action is add, change, replace, delete, or leave for what stays without the stack.
+	// Action is add, change, replace, delete or leave. Leave means that the resource is removed from the
+	// stack but retained.
 	Action     string     `json:"action"`
 	Properties []property `json:"properties,omitempty"`
 	// Access says what a changed policy newly allows and denies.
 	Access *diff.Result `json:"access,omitempty"`
-	// Note says what else there is to know of access, or what was not compared.
+	// Note contains further remarks on access, or says what was not compared.
 	Note string `json:"note,omitempty"`
 }
 
@@ -77,7 +79,8 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	if err != nil {
 		g.Complain(err)
-		return cli.ExitUsage // as diff has it
+		// Like diff(1), exit with 2 on errors.
+		return cli.ExitUsage
 	}
 	if changed {
 		return cli.ExitCouldNot
@@ -85,7 +88,7 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	return nil
 }
 
-// compare goes on with the other stacks after one that it can't compare.
+// compare compares all stacks. If one stack cannot be compared, it continues with the rest.
 func (c *diffCmd) compare(ctx context.Context) ([]difference, error) {
 	wanted, err := deployments(c.Path, c.Stack)
 	if err != nil {
@@ -107,7 +110,7 @@ func (c *diffCmd) compare(ctx context.Context) ([]difference, error) {
 	return all, err
 }
 
-// changes asks the cluster by a change set, which it deletes again.
+// changes creates a change set to find the differences, and deletes it again.
 func (c *diffCmd) changes(ctx context.Context, client cfnv1.CloudFormationClient, d deployment) (_ *difference, err error) {
 	req := &cfnv1.CreateChangeSetRequest{
 		StackName: &d.stack, ChangeSetName: new("postern-stack-diff"), Template: &d.template, ChangeSetType: new("CREATE"),
@@ -123,11 +126,13 @@ func (c *diffCmd) changes(ctx context.Context, client cfnv1.CloudFormationClient
 			return nil, err
 		}
 	} else if stack := described.GetStacks()[0]; stack.GetStackStatus() == "ROLLBACK_COMPLETE" {
-		// Its creation has failed: it has no resources, takes no change set, and is deleted before the next deployment.
+		// The stack's creation failed. It has no resources, accepts no change set, and is deleted before
+		// the next deployment.
 		made, req.StackName = true, new(fmt.Sprintf("%.100s-postern-stack-diff", d.stack))
 	} else if stack.GetStackStatus() != "REVIEW_IN_PROGRESS" {
 		req.ChangeSetType = new("UPDATE")
-		root, _ := document.ParseLax([]byte(d.template), len(d.template)) // the cluster tells of mistakes
+		// The cluster reports any errors in the template.
+		root, _ := document.ParseLax([]byte(d.template), len(d.template))
 		for _, p := range stack.GetParameters() {
 			name := p.GetParameterKey()
 			if _, given := c.Parameter[name]; !given && root.Get("Parameters").Get(name) != nil {
@@ -141,9 +146,11 @@ func (c *diffCmd) changes(ctx context.Context, client cfnv1.CloudFormationClient
 	}
 	defer func() {
 		_, undone := client.DeleteChangeSet(ctx, &cfnv1.DeleteChangeSetRequest{ChangeSetName: answer.Id})
-		if made && undone == nil { // with the change set came an empty stack
+		// Creating the change set also created an empty stack.
+		if made && undone == nil {
 			if _, undone = client.DeleteStack(ctx, &cfnv1.DeleteStackRequest{StackName: answer.StackId}); undone == nil {
-				_, undone = client.DescribeStacks(ctx, &cfnv1.DescribeStacksRequest{StackName: answer.StackId}) // which waits until its name is free again
+				// DescribeStacks waits until the stack's name is free again.
+				_, undone = client.DescribeStacks(ctx, &cfnv1.DescribeStacksRequest{StackName: answer.StackId})
 			}
 		}
 		err = errors.Join(err, undone)
@@ -152,8 +159,10 @@ func (c *diffCmd) changes(ctx context.Context, client cfnv1.CloudFormationClient
 	if err != nil {
 		return nil, err
 	}
-	// What a stack imports may come from another one of the same deployment.
-	if why := set.GetStatusReason(); set.GetStatus() == "FAILED" && !strings.Contains(why, "didn't contain changes") && !strings.HasPrefix(why, "No export named") {
+	// A missing export is not an error, because another stack of the same deployment may create it.
+	why := set.GetStatusReason()
+	harmless := strings.Contains(why, "didn't contain changes") || strings.HasPrefix(why, "No export named")
+	if set.GetStatus() == "FAILED" && !harmless {
 		return nil, errors.New(why)
 	}
 	changes := []change{}
@@ -190,7 +199,13 @@ func changeOf(r *cfnv1.ResourceChange, stack string) change {
 	return c
 }
 
-var verbs = map[string]string{"add": "is new", "change": "changes", "replace": "is replaced by a new one", "delete": "is deleted", "leave": "leaves the stack, but stays"}
+var verbs = map[string]string{
+	"add":     "is new",
+	"change":  "changes",
+	"replace": "is replaced by a new one",
+	"delete":  "is deleted",
+	"leave":   "leaves the stack, but stays",
+}
 
 // write prints the difference in words.
 func (d difference) write(w io.Writer) {

@@ -24,10 +24,11 @@ type request struct {
 	Context        map[string]any    `json:"context"`
 	StageVariables map[string]string `json:"stageVariables"`
 
-	values map[string]string // of Context, by names such as identity.sourceIp
+	// values contains the values of Context by dotted name, such as identity.sourceIp.
+	values map[string]string
 }
 
-// text is a string, or a number or a truth value that people write without quotes.
+// text is a string that also accepts an unquoted JSON number or boolean.
 type text string
 
 func (t *text) UnmarshalJSON(data []byte) error {

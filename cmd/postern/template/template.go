@@ -1,4 +1,4 @@
-// Package template has the commands for mapping templates. They need no cluster.
+// Package template contains the commands for mapping templates. They need no cluster.
 package template
 
 import (
@@ -18,30 +18,31 @@ type Commands struct {
 
 type evalCmd struct {
 	File    string `arg:"" help:"File with the template; - is standard input." placeholder:"FILE"`
-	Request string `help:"File with the request in JSON; - is standard input. By default a request without anything." placeholder:"FILE"`
+	Request string `help:"File with the request in JSON; - is standard input. The default is an empty request." placeholder:"FILE"`
 }
 
 // Help is shown by `postern template eval --help`.
 func (evalCmd) Help() string {
-	return `Renders a mapping template of API Gateway as an edge does, for a request or a backend's response. The request is a JSON object, in
-which everything can be left out:
+	return `Renders an API Gateway mapping template as an edge does, for a request or a backend's response. The request is a JSON
+object whose members are all optional:
 
   {"body": {"name": "Ada"}, "path": {"id": "7"}, "query": {"q": "x"}, "headers": {"Accept": "text/html"},
    "context": {"stage": "prod", "identity": {"sourceIp": "10.0.0.1"}}, "stageVariables": {"host": "backend"}}
 
-A body that is a string stands for its text, so that it can be anything: "a=1&b=2". To try a response template, make the body that
-of the backend's response.
+If the body is a JSON string, its content is used as the raw body, such as "a=1&b=2". To test a response template, set
+the body to the backend's response.
 
-The output is printed as it is, and what the template sets in $context.requestOverride and $context.responseOverride on standard
-error. With -o json both are one object. A mistake is reported with its line and column, and exit code 1.
+The rendered text goes to standard output unchanged. Values that the template sets in $context.requestOverride and
+$context.responseOverride go to standard error. With -o json, both are in one object. An error is reported with its
+line and column, and exit code 1.
 
 Examples:
   postern template eval request.vtl --request request.json
   echo '{"id": "$input.params("id")"}' | postern template eval - --request request.json -o json`
 }
 
-// maxInputFile is the maximum size of the request's file: the body that edges accept,
-// escaped.
+// maxInputFile is the maximum size of the request file. It allows for the largest body that edges accept,
+// after escaping.
 const maxInputFile = 4 * template.MaxOutput
 
 func read(g *cli.Globals, name string) ([]byte, error) {
@@ -117,7 +118,8 @@ func (c *evalCmd) Run(g *cli.Globals) error {
 	if cli.IsTerminal(g.Stdout) {
 		cli.Fprintf(g.Stdout, "%s\n", cli.Lines(out))
 	} else {
-		cli.Raw(g.Stdout, string(out)) // exactly, for other programs
+		// Print the output unchanged, because other programs read it.
+		cli.Raw(g.Stdout, string(out))
 	}
 	report(g, in.Overrides)
 	return nil

@@ -21,14 +21,14 @@ import (
 
 type browseCmd struct {
 	cli.Client
-	VPC           string   `arg:"" help:"Where the browser is: the id of a VPC or the value of its tag Name, onprem or internet."`
+	VPC           string   `arg:"" help:"Where the browser runs: a VPC (its id or its Name tag), onprem or internet."`
 	URL           string   `arg:"" optional:"" help:"The page to open."`
 	Options       []string `arg:"" optional:"" passthrough:"" help:"Further options of the browser, after --."`
 	Subnet        string   `help:"Subnet of the browser; the VPC's first one by default." placeholder:"ID"`
 	SecurityGroup []string `name:"security-group" help:"Security groups of the browser; the VPC's default group by default." placeholder:"ID"`
 	Route         []string `help:"VPCs that an onprem browser has a route to." placeholder:"VPC"`
-	Browser       string   `help:"The browser, if it is not found or not the one that you want." placeholder:"PATH"`
-	Profile       string   `help:"Folder of a profile to keep. By default, a new profile is used and removed at the end." placeholder:"DIR"`
+	Browser       string   `help:"Path of the browser to start. By default an installed browser is detected." placeholder:"PATH"`
+	Profile       string   `help:"Directory of a persistent browser profile. By default a temporary profile is used." placeholder:"DIR"`
 	Account       string   `default:"123456789012" help:"Account of an onprem browser."`
 	Region        string   `default:"us-west-2" help:"Region of an onprem browser."`
 }
@@ -50,7 +50,8 @@ Examples:
 
 func (c *browseCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if strings.HasPrefix(c.URL, "-") {
-		c.URL, c.Options = "", append([]string{c.URL}, c.Options...) // options without a URL
+		// No URL was given, so this argument is the browser's first option.
+		c.URL, c.Options = "", append([]string{c.URL}, c.Options...)
 	}
 	if strings.Contains(c.VPC, "://") {
 		return cli.Usagef("%s is a URL, but the first argument must be a VPC: postern vpc browse VPC URL", c.VPC)
@@ -113,7 +114,7 @@ func (c *browseCmd) find() (string, error) {
 	})
 }
 
-// exitInterrupted is the exit code of a program that Ctrl-C has ended, as shells have it.
+// exitInterrupted is the shells' exit code for a program that Ctrl-C has ended.
 const exitInterrupted = 130
 
 // open runs the browser until it ends.
@@ -138,7 +139,9 @@ func (c *browseCmd) open(ctx context.Context, g *cli.Globals, file string, s bro
 		return err
 	}
 	run := exec.CommandContext(ctx, file, options...)
-	run.Stdin, run.Stdout, run.Stderr = os.Stdin, g.Stdout, g.Stderr
+	run.Stdin = os.Stdin
+	run.Stdout = g.Stdout
+	run.Stderr = g.Stderr
 	gently(run)
 	err = run.Run()
 	var exit *exec.ExitError
@@ -153,17 +156,18 @@ func (c *browseCmd) open(ctx context.Context, g *cli.Globals, file string, s bro
 	return nil
 }
 
-// lastTime is how long a program has to end by itself.
+// lastTime is how long a program may take to exit before it is killed.
 const lastTime = 5 * time.Second
 
-// gently asks a program to end when the context of its command does, and kills it only
-// after lastTime. Servers finish their requests, and browsers store their profile.
+// gently makes a canceled command ask its program to exit, and kill it only after lastTime. This lets
+// servers finish their requests, and browsers save their profile.
 func gently(run *exec.Cmd) {
 	run.Cancel = func() error {
 		if err := run.Process.Signal(syscall.SIGTERM); err == nil || errors.Is(err, os.ErrProcessDone) {
 			return err
 		}
-		return run.Process.Kill() // Windows has no such signal
+		// Windows does not support the signal.
+		return run.Process.Kill()
 	}
 	run.WaitDelay = lastTime
 }

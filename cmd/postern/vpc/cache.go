@@ -14,8 +14,8 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// clientCache returns the cache of a client in a VPC: the named one, or else that of
-// the current DNS profile; nil if it caches nothing.
+// clientCache returns the named DNS cache, or else the default cache of the current DNS profile. It returns
+// nil if the client caches nothing.
 func clientCache(ctx context.Context, admin adminv1.AdminClient, name string) (*vpcclient.Cache, error) {
 	clock := &clusterClock{admin: admin}
 	profile, err := clock.read(ctx)
@@ -44,16 +44,18 @@ const clockPatience = time.Second
 type clusterClock struct {
 	admin adminv1.AdminClient
 
-	mu    sync.Mutex
-	dns   time.Time
-	asked time.Time // when the clock showed dns
+	mu  sync.Mutex
+	dns time.Time
+	// asked is the wall time at which the DNS clock showed dns.
+	asked time.Time
 	speed float64
 }
 
 // read asks the cluster, and returns the profile in force.
 func (c *clusterClock) read(ctx context.Context) (profile string, err error) {
 	answer, err := c.admin.GetSettings(ctx, &adminv1.GetSettingsRequest{})
-	if status.Code(err) == codes.Unavailable { // without a leader
+	// The cluster has no leader.
+	if status.Code(err) == codes.Unavailable {
 		answer, err = c.admin.GetSettings(vpcclient.Stale(ctx), &adminv1.GetSettingsRequest{})
 	}
 	if err != nil {
@@ -68,7 +70,8 @@ func (c *clusterClock) read(ctx context.Context) (profile string, err error) {
 func (c *clusterClock) now(ctx context.Context) (time.Time, float64) {
 	ctx, cancel := context.WithTimeout(ctx, clockPatience)
 	defer cancel()
-	_, _ = c.read(ctx) // on an error, the clock continues
+	// After an error, the clock continues at its last speed.
+	_, _ = c.read(ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.dns.Add(time.Duration(float64(time.Since(c.asked)) * c.speed)), c.speed

@@ -24,7 +24,7 @@ import (
 type execCmd struct {
 	cli.Client
 	serverFlags
-	VPC           string   `arg:"" help:"Where the program runs: the id of a VPC or the value of its tag Name, onprem or internet."`
+	VPC           string   `arg:"" help:"Where the program runs: a VPC (its id or its Name tag), onprem or internet."`
 	Command       []string `arg:"" passthrough:"" help:"The program and its arguments, after --."`
 	Subnet        string   `help:"Subnet of the client; the VPC's first one by default." placeholder:"ID"`
 	SecurityGroup []string `name:"security-group" help:"Security groups of the client; the VPC's default group by default." placeholder:"ID"`
@@ -34,7 +34,7 @@ type execCmd struct {
 	Netns         bool     `hidden:"" xor:"way" help:"The same as --intercept."`
 	ClientCache   string   `name:"client-cache" help:"DNS cache of the client: a name from the list above, or how long to cache positive and negative answers, such as 30s/10s. By default jvm under the DNS profiles aws and hostile, and none under others." placeholder:"CACHE"`
 	EdgePort      uint16   `name:"edge-port" help:"Port of the edges, if it is not the one that they registered with the cluster." placeholder:"PORT"`
-	DNSPort       uint16   `name:"dns-port" help:"Port of the resolvers, likewise." placeholder:"PORT"`
+	DNSPort       uint16   `name:"dns-port" help:"Port of the resolvers, if it is not the one that they registered with the cluster." placeholder:"PORT"`
 	Account       string   `default:"123456789012" help:"Account of an onprem client."`
 	Region        string   `default:"us-west-2" help:"Region of an onprem client."`
 }
@@ -45,16 +45,17 @@ func (execCmd) Help() string {
 The command needs no root. Its exit code is the program's. As in shells, it is 127 if the program is not found, and 126 if it can't
 be run.
 
-On Linux, any program is a client, with all processes that it starts. The kernel hands their connections to this command, which
-redirects those to addresses of VPCs. A connection or datagram to an address that Postern has assigned never goes to the real
-network. All others are left alone: the program still reaches the databases and servers on this machine, and they reach the
-program. Unless you are root, programs inside can't gain privileges, so sudo and ping fail; use --proxy for them.
-32-bit programs are not clients.
+On Linux, this works for any program and all its child processes. The kernel passes their connections to this command,
+which redirects the connections to VPC addresses. A connection or datagram to an address that Postern has assigned
+never reaches the real network. All other traffic is unaffected: the program still reaches the databases and servers
+on this machine, and they reach the program. Unless you are root, the program cannot gain privileges, so sudo and ping
+fail; use --proxy for them. The connections of 32-bit programs are not intercepted.
 
-Where the kernel doesn't allow this, on other systems, and with --proxy, the program gets variables for a proxy: HTTPS_PROXY and
-ALL_PROXY. Programs that ignore them are not clients then.
+If the kernel does not allow interception, on other systems, and with --proxy, the program gets the proxy variables
+HTTPS_PROXY and ALL_PROXY instead. A program that ignores these variables is then not inside the VPC.
 
-Many programs don't tell why a connection failed, so the command prints the reason to standard error, once for each failure.
+Many programs do not report why a connection failed, so the command prints the reason to standard error, once for each
+failure.
 
 ` + serverHelp + `
 
@@ -88,7 +89,8 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if len(command) == 0 {
 		return cli.Usagef("vpc exec: a program must be given after --")
 	}
-	if _, err := exec.LookPath(command[0]); err != nil { // before the VPC gets a client
+	// Check the program before a client is created in the VPC.
+	if _, err := exec.LookPath(command[0]); err != nil {
 		if c.lacksVPC() {
 			return cli.Usagef("%s is a program, but the first argument must be a VPC: postern vpc exec VPC -- %s ...\n"+
 				"VPC is an id, the value of a Name tag, onprem or internet; `aws ec2 describe-vpcs` lists the VPCs", c.VPC, c.VPC)
@@ -101,11 +103,12 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return err
 	}
 	defer closeConn()
-	// The program waits for the answers of the cluster, so they are asked for at once.
+	// Send the requests to the cluster concurrently, because the program waits for them.
 	var trust *vpcclient.Trust
 	var cache *vpcclient.Cache
 	var preparing errgroup.Group
-	asking := ctx // another variable, since the other one changes below
+	// Copy the context, because ctx is reassigned below.
+	asking := ctx
 	preparing.Go(func() (err error) {
 		trust, err = c.trust(asking)
 		return err
@@ -132,8 +135,9 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
-	where.VPC = cmp.Or(place.VPC, where.VPC) // which may be given by its name
-	// The program may still be called while it ends after a signal.
+	// Replace the VPC's name by its id.
+	where.VPC = cmp.Or(place.VPC, where.VPC)
+	// Keep serving after a signal, because the program may receive requests while it shuts down.
 	stopServing, err := c.serve(context.WithoutCancel(ctx), g, placer, where, place)
 	if err != nil {
 		return err
@@ -144,8 +148,13 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 
 	proxy, err := vpcclient.New(vpcclient.Config{
-		Network: netx.Host(), Addr: "127.0.0.1:0", Resolve: placer.Place, Default: where.String(), Cache: cache, Logger: g.Logger(slog.LevelWarn),
-		Failed: g.Complain,
+		Network: netx.Host(),
+		Addr:    "127.0.0.1:0",
+		Resolve: placer.Place,
+		Default: where.String(),
+		Cache:   cache,
+		Logger:  g.Logger(slog.LevelWarn),
+		Failed:  g.Complain,
 	})
 	if err != nil {
 		return err
@@ -167,7 +176,9 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 	go func() { ended <- proxy.Run(ctx) }()
 
 	p := &program{run: exec.Command(command[0], command[1:]...), trust: trust}
-	p.run.Stdin, p.run.Stdout, p.run.Stderr = os.Stdin, g.Stdout, g.Stderr
+	p.run.Stdin = os.Stdin
+	p.run.Stdout = g.Stdout
+	p.run.Stderr = g.Stderr
 	if err := c.start(g, p, proxy.Intercept(ctx, where), address); err != nil {
 		g.Complain(fmt.Errorf("run %s: %w", command[0], err))
 		return startFailure(err)
@@ -202,7 +213,7 @@ func (c *execCmd) start(g *cli.Globals, p *program, connections intercept.Config
 			return err
 		}
 		if errors.Is(err, intercept.ErrNested) {
-			cli.Fprintln(g.Stderr, "postern: this command runs under another vpc exec, so the program gets a proxy. If it ignores that, it is a client where the other one has put it.")
+			cli.Fprintln(g.Stderr, "postern: this command runs under another vpc exec, so the program gets a proxy. If the program ignores the proxy, it stays in the network of the outer vpc exec.")
 		}
 		p.refused = err
 	}

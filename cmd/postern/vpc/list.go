@@ -13,7 +13,7 @@ import (
 
 type listCmd struct {
 	cli.Client
-	VPC string `arg:"" optional:"" help:"Id of a VPC or the value of its tag Name; all VPCs by default."`
+	VPC string `arg:"" optional:"" help:"Id or Name tag of a VPC. By default all VPCs are listed."`
 }
 
 // Help is shown by `postern vpc list --help`.

@@ -19,8 +19,9 @@ type program struct {
 	run *exec.Cmd
 	// trust has the files and variables that make the program trust the cluster's CA.
 	trust *vpcclient.Trust
-	calls *intercept.Supervisor // nil if the program has a proxy
-	// refused says why the program has a proxy; it is nil if the user preferred that.
+	// calls is nil if the program uses a proxy.
+	calls *intercept.Supervisor
+	// refused is the reason why interception failed. It is nil if the user asked for the proxy.
 	refused error
 }
 
@@ -40,8 +41,8 @@ func (p *program) startWithProxy(address string) error {
 	return p.run.Start()
 }
 
-// resolverVariables make resolvers ask name servers over TCP. Over UDP, some accept an
-// answer only from the address that they asked.
+// resolverVariables returns variables that make resolver libraries query over TCP. Over UDP, some libraries
+// accept an answer only from the address that they queried.
 func resolverVariables() []string {
 	return []string{"RES_OPTIONS=" + strings.TrimSpace(os.Getenv("RES_OPTIONS")+" use-vc")}
 }
@@ -71,7 +72,7 @@ func (p *program) wait(ctx context.Context) error {
 	return cli.ExitOf(p.run, err)
 }
 
-// startFailure returns the exit code, as of shells, for an error of start.
+// startFailure returns the exit code that shells use for the given error from starting a program.
 func startFailure(err error) cli.ExitCode {
 	_, unknown := errors.AsType[*exec.Error](err)
 	_, refused := errors.AsType[*fs.PathError](err)
@@ -87,19 +88,20 @@ func startFailure(err error) cli.ExitCode {
 // PassWord is the command of the process that passCalls starts.
 const PassWord = "__pass"
 
-// passCalls starts a process that lets the processes connect that the program has left
-// behind, such as a build daemon. It ends with them.
+// passCalls starts a helper process that lets the program's remaining children, such as a build daemon,
+// keep connecting. The helper exits when they do.
 func passCalls(calls *os.File) error {
 	self, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("serve processes that the program has left: %w", err)
+		return fmt.Errorf("serve the program's remaining child processes: %w", err)
 	}
 	pass := exec.Command(self, PassWord)
-	pass.ExtraFiles = []*os.File{calls} // the first one is descriptor 3
+	// The first extra file becomes descriptor 3.
+	pass.ExtraFiles = []*os.File{calls}
 	pass.Dir = "/"
 	pass.SysProcAttr = ownSession()
 	if err := pass.Start(); err != nil {
-		return fmt.Errorf("serve processes that the program has left: %w", err)
+		return fmt.Errorf("serve the program's remaining child processes: %w", err)
 	}
 	return nil
 }

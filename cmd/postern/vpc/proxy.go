@@ -5,16 +5,18 @@ import (
 	"path/filepath"
 )
 
-// bypassed returns what to tell a user whose program may have failed because it ignores proxies, or "".
-// Nothing shows that a program looks up names elsewhere. What counts is that the program itself reported a
-// failure, and that neither it nor a process that it started has used the proxy.
+// bypassed returns a hint if the program may have failed because it ignores proxies, and an empty string
+// otherwise. There is no direct evidence for that. The hint appears if the program reported a failure, and
+// neither it nor its children used the proxy.
 //
-// refused says why its connections were not intercepted; it is nil if the user preferred the proxy.
+// refused is the reason why interception failed. It is nil if the user asked for the proxy.
 func bypassed(system, place, program string, code int, proxyUsed bool, refused error) string {
-	if proxyUsed || place == "internet" { // where a program that ignores the proxy is, too
+	// A program that ignores the proxy is on the internet anyway.
+	if proxyUsed || place == "internet" {
 		return ""
 	}
-	if code >= 126 { // the codes of shells for a program that can't be started, or that a signal has ended
+	// Shells use these codes for a program that could not start or was killed by a signal.
+	if code >= 126 {
 		return ""
 	}
 	const option = "give it the address in HTTPS_PROXY by an option of its own"

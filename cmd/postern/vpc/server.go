@@ -14,7 +14,7 @@ import (
 // serverFlags are the flags of `vpc exec` that make the program a server.
 type serverFlags struct {
 	Name string   `env:"-" help:"Make the program a server in the VPC, with this private name, such as orders. See below." placeholder:"NAME"`
-	Port []string `env:"-" help:"Port of the server, or the server's and the program's, such as 80:8080. By default, all ports on which the program listens; only Linux tells them." placeholder:"PORT"`
+	Port []string `env:"-" help:"Port of the server, or SERVER:PROGRAM to map a port, such as 80:8080. On Linux, the default is every port on which the program listens." placeholder:"PORT"`
 }
 
 // serverHelp is the part of the help of `vpc exec` about these flags.
@@ -26,7 +26,9 @@ address + 1. Name and address disappear when the program ends.`
 
 // serve makes the program a server, if it has a name, until the returned function is
 // called. From then on, the program's own connections come from the server's address.
-func (c *serverFlags) serve(ctx context.Context, g *cli.Globals, placer *vpcclient.Placer, where vpcclient.Where, place vpcclient.Placement) (stop func(), err error) {
+func (c *serverFlags) serve(
+	ctx context.Context, g *cli.Globals, placer *vpcclient.Placer, where vpcclient.Where, place vpcclient.Placement,
+) (stop func(), err error) {
 	switch {
 	case c.Name == "" && len(c.Port) > 0:
 		return nil, cli.Usagef("vpc exec: --port needs --name, the name of the server")

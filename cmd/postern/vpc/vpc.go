@@ -1,4 +1,4 @@
-// Package vpc has the commands that run programs and browsers as clients inside a VPC, and
+// Package vpc contains the commands that run programs and browsers as clients inside a VPC, and
 // programs as servers there.
 package vpc
 
@@ -7,5 +7,5 @@ type Commands struct {
 	Exec   execCmd   `cmd:"" help:"Run a program as a client inside a VPC, on-premises or on the internet."`
 	Browse browseCmd `cmd:"" help:"Open the installed browser as a client inside a VPC."`
 	List   listCmd   `cmd:"" help:"List the programs that are servers in VPCs."`
-	Why    whyCmd    `cmd:"" help:"Tell whether a client reaches an endpoint, and which hop stops it."`
+	Why    whyCmd    `cmd:"" help:"Show whether a client can reach an API or endpoint, and which hop blocks it."`
 }

@@ -11,7 +11,7 @@ import (
 
 type whyCmd struct {
 	cli.Client
-	From          string   `arg:"" name:"client" help:"Id or tag Name of the client's VPC, or the id of a network interface."`
+	From          string   `arg:"" name:"client" help:"Id or Name tag of the client's VPC, or the id of a network interface."`
 	Target        string   `arg:"" help:"Id, name or URL of an API, id of a VPC endpoint or network interface, or a private IP address."`
 	Subnet        string   `help:"Subnet of the client; the VPC's first by default." placeholder:"ID"`
 	SecurityGroup []string `help:"Security groups of the client, by id or name; the VPC's default group by default." placeholder:"GROUP"`
@@ -20,12 +20,13 @@ type whyCmd struct {
 
 // Help is shown by `postern vpc why --help`.
 func (whyCmd) Help() string {
-	return `Prints the hops of a connection in their order, up to the one that stops it: the route to the target, the peering connection,
-the route back, network ACLs, and the rules of the security groups. The client is the one that postern vpc exec would start,
-which need not exist yet. Exit code 1 if no address of the target is reached.
+	return `Prints the hops of a connection in order, up to the hop that blocks it: the route to the target, the peering
+connection, the return route, network ACLs, and security group rules. The client is the one that postern vpc exec
+would start, and need not exist yet. The exit code is 1 if no address of the target is reachable.
 
-An API is looked up by its usual name in the client's VPC first. The private DNS of an endpoint captures the names of public
-APIs, too, which it does not serve: the command tells which endpoint that is, and what to do.
+For an API, the command first resolves the API's default host name in the client's VPC. An endpoint's private DNS also
+captures the names of public APIs, which the endpoint does not serve. In that case the command names the endpoint and
+suggests a fix.
 
 Examples:
   postern vpc why vpc-0123456789abcdef0 vpce-0f1e2d3c4b5a69788
@@ -98,7 +99,8 @@ func printAnswer(g *cli.Globals, answer *adminv1.ExplainConnectionResponse) (rea
 		cli.Table(g.Stdout, rows)
 	}
 	if captured := answer.GetCapturedApis(); len(captured) > 0 {
-		cli.Fprintln(g.Stdout, "The private DNS of the endpoint keeps clients in its VPC from calling these public APIs by their usual names: "+strings.Join(captured, ", "))
+		cli.Fprintln(g.Stdout,
+			"The private DNS of the endpoint keeps clients in its VPC from calling these public APIs by their usual names: "+strings.Join(captured, ", "))
 	}
 	return reached
 }
