@@ -262,7 +262,7 @@ func TestWarnings(t *testing.T) {
 		{"a clock", "1 1 machine key=clock value=-3600000", "jumped by -1h0m0s"},
 		{"others", "1 1 others key=apigateway:CreateRestApi\n1 1 others key=apigateway:DeleteRestApi", "2 of the writes"},
 		{"a fault without an occasion", "1 1 fault key=1 value=certificate_n1_expired members=n1\n2001 2001 healed key=1", "had an effect"},
-		{"a flipped bit", "1 1 fault key=1 value=disk_n1_flip members=n1", "damages data for good"},
+		{"a flipped bit", "1 1 fault key=1 value=disk_n1_flip members=n1", "corrupts data permanently"},
 		{"slow names", "2 3 wait by=settle at=edges version=5", "DNS servers"},
 	} {
 		all := New(Config{})

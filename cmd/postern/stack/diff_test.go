@@ -64,23 +64,24 @@ func TestDiff(t *testing.T) {
 	}
 	defer closeConn()
 	client := cfnv1.NewCloudFormationClient(conn)
+	ctx := (&cli.Regional{}).InRegion(t.Context())
 	stage := []*cfnv1.Parameter{{ParameterKey: new("Stage"), ParameterValue: new("prod")}}
-	if _, err := client.CreateStack(t.Context(), &cfnv1.CreateStackRequest{StackName: new("shop"), TemplateBody: new(shop), Parameters: stage}); err != nil {
+	if _, err := client.CreateStack(ctx, &cfnv1.CreateStackRequest{StackName: new("shop"), TemplateBody: new(shop), Parameters: stage}); err != nil {
 		t.Fatal(err)
 	}
 	poll.Until(t, "the stack is made", func() bool {
-		answer, err := client.DescribeStacks(t.Context(), &cfnv1.DescribeStacksRequest{StackName: new("shop")})
+		answer, err := client.DescribeStacks(ctx, &cfnv1.DescribeStacksRequest{StackName: new("shop")})
 		return err == nil && answer.GetStacks()[0].GetStackStatus() == "CREATE_COMPLETE"
 	})
 	if said := diff(0, file); said != "Nothing would change in the stack shop.\n" {
 		t.Errorf("the same template:\n%s", said)
 	}
 
-	if _, err := client.CreateStack(t.Context(), &cfnv1.CreateStackRequest{StackName: new("twin"), TemplateBody: new(shop)}); err != nil { // whose parameters exist
+	if _, err := client.CreateStack(ctx, &cfnv1.CreateStackRequest{StackName: new("twin"), TemplateBody: new(shop)}); err != nil { // whose parameters exist
 		t.Fatal(err)
 	}
 	poll.Until(t, "the stack has failed", func() bool {
-		answer, err := client.DescribeStacks(t.Context(), &cfnv1.DescribeStacksRequest{StackName: new("twin")})
+		answer, err := client.DescribeStacks(ctx, &cfnv1.DescribeStacksRequest{StackName: new("twin")})
 		return err == nil && answer.GetStacks()[0].GetStackStatus() == "ROLLBACK_COMPLETE"
 	})
 	if said := diff(1, file, "--stack", "twin"); !strings.HasPrefix(said, "twin:\n  Api (AWS::ApiGateway::RestApi) is new\n") {
