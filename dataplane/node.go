@@ -1,10 +1,8 @@
-// Package dataplane assembles one edge from its parts: the stream of snapshots
-// that supplies it, the compiler, the listeners and the certificate it serves
-// with.
+// Package dataplane assembles one edge from its parts: the snapshot stream, the compiler, the listeners and
+// the serving certificate.
 //
-// It owns the edge's data folder and its deregistration at the end (--leave).
-// The packages that it composes decide what is served, and to whom. A Node can
-// be run once.
+// It owns the edge's data directory, and deregisters the edge on exit if asked to (--leave). The packages
+// that it composes decide what is served, and to whom. A Node can be run only once.
 package dataplane
 
 import (
@@ -43,8 +41,8 @@ import (
 
 // Config configures a Node.
 type Config struct {
-	// ID names the edge, as its certificate does; Dir holds its instance number,
-	// its cache and its serving certificate.
+	// ID is the edge's name, as in its certificate. Dir is the directory for its instance number, cache and
+	// serving certificate.
 	ID       string
 	Dir      string
 	Identity *pki.Identity
@@ -52,10 +50,10 @@ type Config struct {
 	Seal *pki.Keyring
 	// Servers are gRPC addresses of control-plane nodes; any of them will do.
 	Servers []string
-	// Dial connects to one of them.
+	// Dial connects to one of the Servers.
 	Dial func(address string) (grpc.ClientConnInterface, error)
-	// AZs limits the network interfaces that are served, VPCs the endpoints that
-	// are received; none means all.
+	// AZs limits the network interfaces that are served, and VPCs limits the endpoints that are received.
+	// Empty means all.
 	AZs  []string
 	VPCs []string
 	// Port is the port of the network interfaces; Public is host:port of the
@@ -65,7 +63,7 @@ type Config struct {
 	Network netx.Network
 	// Credentials sign the calls of functions.
 	Credentials aws.Credentials
-	// Faults are those of the disk with Dir; nil: there are none.
+	// Faults injects disk faults into operations on Dir. It may be nil.
 	Faults *fault.Set
 	// MaxStaleness is how old the edge's last confirmed state may be before the
 	// edge denies everything; 0 means no limit.
@@ -79,9 +77,10 @@ type Config struct {
 	// BodyMemory limits the memory for bodies of signed requests, in bytes; 0
 	// means edge.DefaultBodyMemory.
 	BodyMemory int64
-	// APILog gets the logs of APIs; nil: they are only kept for postern logs.
+	// APILog receives the logs of APIs. If it is nil, the logs are available only through "postern logs".
 	APILog io.Writer
-	// Lab is shared by the edges of a laboratory, which behave as one; nil: this edge is alone.
+	// Lab is the state shared by the edges of one process, so that they behave like a single edge. It may
+	// be nil.
 	Lab *edge.Lab
 	// Leave, if set, is called when Run ends because its context did, after the
 	// cache was discarded. It removes the edge from barriers.
@@ -117,8 +116,12 @@ func New(cfg Config) (*Node, error) {
 	n.edge, err = edge.New(edge.Config{
 		ID: cfg.ID, AZs: cfg.AZs, Port: uint16(cfg.Port), PublicAddr: cfg.Public, Trusted: cfg.TrustedProxies,
 		Network: cfg.Network, Logger: cfg.Logger, Registerer: cfg.Registerer, Keeper: keeper, Backends: backends,
-		MaxStaleness: cfg.MaxStaleness, Freshness: n.freshness, Headers: !cfg.NoPosternHeaders, Denials: cfg.Denials, BodyMemory: cfg.BodyMemory,
-		Logs: n.logs, Lab: cfg.Lab,
+		MaxStaleness: cfg.MaxStaleness,
+		Freshness:    n.freshness,
+		Headers:      !cfg.NoPosternHeaders,
+		Denials:      cfg.Denials,
+		BodyMemory:   cfg.BodyMemory,
+		Logs:         n.logs, Lab: cfg.Lab,
 	})
 	if err != nil {
 		return nil, err
@@ -128,7 +131,13 @@ func New(cfg Config) (*Node, error) {
 		ID: cfg.ID, AZ: strings.Join(cfg.AZs, ","), Address: first, Port: uint16(cfg.Port), MaxStaleness: cfg.MaxStaleness, VPCs: cfg.VPCs,
 		Dir: cfg.Dir, Seal: cfg.Seal, Faults: cfg.Faults, Servers: cfg.Servers, Dial: cfg.Dial, Verify: cfg.Identity.Verify,
 		Certificates: func() []*syncv1.Certificate { return append(cfg.Identity.Certificates(), keeper.Certificates()...) },
-		Installer:    n.edge, Decisions: n.edge, Logs: n.edge, Usage: n.edge.Usage(), Lacks: n.lacks, Degraded: n.edge.Degraded, Logger: logger.With("component", "receive"),
+		Installer:    n.edge,
+		Decisions:    n.edge,
+		Logs:         n.edge,
+		Usage:        n.edge.Usage(),
+		Lacks:        n.lacks,
+		Degraded:     n.edge.Degraded,
+		Logger:       logger.With("component", "receive"),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("edge %s: %w", cfg.ID, err)
@@ -145,7 +154,7 @@ func New(cfg Config) (*Node, error) {
 // assigned returns the addresses that integrations, authorizers and fetches of keys must not reach.
 func (n *Node) assigned() (netx.Assigned, error) { return n.edge.Table().Settings().Assigned, nil }
 
-// lacks returns the endpoints of which the edge can't serve all addresses.
+// lacks returns the endpoints that have an address which the edge can't serve.
 func (n *Node) lacks() (list []delivery.Rejection) {
 	for _, u := range n.edge.Unbound() {
 		list = append(list, delivery.Rejection{Resource: "vpce/" + u.Endpoint, Reason: u.Err.Error(), Since: u.Since})
@@ -162,13 +171,13 @@ func (n *Node) degraded() float64 {
 
 func (n *Node) freshness() time.Duration { return n.receive.Freshness() }
 
-// signSilence is how long a node may send nothing before another one is asked to sign.
+// signSilence is how long a node may be silent before the signing request goes to another node.
 const signSilence = 5 * time.Second
 
 var errSilent = errors.New("the node stopped sending")
 
-// sign has a control-plane node sign the key that the edge serves with. It asks the
-// node that the edge follows, then the others, also if the clock of a node is wrong.
+// sign asks a control-plane node to sign the edge's serving key. It tries the node that the edge follows
+// first, and the other nodes if that fails, including when a node's clock is wrong.
 func (n *Node) sign(ctx context.Context, csr []byte) ([][]byte, error) {
 	servers := slices.Clone(n.cfg.Servers)
 	rand.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
@@ -231,7 +240,8 @@ func (n *Node) Run(ctx context.Context) error {
 	})
 	err := g.Wait()
 	if unsent := n.edge.Usage().Close(); unsent != nil {
-		n.cfg.Logger.Warn("calls that were not reported yet are missing in the usage of API keys", "component", "edge", "node", n.cfg.ID, "error", unsent)
+		n.cfg.Logger.Warn("API key usage is incomplete because some calls were not reported",
+			"component", "edge", "node", n.cfg.ID, "error", unsent)
 	}
 	if n.cfg.Leave != nil && ctx.Err() != nil && err == nil {
 		return n.leave(context.WithoutCancel(ctx))
@@ -265,7 +275,7 @@ func (n *Node) leave(ctx context.Context) error {
 	return n.cfg.Leave(ctx, n.cfg.ID)
 }
 
-// Ready returns why the edge does not serve, nil when it does.
+// Ready returns nil if the edge is serving, and otherwise the reason why it is not.
 func (n *Node) Ready() error {
 	if n.removed.Load() {
 		return errors.New("removed from the cluster by an operator")

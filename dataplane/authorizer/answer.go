@@ -9,9 +9,10 @@ import (
 	"github.com/posternhq/postern/internal/aws/lambda"
 )
 
-// Answer is what an authorizer's function said about a caller, or what its token says.
+// Answer is the result of an authorizer: a function's response about a caller, or the claims of a verified
+// token.
 type Answer struct {
-	// Policy decides what the caller may call; nil with a token.
+	// Policy decides what the caller may invoke. It is nil for a user pool token.
 	Policy *policy.Program
 	// Document is the policy as the function wrote it.
 	Document string
@@ -23,14 +24,14 @@ type Answer struct {
 	UsageIdentifier string
 }
 
-// ErrUnauthorized says that the function does not know the caller.
+// ErrUnauthorized means that the authorizer did not accept the caller's identity.
 var ErrUnauthorized = errors.New("the authorizer refused the caller")
 
 // unauthorized is the message of an error by which a function refuses a caller.
 const unauthorized = "Unauthorized"
 
-// Parse reads what a function answered. An error other than ErrUnauthorized means that the
-// authorizer does not work.
+// Parse parses a function's response. An error other than ErrUnauthorized means that the authorizer is
+// broken.
 func Parse(a lambda.Answer) (*Answer, error) {
 	if a.Failed {
 		if a.Message == unauthorized {

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// Answers keeps what functions answered, and which tokens are valid. Callers are known by a hash of their tokens. The
-// zero value is ready for use.
+// Answers caches the results of authorizer functions and token verifications, keyed by a hash of the
+// caller's tokens. The zero value is ready for use.
 type Answers struct {
 	asking singleflight.Group
 	mu     sync.Mutex
@@ -23,11 +23,11 @@ type kept struct {
 	until  time.Time
 }
 
-// maxKept bounds the memory for answers, which takes some kilobytes each.
+// maxKept limits the number of cached answers, each of which takes a few kilobytes.
 const maxKept = 10_000
 
-// Of returns the answer about a caller. It asks the function if there is none that is
-// recent enough; calls for the same caller at the same time share one answer.
+// Of returns the answer for a caller. It calls ask unless a fresh answer is cached; concurrent calls for
+// the same caller share one call of ask.
 func (a *Answers) Of(p *Plan, identity []string, now time.Time, ask func() (*Answer, error)) (*Answer, error) {
 	if p.ttl <= 0 {
 		return ask()
@@ -37,7 +37,8 @@ func (a *Answers) Of(p *Plan, identity []string, now time.Time, ask func() (*Ans
 		return answer, nil
 	}
 	answer, err, _ := a.asking.Do(key, func() (any, error) {
-		if answer := a.find(key, now); answer != nil { // from a call that has just ended
+		// A concurrent call may have just cached the answer.
+		if answer := a.find(key, now); answer != nil {
 			return answer, nil
 		}
 		answer, err := ask()

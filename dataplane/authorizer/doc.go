@@ -1,9 +1,9 @@
-// Package authorizer has what an edge needs of an API's authorizers: where a request says who
-// its caller is, the event for a function, what the function answered or what the token of a
-// user pool says, and a cache of answers.
+// Package authorizer implements an API's authorizers for the edge: it extracts the caller's identity from a
+// request, builds the event for a function, parses the function's response or verifies a user pool token,
+// and caches the answers.
 //
-// An answer is a policy, which is evaluated anew for each request: the cached answer for one
-// method can deny another. Answers outlive the tables of an edge.
+// An answer is a policy that is evaluated again for each request, so the answer cached for one method can
+// deny another. Cached answers outlive the edge's tables.
 //
 // The package calls no function itself, and knows no HTTP.
 package authorizer

@@ -29,25 +29,26 @@ const userPools = "COGNITO_USER_POOLS"
 // Plan is an authorizer, ready for requests. It is immutable.
 type Plan struct {
 	ID string
-	// Function is the function's ARN, empty for one that verifies tokens itself.
+	// Function is the function's ARN. It is empty for a user pool authorizer.
 	Function string
 	// Pools are the ARNs of the user pools whose tokens are accepted.
 	Pools []string
 
-	token      bool // the one source is all that counts
+	// token is true if the identity is a single token from one source.
+	token      bool
 	sources    []mapping.Parameter
 	expression *selection.Pattern // what a token must match; nil: anything
 	ttl        time.Duration
 	variables  map[string]string
-	// key begins the key of all its answers: one that was changed starts anew, and stages
-	// share none, because their variables can name other functions.
+	// key is the prefix of this authorizer's cache keys. It changes when the authorizer does, and differs
+	// between stages, whose variables can name different functions.
 	key string
 
 	broken error
 }
 
-// Compile reads an authorizer. Its answers are kept for one stage, whatever names that. It never fails: requests that need one that can't
-// be used fail instead.
+// Compile compiles an authorizer. stage is any string that identifies the stage for which answers are
+// cached. Compile never fails: if the authorizer is unusable, the requests that need it fail instead.
 func Compile(a *apigatewayv1.Authorizer, stage string, variables map[string]string) *Plan {
 	p := &Plan{ID: a.GetId(), token: a.GetType() != "REQUEST", ttl: defaultTTL, variables: variables}
 	if a.AuthorizerResultTtlInSeconds != nil && a.GetType() != userPools {
@@ -102,13 +103,13 @@ func (p *Plan) compile(a *apigatewayv1.Authorizer) (err error) {
 // Broken returns why the authorizer can't be used, nil if it can.
 func (p *Plan) Broken() error { return p.broken }
 
-// Identify returns what a request says about its caller. ok is false if it lacks what the
-// authorizer needs; then the function is not called.
+// Identify extracts the caller's identity from a request. ok is false if a required identity source is
+// missing, in which case the function is not called.
 func (p *Plan) Identify(in *mapping.Input) (identity []string, ok bool) {
 	identity = make([]string, len(p.sources))
 	for i := range p.sources {
 		identity[i] = p.sources[i].Value(in)
-		// Without a cache, a function may decide about requests that don't say who they are.
+		// With caching disabled, a REQUEST authorizer is called even if an identity source is missing.
 		if identity[i] == "" && (p.token || p.ttl > 0) {
 			return nil, false
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/posternhq/postern/internal/aws/issuer"
 )
 
-// Verify verifies the token of a user pool. An error wraps ErrUnauthorized if the token is
-// to blame, and else means that the authorizer can't be used.
+// Verify verifies a user pool token. The error wraps ErrUnauthorized if the token is invalid; any other
+// error means that the authorizer is unusable.
 func (p *Plan) Verify(ctx context.Context, keys *issuer.Keys, pools *issuer.Pools, token string, now time.Time) (*Answer, error) {
 	from, err := pools.Of(p.Pools)
 	if err != nil {
@@ -42,8 +42,8 @@ func BearerOf(value string) string {
 	return value
 }
 
-// Event returns what the functions of integrations learn from the authorizer. took is how
-// long its function was asked for this request, 0 for a kept answer.
+// Event returns the authorizer context that is passed to an integration's function. took is how long the
+// authorizer's function ran for this request, or 0 for a cached answer.
 func (a *Answer) Event(took time.Duration) any {
 	switch {
 	case a == nil:

@@ -15,12 +15,11 @@ type Policies struct {
 }
 
 const (
-	// maxWays is how many ways to a stage have programs of their own. It is small
-	// because a lookup scans the list.
+	// maxWays is the number of ways to a stage for which bound programs are cached. It is small because a
+	// lookup scans the list.
 	maxWays = 16
-	// wayEvery is how many requests have to miss a full list before one of them
-	// replaces an entry. Deleted endpoints thus don't keep their entries for ever,
-	// and the other requests don't pay for binding.
+	// wayEvery is how many requests must miss a full list before one of them replaces an entry. This
+	// eventually evicts deleted endpoints, without making every miss pay for binding.
 	wayEvery = 1024
 )
 
@@ -33,10 +32,9 @@ type place struct {
 
 type endpointPlace struct{ id, vpc string }
 
-// way is how requests reach a stage, with the programs for them. It holds
-// everything that the programs were bound to besides the stage itself. If any
-// of it differs, they are not used, so they can't be out of date: an endpoint
-// that moved to another VPC is a different way.
+// way describes how requests reach a stage, and holds the programs bound for those requests. It records
+// everything that the programs were bound to, apart from the stage itself. The programs are used only if
+// all of that matches, so they can't be stale: an endpoint that moved to another VPC is a different way.
 type way struct {
 	place
 	base *policy.Program // the endpoint's policy
@@ -46,15 +44,16 @@ type way struct {
 // ways caches the ways to a stage. Each is bound when a request first takes it.
 // The list is replaced, never modified, so readers need no lock.
 type ways struct {
-	api    atomic.Pointer[API] // the API that the stage was last found to agree with
+	// api is the API for which agrees last returned true.
+	api    atomic.Pointer[API]
 	list   atomic.Pointer[[]way]
 	missed atomic.Uint32
 	mu     sync.Mutex // held to replace the list
 	next   int        // index of the entry that is replaced next
 }
 
-// stageKnows returns what holds for every anonymous request to a stage. It must
-// agree with the condition keys that package edge sets for a request.
+// stageKnows returns the facts that are true of every anonymous request to a stage. They must agree with
+// the condition keys that package edge sets for a request.
 func stageKnows(s *Stage) policy.Known {
 	k := edgeKnows(s.Region)
 	k.Resource += s.Account + ":" + s.APIID + "/" + s.Name + "/"
@@ -62,8 +61,8 @@ func stageKnows(s *Stage) policy.Known {
 	return k
 }
 
-// edgeKnows returns what holds for every anonymous request in a region. It leaves
-// out what depends on Settings, because a change of Settings recompiles nothing.
+// edgeKnows returns the facts that are true of every anonymous request in a region. It omits facts that
+// depend on Settings, because a change of Settings recompiles nothing.
 func edgeKnows(region string) policy.Known {
 	k := policy.Known{
 		Action: policy.DefaultAction, Resource: arnPrefix(region),
@@ -85,7 +84,7 @@ func arnPrefix(region string) string {
 	return "arn:" + policy.PartitionOf(region) + ":execute-api:" + region + ":"
 }
 
-// knowPlace adds what holds for every request that comes in at a place.
+// knowPlace adds the facts that are true of every request that arrives at a place.
 func knowPlace(k *policy.Known, p place) {
 	k.SetAbsent(policy.KeySourceVpcARN)
 	if p.vpc != (place{}).vpc {
@@ -101,15 +100,15 @@ func knowPlace(k *policy.Known, p place) {
 	k.Set(policy.KeySourceVpc, p.endpoint.Value().vpc)
 }
 
-// bind binds the stage's policy to what the stage knows.
+// bind specializes the stage's policy for the facts known about the stage.
 func (s *Stage) bind() {
 	k := stageKnows(s)
 	s.bound, s.ways = s.Policy.Bind(&k), &ways{}
 	_, s.settled = s.bound.Constant()
 }
 
-// bind binds the endpoint's policy to what the endpoint knows. The ARN of its
-// VPC comes from another resource.
+// bind specializes the endpoint's policy for the facts known about the endpoint. These exclude the ARN of
+// its VPC, which comes from another resource.
 func (e *Endpoint) bind() {
 	k := edgeKnows(e.Region)
 	k.Set(policy.KeySourceVpce, e.ID)
@@ -128,7 +127,9 @@ func (s *Stage) PoliciesFor(api *API, e *Endpoint, vpc *VPC) Policies {
 	w := way{Policies: Policies{Resource: s.bound}}
 	settled := s.settled
 	if e != nil {
-		w.endpoint, w.base, w.Endpoint = e.place, e.Policy, e.bound
+		w.endpoint = e.place
+		w.base = e.Policy
+		w.Endpoint = e.bound
 		settled = settled && e.settled
 	}
 	if vpc != nil {

@@ -9,12 +9,12 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// Bodies are the models that the bodies of a method's requests have to match, by media type
-// in lower case; $default is for all other types.
+// Bodies maps lower-case media types to the models that a method's request bodies must match. The key
+// $default applies to all other types.
 type Bodies map[string]*Body
 
-// Body is a model, or the reason why it can't be used. In that case no body matches it: the
-// other methods of a stage must not suffer from one mistake.
+// Body is a compiled model, or the reason why the model is unusable. An unusable model matches no body, so
+// that one bad model does not affect the stage's other methods.
 type Body struct {
 	Model *schema.Model
 	Err   error

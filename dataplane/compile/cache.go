@@ -14,8 +14,8 @@ import (
 // Cache says how a method uses its stage's cache.
 type Cache struct {
 	TTL time.Duration
-	// NeedsPermission means that only callers with execute-api:InvalidateCache can pass the
-	// cache by, and Otherwise, an unauthorizedCacheControlHeaderStrategy, what becomes of others.
+	// NeedsPermission is true if only callers with execute-api:InvalidateCache may bypass the cache.
+	// Otherwise is the unauthorizedCacheControlHeaderStrategy, which says how other callers are treated.
 	NeedsPermission bool
 	Otherwise       string
 
@@ -37,14 +37,16 @@ func stageCache(m *edgev1.Stage) *stagecache.Stage {
 	return nil
 }
 
-// cache returns nil for a method that does not use the cache. The stage's setting holds for
-// GET only, a method's own for its verb.
+// cache returns nil for a method that does not use the cache. The stage-wide setting applies to GET only,
+// while a method's own setting applies to its verb.
 func (l limits) cache(m *edgev1.Stage, r *edgev1.Route) *Cache {
 	if m.GetCacheClusterSize() == "" {
 		return nil
 	}
 	all, own := l.settings(r)
-	enabled, anyVerb, ttl := all.GetCachingEnabled(), false, int32(defaultCacheTTL)
+	enabled := all.GetCachingEnabled()
+	anyVerb := false
+	ttl := int32(defaultCacheTTL)
 	c := &Cache{NeedsPermission: true, prefix: m.GetDeploymentId() + "/"}
 	if own != nil && own.CachingEnabled != nil {
 		enabled, anyVerb = own.GetCachingEnabled(), own.GetCachingEnabled()
@@ -65,9 +67,9 @@ func (l limits) cache(m *edgev1.Stage, r *edgev1.Route) *Cache {
 	c.TTL, c.anyVerb = time.Duration(ttl)*time.Second, anyVerb
 	c.prefix += strconv.Quote(cmp.Or(in.GetCacheNamespace(), r.GetResourceId())) + "/"
 	for _, name := range in.GetCacheKeyParameters().GetValues() {
-		// An integration's parameter counts by what it is mapped from.
+		// For an integration parameter, the key uses the expression that the parameter is mapped from.
 		expression := cmp.Or(in.GetRequestParameters().GetEntries()[name], name)
-		// What can't be read has no value, as for mappings.
+		// An expression that can't be parsed has no value, as in mappings.
 		if p, err := mapping.ParseParameter(expression, m.GetVariables().GetEntries()); err == nil {
 			c.keys = append(c.keys, p)
 		}
@@ -78,8 +80,8 @@ func (l limits) cache(m *edgev1.Stage, r *edgev1.Route) *Cache {
 // Uses reports whether requests of a verb use the cache.
 func (c *Cache) Uses(verb string) bool { return c.anyVerb || verb == "GET" }
 
-// Key returns what a request's response is kept by. Responses of several methods are the
-// same if they share a cacheNamespace, and of several deployments never.
+// Key returns the cache key for a request. Methods that share a cacheNamespace share entries, but
+// deployments never do.
 func (c *Cache) Key(in *mapping.Input) string {
 	key := append([]byte(c.prefix), in.Method...)
 	for i := range c.keys {

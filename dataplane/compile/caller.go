@@ -30,7 +30,7 @@ type Caller struct {
 // SigningKey verifies signatures of one day, region and service.
 type SigningKey = [sha256.Size]byte
 
-// Session is what temporary credentials have in addition to an access key.
+// Session holds the data that temporary credentials have in addition to an access key.
 type Session struct {
 	TokenHash [sha256.Size]byte
 	ExpiresAt time.Time
@@ -53,8 +53,7 @@ type Principal struct {
 	Boundary []NamedPolicy
 }
 
-// NamedPolicy is one of several policies of a caller. The name of a managed one
-// is its ARN.
+// NamedPolicy is one of a caller's policies. The name of a managed policy is its ARN.
 type NamedPolicy struct {
 	Name    string
 	Program *policy.Program
@@ -84,8 +83,7 @@ func (t *Table) Caller(accessKeyID []byte) *Caller {
 	return t.callers.piece(shardOfBytes(accessKeyID))[string(accessKeyID)]
 }
 
-// In returns the caller as the APIs of a region see it: other partitions have other
-// ARNs.
+// In returns the caller with the ARNs of the region's partition.
 func (c *Caller) In(region string) *Caller {
 	p := partition.Of(region)
 	if p.ID == "aws" {

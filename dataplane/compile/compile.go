@@ -41,8 +41,9 @@ type next struct {
 	principals *edit[*Principal]
 	plans      *edit[*UsagePlan]
 	links      *edit[*vpcLink]
-	planKeys   *edit[planKey]   // by plan/key
-	keysByHash *edit[[]planKey] // by the hash of their value
+	planKeys   *edit[planKey] // by plan/key
+	// keysByHash is keyed by the hash of the API key's value.
+	keysByHash *edit[[]planKey]
 	rejected   map[string]string
 
 	domains      *edit[*Domain]
@@ -89,8 +90,8 @@ func (n *next) remove(resource string) {
 	}
 }
 
-// reject records a resource that did not compile. Its last valid form stays in use:
-// an incremental table still has it, a full one takes it from the previous table.
+// reject records a resource that did not compile. Its last valid form stays in use: an incremental update
+// leaves that form in the table, and a full update copies it from the previous table.
 func (n *next) reject(resource string, reason error) {
 	if n.rejected == nil {
 		n.rejected = map[string]string{}

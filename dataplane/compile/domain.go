@@ -15,29 +15,31 @@ import (
 
 // Domain is a custom domain name.
 type Domain struct {
-	ID     string
-	Name   string // maybe with a wildcard
+	ID string
+	// Name may contain a wildcard.
+	Name   string
 	Region string
-	// Private is true if only some endpoints can call the name, of those that its policy
-	// admits.
+	// Private is true if the name can be called only through certain endpoints, subject to its policy.
 	Private bool
 	Policy  *policy.Program
-	// ARN is that of a private name, as policies of endpoints and its own name it.
+	// ARN is the ARN of a private domain name, as its own policy and endpoint policies refer to it.
 	ARN string
-	// Certificate is an imported one, nil if the edge gets one from the cluster's CA.
+	// Certificate is an imported certificate, or nil if the edge obtains one from the cluster's CA.
 	Certificate *tls.Certificate
 
-	mappings  map[string]Mapping // by base path, "" for the rest
+	// mappings is keyed by base path. The key "" matches all other paths.
+	mappings  map[string]Mapping
 	endpoints []string
 }
 
-// Mapping leads to an API. Without a stage, the path names one.
+// Mapping maps a base path to an API. If Stage is empty, the request path names the stage.
 type Mapping struct{ BasePath, API, Stage string }
 
 // Map finds the mapping of a path, and what follows the base path: "" or a path that begins
 // with a slash.
 func (d *Domain) Map(path string) (m Mapping, rest string, ok bool) {
-	base, rest := route.SplitStage(path) // a base path is one segment, too
+	// Like a stage name, a base path is a single segment.
+	base, rest := route.SplitStage(path)
 	if m, ok = d.mappings[base]; ok && base != "" {
 		return m, rest, true
 	}
@@ -82,13 +84,14 @@ func importedCertificate(m *edgev1.Domain) (*tls.Certificate, error) {
 	}
 	c, err := tls.X509KeyPair(chain, []byte(m.GetPrivateKey()))
 	if err != nil {
-		return nil, errors.New("the certificate does not fit its key") // whose text must not be logged
+		// The original error is dropped, because the key's content must not reach a log.
+		return nil, errors.New("the certificate does not fit its key")
 	}
 	return &c, nil
 }
 
-// keys returns the keys by which requests find a domain name: the name, and for a private
-// one the endpoint before it.
+// keys returns the lookup keys of a domain name. A key is the name itself, prefixed with an endpoint ID if
+// the name is private.
 func (d *Domain) keys() []string {
 	if !d.Private {
 		return []string{d.Name}
@@ -146,10 +149,9 @@ func certified(domains *shards[*Domain]) []string {
 	return slices.Compact(names)
 }
 
-// Domain returns the custom domain name that a host name in lower case stands for, nil if
-// it is none. Through an endpoint, its own private names come first, then the public ones
-// of its region; a nil endpoint stands for the public side, where a name that several
-// regions have is that of the first.
+// Domain returns the custom domain name that matches a lower-case host name, or nil. For a request through
+// an endpoint, the endpoint's private names take precedence over the public names of its region. A nil
+// endpoint means the public side, where the first region wins if several regions have the name.
 func (t *Table) Domain(e *Endpoint, host string) *Domain {
 	if t == nil || t.domains.pieces == nil {
 		return nil

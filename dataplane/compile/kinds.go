@@ -36,14 +36,15 @@ func parseName(s string) (name, error) {
 	return name{}, fmt.Errorf("unknown kind of resource %q", s)
 }
 
-// kind is a kind of resource: how one gets into a table, and out of it.
+// kind defines how resources of one kind are added to and removed from a table.
 type kind struct {
-	named bool // its resources have names of the form kind/id
+	// named is true if the resources have names of the form kind/id.
+	named bool
 	// put compiles a resource and adds it to the table.
 	put func(n *next, nm name, body []byte) error
 	// remove removes a resource, if the table has it.
 	remove func(n *next, nm name)
-	// keep adds the form that the resource has in the previous table, if any.
+	// keep copies the resource from the previous table, if it is there.
 	keep func(n *next, nm name)
 }
 
@@ -116,8 +117,8 @@ type store[V any] struct {
 	last   func(t *Table, id string) (V, bool)
 }
 
-// ownShards is a store of their own. touch, if any, marks what else depends on a resource
-// that changes.
+// ownShards returns a store for resources that have their own shards. touch, if not nil, marks whatever
+// depends on a changed resource.
 func ownShards[V any](in func(*next) *edit[V], before func(*Table) *shards[V], touch func(n *next, id string)) store[V] {
 	if touch == nil {
 		touch = func(*next, string) {}
@@ -129,7 +130,7 @@ func ownShards[V any](in func(*next) *edit[V], before func(*Table) *shards[V], t
 	}
 }
 
-// message is a message with an id, as a pointer to its type.
+// message constrains a type parameter to a pointer to a protobuf message that has an ID.
 type message[T any] interface {
 	*T
 	proto.Message
@@ -225,10 +226,15 @@ func compileAPI(m *edgev1.Api) (*API, error) {
 	}, nil
 }
 
-// declare takes over everything but the stages, which are resources of their own.
+// declare copies every field of an API except the stages, which are separate resources.
 func (n *next) declare(id string, from *API) {
 	a := n.api(id)
-	a.declared, a.Account, a.Region, a.Type, a.ARN, a.Owner = true, from.Account, from.Region, from.Type, from.ARN, from.Owner
+	a.declared = true
+	a.Account = from.Account
+	a.Region = from.Region
+	a.Type = from.Type
+	a.ARN = from.ARN
+	a.Owner = from.Owner
 	n.cover(a.Region)
 }
 
@@ -340,7 +346,7 @@ func (n *next) unresolve(group string) {
 	}
 }
 
-// cover adds a region to those of the table.
+// cover adds a region to the table's list of regions.
 func (n *next) cover(region string) {
 	if region != "" && !slices.Contains(n.regions, region) {
 		n.regions = append(slices.Clip(n.regions), region)

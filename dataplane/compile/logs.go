@@ -15,7 +15,7 @@ type Logs struct {
 	// the name of the log.
 	Access     *stagelog.Format
 	AccessName string
-	// ExecutionName is the name of the execution log, to which a method writes by its Level.
+	// ExecutionName is the name of the execution log. Each method writes to it according to its LogLevel.
 	ExecutionName string
 }
 
@@ -26,7 +26,8 @@ func logsOf(m *edgev1.Stage, canary bool) *Logs {
 		AccessName:    logName(access.GetDestinationArn()),
 		ExecutionName: "API-Gateway-Execution-Logs_" + m.GetApiId() + "/" + m.GetName(),
 	}
-	if canary { // as on AWS
+	// As on AWS, a canary has separate logs.
+	if canary {
 		l.AccessName += "/Canary"
 		l.ExecutionName += "/Canary"
 	}
@@ -51,8 +52,8 @@ func logName(arn string) string {
 	return cmp.Or(strings.TrimSuffix(name, ":*"), arn)
 }
 
-// settings returns the settings of a method: those of all methods, changed by its own.
-// own is nil if it has none.
+// settings returns the stage-wide method settings and the method's own overrides. own is nil if there are
+// no overrides.
 func (l limits) settings(r *edgev1.Route) (all, own *apigatewayv1.MethodSetting) {
 	return l["*/*"], l[pathAndVerb(r.GetPath(), r.GetHttpMethod())]
 }

@@ -15,9 +15,8 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// Method is the plan of one method: all that an edge has to do for its requests, made
-// when the stage arrives. What changes from request to request is kept elsewhere, by
-// Key.
+// Method is the plan for one method: everything that an edge has to do for its requests, computed when the
+// stage arrives. Mutable state is stored elsewhere, under Key.
 type Method struct {
 	// Key is api/stage/resource/verb. It stays the same for all tables, and is shared by
 	// a stage and its canary.
@@ -28,12 +27,13 @@ type Method struct {
 	// HTTPMethod is a verb or ANY.
 	HTTPMethod string
 
-	// Auth is how callers are authorized. Unknown types are AuthCustom: whoever can't
-	// tell what authorizes a method must not let anybody in.
+	// Auth is how callers are authorized. Unknown types become AuthCustom, so that an edge that does not
+	// understand a method's authorization denies every request.
 	Auth policy.Auth
-	// Authorizer is nil if the method needs none, or its own is missing.
+	// Authorizer is nil if the method needs no authorizer, or if its authorizer is missing.
 	Authorizer *authorizer.Plan
-	// Scopes are those of which an access token needs one; none: an identity token will do.
+	// Scopes lists the scopes of which an access token needs at least one. If it is empty, an identity
+	// token is sufficient.
 	Scopes []string
 	// NeedsKey means that an API key is required.
 	NeedsKey bool
@@ -96,7 +96,7 @@ func authorizerOf(stage *edgev1.Stage, m *apigatewayv1.Method) *authorizer.Plan 
 	auth := authOf(m.GetAuthorizationType())
 	for _, a := range stage.GetAuthorizers() {
 		if a.GetId() == m.GetAuthorizerId() && (auth == policy.AuthCustom || auth == policy.AuthCognito) {
-			// Whatever changes the key makes the answers that edges keep useless.
+			// A change of this key invalidates the authorizer results that edges have cached.
 			key := stage.GetApiId() + "/" + stage.GetName() + "/" + strconv.FormatUint(stage.GetAuthorizerFlushes(), 10)
 			return authorizer.Compile(a, key, stage.GetVariables().GetEntries())
 		}
@@ -116,11 +116,10 @@ func authOf(authorizationType string) policy.Auth {
 	return policy.AuthCustom
 }
 
-// limits are the method settings of a stage, by path/VERB without the first slash.
+// limits holds the method settings of a stage, keyed by path/VERB without the leading slash.
 type limits map[string]*apigatewayv1.MethodSetting
 
-// limitsOf reads the keys of method settings: ~1pets~1{id}/GET and pets/{id}/GET are the
-// same.
+// limitsOf normalizes the keys of method settings: ~1pets~1{id}/GET and pets/{id}/GET are the same.
 func limitsOf(m *edgev1.Stage) limits {
 	l := make(limits, len(m.GetMethodSettings()))
 	unescape := strings.NewReplacer("~1", "/", "~0", "~")
@@ -130,7 +129,7 @@ func limitsOf(m *edgev1.Stage) limits {
 	return l
 }
 
-// of returns how often a method may be called, by its own settings, else the stage's.
+// of returns a method's rate limit, from its own settings or else from the stage's.
 func (l limits) of(r *edgev1.Route) *usage.Limit {
 	var rate, burst float64 = -1, -1
 	for _, key := range []string{"*/*", pathAndVerb(r.GetPath(), r.GetHttpMethod())} {

@@ -26,11 +26,14 @@ type Endpoint struct {
 	Policy *policy.Program
 	ENIs   []Eni
 
-	bound   *policy.Program // Policy, bound to what the endpoint knows
-	settled bool            // bound decides all requests the same way
+	// bound is Policy, specialized for the facts known about the endpoint.
+	bound *policy.Program
+	// settled is true if bound gives the same decision for every request.
+	settled bool
 	place   unique.Handle[endpointPlace]
 
-	filters []packetFilters // of each interface
+	// filters holds the packet filters of each interface.
+	filters []packetFilters
 
 	cidrs  []netip.Prefix
 	groups []string
@@ -48,17 +51,17 @@ type Eni struct {
 	AcceptsAt int64
 }
 
-// packetFilters are what network ACLs say about the clients of one interface.
+// packetFilters holds the network ACL rules that apply to the clients of one interface.
 type packetFilters [][]packetRule
 
-// packetRule says whether the clients of a range pass.
+// packetRule allows or denies the clients in an address range.
 type packetRule struct {
 	cidr  netip.Prefix
 	allow bool
 }
 
-// passes reports whether each filter lets a client through: its first rule with the
-// client's address allows it, or there is none.
+// passes reports whether every filter admits the client. A filter admits it if the first rule that matches
+// its address allows it, or if no rule matches.
 func (f packetFilters) passes(source netip.Addr) bool {
 	for _, rules := range f {
 		for _, r := range rules {
@@ -73,9 +76,9 @@ func (f packetFilters) passes(source netip.Addr) bool {
 	return true
 }
 
-// Admits reports whether a security group of the endpoint and the network ACLs allow
-// connections from source, an address in the VPC, to the endpoint's interface with the
-// address to. If that is invalid, only the groups decide.
+// Admits reports whether the endpoint's security groups and the network ACLs allow connections from source
+// to the interface with the address to. Both are VPC addresses. If to is invalid, only the security groups
+// are checked.
 func (e *Endpoint) Admits(source, to netip.Addr) bool {
 	source = source.Unmap()
 	if !e.admit.Contains(source) {
@@ -180,15 +183,17 @@ type VPC struct {
 	// single machine; 0 if addresses are not mapped.
 	LoopbackOctet uint8
 
-	arn     unique.Handle[string]
-	routed  map[netip.Addr]routedClient // by machine address
+	arn unique.Handle[string]
+	// routed is keyed by the client's address on this machine.
+	routed  map[netip.Addr]routedClient
 	servers []*Server
 }
 
 // routedClient is a client outside the VPC that has a route into it.
 type routedClient struct {
 	address netip.Addr
-	reaches []netip.Addr // the interfaces of endpoints; empty: all
+	// reaches lists the endpoint interfaces that the client can reach. Empty means all.
+	reaches []netip.Addr
 }
 
 func compileVPC(m *edgev1.Vpc) (*VPC, error) {
@@ -264,7 +269,15 @@ func listenersOf(endpoints *shards[*Endpoint]) []Listener {
 	var list []Listener
 	for _, e := range endpoints.all() {
 		for _, n := range e.ENIs {
-			list = append(list, Listener{Bind: n.Bind, Address: n.Address, ENI: n.ID, AZ: n.AZ, Endpoint: e.ID, VPC: e.VPC, Region: e.Region})
+			list = append(list, Listener{
+				Bind:     n.Bind,
+				Address:  n.Address,
+				ENI:      n.ID,
+				AZ:       n.AZ,
+				Endpoint: e.ID,
+				VPC:      e.VPC,
+				Region:   e.Region,
+			})
 		}
 	}
 	slices.SortFunc(list, func(a, b Listener) int {

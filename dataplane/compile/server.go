@@ -8,14 +8,14 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// Server is a program of this machine that is a server in a VPC.
+// Server is a program on this machine that acts as a server in a VPC.
 type Server struct {
 	// Name is in lower case, without a trailing dot.
 	Name    string
 	Address netip.Addr
 	VPC     string
-	// From is the source of the calls of APIs: on this machine, the address that stands
-	// for the VPC's first address + 1. AWS reserves it for the VPC's router.
+	// From is the source address of calls from APIs. It is the local address that represents the VPC's base
+	// address + 1, which AWS reserves for the VPC's router.
 	From netip.Addr
 
 	ports map[uint16]netip.AddrPort
@@ -28,7 +28,7 @@ func (s *Server) At(port uint16) (netip.AddrPort, bool) {
 	return at, ok
 }
 
-// serverKey identifies servers: whose they are, and a name or an address.
+// serverKey identifies servers by account, region, and name or address.
 type serverKey struct{ account, region, host string }
 
 // Servers returns the servers of an account in a region that have this name or this

@@ -6,9 +6,8 @@ import (
 	"maps"
 )
 
-// shards is an immutable map with string keys, split into pieces so that the
-// next version copies only the pieces that change. With ten thousand entries, a
-// change of one copies about forty.
+// shards is an immutable map with string keys, split into pieces so that the next version copies only the
+// pieces that change. With ten thousand entries, changing one entry copies about forty.
 type shards[V any] struct {
 	pieces *[shardCount]map[string]V // nil while there are no entries
 }
@@ -21,7 +20,7 @@ func shardOf(key string) uint8 { return uint8(maphash.String(shardSeed, key)) }
 
 func shardOfBytes(key []byte) uint8 { return uint8(maphash.Bytes(shardSeed, key)) }
 
-// piece returns a part of the entries, which may be nil.
+// piece returns piece i of the map, which may be nil.
 func (s *shards[V]) piece(i uint8) map[string]V {
 	if s.pieces == nil {
 		return nil

@@ -31,17 +31,17 @@ type Table struct {
 	endpoints shards[*Endpoint]
 	vpcs      shards[*VPC]
 	groups    shards[*group]
-	// namedBy holds, for a security group, the endpoints whose rules name it.
+	// namedBy maps a security group to the endpoints whose rules refer to it.
 	namedBy    shards[[]string]
 	callers    shards[*Caller]
 	principals shards[*Principal]
 	plans      shards[*UsagePlan]
 	links      shards[*vpcLink]
-	planKeys   shards[planKey]   // by plan/key
-	keysByHash shards[[]planKey] // by the hash of their value
+	planKeys   shards[planKey] // by plan/key
+	// keysByHash is keyed by the hash of the API key's value.
+	keysByHash shards[[]planKey]
 	domains    shards[*Domain]
-	// domainsByKey holds the domain names by Domain.keys: of one name, those of several
-	// regions.
+	// domainsByKey indexes the domain names by Domain.keys. One key can match names in several regions.
 	domainsByKey shards[[]*Domain]
 	certified    []string
 	listeners    []Listener
@@ -54,7 +54,7 @@ type Settings struct {
 	TLSMax            string // 1.2, 1.3
 	DenyDetail        string // detailed, classic
 	SourceIPOnPrivate string // absent, eni, client
-	// AccountLimit holds for the APIs of an account in a region together; nil: none.
+	// AccountLimit is the combined rate limit for an account's APIs in one region, or nil for no limit.
 	AccountLimit *usage.Limit
 	// Functions says where functions are invoked.
 	Functions *lambda.Endpoints
@@ -66,7 +66,14 @@ type Settings struct {
 	Assigned netx.Assigned
 }
 
-var defaultSettings = Settings{TLSMax: "1.2", DenyDetail: "detailed", SourceIPOnPrivate: "absent", Functions: &lambda.Endpoints{}, Issuers: &issuer.Pools{}, Balancers: &loadbalancer.Balancers{}}
+var defaultSettings = Settings{
+	TLSMax:            "1.2",
+	DenyDetail:        "detailed",
+	SourceIPOnPrivate: "absent",
+	Functions:         &lambda.Endpoints{},
+	Issuers:           &issuer.Pools{},
+	Balancers:         &loadbalancer.Balancers{},
+}
 
 // API is one REST API with its stages.
 type API struct {
@@ -77,10 +84,11 @@ type API struct {
 	// ARN is arn:partition:execute-api:region:account:id, the prefix of the ARN of
 	// every request to the API.
 	ARN string
-	// Owner is account/{account}/{region}, by which the calls of an account are counted.
+	// Owner is account/{account}/{region}, the key under which an account's calls are counted.
 	Owner string
 
-	declared bool // its own resource has arrived; stages alone don't make an API
+	// declared is true once the API's own resource has arrived. Stages alone don't make an API.
+	declared bool
 	stages   map[string]*Stage
 }
 
@@ -101,27 +109,30 @@ type Stage struct {
 	// Router finds the plan of a request's method. A resource without methods is routed to
 	// a nil Method.
 	Router *route.Router[*Method]
-	// KeysFromAuthorizers says that API keys are not in x-api-key.
+	// KeysFromAuthorizers is true if API keys come from the authorizer instead of the x-api-key header.
 	KeysFromAuthorizers bool
 	// MinimumCompressionSize is -1 if responses are not compressed.
 	MinimumCompressionSize int
-	// GatewayResponses are the API's own answers in place of the edge's, nil for none.
+	// GatewayResponses are the API's custom replacements for the edge's responses, or nil.
 	GatewayResponses mapping.GatewayResponses
 	// Cache is nil if the stage has none.
 	Cache *stagecache.Stage
 	// Logs is nil if the stage logs nothing.
 	Logs *Logs
-	// ClientCertificate is for backends that ask for one; nil: there is none.
+	// ClientCertificate is presented to backends that request a certificate. It may be nil.
 	ClientCertificate *edgev1.ClientCertificate
-	// Canary is nil if the stage serves all its traffic itself, and in a canary, which
-	// IsCanary marks.
+	// Canary is the stage's canary, or nil if it has none. A canary has no Canary itself, and has IsCanary
+	// set.
 	Canary   *Canary
 	IsCanary bool
 
-	bound   *policy.Program // Policy, bound to what the stage knows
-	settled bool            // bound decides all requests the same way
+	// bound is Policy, specialized for the facts known about the stage.
+	bound *policy.Program
+	// settled is true if bound gives the same decision for every request.
+	settled bool
 	ways    *ways
-	named   func() *policy.Program // for Names
+	// named compiles the program for Names on first use.
+	named func() *policy.Program
 }
 
 // Canary serves a share of a stage's traffic.
@@ -154,8 +165,8 @@ func (t *Table) AccountLimit() *usage.Limit {
 	return t.settings.AccountLimit
 }
 
-// Regions returns the regions of all APIs and endpoints, maybe with some that the last
-// ones have left. Callers must not modify the slice.
+// Regions returns the regions of all APIs and endpoints. It may include regions whose last API or endpoint
+// was deleted. Callers must not modify the slice.
 func (t *Table) Regions() []string {
 	if t == nil {
 		return nil

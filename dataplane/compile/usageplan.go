@@ -11,8 +11,8 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// UsagePlan has the limits of the stages that its API keys open. They hold for each key by
-// itself.
+// UsagePlan holds the limits for the stages that its API keys may call. The limits apply to each key
+// separately.
 type UsagePlan struct {
 	ID       string
 	Quota    *usage.Quota // nil: none
@@ -29,16 +29,16 @@ type planKey struct {
 	use      *edgev1.QuotaUse
 }
 
-// Client is who calls a method that requires an API key.
+// Client is the caller of a method that requires an API key.
 type Client struct {
 	Plan  *UsagePlan
 	KeyID string
-	// Use is what the control plane has told about the client's quota; nil: nothing.
+	// Use is the client's quota usage as reported by the control plane, or nil.
 	Use *edgev1.QuotaUse
 }
 
-// Client returns whose key opens a stage. ok is false if none of the key's plans has the
-// stage, or there is no such key.
+// Client returns the client that an API key identifies for a stage. ok is false if the key does not exist
+// or none of its plans includes the stage.
 func (t *Table) Client(s *Stage, value string) (c Client, ok bool) {
 	if t == nil {
 		return Client{}, false
@@ -54,10 +54,10 @@ func (t *Table) Client(s *Stage, value string) (c Client, ok bool) {
 	return Client{}, false
 }
 
-// Limit returns how often a client may call a method, and the key by which its calls are
-// counted; nil if the plan has no limit. The limit of a method takes the place of that of
-// the plan, which counts the client's calls to all stages of the plan together (API Gateway
-// Developer Guide, "Usage plans and API keys for REST APIs in API Gateway").
+// Limit returns a client's rate limit for a method, or nil if the plan has none, and the key under which
+// its calls are counted. A per-method limit replaces the plan's limit, which counts the client's calls to
+// all stages of the plan together (API Gateway Developer Guide, "Usage plans and API keys for REST APIs in
+// API Gateway").
 func (c Client) Limit(s *Stage, m *Method) (key string, limit *usage.Limit) {
 	key = c.Plan.ID + "/" + c.KeyID
 	if methods := c.Plan.byStages[s.APIID+"/"+s.Name]; len(methods) > 0 {
@@ -97,7 +97,7 @@ func compileUsagePlan(m *edgev1.UsagePlan) (*UsagePlan, error) {
 	return p, nil
 }
 
-// limitOf returns nil if there is no limit. A burst that is not given is that of a second.
+// limitOf returns nil if there is no limit. The burst defaults to one second's worth of requests.
 func limitOf(t *apigatewayv1.ThrottleSettings) *usage.Limit {
 	if t == nil || t.RateLimit == nil && t.BurstLimit == nil {
 		return nil

@@ -1,6 +1,6 @@
 package edge
 
-// advice says what to do about refusals that no policy explains.
+// advice suggests a fix for each refusal that is not caused by a policy.
 var advice = [firstFault]string{
 	unready: "Wait until the edge has received its first snapshot. postern status shows how far it is.",
 	stale:   "Restore the edge's connection to the control plane, or start it with a larger --max-staleness.",

@@ -8,7 +8,8 @@ import (
 	"github.com/posternhq/postern/dataplane/integration"
 )
 
-// answer lets the integration answer the request. It returns why it did not.
+// answer has the integration respond to the request. If no response was produced, the verdict gives the
+// reason.
 func (e *Edge) answer(q *request, r *http.Request) verdict {
 	q.outgoing = integration.Call{
 		Request:     r,
@@ -22,13 +23,16 @@ func (e *Edge) answer(q *request, r *http.Request) verdict {
 	if q.record != nil && q.method.LogsData && r.ContentLength != 0 {
 		r.Body = q.record.received.Of(r.Body)
 	}
-	q.outgoing.Input.Path, q.outgoing.Input.Context, q.outgoing.Input.Authorizer = &q.params, q, q.authorization.Event(q.askedFor)
+	q.outgoing.Input.Path = &q.params
+	q.outgoing.Input.Context = q
+	q.outgoing.Input.Authorizer = q.authorization.Event(q.askedFor)
 	q.outgoing.Input.Spelling = q
 	header := q.out.Header()
 	switch {
 	case q.method.Integration.Calls(), q.method.Integration.Transforms() && (q.record != nil || q.cached.plan != nil):
 		q.forwarded(r)
-	case q.method.Integration.Transforms(): // which few templates read
+	case q.method.Integration.Transforms():
+		// Few templates read the forwarded headers, so they are added on demand.
 		q.outgoing.Input.Late = q
 	}
 	if q.method.Integration.Calls() {
@@ -54,7 +58,8 @@ func (e *Edge) answer(q *request, r *http.Request) verdict {
 		if q.outgoing.Balancer, err = q.in.Balancer(q.api.Account, q.api.Region, id); err != nil {
 			q.reason = err.Error()
 			if e.cfg.Headers {
-				header["x-postern-warning"] = []string{q.reason} // it is no secret, and AWS's answer says nothing
+				// The reason is not confidential, and AWS's response does not explain the failure.
+				header["x-postern-warning"] = []string{q.reason}
 			}
 			delete(header, "X-Amzn-Trace-Id")
 			return misconfigured

@@ -25,8 +25,8 @@ func authenticate(_ *Edge, q *request, r *http.Request) verdict {
 	return q.identify(r)
 }
 
-// identify determines who signed a request. It checks everything in the request head
-// before it reads the body, which the signature covers.
+// identify determines who signed a request. It checks the request head completely before it reads the body,
+// which the signature also covers.
 func (q *request) identify(r *http.Request) verdict {
 	q.verifier.Routed = true
 	claim, err := q.verifier.Parse(q.signed(r))
@@ -65,7 +65,8 @@ func (q *request) identify(r *http.Request) verdict {
 			return v
 		}
 		if c.Session != nil && !clock.Now().Before(c.Session.ExpiresAt) {
-			return expiredToken // the body can arrive as slowly as the client likes
+			// The token may have expired while the client was sending the body.
+			return expiredToken
 		}
 		body = q.body.sum
 	}
@@ -83,8 +84,8 @@ func (q *request) identify(r *http.Request) verdict {
 	return allowed
 }
 
-// checkToken requires the session token of temporary credentials, and none with
-// a long-term access key.
+// checkToken verifies that temporary credentials come with their session token, and that a long-term access
+// key comes without a token.
 func (q *request) checkToken(s *compile.Session, token []byte) verdict {
 	switch {
 	case s == nil && len(token) == 0:
@@ -104,8 +105,8 @@ func (q *request) checkToken(s *compile.Session, token []byte) verdict {
 	return allowed
 }
 
-// astray returns the verdict for a path that the stage lacks. AWS looks at an Authorization
-// header first, and complains if it holds another thing than a signature.
+// astray returns the verdict for a path that does not exist in the stage. AWS inspects the Authorization
+// header first, and reports an error if it contains anything other than a signature.
 func (q *request) astray(r *http.Request) verdict {
 	if len(r.Header["Authorization"]) == 0 {
 		return noRoute

@@ -62,7 +62,7 @@ func authorize(e *Edge, q *request, r *http.Request) verdict {
 	return ofOutcome(o)
 }
 
-// ask evaluates the caller's own policies.
+// ask evaluates the policies that are attached to the caller.
 func (q *request) ask(c *policy.Combination) {
 	c.Auth = policy.AuthIAM
 	c.SameAccount, c.Root = q.caller.Principal.Account == q.api.Account, q.caller.Root
@@ -77,8 +77,8 @@ func (q *request) ask(c *policy.Combination) {
 	if s := q.caller.Session; s != nil && len(s.Policies) > 0 {
 		c.Session, q.deciding.session = compile.Decide(s.Policies, &q.policy)
 	}
-	// A resource policy that names the caller's ARN makes up for an implicit deny
-	// of these two, and for nothing else.
+	// A resource policy that names the caller's ARN overrides an implicit deny by the permissions boundary
+	// or the session policy, but no other denial.
 	limited := c.Boundary.Attached && c.Boundary.Effect == policy.Silent || c.Session.Attached && c.Session.Effect == policy.Silent
 	c.Named = limited && c.SameAccount && c.Resource.Effect == policy.Allow && q.stage.Names(&q.policy)
 }
@@ -107,7 +107,7 @@ var denialsBySource = map[policy.Source]struct{ deny, silent verdict }{
 	policy.SourceSession:    {sessionDeny, sessionSilent},
 }
 
-// programs returns the programs that decide the request.
+// programs returns the compiled policies that decide the request.
 func (q *request) programs() compile.Policies {
 	if q.policy.Principal == nil {
 		return q.stage.PoliciesFor(q.api, q.endpoint, q.vpc)

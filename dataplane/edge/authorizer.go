@@ -15,7 +15,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/lambda"
 )
 
-// identified returns what a request says about its caller to the method's authorizer.
+// identified extracts the values of the authorizer's identity sources from the request.
 func (q *request) identified(r *http.Request) (in mapping.Input, identity []string, v verdict) {
 	plan := q.method.Authorizer
 	if plan == nil {
@@ -27,7 +27,9 @@ func (q *request) identified(r *http.Request) (in mapping.Input, identity []stri
 	}
 	q.head = r
 	in = integration.InputOf(r)
-	in.Path, in.Context, in.Spelling = &q.params, q, q
+	in.Path = &q.params
+	in.Context = q
+	in.Spelling = q
 	identity, ok := plan.Identify(&in)
 	if !ok {
 		q.reason = "the request lacks what the authorizer needs"
@@ -36,10 +38,11 @@ func (q *request) identified(r *http.Request) (in mapping.Input, identity []stri
 	return in, identity, allowed
 }
 
-// askAuthorizer lets the method's Lambda authorizer say what the caller may call.
+// askAuthorizer asks the method's Lambda authorizer which methods the caller may invoke.
 func (e *Edge) askAuthorizer(q *request, r *http.Request, c *policy.Combination) verdict {
 	begin := time.Now()
-	defer func() { q.body.waited += time.Since(begin) }() // a function's time is not ours
+	// Time spent in the function does not count as the edge's processing time.
+	defer func() { q.body.waited += time.Since(begin) }()
 	q.forwarded(r)
 	in, identity, v := q.identified(r)
 	if v != allowed {
@@ -51,7 +54,8 @@ func (e *Edge) askAuthorizer(q *request, r *http.Request, c *policy.Combination)
 		if err != nil {
 			return nil, err
 		}
-		// Others may wait for this answer, even if this client is gone.
+		// Other requests may be waiting for the same result, so the call continues if this client
+		// disconnects.
 		client := context.WithoutCancel(r.Context())
 		asked := time.Now()
 		said, fault, err := e.cfg.Backends.Invoke(client, authorizer.Timeout, integration.Function{
@@ -82,11 +86,13 @@ func (e *Edge) askAuthorizer(q *request, r *http.Request, c *policy.Combination)
 	return allowed
 }
 
-// verifyToken requires a token of one of the authorizer's user pools that is good for the
+// verifyToken requires a token that was issued by one of the authorizer's user pools and satisfies the
 // method's scopes.
 func (e *Edge) verifyToken(q *request, r *http.Request, c *policy.Combination) verdict {
 	begin := time.Now()
-	defer func() { q.body.waited += time.Since(begin) }() // its issuer may be asked for keys
+	// Verification may have to wait for the issuer's keys, which does not count as the edge's processing
+	// time.
+	defer func() { q.body.waited += time.Since(begin) }()
 	_, identity, v := q.identified(r)
 	if v != allowed {
 		return v

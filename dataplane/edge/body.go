@@ -16,12 +16,14 @@ import (
 // DefaultBodyMemory is the default of Config.BodyMemory, in bytes.
 const DefaultBodyMemory = 256 << 20
 
-// body is the body of a signed request, once it was read.
+// body holds the body of a signed request after it has been read.
 type body struct {
-	read   bool
-	sum    sigv4.Payload
-	waited time.Duration // time that the client took to send it
-	share  bodies.Share  // of the edge's memory
+	read bool
+	sum  sigv4.Payload
+	// waited is how long the client took to send the body.
+	waited time.Duration
+	// share is the part of the edge's body memory that is reserved for this body.
+	share bodies.Share
 }
 
 // readBody reads the body that a signature covers, once. The backend then gets
@@ -54,8 +56,8 @@ func (q *request) readBody(r *http.Request) verdict {
 
 func (q *request) release() { q.body.share.Release() }
 
-// roomAtOnce bounds the buffer that is allocated because of the Content-Length
-// alone. It grows only with the data that arrives.
+// roomAtOnce limits the buffer that is allocated on the strength of Content-Length alone. Beyond this size,
+// the buffer grows only as data arrives.
 const roomAtOnce = 64 << 10
 
 // readAll is io.ReadAll with a buffer for the announced length.
@@ -63,7 +65,8 @@ func readAll(r io.Reader, announced int64) ([]byte, error) {
 	if announced < 0 {
 		announced = 511
 	}
-	b := make([]byte, 0, min(announced, roomAtOnce)+1) // one more to see the end
+	// The extra byte lets Read report EOF without growing the buffer.
+	b := make([]byte, 0, min(announced, roomAtOnce)+1)
 	for {
 		n, err := r.Read(b[len(b):cap(b)])
 		b = b[:len(b)+n]

@@ -10,21 +10,24 @@ import (
 	"github.com/posternhq/postern/dataplane/stagecache"
 )
 
-// A stage's cache answers instead of the integration (API Gateway Developer Guide, "Cache
-// settings for REST APIs in API Gateway"). Each edge has its own.
+// A stage's cache responds in place of the integration (API Gateway Developer Guide, "Cache settings for
+// REST APIs in API Gateway"). Each edge has its own cache.
 
-// cached is how a request uses the cache.
+// cached describes how a request uses the stage's cache.
 type cached struct {
-	plan  *compile.Cache // nil: not at all
-	fresh bool           // the client wants a new response, and may have it
-	warn  bool           // the client may not, and is told so
+	// plan is nil if the request does not use the cache.
+	plan *compile.Cache
+	// fresh is true if the client asked to bypass the cache and is allowed to.
+	fresh bool
+	// warn is true if the client is not allowed to bypass the cache and gets a warning.
+	warn bool
 }
 
-// cacheIgnored is what AWS tells a client whose Cache-Control has no effect.
+// cacheIgnored is the Warning header that AWS sends when it ignores a client's Cache-Control.
 var cacheIgnored = []string{"199 Cache-control headers were ignored because the caller was unauthorized."}
 
-// useCache decides whether a request uses the stage's cache, and whether it can renew what
-// is there, by Cache-Control: max-age=0.
+// useCache decides whether a request uses the stage's cache, and whether it may refresh the cached entry
+// with Cache-Control: max-age=0.
 func useCache(_ *Edge, q *request, r *http.Request) verdict {
 	c := q.method.Cache
 	if c == nil || !c.Uses(r.Method) {
@@ -54,8 +57,8 @@ func wantsFresh(cacheControl []string) bool {
 	return false
 }
 
-// mayInvalidate reports whether the caller has the permission execute-api:InvalidateCache,
-// by its own policies or that of its authorizer.
+// mayInvalidate reports whether the caller's own policies, or the policy returned by the authorizer, grant
+// execute-api:InvalidateCache.
 func (q *request) mayInvalidate() bool {
 	q.policy.Action = "execute-api:InvalidateCache"
 	defer func() { q.policy.Action = policy.DefaultAction }()
@@ -74,7 +77,8 @@ func (q *request) mayInvalidate() bool {
 	}
 	for _, policies := range [][]compile.NamedPolicy{q.principal.Boundary, sessionOf(q.caller)} {
 		if len(policies) == 0 {
-			continue // it limits nothing
+			// An absent policy imposes no limit.
+			continue
 		}
 		if v, _ := compile.Decide(policies, &q.policy); !allows(v) {
 			return false
@@ -91,7 +95,7 @@ func sessionOf(c *compile.Caller) []compile.NamedPolicy {
 	return c.Session.Policies
 }
 
-// serve lets the cache or the integration answer.
+// serve responds from the cache or through the integration.
 func (e *Edge) serve(q *request) (integration.Fault, error) {
 	c := q.cached.plan
 	if c == nil {
@@ -117,7 +121,7 @@ func (e *Edge) serve(q *request) (integration.Fault, error) {
 	return fault, err
 }
 
-// give answers with a response that was kept.
+// give writes a cached response.
 func give(w http.ResponseWriter, r *stagecache.Response) (integration.Fault, error) {
 	header := w.Header()
 	for name, values := range r.Header {
@@ -132,16 +136,21 @@ func give(w http.ResponseWriter, r *stagecache.Response) (integration.Fault, err
 	return integration.None, nil
 }
 
-// keeper keeps a response while it passes, before it is compressed.
+// keeper captures a response for the cache while it is written, before compression.
 type keeper struct {
 	http.ResponseWriter
 	response stagecache.Response
 	tooLong  bool
 }
 
-// ofRequest are headers that belong to a request, not to what was answered.
+// ofRequest lists the response headers that are specific to one request and must not be cached.
 var ofRequest = map[string]bool{
-	"x-amzn-RequestId": true, "x-amz-apigw-id": true, "x-postern-version": true, "X-Amzn-Trace-Id": true, "Connection": true, "Warning": true,
+	"x-amzn-RequestId":  true,
+	"x-amz-apigw-id":    true,
+	"x-postern-version": true,
+	"X-Amzn-Trace-Id":   true,
+	"Connection":        true,
+	"Warning":           true,
 }
 
 func (k *keeper) WriteHeader(status int) {

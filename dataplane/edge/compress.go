@@ -47,7 +47,7 @@ func accepted(values []string) encoding {
 	return best
 }
 
-// refused reports whether the weight is zero.
+// refused reports whether the parameters of an Accept-Encoding entry give it the weight q=0.
 func refused(parameters string) bool {
 	q, ok := strings.CutPrefix(strings.ReplaceAll(strings.ToLower(parameters), " ", ""), "q=")
 	if !ok {
@@ -59,9 +59,8 @@ func refused(parameters string) bool {
 
 var gzipWriters = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
 
-// compressor is a response writer that compresses bodies of at least the
-// minimum size. Until the size is known to reach it, it buffers the head and
-// the beginning of the body.
+// compressor is a response writer that compresses bodies of at least the minimum size. It buffers the
+// headers and the start of the body until it knows whether the body reaches that size.
 type compressor struct {
 	http.ResponseWriter
 	encoding encoding
@@ -70,8 +69,9 @@ type compressor struct {
 	status  int
 	held    []byte
 	decided bool
-	out     io.Writer // nil: the plain writer
-	end     func() error
+	// out is nil if the body goes to the underlying writer uncompressed.
+	out io.Writer
+	end func() error
 }
 
 func (c *compressor) WriteHeader(status int) {
@@ -135,8 +135,8 @@ func (c *compressor) writer() io.Writer {
 	return c.ResponseWriter
 }
 
-// close ends the body. If the integration has not answered, it writes nothing,
-// so that the edge still can.
+// close finishes the body. If the integration has not responded, close writes nothing, so that the edge can
+// still send an error.
 func (c *compressor) close() error {
 	if c.status == 0 {
 		return nil

@@ -18,10 +18,9 @@ import (
 	"github.com/posternhq/postern/dataplane/stagelog"
 )
 
-// The API Gateway Developer Guide lists the names of $context: "Variables for data
-// transformations for API Gateway" and "Variables for access logging for API Gateway".
-// What they say of firewalls, client certificates, organizations and
-// Cognito has no value here.
+// The API Gateway Developer Guide lists the $context variables under "Variables for data transformations
+// for API Gateway" and "Variables for access logging for API Gateway". The variables for firewalls, client
+// certificates, organizations and Cognito are never set here.
 
 var _ template.Authorized = (*request)(nil)
 
@@ -76,7 +75,8 @@ func (q *request) ContextValue(name string) (string, bool) {
 	case "path":
 		v = q.path
 	case "protocol":
-		v = "HTTP/1.1" // whatever the client speaks
+		// This is the value regardless of the client's protocol.
+		v = "HTTP/1.1"
 	case "requestId":
 		v = q.requestID
 	case "requestTime":
@@ -94,15 +94,15 @@ func (q *request) stageValue(name string) string {
 	case "stage":
 		return q.stage.Name
 	}
-	// isCanaryRequest: a stage without a canary has no value.
+	// isCanaryRequest is unset for a stage without a canary.
 	if q.stage.IsCanary || q.stage.Canary != nil {
 		return strconv.FormatBool(q.stage.IsCanary)
 	}
 	return ""
 }
 
-// identity returns a value of $context.identity. Only methods with AWS_IAM have values
-// that describe the caller, and only private APIs the endpoint and its VPC.
+// identity returns a value of $context.identity. The values that describe the caller are set only for
+// AWS_IAM methods, and the endpoint and its VPC only for private APIs.
 func (q *request) identity(name string) string {
 	switch name {
 	case "apiKey":
@@ -134,8 +134,7 @@ func (q *request) identity(name string) string {
 	return ""
 }
 
-// errorValue returns a value of $context.error, which only answers of the gateway itself
-// have.
+// errorValue returns a value of $context.error, which is set only when the gateway itself responds.
 func (q *request) errorValue(name string) string {
 	if q.refused == allowed {
 		return ""
@@ -153,7 +152,8 @@ func (q *request) errorValue(name string) string {
 	case "validationErrorString":
 		if q.refused == missingParameters || q.refused == bodyInvalid {
 			text := quote(q.detail())
-			return text[1 : len(text)-1] // templates have it between quotes
+			// Templates supply the surrounding quotes.
+			return text[1 : len(text)-1]
 		}
 	}
 	return ""
@@ -165,15 +165,16 @@ func (q *request) errorMessage() string {
 	if body == "" {
 		body = q.message(q.refused)
 	}
-	var answer struct{ Message string } // "message" is read, too
+	// The field matches both "Message" and "message".
+	var answer struct{ Message string }
 	if json.Unmarshal([]byte(body), &answer) != nil {
 		return ""
 	}
 	return answer.Message
 }
 
-// LogValue returns a $context value as access logs have it: besides those of ContextValue,
-// they know how the request went.
+// LogValue returns a $context value for access logs. In addition to the values of ContextValue, logs can
+// use values that describe the outcome of the request.
 func (q *request) LogValue(name string) (string, bool) {
 	v := ""
 	switch name {
@@ -192,7 +193,8 @@ func (q *request) LogValue(name string) (string, bool) {
 	case "integrationErrorMessage":
 		v = q.integrationError()
 	case "identity.apiKey":
-		v = stagelog.Hide(q.apiKey) // identity.apiKeyId says whose it is
+		// The key is masked. identity.apiKeyId still identifies its owner.
+		v = stagelog.Hide(q.apiKey)
 	default:
 		group, rest, _ := strings.Cut(name, ".")
 		switch group {
@@ -232,7 +234,7 @@ func (q *request) integrationError() string {
 	return cmp.Or(q.reason, refusals[q.refused].reason)
 }
 
-// endpointRequestID returns the id that a service of AWS gave a call.
+// endpointRequestID returns the request ID from the response headers of an AWS service.
 func endpointRequestID(answered http.Header) string {
 	return cmp.Or(answered.Get("X-Amzn-Requestid"), answered.Get("X-Amz-Request-Id"))
 }
@@ -253,8 +255,7 @@ func statusText(status int) string {
 
 func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 
-// newExtendedID returns an id that looks like AWS's: 16 characters of base64,
-// the last one "=".
+// newExtendedID returns an ID in AWS's format: 16 base64 characters, of which the last is "=".
 func newExtendedID() string {
 	var raw [11]byte
 	_, _ = crand.Read(raw[:]) // never fails

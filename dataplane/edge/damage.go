@@ -2,8 +2,8 @@ package edge
 
 import "log/slog"
 
-// tellDamage warns that a binary body was read as text. AWS does the same and says nothing,
-// and nobody finds the reason in the bytes that arrive.
+// tellDamage warns that a binary body was decoded as text. AWS corrupts such a body silently, and the cause
+// is hard to find from the bytes that arrive.
 func (e *Edge) tellDamage(q *request) {
 	if !e.notices.due(q, "damage") {
 		return

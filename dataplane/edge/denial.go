@@ -18,8 +18,8 @@ import (
 // explain them.
 const DefaultDenials = 4096
 
-// Limits for the values that are kept of one denial, in bytes. They bound its
-// strings to about 8 KB; most denials need a fraction of that.
+// Limits, in bytes, on the values stored for one denial. They bound its strings to about 8 KB; most denials
+// need a fraction of that.
 const (
 	maxKeptPath   = 2048
 	maxKeptHeader = 1024
@@ -28,35 +28,39 @@ const (
 	maxKeptMethod = 64
 )
 
-// denial is a denied request with its evidence. It is immutable and shares
-// nothing with the request, which is reused. It holds the programs that
-// decided, so that it can be explained by them even after they were replaced.
+// denial is a denied request with its evidence. It is immutable and shares no memory with the request,
+// which is reused. It references the compiled policies that decided, so it can be explained even after they
+// have been replaced.
 type denial struct {
 	id      string
 	time    time.Time
 	version uint64
 	verdict verdict
 
-	requestID, host, method, path          string
-	account                                string // of the API
+	requestID, host, method, path string
+	// account is the account that owns the API.
+	account                                string
 	apiID, stage, deployment, resourcePath string
 	endpoint, vpc                          string
 	accessKey                              string
 	source                                 netip.Addr
-	detail                                 string   // in addition to the verdict's reason
-	shortened                              []string // values that were cut
+	// detail supplements the verdict's reason.
+	detail string
+	// shortened names the values that were truncated.
+	shortened []string
 
-	// policies are the policies that were evaluated, request is what they were
-	// evaluated for.
+	// policies are the policies that were evaluated, and request is their input.
 	policies []evidence
 	request  *policy.Request
 }
 
 // evidence is the decision of one policy.
 type evidence struct {
-	source   policy.Source
-	name     string          // if there can be several of this source
-	program  *policy.Program // nil: a required policy is missing
+	source policy.Source
+	// name distinguishes policies that have the same source.
+	name string
+	// program is nil if a required policy is missing.
+	program  *policy.Program
 	decision policy.Decision
 	decided  bool
 	// anonymous is true if the policy was evaluated without the caller's identity,
@@ -82,7 +86,9 @@ func newDenial(id string, q *request, r *http.Request, v verdict) *denial {
 		d.version = q.in.Index()
 	}
 	if a := q.arrival; a != nil {
-		d.endpoint, d.vpc, d.source = a.Endpoint, a.VPC, a.Source
+		d.endpoint = a.Endpoint
+		d.vpc = a.VPC
+		d.source = a.Source
 	}
 	if q.api != nil {
 		d.account, d.apiID = q.api.Account, q.api.ID
@@ -110,7 +116,7 @@ func newDenial(id string, q *request, r *http.Request, v verdict) *denial {
 	return d
 }
 
-// detail returns what the verdict alone does not say.
+// detail returns request-specific information that supplements the verdict's reason.
 func (q *request) detail() string {
 	if len(q.missing) > 0 {
 		return strings.Join(q.missing, ", ")
@@ -193,7 +199,7 @@ func (d *denials) add(n *denial) {
 	d.slots[(d.next.Add(1)-1)%uint64(len(d.slots))].Store(n)
 }
 
-// find returns a denial by its id, nil if it is not held, or no longer.
+// find returns the denial with the given ID, or nil if the buffer does not contain it.
 func (d *denials) find(id string) *denial {
 	for i := range d.slots {
 		if n := d.slots[i].Load(); n != nil && n.id == id {

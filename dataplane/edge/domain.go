@@ -8,9 +8,9 @@ import (
 	"github.com/posternhq/postern/dataplane/route"
 )
 
-// viaDomainARN is the condition key by which policies tell requests to a private domain
-// name from others.
-const viaDomainARN = "execute-api:viadomainarn" // in lower case, as policy.Request has them
+// viaDomainARN is the condition key that identifies the private domain name through which a request came.
+// policy.Request stores condition keys in lower case.
+const viaDomainARN = "execute-api:viadomainarn"
 
 // resolveDomain finds API, stage and method by the base path mappings of a custom domain
 // name.
@@ -30,8 +30,8 @@ func (q *request) resolveDomain(r *http.Request) verdict {
 	return q.enter(stage, rest, r)
 }
 
-// contextWith returns further condition keys, with that of the private domain name if the
-// request came through one. The map is shared and not modified.
+// contextWith returns the extra condition keys, plus viaDomainARN if the request came through a private
+// domain name. The map is shared and is not modified.
 func (q *request) contextWith(extra map[string][]string) map[string][]string {
 	if q.domain == nil || !q.domain.Private {
 		return extra
@@ -41,8 +41,8 @@ func (q *request) contextWith(extra map[string][]string) map[string][]string {
 	return all
 }
 
-// admitDomain decides whether the request may use its private domain name: both the policy
-// of the name and that of the endpoint must allow it, besides what they say of the API.
+// admitDomain decides whether the request may use its private domain name. The domain name's policy and the
+// endpoint's policy must both allow that, in addition to the usual authorization for the API.
 func (q *request) admitDomain() verdict {
 	if q.domain == nil || !q.domain.Private {
 		return allowed

@@ -30,24 +30,24 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// Config is what an Edge needs.
+// Config configures an Edge.
 type Config struct {
 	// ID names the edge in its logs.
 	ID string
-	// AZs are the zones whose network interfaces are served; none means all.
+	// AZs are the availability zones whose network interfaces are served. Empty means all zones.
 	AZs []string
 	// Port is the port of every network interface.
 	Port uint16
-	// PublicAddr is host:port of the public listener, or of several, with commas; empty for
-	// none.
+	// PublicAddr is a comma-separated list of host:port addresses for public listeners. It may be empty.
 	PublicAddr string
 	// Trusted are the peers whose PROXY protocol headers are believed; none by default.
 	Trusted []netip.Prefix
 	// MaxConnections bounds the open connections; 0 means DefaultMaxConnections.
 	MaxConnections int
 
-	Network    netx.Network
-	Now        func() time.Time // the time of day; nil: clock.Now
+	Network netx.Network
+	// Now returns the wall-clock time. Nil means clock.Now.
+	Now        func() time.Time
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 	// Certificates returns the serving certificate for a handshake; nil means
@@ -58,9 +58,8 @@ type Config struct {
 	// Backends calls the backends of the methods; nil means a Pool with defaults.
 	Backends *integration.Pool
 
-	// MaxStaleness limits the time since the edge last knew that it had the newest
-	// version, as returned by Freshness. Beyond it everything is denied; 0 means
-	// no limit.
+	// MaxStaleness limits how long the edge may serve without confirming that it has the newest version, as
+	// reported by Freshness. After that it denies every request. Zero means no limit.
 	MaxStaleness time.Duration
 	Freshness    func() time.Duration
 	// Headers adds x-postern-version to responses and x-postern-decision to denials.
@@ -68,10 +67,10 @@ type Config struct {
 	// Denials is how many denials are kept for FindDecision; 0 means
 	// DefaultDenials, a negative number none.
 	Denials int
-	// Lab is what this edge remembers together with others of its process; nil: it is alone.
+	// Lab is the state that this edge shares with the other edges in its process, or nil if it shares none.
 	// With a Lab, responses also tell clients why a call failed, which can be confidential.
 	Lab *Lab
-	// Logs get what stages log; nil: nobody does, but ReadLogs.
+	// Logs receives the logs of all stages. If it is nil, logs are available only through ReadLogs.
 	Logs *stagelog.Writer
 	// BodyMemory limits the memory for bodies of signed requests, in bytes; 0 means
 	// DefaultBodyMemory. Beyond it, signed requests with a body are answered 503.
@@ -103,9 +102,12 @@ type Edge struct {
 // installed is a table with values that are computed once per table.
 type installed struct {
 	*compile.Table
-	version  []string // value of x-postern-version
-	classic  bool     // deny-detail
-	sourceIP string   // source-ip-on-private
+	// version is the value of the x-postern-version header.
+	version []string
+	// classic is true if the setting deny-detail is "classic".
+	classic bool
+	// sourceIP is the value of the setting source-ip-on-private.
+	sourceIP string
 }
 
 // New returns an Edge that denies everything and does not listen yet.
@@ -138,7 +140,9 @@ func New(cfg Config) (*Edge, error) {
 	} else {
 		e.usage.Join(&lab.usage)
 	}
-	e.authorizers, e.notices, e.caches = &lab.authorizers, &lab.notices, &lab.caches
+	e.authorizers = &lab.authorizers
+	e.notices = &lab.notices
+	e.caches = &lab.caches
 	e.memory.Limit, e.memory.Largest = cfg.BodyMemory, integration.MaxBody
 	e.issuers = issuer.NewKeys(cfg.Backends, e.log)
 	var err error
@@ -200,13 +204,13 @@ func (e *Edge) Table() *compile.Table {
 	return nil
 }
 
-// ReadLogs returns what a stage has logged lately.
+// ReadLogs returns the recent log entries of a stage.
 func (e *Edge) ReadLogs(q *edgev1.LogQuery) *edgev1.LogPage { return e.logs.Read(e.cfg.ID, q) }
 
-// Usage has the limits and counts of the edge.
+// Usage returns the meter that enforces the edge's rate limits and quotas.
 func (e *Edge) Usage() *usage.Meter { return &e.usage }
 
-// Ready says why the edge does not serve yet, nil if it does.
+// Ready returns nil if the edge is serving, and otherwise the reason why it is not.
 func (e *Edge) Ready() error {
 	if e.Table() == nil {
 		return errors.New("no snapshot")
@@ -217,7 +221,8 @@ func (e *Edge) Ready() error {
 // Unbound returns the addresses of endpoints that the edge can't serve.
 func (e *Edge) Unbound() []listen.Unbound { return e.listen.Unbound() }
 
-// Degraded says what the edge can't do although it serves; empty: nothing.
+// Degraded describes any function that is unavailable although the edge is serving. It is empty if the edge
+// is healthy.
 func (e *Edge) Degraded() string { return e.listen.Degraded() }
 
 // Run serves until ctx ends. Then it answers waiting connections and requests in
@@ -229,9 +234,9 @@ func (e *Edge) Run(ctx context.Context) error {
 	return err
 }
 
-// ServeFrom answers a request without a connection, as if it had come from an address of
-// this machine to another one. An invalid address stands for the public listener. It
-// reports whether the client is admitted; if not, the request gets no answer.
+// ServeFrom serves a request without a connection, as if it had been sent from the local address from to
+// the local address to. An invalid address stands for the public listener. ServeFrom reports whether the
+// client is admitted; if not, the request gets no response.
 func (e *Edge) ServeFrom(from, to netip.Addr, w http.ResponseWriter, r *http.Request) (admitted bool) {
 	return e.listen.ServeFrom(from, to, w, r)
 }

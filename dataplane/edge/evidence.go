@@ -15,9 +15,8 @@ import (
 // answer has to fit into the largest message that clients accept.
 const maxExplanation = 1 << 20
 
-// FindDecision returns the denial with this id, explained by the policies that
-// decided it. If the edge does not hold it, the search says which denials the
-// edge holds.
+// FindDecision returns the denial with this ID, explained by the policies that decided it. If the edge does
+// not have it, the DecisionSearch describes the denials that the edge does have.
 func (e *Edge) FindDecision(id string) (*edgev1.Decision, *edgev1.DecisionSearch) {
 	d := e.denials.find(id)
 	if d == nil {
@@ -49,7 +48,7 @@ func (e *Edge) ListDecisions(q *edgev1.DecisionQuery) *edgev1.DecisionList {
 	return list
 }
 
-// summary returns what is known about a denial, but its policies.
+// summary describes a denial without its policies.
 func (d *denial) summary(edge string) *edgev1.Decision {
 	m := &edgev1.Decision{
 		Id: d.id, Edge: edge, TimeUnixNano: d.time.UnixNano(), Version: d.version,
@@ -73,8 +72,11 @@ func (d *denial) summary(edge string) *edgev1.Decision {
 const noPolicy = "this policy is missing, and a private API can't be called without one"
 
 var kinds = map[policy.Source]string{
-	policy.SourceResource: "resource", policy.SourceEndpoint: "endpoint", policy.SourceIdentity: "identity", policy.SourceAuthorizer: "authorizer",
-	policy.SourceBoundary: "boundary", policy.SourceSession: "session",
+	policy.SourceResource:   "resource",
+	policy.SourceEndpoint:   "endpoint",
+	policy.SourceIdentity:   "identity",
+	policy.SourceAuthorizer: "authorizer",
+	policy.SourceBoundary:   "boundary", policy.SourceSession: "session",
 }
 
 func (e *evidence) explain(d *denial) *edgev1.PolicyEvidence {
@@ -108,12 +110,14 @@ func (e *evidence) explain(d *denial) *edgev1.PolicyEvidence {
 		m.Unexplained = fmt.Sprintf("the explanation of %d statements has %d bytes, which is too long to send; run `postern policy explain` with the policy", e.program.Document().Statements(), n)
 		return m
 	}
-	m.Explanation, m.Text, m.Document = explanation, words, document
+	m.Explanation = explanation
+	m.Text = words
+	m.Document = document
 	return m
 }
 
-// legible returns a policy with a line for each value. Policies are stored in a single line,
-// in which nobody finds a place.
+// legible reformats a policy with one value per line. Policies are stored as a single line, in which a
+// position is hard to find.
 func legible(p *policy.Program) *policy.Program {
 	var b bytes.Buffer
 	stored := p.Document().Text()

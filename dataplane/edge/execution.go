@@ -16,20 +16,32 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// maxAccess bounds a line of an access log, in bytes: a format can repeat what a client sent.
+// maxAccess limits the length of an access log line, in bytes. A log format can repeat client input many
+// times.
 const maxAccess = 256 << 10
 
-// maxEvent is the length of a line in an execution log beyond which AWS cuts it, in bytes.
+// maxEvent is the length, in bytes, at which AWS truncates a line of an execution log.
 const maxEvent = 1024
 
-// tell passes on what a request has to tell, once it is answered.
+// tell writes the logs of a request after the response has been sent.
 func (e *Edge) tell(q *request) {
 	logs := q.stage.Logs
 	r := &edgev1.LoggedRequest{
-		Id: q.requestID, TimeUnixNano: q.time.UnixNano(), Method: strings.Clone(q.head.Method), Path: strings.Clone(q.path), Status: uint32(q.out.status),
+		Id:           q.requestID,
+		TimeUnixNano: q.time.UnixNano(),
+		Method:       strings.Clone(q.head.Method),
+		Path:         strings.Clone(q.path),
+		Status:       uint32(q.out.status),
 	}
 	if q.method != nil && q.method.LogLevel != stagelog.Off {
-		x := execution{q: q, into: r, log: logs.ExecutionName, errors: q.method.LogLevel == stagelog.Error, at: q.time, hide: stagelog.Hider(q.secrets())}
+		x := execution{
+			q:      q,
+			into:   r,
+			log:    logs.ExecutionName,
+			errors: q.method.LogLevel == stagelog.Error,
+			at:     q.time,
+			hide:   stagelog.Hider(q.secrets()),
+		}
 		x.write()
 	}
 	if logs.Access != nil {
@@ -37,14 +49,19 @@ func (e *Edge) tell(q *request) {
 		if len(line) > maxAccess {
 			line = append(line[:maxAccess:maxAccess], " [TRUNCATED]"...)
 		}
-		r.Lines = append(r.Lines, &edgev1.LogLine{TimeUnixNano: e.cfg.Now().UnixNano(), Log: logs.AccessName, Access: true, Text: strings.ToValidUTF8(string(line), "\uFFFD")})
+		r.Lines = append(r.Lines, &edgev1.LogLine{
+			TimeUnixNano: e.cfg.Now().UnixNano(),
+			Log:          logs.AccessName,
+			Access:       true,
+			Text:         strings.ToValidUTF8(string(line), "\uFFFD"),
+		})
 	}
 	if len(r.Lines) > 0 {
 		e.logs.Add(q.api.ID, q.stage.Name, r)
 	}
 }
 
-// secrets are what must not be in a log, wherever it stands.
+// secrets returns the values that must be masked wherever they appear in a log.
 func (q *request) secrets() []string {
 	found := []string{q.apiKey}
 	headers := []http.Header{q.head.Header}
@@ -61,12 +78,13 @@ func (q *request) secrets() []string {
 
 var secretHeaders = []string{"Authorization", "Proxy-Authorization", "X-Api-Key", "X-Amz-Security-Token"}
 
-// execution writes the execution log of a request, in the words of AWS's.
+// execution writes the execution log of a request, using AWS's wording.
 type execution struct {
-	q      *request
-	into   *edgev1.LoggedRequest
-	log    string
-	errors bool // only those
+	q    *request
+	into *edgev1.LoggedRequest
+	log  string
+	// errors is true if only errors are logged.
+	errors bool
 	at     time.Time
 	hide   *strings.Replacer
 }
@@ -86,7 +104,8 @@ func (x *execution) write() {
 		case q.refused == throttled:
 			x.failure("%s", x.throttled())
 		case q.refused == quotaUsed:
-			x.failure("Usage Plan check failed for API Key %s and API Stage %s: %s", key, stage, cmp.Or(q.reason, refusals[quotaUsed].reason))
+			reason := cmp.Or(q.reason, refusals[quotaUsed].reason)
+			x.failure("Usage Plan check failed for API Key %s and API Stage %s: %s", key, stage, reason)
 		case !q.method.NeedsKey:
 			x.info("API Key %s authorized because method '%s' does not require API Key. Request will not contribute to throttle or quota limits", key, method)
 			x.info("Usage Plan check succeeded for API Key %s and API Stage %s", key, stage)
@@ -97,7 +116,8 @@ func (x *execution) write() {
 	switch {
 	case q.outgoing.Integration != nil:
 		x.call()
-	case q.refused > quotaUsed: // such as by a request validator
+	case q.refused > quotaUsed:
+		// A later step, such as a request validator, refused the request.
 		x.failure("%s", x.why())
 	}
 	x.end()
@@ -119,7 +139,7 @@ func (x *execution) throttled() string {
 	return "Method " + text
 }
 
-// authorizer tells about a Lambda authorizer, or why a policy refused the request.
+// authorizer logs the call of a Lambda authorizer, or the reason why a policy refused the request.
 func (x *execution) authorizer() {
 	q := x.q
 	if q.record.asked.done {
@@ -137,7 +157,7 @@ func (x *execution) authorizer() {
 	}
 }
 
-// call tells about the integration.
+// call logs the call of the integration.
 func (x *execution) call() {
 	q := x.q
 	b := &q.record.backend
@@ -183,10 +203,11 @@ func (x *execution) call() {
 	x.failure("%s", x.why())
 }
 
-// malformed is what AWS's logs say of a function's answer; they don't say what is wrong with it.
+// malformed is AWS's log message for an invalid function response. AWS does not add what is wrong with the
+// response.
 const malformed = "Execution failed due to configuration error: Malformed Lambda proxy response: "
 
-// why says why the integration did not answer.
+// why returns the reason why the integration did not respond.
 func (x *execution) why() string {
 	q := x.q
 	reason := cmp.Or(q.detail(), refusals[q.refused].reason)
@@ -210,7 +231,7 @@ func (x *execution) why() string {
 	return "Execution failed: " + reason
 }
 
-// end tells the status, and the ids by which others know the request.
+// end writes the final status and the request's IDs to the execution log.
 func (x *execution) end() {
 	q := x.q
 	x.at = q.time.Add(time.Since(q.record.began))
@@ -228,8 +249,8 @@ func (x *execution) end() {
 	}
 }
 
-// failure writes a line that both levels have, info one for INFO, and data one for methods
-// that log headers and bodies.
+// failure logs a line at both the ERROR and INFO levels, info logs at INFO only, and data logs only for
+// methods that log headers and bodies.
 func (x *execution) failure(format string, args ...any) { x.line(fmt.Sprintf(format, args...)) }
 
 func (x *execution) info(format string, args ...any) {
@@ -272,7 +293,8 @@ func pairs(m map[string][]string) string {
 	var b strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(m)) {
 		if len(m[name]) == 0 {
-			continue // kept from net/http's defaults
+			// An entry without values only suppresses one of net/http's default headers.
+			continue
 		}
 		if b.Len() > 0 {
 			b.WriteString(", ")

@@ -9,32 +9,33 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// AWS's answers to what goes wrong behind a method are the same for all mistakes. So the edge
-// tells the reason where the API's author looks: in its own log (logRefusal), in that of the
-// stage, and in a header.
+// AWS sends the same response for every failure behind a method. The edge therefore reports the cause where
+// the API's author will look for it: in its own log (logRefusal), in the stage's log, and in a response
+// header.
 
-// maxWarning bounds the header, in bytes.
+// maxWarning limits the length of the warning header, in bytes.
 const maxWarning = 1024
 
-// explanation says why the edge answers itself.
+// explanation describes why the edge, rather than the integration, responded.
 func (q *request) explanation(v verdict) string {
 	reason, detail := refusals[v].reason, q.detail()
 	switch v {
 	case functionFailed, authorizerFailed:
-		return cmp.Or(detail, reason) // it begins by saying who failed
+		// The detail already names the function that failed.
+		return cmp.Or(detail, reason)
 	}
 	return strings.TrimSuffix(reason+": "+detail, ": ")
 }
 
-// tellFailure tells why a request fails that a client may make, before the response is sent:
-// its reader may look at once.
+// tellFailure reports why an authorized request failed. It runs before the response is sent, because the
+// client may look up the reason immediately.
 func (e *Edge) tellFailure(q *request, v verdict) {
 	if refusals[v].status < 500 || q.stage == nil || q.method == nil {
 		return
 	}
 	why := q.explanation(v)
 	if e.cfg.Headers && q.out.Header()["x-postern-warning"] == nil { //nolint:staticcheck // the key is sent as written, in lower case
-		// Reasons can have addresses and messages that only the API's author may read.
+		// A detailed reason can contain addresses and messages that only the API's author may see.
 		text := refusals[v].reason + "; postern logs " + q.stage.APIID + "/" + q.stage.Name + " --request-id " + q.requestID + " says more"
 		if e.cfg.Lab != nil {
 			text = why
@@ -47,7 +48,11 @@ func (e *Edge) tellFailure(q *request, v verdict) {
 			line = malformed + what
 		}
 		e.logs.Note(q.api.ID, q.stage.Name, &edgev1.LoggedRequest{
-			Id: q.requestID, TimeUnixNano: q.time.UnixNano(), Method: strings.Clone(q.head.Method), Path: strings.Clone(q.path), Status: uint32(refusals[v].status),
+			Id:           q.requestID,
+			TimeUnixNano: q.time.UnixNano(),
+			Method:       strings.Clone(q.head.Method),
+			Path:         strings.Clone(q.path),
+			Status:       uint32(refusals[v].status),
 			Lines: []*edgev1.LogLine{{
 				TimeUnixNano: e.cfg.Now().UnixNano(), Log: "failures",
 				Text: stagelog.Hider(q.secrets()).Replace(strings.ToValidUTF8("("+q.requestID+") "+line, "\uFFFD")),

@@ -8,7 +8,7 @@ import (
 	"github.com/posternhq/postern/dataplane/http1"
 )
 
-// onlyOurs are headers that only the gateway may set. Those of a client are removed.
+// onlyOurs lists the headers that only the gateway may set. They are removed from a client's request.
 var onlyOurs = []string{
 	"X-Amzn-Vpc-Id", "X-Amzn-Vpce-Id", "X-Amzn-Vpce-Config", "X-Amzn-Vpce-Policy-Url", "X-Amzn-Cipher-Suite", "X-Amzn-Tls-Version",
 }
@@ -20,12 +20,14 @@ var (
 	vpceFlags = []string{"1"}
 )
 
-// forwarded adds what a backend and a function learn about the connection. X-Forwarded-For
-// keeps what the client sent, as proxies before it do; only its last address is certain.
-// Requests to private APIs tell the endpoint in place of port, protocol and trace.
+// forwarded adds the headers that describe the connection to a backend or function. X-Forwarded-For keeps
+// the addresses that the client sent, as other proxies do, so only its last address can be trusted.
+// Requests to private APIs get headers that identify the endpoint instead of the port, protocol and trace
+// headers.
 func (q *request) forwarded(r *http.Request) {
 	if q.hasForwardedHeaders {
-		return // to the authorizer's function
+		// The headers were already added for the authorizer's function.
+		return
 	}
 	q.hasForwardedHeaders = true
 	h := r.Header
@@ -54,19 +56,20 @@ func (q *request) forwarded(r *http.Request) {
 // AddHeaders is called before a template reads one of the headers that forwarded adds.
 func (q *request) AddHeaders() { q.forwarded(q.head) }
 
-// WrittenNames is for events and templates, which show a client's headers as it named them.
+// WrittenNames returns the header names as the client spelled them, for use in events and templates.
 func (q *request) WrittenNames() map[string]string { return http1.WrittenNames(q.head) }
 
 // Known implements mapping.Spelling.
 func (q *request) Known() bool { return http1.NamesKnown(q.head) }
 
-// methodARN names the method as the permissions of functions do: as it is configured, not
-// as it was called.
+// methodARN returns the ARN that function permissions match. It contains the method's configured verb and
+// path, not those of the request.
 func (q *request) methodARN() string {
 	return q.api.ARN + "/" + q.stage.Name + "/" + q.method.HTTPMethod + q.method.ResourcePath
 }
 
-// tlsVersions and cipherNames are header values: what an endpoint accepts, as AWS writes it.
+// tlsVersions and cipherNames hold the header values, in AWS's spelling, for the TLS versions and cipher
+// suites that an endpoint accepts.
 var (
 	tlsVersions = map[uint16][]string{tls.VersionTLS12: {"TLSv1.2"}, tls.VersionTLS13: {"TLSv1.3"}}
 	cipherNames = func() map[uint16][]string {
@@ -78,8 +81,7 @@ var (
 	}()
 )
 
-// cipherName returns a cipher suite's name as OpenSSL and AWS write it. Those of TLS 1.3
-// have one name everywhere.
+// cipherName returns a cipher suite's name as OpenSSL and AWS write it. TLS 1.3 suites need no conversion.
 func cipherName(name string) string {
 	if !strings.Contains(name, "_WITH_") {
 		return name
@@ -87,4 +89,11 @@ func cipherName(name string) string {
 	return opensslNames.Replace(name)
 }
 
-var opensslNames = strings.NewReplacer("TLS_", "", "WITH_", "", "AES_128_", "AES128-", "AES_256_", "AES256-", "_", "-", "POLY1305_SHA256", "POLY1305")
+var opensslNames = strings.NewReplacer(
+	"TLS_", "",
+	"WITH_", "",
+	"AES_128_", "AES128-",
+	"AES_256_", "AES256-",
+	"_", "-",
+	"POLY1305_SHA256", "POLY1305",
+)

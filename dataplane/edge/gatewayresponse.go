@@ -7,8 +7,8 @@ import (
 	"github.com/posternhq/postern/dataplane/mapping"
 )
 
-// ownAnswer returns the API's own answer for a refusal, nil if it has none. Before the stage
-// is known there is none, and AWS ignores that for requests that are too large.
+// ownAnswer returns the API's custom gateway response for a refusal, or nil. No custom response applies
+// before the stage is known, and AWS ignores the one for requests that are too large.
 func (q *request) ownAnswer(a *refusal) *mapping.GatewayResponse {
 	if q.stage == nil || q.stage.GatewayResponses == nil || a.kind == "" || a.kind == "REQUEST_TOO_LARGE" {
 		return nil
@@ -16,7 +16,7 @@ func (q *request) ownAnswer(a *refusal) *mapping.GatewayResponse {
 	return q.stage.GatewayResponses.Find(a.kind, a.status)
 }
 
-// giveOwn answers a refused request as the API says.
+// giveOwn writes the API's custom gateway response for a refused request.
 func (q *request) giveOwn(own *mapping.GatewayResponse, r *http.Request, status int) {
 	q.forwarded(r)
 	in := integration.InputOf(r)

@@ -2,7 +2,8 @@ package edge
 
 import "net/http"
 
-// checkKey requires an API key of a usage plan with the stage, if the method does.
+// checkKey enforces a method's API key requirement. The key must belong to a usage plan that includes the
+// stage.
 func checkKey(_ *Edge, q *request, r *http.Request) verdict {
 	if !q.method.NeedsKey {
 		return allowed

@@ -6,10 +6,10 @@ import (
 	"github.com/posternhq/postern/dataplane/usage"
 )
 
-// Lab is what the edges of one process remember together between requests, so that what a
-// client sees does not depend on the edge that gets its call: the answers of authorizers,
-// limits, quotas, the caches of stages, and which warnings were given. Edges in processes of
-// their own each have one. The zero value is ready for use.
+// Lab is the state that the edges of one process share: cached authorizer results, rate limits, quotas,
+// stage caches, and the warnings that were already logged. Sharing it makes a client's results independent
+// of which edge serves the call. An edge that runs in its own process has its own Lab. The zero value is
+// ready for use.
 type Lab struct {
 	authorizers authorizer.Answers
 	usage       usage.Together

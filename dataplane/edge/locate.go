@@ -12,9 +12,10 @@ import (
 // Limits in bytes (API Gateway Developer Guide, "Quotas for configuring and running
 // a REST API in API Gateway").
 const (
-	maxHeader        = 10240
-	maxURL           = 10240
-	maxEdgeURL       = 8192 // of edge-optimized APIs
+	maxHeader = 10240
+	maxURL    = 10240
+	// maxEdgeURL applies to edge-optimized APIs.
+	maxEdgeURL       = 8192
 	maxPrivateURL    = 8192
 	maxPrivateHeader = 8000
 	maxARN           = 1600
@@ -70,7 +71,8 @@ func (q *request) resolve(r *http.Request) verdict {
 	if q.arrival.Private() {
 		header = r.Header.Get("X-Apigw-Api-Id")
 	} else if host.Kind != route.HostAPI {
-		return unknownAPI // only endpoints serve the other forms
+		// The other forms of host name are served only through endpoints.
+		return unknownAPI
 	}
 	id, region, ok := route.ResolveAPI(host, header)
 	if !ok {
@@ -83,7 +85,7 @@ func (q *request) resolve(r *http.Request) verdict {
 	return q.enter(stage, rest, r)
 }
 
-// reach finds the API, unless it is not served where the request came in.
+// reach finds the API and checks that it is served at the listener where the request arrived.
 func (q *request) reach(id, region string, r *http.Request) verdict {
 	if q.api = q.in.API(id); q.api == nil {
 		return unknownAPI
@@ -110,7 +112,7 @@ func (q *request) reach(id, region string, r *http.Request) verdict {
 	return allowed
 }
 
-// enter finds the stage, and the method for what follows it in the path.
+// enter finds the stage, and the method for the rest of the path.
 func (q *request) enter(stage, rest string, r *http.Request) verdict {
 	q.rest = route.OneSlash(rest)
 	if q.stage = q.api.Stage(stage); q.stage == nil {
@@ -147,8 +149,8 @@ func (q *request) describe(r *http.Request) verdict {
 
 	p := &q.policy
 	p.Action, p.Resource = policy.DefaultAction, b
-	// The limit applies only to requests that are authorized; an endpoint always
-	// authorizes.
+	// The limit applies only to requests that go through authorization, as every request through an
+	// endpoint does.
 	if len(b) > maxARN && (q.arrival.Private() || q.stage.Policy != nil || q.method.Auth != policy.AuthNone) {
 		return arnTooLong
 	}

@@ -6,22 +6,22 @@ import (
 )
 
 const (
-	// noticeTime is the minimum time between two equal warnings about a method.
+	// noticeTime is the minimum interval between identical warnings about a method.
 	noticeTime = time.Minute
-	// maxReasons bounds the different warnings about a method in that time: some reasons have
-	// the id of a request in them.
+	// maxReasons limits the number of distinct warnings about a method per interval, because some reasons
+	// contain a request ID.
 	maxReasons = 10
-	// maxNotices bounds the methods that are remembered. While so many can't be called,
-	// nothing is said about further ones.
+	// maxNotices limits the number of methods that are tracked. While that many are failing, failures of
+	// further methods are not logged.
 	maxNotices = 1024
 )
 
-// notices keeps calls from flooding the log with warnings about a method. A method of a
-// new deployment is another one, and a new mistake is told at once: whoever changed
-// something reads whether it helped.
+// notices rate-limits the warnings about each method. A new deployment or a new reason is logged
+// immediately, so that someone who has just made a change can see whether it helped.
 type notices struct {
-	mu   sync.Mutex
-	last map[string]*noticed // by deployment and method
+	mu sync.Mutex
+	// last is keyed by deployment and method.
+	last map[string]*noticed
 }
 
 type noticed struct {

@@ -2,10 +2,10 @@ package edge
 
 import "net/http"
 
-// overridden returns the request with the method that X-HTTP-Method-Override names (API
-// Gateway Developer Guide, "Amazon API Gateway important notes"). The method that was sent
-// stays in q.sent, because signatures cover it. HEAD is neither overridden nor an override:
-// the connection expects a body, or none, by the method that was sent.
+// overridden returns the request with the method that X-HTTP-Method-Override names (API Gateway Developer
+// Guide, "Amazon API Gateway important notes"). The original method stays in q.sent, because signatures
+// cover it. HEAD can neither be overridden nor be the override, because the original method determines
+// whether the client expects a response body.
 func (q *request) overridden(r *http.Request) *http.Request {
 	q.sent = r.Method
 	values := r.Header["X-Http-Method-Override"]

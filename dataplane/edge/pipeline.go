@@ -5,20 +5,20 @@ import (
 	"time"
 )
 
-// step decides about one aspect of a request, and fills in what later steps need. A step
-// is a file; what it needs to know about the method is in compile.Method.
+// step checks one aspect of a request and fills in the fields that later steps need. Each step has its own
+// file, and reads the method's configuration from compile.Method.
 type step func(e *Edge, q *request, r *http.Request) verdict
 
-// The way of a request. The first step that does not allow it determines the answer. At
-// its end, answer lets the integration answer.
+// The steps of a request, in order. The first step that refuses the request determines the response. If
+// none does, answer calls the integration.
 var (
 	// admission decides who may call what. It reads the body of a signed request.
 	admission = [...]step{locate, authenticate, authorize}
-	// conditions hold for callers that may call. Their steps never see a signature.
+	// conditions are checked after the caller has been authorized. These steps never see a signature.
 	conditions = [...]step{checkKey, throttle, validate, useCache}
 )
 
-// pass takes a request along the way, up to the answer.
+// pass runs all the steps that precede the call of the integration.
 func (e *Edge) pass(q *request, r *http.Request) verdict {
 	q.in = e.now.Load()
 	if v := measure(e, q, r); v != allowed {
@@ -26,9 +26,9 @@ func (e *Edge) pass(q *request, r *http.Request) verdict {
 	}
 	v := e.timedDecide(q, r)
 	if in := e.now.Load(); q.body.read && (in != q.in || e.cfg.MaxStaleness > 0) {
-		// The client decides how long its body takes. Identity and permissions are
-		// those at the end of the body: meanwhile the key may have been revoked, or
-		// the edge's state may have become too old.
+		// The client controls how long its body takes to arrive. Meanwhile the key may have been revoked or
+		// the edge's state may have become stale, so identity and permissions are checked again at the end
+		// of the body.
 		q.again(in)
 		v = e.decide(q, r)
 	}
@@ -44,8 +44,8 @@ func (e *Edge) pass(q *request, r *http.Request) verdict {
 	return allowed
 }
 
-// decide admits a request or not, by the table in q alone. Fields of steps that it did not
-// reach stay zero.
+// decide runs the admission steps, using only the table in q. The fields of steps that are not reached stay
+// zero.
 func (e *Edge) decide(q *request, r *http.Request) verdict {
 	q.memory, q.outcome.Statement = &e.memory, -1
 	q.deciding.identity, q.deciding.session = -1, -1

@@ -8,16 +8,16 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// record is what only the logs need to know about a request. Requests of stages that log
-// nothing have none.
+// record holds the data about a request that only the logs need. It is not created for stages without
+// logging.
 type record struct {
 	began time.Time
-	// steps are the ends of the steps of admission that were reached.
+	// steps holds the result and end time of each admission step that ran.
 	steps [authorizing + 1]struct {
 		end time.Time
 		v   verdict
 	}
-	// asked is the authorizer's share of the last step.
+	// asked describes the authorizer's part in the last step.
 	asked struct {
 		done bool
 		took time.Duration
@@ -25,14 +25,15 @@ type record struct {
 		call integration.Trace
 	}
 	backend integration.Trace
-	length  int64 // of the response's body, as it was sent
-	// The beginning of the body that the client sent, and of the one that it got before
-	// it was compressed; for methods that log data.
+	// length is the size of the response body as it was sent.
+	length int64
+	// received and answered hold the start of the request body and of the uncompressed response body. They
+	// are set only for methods that log data.
 	received, answered integration.Excerpt
 }
 
-// observe begins a record if the stage logs. The request may have had another stage
-// before, of an older table.
+// observe starts a record if the stage has logging enabled. It can run twice for a request, with different
+// stages, if the table was replaced meanwhile.
 func (q *request) observe() {
 	switch {
 	case q.stage.Logs == nil:
@@ -49,10 +50,12 @@ func (r *record) passed(step int, v verdict) {
 
 // authorized notes that the method's authorizer has decided.
 func (r *record) authorized(v verdict) {
-	r.asked.done, r.asked.v, r.asked.took = true, v, time.Since(r.steps[authenticating].end)
+	r.asked.done = true
+	r.asked.v = v
+	r.asked.took = time.Since(r.steps[authenticating].end)
 }
 
-// asking records the call of an authorizer's function; nil: nobody needs it.
+// asking returns the trace for the call of an authorizer's function, or nil if the call is not logged.
 func (q *request) asking() *integration.Trace {
 	if q.record == nil {
 		return nil
@@ -60,7 +63,7 @@ func (q *request) asking() *integration.Trace {
 	return &q.record.asked.call
 }
 
-// calling records the call of the backend; nil: nobody needs it.
+// calling returns the trace for the call of the backend, or nil if the call is not logged.
 func (q *request) calling() *integration.Trace {
 	if q.record == nil {
 		return nil
@@ -69,14 +72,14 @@ func (q *request) calling() *integration.Trace {
 	return &q.record.backend
 }
 
-// The indexes of the steps that the logs know by a name.
+// Indexes of the steps that log variables refer to by name.
 const (
 	authenticating = 1
 	authorizing    = 2
 )
 
-// phaseValue returns a value of $context.authenticate, which only methods with AWS_IAM
-// have, of $context.authorize, or one that tells how the authorizer did.
+// phaseValue returns a value of $context.authenticate (set only for AWS_IAM methods), a value of
+// $context.authorize, or a value that describes the authorizer's result.
 func (r *record) phaseValue(q *request, phase, name string) string {
 	var v verdict
 	var took time.Duration

@@ -26,7 +26,7 @@ func (e *Edge) refuse(q *request, r *http.Request, v verdict) {
 		if e.cfg.Headers {
 			header["x-postern-decision"] = []string{decision}
 		}
-		// Before the response is sent, since its reader may ask for the decision at once.
+		// Store the denial before the response is sent, because the client may look it up immediately.
 		e.denials.add(newDenial(decision, q, r, v))
 	}
 	if own := q.ownAnswer(a); own != nil {
@@ -43,7 +43,7 @@ func (e *Edge) refuse(q *request, r *http.Request, v verdict) {
 	e.logRefusal(r.Context(), q, r, v, decision)
 }
 
-// message is the body of an answer that depends on the request.
+// message builds the response body for a verdict whose message depends on the request.
 func (q *request) message(v verdict) string {
 	switch v {
 	case badAuthorization, badSignature:
@@ -86,8 +86,8 @@ func quote(s string) string {
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-// logRefusal logs what an operator needs to explain a refusal. Failures are logged as
-// warnings, but not for each call (notices).
+// logRefusal logs the details that an operator needs to explain a refusal. Failures are logged as warnings,
+// rate-limited by notices.
 func (e *Edge) logRefusal(ctx context.Context, q *request, r *http.Request, v verdict, decision string) {
 	level, message := slog.LevelDebug, "request refused"
 	if v >= firstFault || refusals[v].status >= 500 {

@@ -20,16 +20,21 @@ type request struct {
 	arrival  *vpce.Arrival
 	endpoint *compile.Endpoint
 	vpc      *compile.VPC
-	domain   *compile.Domain // by which the request names its API; nil: by the API's id
-	basePath string          // of the domain's mapping
+	// domain is the custom domain name of the request, or nil if the request names the API by its ID.
+	domain *compile.Domain
+	// basePath is the base path of the domain's mapping that matched.
+	basePath string
 	api      *compile.API
 	stage    *compile.Stage
-	draw     float64 // decides between a stage and its canary; 0: not drawn yet
-	method   *compile.Method
-	params   route.Params
-	path     string // raw, with the stage
-	rest     string // raw, below the stage, with its first slash
-	time     time.Time
+	// draw is the random number that chooses between a stage and its canary. It is 0 until it is drawn.
+	draw   float64
+	method *compile.Method
+	params route.Params
+	// path is the undecoded path, including the stage.
+	path string
+	// rest is the undecoded path after the stage, including its leading slash.
+	rest string
+	time time.Time
 
 	policy  policy.Request
 	scratch [512]byte
@@ -40,36 +45,43 @@ type request struct {
 	policies  policy.Combination
 	outcome   policy.Outcome
 
-	// For signed requests: claimed is the owner of the access key that the request
-	// names, or has only the key's id if the edge doesn't know the key. caller is the
-	// same once the signature is verified.
+	// These fields are for signed requests. claimed is the owner of the access key that the request names;
+	// if the edge doesn't know the key, only the key's ID is set. caller equals claimed once the signature
+	// is verified.
 	verifier  sigv4.Verifier
 	claimed   *compile.Caller
 	caller    *compile.Caller
 	principal *compile.Principal
 	// deciding holds the indexes of the caller's policies that decided, -1 for none.
 	deciding struct{ identity, session int }
-	// authorization is what the method's authorizer knows of the caller.
+	// authorization is the result of the method's authorizer.
 	authorization *authorizer.Answer
-	askedFor      time.Duration // the authorizer's function, for this request
-	// client is who calls a method that requires an API key, whose value is apiKey.
-	client    compile.Client
-	apiKey    string
-	complaint string // about the signature, for the answer
+	// askedFor is how long this request waited for the authorizer's function.
+	askedFor time.Duration
+	// client identifies the caller of a method that requires an API key, and apiKey is the key's value.
+	client compile.Client
+	apiKey string
+	// complaint is the error message for an invalid signature.
+	complaint string
 	memory    *bodies.Memory
 	body      body
 
-	// For the call of the backend and the response.
-	head                *http.Request // from the beginning
-	sent                string        // its method, as it was sent
-	outgoing            integration.Call
-	out                 recorder
-	cached              cached
-	refused             verdict  // why the gateway answers itself, once it does
-	record              *record  // for the logs; nil if the stage has none
-	hasForwardedHeaders bool     // the headers have what backends learn about the connection
-	missing             []string // required parameters
-	reason              string   // for the log
+	// The remaining fields are for the backend call and the response.
+	// head is the HTTP request. It is set before the first step.
+	head *http.Request
+	// sent is the HTTP method that the client sent, before any override.
+	sent     string
+	outgoing integration.Call
+	out      recorder
+	cached   cached
+	// refused is set when the gateway itself responds, and gives the reason.
+	refused verdict
+	record  *record // for the logs; nil if the stage has none
+	// hasForwardedHeaders is true once forwarded has added its headers.
+	hasForwardedHeaders bool
+	// missing lists the required parameters that the request lacks.
+	missing []string
+	reason  string // for the log
 
 	requestID  string
 	extendedID string

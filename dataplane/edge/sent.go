@@ -10,18 +10,20 @@ import (
 	"github.com/posternhq/postern/dataplane/integration"
 )
 
-// sent is the body of a request as the client sends it. No answer begins before it has arrived:
-// many clients of HTTP/1.1 read nothing until they have sent everything, and clients of HTTP/2
-// take an answer that ends before their request does for a broken stream.
+// sent wraps the body of a request, so that the response can wait until the body has arrived. Many HTTP/1.1
+// clients read nothing until they have sent everything, and HTTP/2 clients treat a response that ends
+// before their request as a broken stream.
 type sent struct {
-	mu     sync.Mutex // a backend may have answered and still read
-	from   io.Reader
-	waits  bool // the client sends nothing before it is asked to
+	// mu is needed because a backend may still be reading the body after it has responded.
+	mu   sync.Mutex
+	from io.Reader
+	// waits is true if the client sends the body only after "100 Continue".
+	waits  bool
 	begun  bool
 	closed atomic.Bool
 }
 
-// receive puts itself between a request and its body. It returns nil if the request has none.
+// receive replaces the body of a request with a sent. It returns nil if the request has no body.
 func receive(r *http.Request) *sent {
 	if r.Body == nil || r.ContentLength == 0 {
 		return nil
@@ -41,15 +43,15 @@ func (s *sent) Read(p []byte) (int, error) {
 	return s.from.Read(p)
 }
 
-// Close implements io.Closer. The rest of the body is left to arrive.
+// Close implements io.Closer. It leaves the rest of the body for arrive to read.
 func (s *sent) Close() error {
 	s.closed.Store(true)
 	return nil
 }
 
-// arrive waits for the rest of the body, and reports whether it has come: a client that waits to
-// be asked for it may get its answer first. A backend that is still reading gets it from memory.
-// The server's time limit for a request bounds the wait.
+// arrive waits for the rest of the body and reports whether it has arrived. It does not wait for a client
+// that expects "100 Continue". A backend that is still reading gets the rest from memory. The server's
+// request timeout bounds the wait.
 func (s *sent) arrive() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,7 +61,8 @@ func (s *sent) arrive() bool {
 	from := s.from
 	if s.begun && !s.closed.Load() {
 		if rest, err := io.ReadAll(io.LimitReader(from, integration.MaxBody)); err == nil {
-			s.from = bytes.NewReader(rest) // net/http closes its own when the answer begins
+			// net/http closes the original body when the response begins.
+			s.from = bytes.NewReader(rest)
 		}
 	}
 	_, _ = io.Copy(io.Discard, from) // after an error, the server ends the connection

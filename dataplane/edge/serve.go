@@ -71,7 +71,7 @@ func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// traced returns what the span of the request tells about it.
+// traced returns the attributes of the request's span.
 func (q *request) traced() tracing.Answer {
 	a := tracing.Answer{Status: q.out.status, Decision: refusals[q.refused].result}
 	if q.stage != nil {
@@ -92,13 +92,15 @@ type recorder struct {
 	server *listen.Server
 	sent   *sent // nil: the request has no body
 
-	// record counts the body; nil: nobody needs it. A compressed one is counted by a counter.
-	record     *record
-	keep       bool // the beginning of the body, for the log
+	// record counts the bytes of the body, and is nil if they are not logged. A compressed body is counted
+	// by a counter instead.
+	record *record
+	// keep is true if the start of the body is stored for the log.
+	keep       bool
 	compressed bool
 }
 
-// counter counts what passes.
+// counter counts the bytes that are written through it.
 type counter struct {
 	http.ResponseWriter
 	record *record
@@ -114,8 +116,8 @@ func (w *recorder) WriteHeader(status int) {
 	if !w.wrote {
 		missing := w.sent != nil && !w.sent.arrive()
 		w.status, w.wrote = status, true
-		// A missing body keeps net/http from answering, unless the connection ends. Whether the
-		// edge stops is asked late: it may begin to while the backend works.
+		// If the request body has not arrived, net/http responds only on a connection that will be closed.
+		// Draining is checked this late because it may begin while the backend is working.
 		if missing || w.http1 && w.server.Draining() {
 			w.Header()["Connection"] = connectionClose
 		}
@@ -131,7 +133,7 @@ func (w *recorder) Write(p []byte) (int, error) {
 	return w.ResponseWriter.Write(p)
 }
 
-// recorded writes, and notes it for the log.
+// recorded writes p and records it for the log.
 func (w *recorder) recorded(p []byte) (int, error) {
 	if w.keep {
 		w.record.answered.Add(p)

@@ -9,10 +9,9 @@ import (
 	"github.com/posternhq/postern/dataplane/integration"
 )
 
-// Server finds a server in a VPC for the integration of an API (integration.Servers).
-// An API reaches only servers of its own account and region. On AWS it needs a VPC link
-// for that, which selects the VPC; here, the VPC through which the API was called comes
-// first.
+// Server implements integration.Servers: it finds a server in a VPC for an API's integration. An API
+// reaches only servers in its own account and region. On AWS a VPC link is required and selects the VPC;
+// here, the VPC through which the API was called is preferred.
 func (q *request) Server(host string, port uint16) (integration.Server, bool, error) {
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
 	all := q.in.Servers(q.api.Account, q.api.Region, host)

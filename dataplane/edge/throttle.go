@@ -6,8 +6,8 @@ import (
 	"github.com/posternhq/postern/dataplane/usage"
 )
 
-// throttle counts the request against the limits of the client's usage plan, then against
-// the method's and the account's, and at last against the client's quota.
+// throttle counts the request against the limits of the client's usage plan, then against the method's and
+// the account's limits, and finally against the client's quota.
 func throttle(e *Edge, q *request, _ *http.Request) verdict {
 	known := q.client.Plan != nil
 	if known {

@@ -18,15 +18,16 @@ const (
 	maxKinds = 512
 )
 
-// recent remembers the latest requests to each stage, to try other policies on them. Its
-// zero value is ready for use.
+// recent stores the latest requests to each stage, so that TryPolicy can replay them against another
+// policy. The zero value is ready for use.
 type recent struct {
-	mu       sync.Mutex
-	kinds    map[kind]*ring
-	replaced time.Time // when one made room for another
+	mu    sync.Mutex
+	kinds map[kind]*ring
+	// replaced is when a kind was last evicted.
+	replaced time.Time
 }
 
-// kind keeps refused requests apart, so that others don't drive them out.
+// kind identifies a ring. Refused requests have their own ring, so that allowed requests don't evict them.
 type kind struct {
 	api, stage string
 	refused    bool
@@ -42,18 +43,21 @@ type seen struct {
 	request  policy.Request
 	arrival  vpce.Arrival
 	policies policy.Combination
-	signed   bool            // the method requires it, so that the resource policy knows the caller
-	endpoint *policy.Program // of the VPC endpoint
-	// unasked says that more than the endpoint's policy was not asked, since the resource
-	// policy had denied.
+	// signed is true if the method requires a signature, in which case the resource policy sees the caller.
+	signed bool
+	// endpoint is the policy of the VPC endpoint.
+	endpoint *policy.Program
+	// unasked is true if the resource policy's deny skipped other checks besides the endpoint's policy.
+	// Those checks cannot be replayed.
 	unasked bool
 }
 
-// note remembers a request whose policies were evaluated. It allocates only for the
-// first ones of a stage, and leaves out a request that would have to wait for another one.
+// note stores a request whose policies were evaluated. It allocates only until the stage's ring is full,
+// and skips the request rather than wait for the lock.
 func (r *recent) note(q *request) {
 	if !q.outcome.Allowed() && q.outcome.Source == policy.SourceNone || !r.mu.TryLock() {
-		return // no policy refused it
+		// The request was refused by something other than a policy, or the lock is held.
+		return
 	}
 	defer r.mu.Unlock()
 	k := kind{q.api.ID, q.stage.Name, !q.outcome.Allowed()}
@@ -64,7 +68,9 @@ func (r *recent) note(q *request) {
 		}
 		if len(r.kinds) >= maxKinds {
 			if q.time.Sub(r.replaced) < time.Second {
-				return // more stages than there is room for must not replace each other at each request
+				// Evict at most once a second, so that an excess of stages does not cause an eviction per
+				// request.
+				return
 			}
 			for other := range r.kinds {
 				delete(r.kinds, other)
@@ -80,7 +86,8 @@ func (r *recent) note(q *request) {
 	}
 	s := &of.slots[of.next%maxSeen]
 	of.next++
-	resource := append(s.request.Resource[:0], q.policy.Resource...) // that of q is reused
+	// Copy the resource, because q's buffer is reused.
+	resource := append(s.request.Resource[:0], q.policy.Resource...)
 	s.request, s.policies = q.policy, q.policies
 	s.request.Resource = resource
 	s.arrival, s.signed = *q.arrival, q.method.Auth == policy.AuthIAM
@@ -89,11 +96,13 @@ func (r *recent) note(q *request) {
 		s.endpoint = q.endpoint.Policy
 	}
 	if q.policies.Resource.Effect == policy.ExplicitDeny {
-		s.unasked = q.method.Auth != policy.AuthNone || q.domain != nil && q.domain.Private || s.endpoint != nil && len(q.head.Header["Authorization"]) > 0
+		s.unasked = q.method.Auth != policy.AuthNone ||
+			q.domain != nil && q.domain.Private ||
+			s.endpoint != nil && len(q.head.Header["Authorization"]) > 0
 	}
 }
 
-// keep forgets the stages that do not exist any more.
+// keep discards the requests of stages that no longer exist.
 func (r *recent) keep(exists func(api, stage string) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -104,7 +113,7 @@ func (r *recent) keep(exists func(api, stage string) bool) {
 	}
 }
 
-// of returns copies of what is remembered of a stage, newest first.
+// of returns copies of a stage's stored requests, newest first.
 func (r *recent) of(api, stage string) (all []seen) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -120,10 +129,10 @@ func (r *recent) of(api, stage string) (all []seen) {
 	return all
 }
 
-// tried is a resource policy that is tried.
+// tried is a compiled resource policy under trial.
 type tried struct{ program, named *policy.Program }
 
-// try compiles a policy for it; nil stands for none.
+// try compiles a resource policy for a trial. A nil document means no policy.
 func try(doc *policy.Document) (t tried, err error) {
 	if doc == nil {
 		return t, nil
@@ -135,10 +144,11 @@ func try(doc *policy.Document) (t tried, err error) {
 	return t, err
 }
 
-// judgement is what would become of a request with another resource policy.
+// judgement is the outcome that a request would have with a different resource policy.
 type judgement struct {
 	known, allowed bool
-	// What the others would have to go by, if they were never asked.
+	// resource and named are the resource policy's results. They are compared when the outcome is unknown
+	// because later policies were never evaluated.
 	resource policy.Verdict
 	named    bool
 }
@@ -149,7 +159,8 @@ func (s *seen) judge(t tried) (j judgement) {
 		forget(r)
 	}
 	c := s.policies
-	cut := c.Resource.Effect == policy.ExplicitDeny // so the following policies were not evaluated
+	// After an explicit deny, the later policies were not evaluated.
+	cut := c.Resource.Effect == policy.ExplicitDeny
 	c.Resource = t.program.Verdict(r)
 	c.Named = c.SameAccount && t.named.Eval(r).Effect == policy.Allow
 	j.resource, j.named = c.Resource, c.Named
@@ -164,8 +175,8 @@ func (s *seen) judge(t tried) (j judgement) {
 	return j
 }
 
-// TryPolicy compares a resource policy with that of a stage, on the requests that the edge
-// remembers. It returns an error if the policy does not compile.
+// TryPolicy compares a proposed resource policy with a stage's current policy, using the requests that the
+// edge has stored. It returns an error if the policy does not compile.
 func (e *Edge) TryPolicy(t *edgev1.PolicyTrial) (*edgev1.TrialResult, error) {
 	var doc *policy.Document
 	var err error
@@ -214,7 +225,12 @@ func (s *seen) exemplify(example **edgev1.Call) {
 	if *example != nil {
 		return
 	}
-	c := &edgev1.Call{TimeUnixNano: s.request.Time.UnixNano(), Endpoint: s.arrival.Endpoint, Vpc: s.arrival.VPC, Source: s.arrival.Source.String()}
+	c := &edgev1.Call{
+		TimeUnixNano: s.request.Time.UnixNano(),
+		Endpoint:     s.arrival.Endpoint,
+		Vpc:          s.arrival.VPC,
+		Source:       s.arrival.Source.String(),
+	}
 	if p := s.request.Principal; p != nil {
 		c.Principal = p.ARN
 	}

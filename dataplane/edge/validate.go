@@ -9,15 +9,16 @@ import (
 	"github.com/posternhq/postern/internal/bodies"
 )
 
-// validate checks the request's size, parameters and body, and makes the body ready to be
-// read: bounded, and without its compression.
+// validate checks the request's size, parameters and body. It also limits the size of the body and
+// decompresses it for later readers.
 func validate(_ *Edge, q *request, r *http.Request) verdict {
 	if r.ContentLength > integration.MaxBody {
 		return bodyTooLong
 	}
-	if r.ContentLength < 0 && !q.body.read { // else it was measured, or net/http reads no more
-		// MaxBytesReader must not get the ResponseWriter: the goroutine that sends the
-		// body to the backend reads it, maybe while this one writes the response header.
+	// Any other body was already measured, or net/http limits it to its Content-Length.
+	if r.ContentLength < 0 && !q.body.read {
+		// MaxBytesReader must not get the ResponseWriter: another goroutine reads the body to send it to
+		// the backend, possibly while this goroutine writes the response header.
 		r.Body = http.MaxBytesReader(nil, r.Body, integration.MaxBody)
 	}
 	decompress(r)
@@ -61,7 +62,8 @@ func (q *request) checkBody(r *http.Request) verdict {
 
 func (q *request) wholeBody(r *http.Request) ([]byte, verdict) {
 	body := io.Reader(r.Body)
-	if !q.body.read { // else it has its memory already
+	// A body that was already read has its memory reserved.
+	if !q.body.read {
 		q.body.share = q.memory.Share("api/" + q.api.ID)
 		body = q.body.share.Reader(body)
 	}

@@ -40,7 +40,7 @@ const (
 	sessionDeny
 	sessionSilent
 	arnTooLong
-	// After authorization.
+	// These verdicts come after authorization.
 	noAPIKey
 	throttled
 	quotaUsed
@@ -65,20 +65,21 @@ const (
 // allowed but failed.
 const firstFault = misconfigured
 
-// reply is how the edge answers a request. The API Gateway Developer Guide, "Gateway response
-// types for API Gateway", lists the status codes; most error types and bodies are as observed on
-// AWS. So are the spaces in the bodies: responses from before the integration have none after the
-// colon, later ones have one.
+// reply is a response that the edge generates itself. The API Gateway Developer Guide, "Gateway response
+// types for API Gateway", lists the status codes; most error types and bodies are as observed on AWS. That
+// includes the spacing in the bodies: responses from before the integration have no space after the colon,
+// and later responses have one.
 type reply struct {
 	status    int
 	errorType string
-	// kind is the type of the gateway response, by which an API can have its own. Some
-	// have none: before the API is known, and for what AWS does not have.
+	// kind is the gateway response type under which an API can customize the reply. It is empty for replies
+	// that are sent before the API is known, and for replies that AWS does not have.
 	kind string
-	body string // empty: depends on the request
+	// body is empty if it depends on the request.
+	body string
 }
 
-// refusal is what becomes of a request with a verdict.
+// refusal describes how the edge responds to and reports a verdict.
 type refusal struct {
 	reply
 	// result is the value of the label in postern_edge_decisions_total.
@@ -92,7 +93,7 @@ const (
 	bodyInternal  = `{"message": "Internal server error"}`
 )
 
-// The replies to several verdicts.
+// Replies that several verdicts share.
 var (
 	forbidden             = reply{403, "ForbiddenException", "", bodyForbidden}
 	missingAuthentication = reply{403, "MissingAuthenticationTokenException", "MISSING_AUTHENTICATION_TOKEN", `{"message":"Missing Authentication Token"}`}

@@ -6,13 +6,14 @@ import (
 	"sync"
 )
 
-// body is the body of a request. Others may still read it when the request is answered.
+// body is a request body. Other goroutines may still be reading it when the response is sent.
 type body struct {
 	conn *conn
 
-	mu     sync.Mutex
-	left   int64
-	timed  bool // the deadline is set
+	mu   sync.Mutex
+	left int64
+	// timed is true once the read deadline is set.
+	timed  bool
 	closed bool
 }
 
@@ -25,7 +26,7 @@ func (b *body) Read(p []byte) (int, error) {
 	return b.next(p)
 }
 
-// next reads. The caller holds mu.
+// next reads the next part of the body. The caller holds mu.
 func (b *body) next(p []byte) (int, error) {
 	if b.left == 0 {
 		return 0, io.EOF
@@ -49,7 +50,7 @@ func (b *body) next(p []byte) (int, error) {
 	return n, err
 }
 
-// Close implements io.Closer. What is left is read before the answer is sent.
+// Close implements io.Closer. The rest of the body is drained later, before the response is sent.
 func (b *body) Close() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -57,8 +58,8 @@ func (b *body) Close() error {
 	return nil
 }
 
-// discard reads what is left: many clients read no answer before they have sent all. It
-// reports whether the request has come to its end.
+// discard drains the rest of the body, because many clients read no response until they have sent
+// everything. It reports whether it reached the end of the request.
 func (b *body) discard() bool {
 	if b == nil {
 		return true
@@ -74,7 +75,7 @@ func (b *body) discard() bool {
 	return true
 }
 
-// read reports whether nobody reads the connection for the body any more.
+// read reports whether the body no longer needs to read from the connection.
 func (b *body) read() bool {
 	if b == nil {
 		return true
@@ -86,7 +87,7 @@ func (b *body) read() bool {
 	return b.left == 0
 }
 
-// end makes sure that nobody reads any more.
+// end prevents any further reads.
 func (b *body) end() {
 	if b != nil {
 		_ = b.Close()

@@ -19,7 +19,9 @@ func WriteRequest(out *bufio.Writer, r *http.Request) error {
 	target := r.URL.RequestURI()
 	hasBody := r.Body != nil && r.Body != http.NoBody
 	switch {
-	case !isHost(host), !isToken(r.Method), !isTarget(target), r.Close, r.TransferEncoding != nil, r.Trailer != nil, hasBody != (r.ContentLength > 0):
+	case !isHost(host), !isToken(r.Method), !isTarget(target),
+		r.Close, r.TransferEncoding != nil, r.Trailer != nil,
+		hasBody != (r.ContentLength > 0):
 		return r.Write(out)
 	}
 	write := func(parts ...string) {
@@ -80,7 +82,7 @@ func isTarget(s string) bool {
 	return true
 }
 
-// sorted returns the names of headers in their order.
+// sorted returns the header names in sorted order, using room as its buffer.
 func sorted(h http.Header, room []string) []string {
 	for name := range h {
 		room = append(room, name)
@@ -89,7 +91,7 @@ func sorted(h http.Header, room []string) []string {
 	return room
 }
 
-// clean returns a value that can't end its line.
+// clean makes a header value safe to write by replacing its line breaks.
 func clean(v string) string {
 	if !isValue(v) {
 		v = lineBreaks.Replace(v)
@@ -99,13 +101,14 @@ func clean(v string) string {
 
 var lineBreaks = strings.NewReplacer("\r", " ", "\n", " ")
 
-// ReadResponse reads a response as http.ReadResponse does. The header is read as far as the
-// buffer goes.
+// ReadResponse reads a response as http.ReadResponse does. Its fast path handles heads that fit in the
+// reader's buffer.
 func ReadResponse(in *bufio.Reader, to *http.Request) (*http.Response, error) {
 	if _, err := in.Peek(1); err == io.EOF {
 		return nil, io.ErrUnexpectedEOF
 	} else if err != nil {
-		return nil, err // a second attempt would find another one
+		// A second read would return a different error.
+		return nil, err
 	}
 	if to.Method != http.MethodHead {
 		data, _ := in.Peek(in.Buffered())
@@ -144,7 +147,7 @@ func parseResponse(data []byte) (res *http.Response, length int) {
 	}, length
 }
 
-// answer is the body of a response.
+// answer is a response body.
 type answer struct {
 	in   *bufio.Reader
 	left int64

@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	// headSize is the length of the longest head of a plain request, in bytes.
+	// headSize is the maximum length of the head of a plain request, in bytes.
 	headSize = 4 << 10
-	// slack is by how much a deadline may be late. Within it, the one that is set stays.
+	// slack is how late a deadline may fire. A deadline that is already set is left alone if it is within
+	// this margin.
 	slack = 5 * time.Second
 )
 
@@ -32,29 +33,36 @@ type conn struct {
 	names  *names
 	began  time.Time
 
-	// turn is 0 at the beginning and then counts up: odd from the first byte of a request to
-	// the end of its answer, even between requests.
+	// turn starts at 0 and counts up. It is odd from the first byte of a request to the end of its
+	// response, and even between requests.
 	turn atomic.Uint64
 
-	readBy, writeBy time.Time    // the deadlines that are set
-	request         time.Time    // when the latest one began
-	method          string       // its method
-	head            http.Request // of the next one
-	odd             bool         // it is for net/http
+	readBy, writeBy time.Time // the deadlines that are set
+	// request is when the latest request began.
+	request time.Time
+	// method is the method of the latest request.
+	method string
+	// head is the parsed head of the next request.
+	head http.Request
+	// odd is true if the next request must be handed to net/http.
+	odd bool
 
-	mu      sync.Mutex
-	cancel  context.CancelFunc // ends the context of the request
-	body    *body              // nil: it has none
-	watched chan struct{}      // closed when nobody watches any more; nil: nobody does
+	mu     sync.Mutex
+	cancel context.CancelFunc // ends the context of the request
+	// body is nil if the request has no body.
+	body *body
+	// watched is closed when the goroutine that watches the connection exits. It is nil if the connection
+	// is not watched.
+	watched chan struct{}
 }
 
-// ended is the turn of a connection that Shutdown has closed.
+// ended is the value of turn for a connection that Shutdown has closed.
 const ended = 1 << 63
 
 func busy(turn uint64) bool { return turn%2 == 1 }
 
-// next reads the head of the next request. It returns false if there is none, or none for this
-// package.
+// next reads the head of the next request. It returns false if there is no further request, or if the
+// request is not plain.
 func (c *conn) next() bool {
 	if turn := c.turn.Load(); turn == 0 {
 		c.readUntil(c.began.Add(c.server.HeaderTimeout))
@@ -97,7 +105,8 @@ func (c *conn) next() bool {
 			c.readUntil(c.request.Add(c.server.HeaderTimeout))
 		}
 		if _, err := c.in.Peek(len(data) + 1); err != nil {
-			c.odd = !timedOut(err) // net/http knows what to answer half a request
+			// Let net/http respond to an incomplete request.
+			c.odd = !timedOut(err)
 			return false
 		}
 	}
@@ -108,7 +117,7 @@ func (c *conn) readUntil(t time.Time) {
 	_ = c.tls.SetReadDeadline(t)
 }
 
-// answer lets the handler answer the request. It reports whether there can be another one.
+// answer runs the handler for the request. It reports whether the connection can serve another request.
 func (c *conn) answer() (again bool) {
 	if limit := c.request.Add(c.server.WriteTimeout); c.writeBy.Before(limit) {
 		c.writeBy = limit.Add(slack)
@@ -143,12 +152,14 @@ func (c *conn) answer() (again bool) {
 	return w.finish()
 }
 
-// rest ends the turn of a request, and the watch over its connection.
+// rest ends the current request's turn and stops watching the connection.
 func (c *conn) rest() {
 	c.names.end()
 	c.mu.Lock()
 	done := c.watched
-	c.watched, c.body, c.cancel = nil, nil, nil
+	c.watched = nil
+	c.body = nil
+	c.cancel = nil
 	c.turn.Add(1)
 	c.mu.Unlock()
 	if done != nil {

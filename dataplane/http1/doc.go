@@ -1,12 +1,11 @@
-// Package http1 reads and writes plain messages of HTTP/1.1, for a part of the processor time
-// that net/http needs: a Server answers requests on TLS connections, WriteRequest and
-// ReadResponse are for calls.
+// Package http1 reads and writes plain HTTP/1.1 messages with a fraction of the CPU time that net/http
+// needs. A Server serves requests on TLS connections; WriteRequest and ReadResponse are for clients.
 //
-// A message is plain if its head is short, complete and written as RFC 9112 has it, and if it
-// uses nothing of the protocol beyond a body of known length. Whatever else arrives, right or
-// wrong, is not judged here but left to net/http, with every byte that was read. So there is
-// one set of rules for what is refused, limits and framing included, and what this package
-// accepts net/http would accept with the same meaning, which FuzzRequest and FuzzResponse check.
+// A message is plain if its head is short, complete and well-formed according to RFC 9112, and it uses no
+// protocol feature beyond a body of known length. Every other message, valid or not, is handed to net/http
+// together with all the bytes that were already read. So net/http alone decides what is rejected, including
+// limits and framing. FuzzRequest and FuzzResponse check that net/http accepts whatever this package
+// accepts, with the same meaning.
 //
 // A Server is safe for concurrent use. Its handlers get no Flusher, Hijacker or trailers.
 package http1

@@ -9,21 +9,22 @@ import (
 	"strings"
 )
 
-// maxBody is the length of the longest body of a plain request, in bytes. It is what
-// net/http reads of a body that the handler left, to use the connection again.
+// maxBody is the maximum body length of a plain request, in bytes. It equals the amount of unread body that
+// net/http drains in order to reuse a connection.
 const maxBody = 256 << 10
 
-// finding says what the beginning of a connection's data is.
+// finding classifies the data at the start of a connection's buffer.
 type finding uint8
 
 const (
 	plain finding = iota
-	odd           // something for net/http
+	// odd means that the data must be handed to net/http.
+	odd
 	incomplete
 )
 
-// parseHead reads the head of a request into r, which must be empty. It returns the head's
-// text, which the strings in r share, and how long the head is.
+// parseHead parses the head of a request into r, which must be empty. It returns the text of the head,
+// whose memory the strings in r share, and the head's length.
 func parseHead(data []byte, r *http.Request) (text string, length int, found finding) {
 	text, length = headOf(data)
 	line, rest, found := cutLine(text)
@@ -43,12 +44,15 @@ func parseHead(data []byte, r *http.Request) (text string, length int, found fin
 	case m.host == "":
 		return "", 0, odd
 	}
-	r.Header, r.Host, r.Close, r.ContentLength = m.header, m.host, m.close, max(m.length, 0)
+	r.Header = m.header
+	r.Host = m.host
+	r.Close = m.close
+	r.ContentLength = max(m.length, 0)
 	return text, length, plain
 }
 
-// headOf returns a head without the empty line at its end, and its length with it. The length
-// is 0 if there is no end yet.
+// headOf returns the text of a head without the terminating empty line, and the head's length including
+// that line. The length is 0 if the head is incomplete.
 func headOf(data []byte) (text string, length int) {
 	end := bytes.Index(data, []byte("\r\n\r\n"))
 	if end < 0 {
@@ -57,17 +61,18 @@ func headOf(data []byte) (text string, length int) {
 	return string(data[:end+2]), end + 4
 }
 
-// message is what the headers of a request or a response say.
+// message holds the parsed headers of a request or response.
 type message struct {
-	header  http.Header
-	length  int64 // of the body; -1: none is announced
-	close   bool  // the connection ends
+	header http.Header
+	// length is the Content-Length, or -1 if there is none.
+	length int64
+	// close is true if the connection closes after this message.
+	close   bool
 	request bool
 	host    string
 }
 
-// fields reads the lines after the first one. more is for how many other headers there shall
-// be room.
+// fields parses the header lines. more is the number of additional headers to reserve room for.
 func (m *message) fields(rest string, more int) finding {
 	lines := strings.Count(rest, "\n")
 	values := make([]string, lines)
@@ -102,7 +107,8 @@ func (m *message) fields(rest string, more int) finding {
 	}
 	if v := m.header["Pragma"]; len(v) > 0 && v[0] == "no-cache" {
 		if _, ok := m.header["Cache-Control"]; !ok {
-			m.header["Cache-Control"] = []string{"no-cache"} // as net/http reads it
+			// net/http adds this header too.
+			m.header["Cache-Control"] = []string{"no-cache"}
 		}
 	}
 	return plain
@@ -123,7 +129,7 @@ func cutLine(text string) (line, rest string, f finding) {
 	return text[:end-1], text[end+1:], plain
 }
 
-// methods are those of plain requests.
+// methods lists the methods that a plain request may have.
 var methods = [...]string{"GET", "POST", "PUT", "HEAD", "DELETE", "OPTIONS", "PATCH"}
 
 func requestLine(line string, r *http.Request) bool {
@@ -147,7 +153,8 @@ func requestLine(line string, r *http.Request) bool {
 
 // parseTarget returns nil for a target that is not valid.
 func parseTarget(target string) *url.URL {
-	simple := true // Path is as it was written
+	// simple is true while the path needs no decoding or escaping.
+	simple := true
 	query := len(target)
 	for i := range len(target) {
 		c := target[i]
@@ -174,8 +181,8 @@ func parseTarget(target string) *url.URL {
 	return u
 }
 
-// accepts looks at the headers that decide about the message's end, its connection or its
-// host. It reports whether the message is still plain.
+// accepts inspects the headers that determine the message's framing, connection handling or host. It
+// reports whether the message is still plain.
 func (m *message) accepts(name, value string) bool {
 	switch name {
 	case "Host":
@@ -201,8 +208,7 @@ func (m *message) accepts(name, value string) bool {
 	return true
 }
 
-// isHost reports whether a host has no characters but those of a name or an IPv4 address, and
-// of a port.
+// isHost reports whether s contains only the characters of a host name or IPv4 address and a port.
 func isHost(s string) bool {
 	for i := range len(s) {
 		if c := s[i]; !isUnreserved(c) && c != ':' {
@@ -212,7 +218,7 @@ func isHost(s string) bool {
 	return s != ""
 }
 
-// classes of characters
+// Character classes.
 const (
 	unreserved = 1 << iota // of a URI, RFC 3986 §2.3
 	token                  // RFC 9110 §5.6.2

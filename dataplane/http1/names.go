@@ -9,20 +9,22 @@ import (
 	"sync"
 )
 
-// names keeps the text of a connection's latest head, in which the names of headers stand as
-// the client wrote them: http.Request has room for their canonical form only. The text is
-// looked at when somebody asks.
+// names stores the text of a connection's latest head, which has the header names as the client spelled
+// them; http.Request keeps only their canonical form. The text is parsed on demand.
 //
-// Of requests that net/http reads it has what was read before they began, which is their head
-// and perhaps a part of a body. What a body says can only name headers in another case.
+// For a request that net/http reads, names stores the bytes that were read before the handler started: the
+// head and possibly part of the body. At worst, body text can change the case of a header name.
 type names struct {
-	mu      sync.Mutex
-	head    string // of a plain request
-	read    []byte // by net/http
-	reading bool   // net/http waits for a head
+	mu sync.Mutex
+	// head is the head of a plain request.
+	head string
+	// read holds the bytes that net/http has read.
+	read []byte
+	// reading is true while net/http waits for a head.
+	reading bool
 }
 
-// begin notes the head of a plain request, end that it is answered.
+// begin records the head of a plain request, and end discards it after the response.
 func (n *names) begin(head string) {
 	n.mu.Lock()
 	n.head = head
@@ -31,7 +33,7 @@ func (n *names) begin(head string) {
 
 func (n *names) end() { n.begin("") }
 
-// add notes what net/http has read.
+// add records bytes that net/http has read.
 func (n *names) add(data []byte) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -40,7 +42,7 @@ func (n *names) add(data []byte) {
 	}
 }
 
-// follow notes whether net/http waits for a head.
+// follow tracks whether net/http is waiting for a head.
 func (n *names) follow(state http.ConnState) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -52,7 +54,7 @@ func (n *names) follow(state http.ConnState) {
 	}
 }
 
-// written returns the names that are not in canonical form, by that form.
+// written maps canonical header names to the client's spelling, where the two differ.
 func (n *names) written() map[string]string {
 	n.mu.Lock()
 	text := n.head
@@ -85,11 +87,12 @@ func withNames(ctx context.Context, n *names) context.Context {
 	return context.WithValue(ctx, namesKey{}, n)
 }
 
-// WrittenNames returns how the client wrote the names of a request's headers, by their
-// canonical form; those that are missing were written so. It is for the time in which the
-// request is answered.
+// WrittenNames maps the canonical names of a request's headers to the client's spelling. A name is absent
+// if the client wrote it in canonical form. WrittenNames may be called only while the request is being
+// handled.
 func WrittenNames(r *http.Request) map[string]string {
-	if r.ProtoMajor > 1 { // RFC 9113 §8.2
+	// HTTP/2 header names are always lower case (RFC 9113 §8.2).
+	if r.ProtoMajor > 1 {
 		out := make(map[string]string, len(r.Header))
 		for name := range r.Header {
 			out[name] = strings.ToLower(name)
@@ -102,14 +105,15 @@ func WrittenNames(r *http.Request) map[string]string {
 	return nil
 }
 
-// NamesKnown reports whether the client chose how to write the names of a request's headers,
-// and WrittenNames knows it.
+// NamesKnown reports whether the protocol let the client choose the case of header names and WrittenNames
+// knows that choice.
 func NamesKnown(r *http.Request) bool {
 	_, ok := r.Context().Value(namesKey{}).(*names)
 	return ok && r.ProtoMajor == 1
 }
 
-// ConnContext is for the http.Server that gets the connections which Serve returns.
+// ConnContext is the ConnContext hook for the http.Server that takes over the connections returned by
+// Serve.
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	if b, ok := c.(*begun); ok {
 		return withNames(ctx, b.names)
@@ -117,7 +121,7 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	return ctx
 }
 
-// ConnState is for the same server: it tells where heads begin.
+// ConnState is the ConnState hook for the same http.Server. It tracks where request heads begin.
 func ConnState(c net.Conn, state http.ConnState) {
 	if b, ok := c.(*begun); ok {
 		b.names.follow(state)

@@ -8,11 +8,11 @@ import (
 )
 
 const (
-	// bufferSize is the size of the buffer through which answers pass, in bytes. It is the
-	// most that a record of TLS takes.
+	// bufferSize is the size of the response buffer, in bytes. It equals the maximum payload of a TLS
+	// record.
 	bufferSize = 16 << 10
-	// heldSize is how much of a body of unknown length is held back, since it gets a
-	// Content-Length if that is all, in bytes.
+	// heldSize is how many bytes of a body of unknown length are buffered. A body that ends within this
+	// size gets a Content-Length.
 	heldSize = 2 << 10
 )
 
@@ -20,22 +20,30 @@ var buffers = sync.Pool{New: func() any { b := make([]byte, 0, bufferSize); retu
 
 // response is the http.ResponseWriter of a request. It writes what net/http would write.
 type response struct {
-	conn   *conn
-	body   *body // of the request
+	conn *conn
+	// body is the request's body.
+	body   *body
 	header http.Header
-	head   bool // the request is a HEAD: the answer's body isn't sent
-	last   bool // the connection ends with this answer
-	read   bool // the request's body was read
+	// head is true for a HEAD request, whose response body is not sent.
+	head bool
+	// last is true if the connection closes after this response.
+	last bool
+	read bool // the request's body was read
 
-	status  int   // 0 before WriteHeader
-	length  int64 // that the handler has announced; -1: none
-	written int64 // by the handler
-	untyped bool  // the body's beginning tells its type
+	status int // 0 before WriteHeader
+	// length is the Content-Length that the handler set, or -1.
+	length int64
+	// written counts the body bytes that the handler wrote.
+	written int64
+	// untyped is true if the Content-Type must be detected from the start of the body.
+	untyped bool
 	chunked bool
-	whole   bool   // the head is complete
-	held    []byte // of the body, while the head is not
-	out     *[]byte
-	err     error // of the connection
+	whole   bool // the head is complete
+	// held buffers the body while the head is incomplete.
+	held []byte
+	out  *[]byte
+	// err is the connection's write error.
+	err error
 }
 
 func (w *response) Header() http.Header { return w.header }
@@ -98,7 +106,8 @@ func (w *response) line(status int) {
 	w.text("\r\n")
 }
 
-// fields writes the handler's headers by their names, without those that others decide.
+// fields writes the handler's headers in sorted order, except for the headers that this package sets
+// itself.
 func (w *response) fields(status int) {
 	var room [16]string
 	for _, name := range sorted(w.header, room[:0]) {
@@ -126,8 +135,8 @@ func (w *response) fields(status int) {
 	}
 }
 
-// complete ends the head, once it is clear how the body ends. all says that the handler has
-// written no more than beginning.
+// complete finishes the head once the framing of the body is known. all is true if beginning is the entire
+// body.
 func (w *response) complete(beginning []byte, all bool) {
 	w.whole = true
 	if w.untyped && len(beginning) > 0 {
@@ -230,7 +239,7 @@ func (w *response) flush() {
 	*w.out = (*w.out)[:0]
 }
 
-// finish sends the rest. It reports whether the connection can have another request.
+// finish sends the rest of the response. It reports whether the connection can serve another request.
 func (w *response) finish() bool {
 	if w.status == 0 {
 		w.WriteHeader(http.StatusOK)
@@ -246,7 +255,7 @@ func (w *response) finish() bool {
 	return !w.last && w.err == nil && (w.head || w.length < 0 || !hasBody(w.status) || w.written == w.length)
 }
 
-// release gives the buffer back. What it has is not sent.
+// release returns the buffer to its pool, discarding any unsent data.
 func (w *response) release() {
 	if w.out != nil {
 		if cap(*w.out) == bufferSize {

@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// Server answers the plain requests of connections. Its fields must not change after the first
-// call of Serve. They mean what they mean to an http.Server; a connection may idle up to a few
-// seconds longer, since not every request sets the deadline anew.
+// Server serves the plain requests on connections. Its fields must not change after the first call of
+// Serve. They have the same meaning as in http.Server, except that a connection may stay idle a few seconds
+// longer, because not every request resets the deadline.
 type Server struct {
 	Handler  http.Handler
 	ErrorLog *log.Logger
@@ -34,9 +34,9 @@ type Server struct {
 // newTime is how long a new connection may be without a request before Shutdown closes it.
 const newTime = 5 * time.Second
 
-// Serve answers the requests of a connection, after its handshake, until one is not plain.
-// Then it returns the connection, with that request, for net/http. It returns nil once the
-// connection has ended. The contexts of requests descend from ctx.
+// Serve serves requests on a connection whose handshake is complete, until a request is not plain. It then
+// returns the connection, with that request unread, for net/http to take over. It returns nil if the
+// connection has closed. Request contexts are derived from ctx.
 func (s *Server) Serve(ctx context.Context, secured *tls.Conn) net.Conn {
 	state := secured.ConnectionState()
 	names := &names{}
@@ -59,7 +59,7 @@ func (s *Server) Serve(ctx context.Context, secured *tls.Conn) net.Conn {
 	return &begun{Conn: secured, in: c.in, names: names}
 }
 
-// begun is a connection of which something was already read.
+// begun is a connection from which some data has already been read into a buffer.
 type begun struct {
 	*tls.Conn
 	in    *bufio.Reader // nil once it is empty
@@ -101,8 +101,8 @@ func (s *Server) remove(c *conn) {
 	delete(s.conns, c)
 }
 
-// Shutdown closes each connection once it has no request, and returns when none is left, or
-// ctx has ended. New ones are closed at once.
+// Shutdown closes each connection as soon as it is idle, and returns when no connections remain or ctx is
+// done. Connections that arrive later are closed immediately.
 func (s *Server) Shutdown(ctx context.Context) error {
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
@@ -116,7 +116,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return nil
 }
 
-// closeIdle returns how many connections are left.
+// closeIdle closes the idle connections and returns the number of remaining connections.
 func (s *Server) closeIdle() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -124,14 +124,15 @@ func (s *Server) closeIdle() int {
 	for c := range s.conns {
 		if t := c.turn.Load(); t > 0 && !busy(t) || t == 0 && time.Since(c.began) > newTime {
 			if c.turn.CompareAndSwap(t, ended) {
-				go c.tls.Close() // which tells the client, and waits if it does not read
+				// Close sends a TLS alert, which blocks if the client is not reading.
+				go c.tls.Close()
 			}
 		}
 	}
 	return len(s.conns)
 }
 
-// Close closes all connections, whatever they do.
+// Close closes all connections, including active ones.
 func (s *Server) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

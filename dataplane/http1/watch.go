@@ -2,24 +2,25 @@ package http1
 
 import "time"
 
-// watchTime is how long a request may take before it is watched whether its client is still
-// there. Most are answered by then, and cost nothing: to watch a connection takes a goroutine
-// that reads it, and has to be interrupted.
+// watchTime is how long a request may run before the server starts watching for the client to disconnect.
+// Most requests finish sooner and avoid the cost of watching: a goroutine that reads the connection and has
+// to be interrupted.
 const watchTime = 50 * time.Millisecond
 
-// watch makes sure that somebody looks for slow requests while there are any.
+// watch ensures that the periodic check for slow requests runs while any request is active.
 func (s *Server) watch() {
 	if !s.watching.Load() && s.watching.CompareAndSwap(false, true) {
 		s.look(map[*conn]uint64{})
 	}
 }
 
-// look watches the connections whose requests it has seen before, and looks again later.
+// look starts watching the requests that were already running at the previous check, and schedules the next
+// check.
 func (s *Server) look(seen map[*conn]uint64) {
 	now := s.slow(seen)
 	if len(now) == 0 {
 		s.watching.Store(false)
-		// A request that has begun meanwhile saw that there is a watch.
+		// Check again: a request that began in the meantime saw the flag still set and scheduled nothing.
 		if now = s.slow(nil); len(now) == 0 || !s.watching.CompareAndSwap(false, true) {
 			return
 		}
@@ -27,7 +28,8 @@ func (s *Server) look(seen map[*conn]uint64) {
 	time.AfterFunc(watchTime, func() { s.look(now) })
 }
 
-// slow returns the turns of all requests, and watches the connections of those it was given.
+// slow returns the turns of all active requests, and starts watching the connections whose turn is the same
+// as in seen.
 func (s *Server) slow(seen map[*conn]uint64) map[*conn]uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -45,7 +47,7 @@ func (s *Server) slow(seen map[*conn]uint64) map[*conn]uint64 {
 	return now
 }
 
-// watch ends the context of a request if the client ends the connection.
+// watch cancels a request's context if the client closes the connection.
 func (c *conn) watch(turn uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -57,7 +59,7 @@ func (c *conn) watch(turn uint64) {
 	_ = c.tls.SetReadDeadline(time.Time{})
 	go func() {
 		defer close(done)
-		// What arrives is the next request, and stays in the buffer.
+		// Any data that arrives belongs to the next request, and stays in the buffer.
 		if _, err := c.in.Peek(1); err != nil && !timedOut(err) {
 			cancel()
 		}

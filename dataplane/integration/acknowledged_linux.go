@@ -21,7 +21,10 @@ func acknowledged(c net.Conn) (int64, bool) {
 	}
 	var info *unix.TCPInfo
 	var failed error
-	if err := raw.Control(func(fd uintptr) { info, failed = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) }); err != nil || failed != nil {
+	query := func(fd uintptr) {
+		info, failed = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+	}
+	if err := raw.Control(query); err != nil || failed != nil {
 		return 0, false
 	}
 	return int64(info.Bytes_acked), true

@@ -4,5 +4,5 @@ package integration
 
 import "net"
 
-// acknowledged is not available: requests that are not idempotent are not sent again.
+// acknowledged is not available on this platform, so non-idempotent requests are never retried.
 func acknowledged(net.Conn) (int64, bool) { return 0, false }

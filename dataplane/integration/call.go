@@ -46,9 +46,9 @@ var ErrBadBody = errors.New("request body is malformed")
 // Call is one request on its way to a backend.
 type Call struct {
 	Request *http.Request
-	// Integration says what becomes of the request.
+	// Integration defines how the request is transformed and where it is sent.
 	Integration *mapping.Integration
-	// APIID is told to the backend.
+	// APIID is sent to the backend.
 	APIID string
 	// Input is the request as mappings read it. Serve fills in its body.
 	Input mapping.Input
@@ -58,14 +58,14 @@ type Call struct {
 	Servers Servers
 	// Balancer is where the integration's VPC link leads, if it has one.
 	Balancer []loadbalancer.Address
-	// Certificate is shown to backends that ask for one; nil: there is none.
+	// Certificate is presented to backends that request a certificate. It may be nil.
 	Certificate *edgev1.ClientCertificate
-	// Function is needed by integrations that call one.
+	// Function is required if the integration calls a Lambda function.
 	Function Function
-	// Trace records the call; nil: nobody needs it.
+	// Trace records the call for the logs. It may be nil.
 	Trace *Trace
 
-	// Answered has the headers of the backend's response, once there is one.
+	// Answered is set to the headers of the backend's response when it arrives.
 	Answered http.Header
 
 	upload *upload

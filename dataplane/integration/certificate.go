@@ -10,22 +10,21 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// identified has the connections on which backends can ask for one client certificate. They are
-// kept apart from others, since a backend takes the caller of a connection for that of each of
-// its requests.
+// identified holds the connections that present one client certificate. They are pooled separately, because
+// a backend attributes every request on a connection to that connection's certificate.
 type identified struct {
 	strict, insecure *resender
 	used             time.Time
 }
 
-// certificates has the connections by certificates.
+// certificates holds the connection pools for all client certificates.
 type certificates struct {
 	mu  sync.Mutex
 	all map[string]*identified
 }
 
-// forgotten is the time after which no call uses the connections of a certificate any more, and
-// all of them are closed.
+// forgotten is how long after its last use a certificate's pool can be dropped. By then all its connections
+// are closed.
 const forgotten = 2 * idleTimeout
 
 // of returns the connections for a certificate.

@@ -20,7 +20,8 @@ type conn struct {
 	reset    atomic.Bool // the backend broke the connection
 	answers  atomic.Bool // the backend has sent something
 	reading  sync.Mutex  // held while reading
-	first    [1]byte     // for dry
+	// first is the buffer that dry reads into.
+	first [1]byte
 }
 
 func newConn(raw net.Conn) *conn {
@@ -29,9 +30,8 @@ func newConn(raw net.Conn) *conn {
 	return &conn{Conn: w, wire: w}
 }
 
-// secure does the TLS handshake. It is not left to the transport, because conn
-// has to see the end of the TLS stream: the alert for it may arrive before that of
-// the TCP stream.
+// secure performs the TLS handshake. The transport can't do it, because conn has to see the end of the TLS
+// stream: the closing alert may arrive before the end of the TCP stream.
 func (c *conn) secure(ctx context.Context, cfg *tls.Config) error {
 	secured := tls.Client(c.wire, cfg)
 	if err := secured.HandshakeContext(ctx); err != nil {
@@ -57,14 +57,15 @@ func (c *conn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write takes everything for a backend that has closed the connection: it may have answered
-// before it read the whole request. Whether it has, Read tells. This side closes the connection
-// after such an answer, too, and otherwise to end the call.
+// Write reports success even if the backend has closed the connection, because the backend may have
+// responded before it read the whole request. Read finds out whether it did. Write also ignores a local
+// close that follows such a response, but not a local close that aborts the call.
 func (c *conn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
 	switch {
-	// The error is EPIPE if the end of the stream had arrived, else ECONNRESET. But the system
-	// tells of a reset only once: if that was a reader, it is EPIPE, too. See untouched.
+	// The error is EPIPE if the end of the stream had arrived, and otherwise ECONNRESET. But the kernel
+	// reports a reset only once, so if a reader got that report, the error here is EPIPE too. See
+	// untouched.
 	case errors.Is(err, syscall.EPIPE):
 		c.ended.Store(true)
 	case !errors.Is(err, syscall.ECONNRESET) && !(errors.Is(err, net.ErrClosed) && c.answers.Load()):
@@ -73,15 +74,14 @@ func (c *conn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// untouched reports whether the backend closed the connection before it received
-// any of the bytes written after the first ones, whose number is sent. What closes a
-// stream also acknowledges all data that arrived before. After a reset this is
-// unknown: a reset acknowledges nothing.
+// untouched reports whether the backend closed the connection without receiving anything beyond the first
+// sent bytes. That is known after an orderly close, because a FIN acknowledges all the data that arrived
+// before it. It is unknown after a reset, which acknowledges nothing.
 func (c *conn) untouched(sent int64) bool {
 	if !c.ended.Load() {
 		return false
 	}
-	// A reader returns at once by now, and may be about to note a reset.
+	// Wait for a concurrent reader. It no longer blocks, and may be about to record a reset.
 	c.reading.Lock()
 	reset := c.reset.Load()
 	c.reading.Unlock()
@@ -92,7 +92,7 @@ func (c *conn) untouched(sent int64) bool {
 	return known && received == sent
 }
 
-// dry reports whether TLS has nothing more of what it has read from the connection.
+// dry reports whether the TLS layer has no buffered data left to return.
 func (c *conn) dry() bool {
 	c.wire.closedToTLS.Store(true)
 	defer c.wire.closedToTLS.Store(false)
@@ -100,7 +100,7 @@ func (c *conn) dry() bool {
 	return n == 0 && errors.Is(err, errDry)
 }
 
-// errDry is temporary, so TLS goes on after it.
+// errDry is a temporary error, so the TLS connection remains usable after it.
 var errDry net.Error = dryError{}
 
 type dryError struct{}
@@ -109,13 +109,15 @@ func (dryError) Error() string   { return "nothing is read now" }
 func (dryError) Timeout() bool   { return true }
 func (dryError) Temporary() bool { return true }
 
-// wire counts what is written to a TCP connection, and what of it was received.
+// wire counts the bytes written to a TCP connection and the bytes that the peer has acknowledged.
 type wire struct {
 	net.Conn
 	closedToTLS atomic.Bool // see dry
-	first       int64       // the system's count at the beginning, which may include the handshake
-	counts      bool        // the system counts
-	written     atomic.Int64
+	// first is the kernel's initial count of acknowledged bytes, which may include the TCP handshake.
+	first int64
+	// counts is true if the kernel provides that count.
+	counts  bool
+	written atomic.Int64
 
 	mu     sync.Mutex
 	closed bool

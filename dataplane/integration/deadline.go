@@ -7,25 +7,28 @@ import (
 	"time"
 )
 
-// deadlines end the calls of a connection in time. To set a deadline costs about as much as to
-// read, so a connection keeps the one that it has as long as possible: one that ends a read
-// too early is set again.
+// deadlines enforces the timeouts of the calls on a connection. Setting a deadline costs about as much as a
+// read, so a connection keeps its current deadline as long as possible, and sets it again if it interrupts
+// a read too early.
 type deadlines struct {
-	until       time.Time // of this call; zero: none
-	read, write time.Time // what is set
-	sent        int       // bytes of this call
-	stopped     atomic.Bool
+	// until is the deadline of the current call, or zero if it has none.
+	until time.Time
+	// read and write are the deadlines that are set on the connection.
+	read, write time.Time
+	// sent is the number of bytes written for the current call.
+	sent    int
+	stopped atomic.Bool
 }
 
 const (
-	// surelySent is how much the system takes at once, since nothing of earlier calls is
-	// under way, in bytes.
+	// surelySent is the number of bytes that the kernel accepts without blocking, given that no data of
+	// earlier calls is in flight.
 	surelySent = 4 << 10
-	// writeSlack is by how much a write of less may end too late, should it ever block.
+	// writeSlack is how far a smaller write may overrun its deadline if it blocks after all.
 	writeSlack = 30 * time.Second
 )
 
-// begin begins a call.
+// begin starts a call with the given deadline.
 func (l *line) begin(until time.Time) {
 	l.until, l.sent = until, 0
 	if !until.IsZero() && (l.read.IsZero() || l.read.After(until)) {
@@ -38,13 +41,14 @@ func (l *line) readBy(t time.Time) {
 	_ = l.conn.SetReadDeadline(t)
 }
 
-// early reports whether a read ended before its call has to. The deadline is then the right one.
+// early reports whether a read timed out before the call's deadline. If so, it sets the correct deadline.
 func (l *line) early(err error) bool {
 	if !errors.Is(err, os.ErrDeadlineExceeded) || l.stopped.Load() || !l.until.IsZero() && !time.Now().Before(l.until) {
 		return false
 	}
 	l.readBy(l.until)
-	return !l.stopped.Load() // interrupt may have come between
+	// interrupt may have run in the meantime.
+	return !l.stopped.Load()
 }
 
 // Write implements io.Writer for a request.
@@ -69,7 +73,7 @@ func (l *line) Write(p []byte) (int, error) {
 	return l.conn.Write(p)
 }
 
-// interrupt ends a call whose context has ended, and with it the use of the connection.
+// interrupt aborts a call whose context is done. The connection is not reused.
 func (l *line) interrupt() {
 	l.stopped.Store(true)
 	_ = l.conn.SetDeadline(time.Unix(1, 0))

@@ -18,34 +18,34 @@ import (
 )
 
 const (
-	// maxIdle bounds the connections that are kept, maxIdlePerHost those to one backend.
+	// maxIdle limits the total number of idle connections, and maxIdlePerHost the number per backend.
 	maxIdle        = 1024
 	maxIdlePerHost = 256
 	// maxHead bounds the header of a response.
 	maxHead = 64 << 10
-	// maxInformational is how many responses 1xx may precede the real one.
+	// maxInformational is how many 1xx responses may precede the final response.
 	maxInformational = 5
 	bufferSize       = 4 << 10
 )
 
-// direct makes calls whose request is in memory, on the goroutine of the caller. A
-// transport of net/http hands each request to one goroutine and each response to another
-// one, which costs as much as sending both.
+// direct sends in-memory requests on the caller's goroutine. A net/http Transport hands each request to one
+// goroutine and each response to another, which costs as much as sending both.
 //
-// Nobody reads an idle connection, so it is asked before it is used again whether the
-// backend has closed it. Where that can't be asked, direct serves no more calls.
+// No goroutine reads an idle connection, so direct checks that the backend has not closed it before reusing
+// it. Where that check is unavailable, direct serves no further calls.
 type direct struct {
 	dial  dialer
 	once  time.Duration // see onceTimeout
 	blind atomic.Bool
 
-	mu    sync.Mutex
-	idle  map[origin][]*line // the latest last
+	mu sync.Mutex
+	// idle lists the idle connections of each origin, most recently used last.
+	idle  map[origin][]*line
 	count int
 	sweep *time.Timer // nil if none is idle
 }
 
-// origin is where connections lead.
+// origin identifies the backend at the other end of a connection.
 type origin struct{ scheme, host string }
 
 // line is a connection that carries one call at a time.
@@ -57,12 +57,13 @@ type line struct {
 	open  func() bool // see watch
 	since time.Time   // when it became idle
 
-	head     int // what the header of the response may still take; -1: any length
+	// head is the number of bytes that the response header may still use, or -1 for no limit.
+	head     int
 	received bool
 	deadlines
 }
 
-// serves reports whether a request can go this way.
+// serves reports whether direct can send the request.
 func (d *direct) serves(r *http.Request) bool {
 	switch {
 	case d.blind.Load():
@@ -75,15 +76,18 @@ func (d *direct) serves(r *http.Request) bool {
 	}
 	for i := range len(r.URL.Host) {
 		if r.URL.Host[i] >= 0x80 {
-			return false // the transport writes such names as DNS knows them
+			// The Transport converts such host names to their DNS form.
+			return false
 		}
 	}
 	return true
 }
 
-// RoundTrip makes the call. What is sent again, and what is not, is said at resender.
+// RoundTrip makes the call. See resender for which requests are retried.
 func (d *direct) RoundTrip(r *http.Request) (*http.Response, error) {
-	ctx, to, safe := r.Context(), origin{r.URL.Scheme, r.URL.Host}, idempotent(r)
+	ctx := r.Context()
+	to := origin{r.URL.Scheme, r.URL.Host}
+	safe := idempotent(r)
 	for out := r; ; {
 		l, reused := d.take(to, safe), true
 		if l == nil {
@@ -163,7 +167,7 @@ func (l *line) call(r *http.Request) (*http.Response, error) {
 
 var errHead = fmt.Errorf("the header of the response has more than %d bytes", maxHead)
 
-// Read counts what the header takes.
+// Read implements io.Reader and enforces the size limit of the response header.
 func (l *line) Read(p []byte) (int, error) {
 	if l.head == 0 {
 		return 0, errHead
@@ -184,7 +188,7 @@ func (l *line) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// use is the body of a response, and the use of its connection.
+// use is a response body that holds its connection until the body is finished.
 type use struct {
 	by    *direct
 	line  *line
@@ -208,7 +212,7 @@ func (u *use) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Close gives up a body that was not read to its end, and with it the connection.
+// Close abandons a body that was not read to its end, and closes its connection.
 func (u *use) Close() error {
 	if !u.ended {
 		u.end(false)
@@ -218,7 +222,7 @@ func (u *use) Close() error {
 
 func (u *use) end(kept bool) {
 	u.ended = true
-	// If the context has ended, the connection has a deadline.
+	// If the context is done, interrupt has set a deadline on the connection, so it can't be reused.
 	if !u.stop() || !kept || u.line.in.Buffered() > 0 || !u.by.keep(u.line) {
 		_ = u.line.conn.Close()
 	}
@@ -247,8 +251,8 @@ func (d *direct) connect(ctx context.Context, r *http.Request) (*line, error) {
 	return l, nil
 }
 
-// minIdle is how long a connection is idle before it carries a request that can't be repeated:
-// some backends close each connection after an answer, without having said so.
+// minIdle is how long a connection must be idle before it carries a request that can't be retried. Some
+// backends close every connection after a response without announcing it.
 const minIdle = 10 * time.Millisecond
 
 // take returns an idle connection to a backend, nil if there is none for the request.
@@ -275,7 +279,7 @@ func (d *direct) take(to origin, safe bool) *line {
 	}
 }
 
-// keep keeps a connection for the next call, if there is room.
+// keep adds a connection to the idle pool, if there is room.
 func (d *direct) keep(l *line) bool {
 	if l.open == nil {
 		return false

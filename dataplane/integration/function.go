@@ -13,11 +13,11 @@ import (
 	"github.com/posternhq/postern/internal/tracing"
 )
 
-// Function is what the call of a function needs besides its integration.
+// Function holds the additional inputs for calling a Lambda function.
 type Function struct {
 	// Endpoints says where functions are invoked.
 	Endpoints *lambda.Endpoints
-	// SourceARN names the method, as permissions of functions do.
+	// SourceARN is the method's ARN, which function permissions match.
 	SourceARN string
 	// Permission decides by SourceARN whether the function may be called. Nil allows the call.
 	Permission *permission.Function
@@ -25,7 +25,8 @@ type Function struct {
 	APIID      string
 	TraceID    string
 	Time       time.Time
-	Trace      *Trace // as in Call
+	// Trace records the call for the logs. It may be nil.
+	Trace *Trace
 }
 
 func (p *Pool) serveFunction(w http.ResponseWriter, c *Call) (Fault, error) {
@@ -41,7 +42,8 @@ func (p *Pool) serveFunction(w http.ResponseWriter, c *Call) (Fault, error) {
 	if len(call.Payload) > lambda.MaxPayload {
 		return RequestTooLarge, nil
 	}
-	answer, fault, err := p.Invoke(c.Request.Context(), c.Integration.Timeout, c.Function, lambda.Call{ARN: call.ARN, Payload: call.Payload, Header: call.Header})
+	invocation := lambda.Call{ARN: call.ARN, Payload: call.Payload, Header: call.Header}
+	answer, fault, err := p.Invoke(c.Request.Context(), c.Integration.Timeout, c.Function, invocation)
 	c.Answered = answer.Header
 	if fault != None {
 		return fault, err
@@ -56,7 +58,7 @@ func (p *Pool) serveFunction(w http.ResponseWriter, c *Call) (Fault, error) {
 	return write(w, c, &reply, backendBody{})
 }
 
-// introduce adds what API Gateway tells functions about itself.
+// introduce adds the headers with which API Gateway identifies itself to a function.
 func (f *Function) introduce(header map[string][]string) {
 	for _, h := range [...]struct{ name, value string }{
 		{"Accept", "application/json"},
@@ -70,7 +72,8 @@ func (f *Function) introduce(header map[string][]string) {
 	}
 }
 
-// Invoke calls a function for a client, whose context ends when it is gone.
+// Invoke calls a function on behalf of a client. The context client is canceled when the client
+// disconnects.
 func (p *Pool) Invoke(client context.Context, timeout time.Duration, f Function, call lambda.Call) (lambda.Answer, Fault, error) {
 	if err := f.Permission.Check(call.ARN, f.SourceARN); err != nil {
 		return lambda.Answer{}, Misconfigured, err

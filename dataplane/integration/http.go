@@ -25,8 +25,8 @@ const smallBody = 16 << 10
 func (p *Pool) serveHTTP(w http.ResponseWriter, c *Call) (Fault, error) {
 	fault, err := p.exchange(w, c)
 	if fault == Network && c.upload != nil {
-		// If reading the client's body fails, the connection to the backend ends, and
-		// the visible error may only be that of the response.
+		// A failure to read the client's body closes the connection to the backend, so err may be only a
+		// consequence of that failure.
 		var tooLarge *http.MaxBytesError
 		switch cause := c.upload.failure(); {
 		case errors.As(cause, &tooLarge):
@@ -72,7 +72,7 @@ func (p *Pool) exchange(w http.ResponseWriter, c *Call) (Fault, error) {
 	return answer(ctx, w, c, res)
 }
 
-// untilClosed is the body of a response that ends with its connection. That is a reset if the
+// untilClosed is a response body that ends when its connection closes. The close arrives as a reset if the
 // backend has not read the whole request.
 type untilClosed struct{ io.ReadCloser }
 
@@ -152,17 +152,19 @@ func setDefault(h http.Header, name, value string) {
 	}
 }
 
-// Memory is the body of a request that is in memory as a whole. Nobody may change it.
+// Memory is a request body that is entirely in memory. Its bytes must not be modified.
 type Memory struct {
 	bytes.Reader
 	text []byte
 }
 
-// InMemory makes a text the body of a request.
+// InMemory sets the body of a request to text.
 func InMemory(r *http.Request, text []byte) {
 	m := &Memory{text: text}
 	m.Reset(text)
-	r.Body, r.ContentLength, r.TransferEncoding = m, int64(len(text)), nil
+	r.Body = m
+	r.ContentLength = int64(len(text))
+	r.TransferEncoding = nil
 }
 
 // Close implements io.Closer.
@@ -204,8 +206,8 @@ func requestBody(c *Call, whole bool) (body []byte, length int64, fault Fault, e
 	return nil, -1, None, nil
 }
 
-// damaged reports whether a large body of known length is changed when it becomes text, as
-// far as its beginning shows.
+// damaged reports whether decoding a large body of known length as text would change it, judging by the
+// start of the body.
 func damaged(r *http.Request) (bool, Fault, error) {
 	if r.ContentLength <= smallBody || r.ContentLength > MaxBody {
 		return false, None, nil
@@ -288,7 +290,7 @@ func wholeBody(ctx context.Context, c *Call, res *http.Response) ([]byte, Fault,
 	return body, None, nil
 }
 
-// firstSize is how much of a response's body is read before the answer begins, in bytes.
+// firstSize is how many bytes of the backend's body are read before the response to the client begins.
 const firstSize = 512
 
 // firstBytes reads the beginning of a response body, so that the edge can still
@@ -344,7 +346,7 @@ func stream(w http.ResponseWriter, from backendBody) (Fault, error) {
 	return None, nil
 }
 
-// failing keeps the error of a Reader.
+// failing records the error that a Reader returns.
 type failing struct {
 	io.Reader
 	err error
@@ -358,13 +360,14 @@ func (f *failing) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// backendBody is a body that passes as it is: its beginning, which was already read,
-// and the rest.
+// backendBody is a response body that is passed through. It consists of the part that was already read and
+// a reader for the rest.
 type backendBody struct {
 	head   []byte
 	rest   io.Reader // nil: there is none
 	length int64     // -1: unknown
-	text   bool      // it passes as text
+	// text is true if the body is converted to UTF-8 text.
+	text bool
 }
 
 // write writes a response whose headers are set. Unless the reply replaces it, the body
@@ -372,7 +375,8 @@ type backendBody struct {
 func write(w http.ResponseWriter, c *Call, reply *mapping.Reply, from backendBody) (Fault, error) {
 	hasBody := mapping.HasBody(reply.Status)
 	if from.text = reply.Text; from.text && !mapping.IsText(from.head) {
-		from.length, c.Input.Damaged = -1, true // its length changes
+		// The conversion changes the length.
+		from.length, c.Input.Damaged = -1, true
 	}
 	switch {
 	case !hasBody:

@@ -6,16 +6,18 @@ import (
 	"time"
 )
 
-// limited is the context of a call: that of the client, with a time limit. A timer runs only
-// once somebody waits for its end, which direct does not: a timer for each call costs more
-// than to write the request.
+// limited is the context of a backend call: the client's context with a time limit. Its timer starts only
+// when something waits for the context to be done. direct never does, because a timer per call costs more
+// than writing the request.
 type limited struct {
-	context.Context // the client's
-	timeout         time.Duration
+	// The embedded context is the client's.
+	context.Context
+	timeout time.Duration
 
-	mu     sync.Mutex
-	until  time.Time
-	timed  context.Context // nil: nobody waits
+	mu    sync.Mutex
+	until time.Time
+	// timed is the context with a timer. It is nil until something waits.
+	timed  context.Context
 	cancel context.CancelCauseFunc
 	timer  *time.Timer
 	ended  bool
@@ -25,10 +27,10 @@ func limit(client context.Context, timeout time.Duration) *limited {
 	return &limited{Context: client, timeout: timeout, until: time.Now().Add(timeout)}
 }
 
-// longestRequest is more than the time that a client has for its request.
+// longestRequest exceeds the time that a client is given to send its request.
 const longestRequest = time.Hour
 
-// sending begins a wait for the client, which doesn't count, and sent ends it.
+// sending suspends the time limit while the edge waits for the client, and sent resumes it.
 func (c *limited) sending() { c.allow(longestRequest) }
 func (c *limited) sent()    { c.allow(c.timeout) }
 
@@ -44,12 +46,13 @@ func (c *limited) allow(d time.Duration) {
 func (c *limited) expire() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !time.Now().Before(c.until) { // else the timer ran out while it was set again
+	// Otherwise the timer fired just as it was being reset.
+	if !time.Now().Before(c.until) {
 		c.cancel(context.DeadlineExceeded)
 	}
 }
 
-// end releases what waits. It is called when the call has ended.
+// end releases the timer and any waiters. It is called when the call has finished.
 func (c *limited) end() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -98,7 +101,7 @@ func (c *limited) Err() error {
 	if err := c.Context.Err(); err != nil {
 		return err
 	}
-	// A connection's deadline may come before the timer.
+	// The connection's deadline may expire before the timer fires.
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !time.Now().Before(c.until) {
@@ -107,7 +110,7 @@ func (c *limited) Err() error {
 	return nil
 }
 
-// limitKey finds the limited itself.
+// limitKey is the context key under which a limited returns itself.
 type limitKey struct{}
 
 func (c *limited) Value(key any) any {
@@ -117,5 +120,5 @@ func (c *limited) Value(key any) any {
 	return c.Context.Value(key)
 }
 
-// AfterFunc is found by contexts below, which then need no goroutine, and end with the same error.
+// AfterFunc is used by derived contexts, so that they need no goroutine and end with the same error.
 func (c *limited) AfterFunc(f func()) (stop func() bool) { return context.AfterFunc(c.wait(true), f) }

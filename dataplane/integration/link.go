@@ -17,31 +17,35 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// link is where the calls through a VPC link go: to a load balancer, whatever host the URI
-// names. The URI's host is that of the request and of the backend's certificate, as on AWS.
+// link is the destination of calls through a VPC link. They go to a load balancer regardless of the host in
+// the URI. As on AWS, that host is used only for the Host header and to verify the backend's certificate.
 type link struct {
-	host string // of the URI, with its port
-	name string // without
-	hops []hop  // one of them takes a connection
+	// host is the URI's host, including the port.
+	host string
+	// name is the URI's host without the port.
+	name string
+	// hops are the addresses to try.
+	hops []hop
 }
 
 // hop is an address of a load balancer.
 type hop struct {
 	address string
-	from    netip.Addr // of a server in a VPC; see Server
+	// from is the source address to use if the hop is a server in a VPC. See Server.
+	from netip.Addr
 }
 
 // linkContext is the key of the link in the context of a call.
 type linkContext struct{}
 
-// nextHopTime is how long an address has to accept a connection if there are others.
+// nextHopTime is the connect timeout for an address when other addresses remain to be tried.
 const nextHopTime = 2 * time.Second
 
 var linkSeed = maphash.MakeSeed()
 
-// toLink directs a request to a load balancer. An address of it can be that of a server in
-// a VPC. Connections are kept by the host of the URL, which stands for all that determines
-// where a connection leads and whose certificate was verified.
+// toLink directs a request to a load balancer, whose addresses may belong to servers in a VPC. Connections
+// are pooled by the URL's host, so toLink sets a host that encodes both the destination and the name that
+// the certificate is verified against.
 func toLink(out *http.Request, at []loadbalancer.Address, servers Servers) (*http.Request, error) {
 	l := &link{host: out.URL.Host, name: out.URL.Hostname(), hops: make([]hop, 0, len(at))}
 	refused := errors.New("the VPC link leads to no address")
@@ -77,7 +81,7 @@ func linkOf(ctx context.Context) *link {
 	return l
 }
 
-// dial connects to one of the addresses, which take turns.
+// dial connects to one of the addresses, choosing them in rotation.
 func (l *link) dial(ctx context.Context, in netx.Network, network string) (net.Conn, error) {
 	first := rand.IntN(len(l.hops))
 	var failed []string

@@ -13,7 +13,7 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// Config is what a Pool needs.
+// Config configures a Pool.
 type Config struct {
 	Network netx.Network
 	// RootCAs verifies backends; nil means the system's.
@@ -25,9 +25,10 @@ type Config struct {
 
 // Pool keeps the connections to all backends.
 type Pool struct {
-	cfg      Config
-	strict   *resender
-	insecure *resender // tlsConfig.insecureSkipVerification
+	cfg    Config
+	strict *resender
+	// insecure is for integrations with tlsConfig.insecureSkipVerification.
+	insecure *resender
 
 	certificates certificates
 }
@@ -39,8 +40,8 @@ func New(cfg Config) *Pool {
 	return p
 }
 
-// resenders returns those for backends that are verified and for others. Both get the client
-// certificates.
+// resenders returns one resender that verifies the backend's certificate and one that does not. Both
+// present the given client certificates.
 func (p *Pool) resenders(shown []tls.Certificate) (strict, insecure *resender) {
 	return p.resender(&tls.Config{MinVersion: tls.VersionTLS12, RootCAs: p.cfg.RootCAs, Certificates: shown}),
 		p.resender(&tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true, Certificates: shown})
@@ -50,9 +51,9 @@ const (
 	// idleTimeout is below the 60 seconds after which common load balancers close an
 	// idle connection.
 	idleTimeout = 55 * time.Second
-	// onceTimeout applies to requests that may not be repeated. It is below the idle
-	// timeouts of web servers, the shortest of which are 2 s (gunicorn) and 5 s (Node.js,
-	// Apache): whoever uses a connection at its end may lose the request.
+	// onceTimeout is the idle timeout for requests that must not be retried. It is below the idle timeouts
+	// of web servers, the shortest of which are 2 s (gunicorn) and 5 s (Node.js, Apache). A request that is
+	// sent just as the server's timeout expires may be lost.
 	onceTimeout = 500 * time.Millisecond
 )
 
@@ -78,8 +79,9 @@ func transport(dial dialer) *http.Transport {
 		// Backends are called directly, as their URIs say: a proxy variable such as
 		// HTTPS_PROXY is meant for the programs of this machine, and must not redirect
 		// the calls of APIs, most of which go to private networks.
-		Proxy:                  nil,
-		DialContext:            conns(dial.plain), // with a context that does not end with the request
+		Proxy: nil,
+		// The dial's context is not canceled when the request ends.
+		DialContext:            conns(dial.plain),
 		DialTLSContext:         conns(dial.secured),
 		DisableCompression:     true, // bodies pass as they are
 		MaxIdleConns:           maxIdle,
@@ -88,12 +90,11 @@ func transport(dial dialer) *http.Transport {
 		MaxResponseHeaderBytes: maxHead,
 		WriteBufferSize:        16 << 10,
 		ReadBufferSize:         16 << 10,
-		// Backends are always called with HTTP/1.1, as on AWS: dialling offers nothing else.
+		// Backends are always called with HTTP/1.1, as on AWS: the dialer offers no other protocol.
 	}
 }
 
-// RoundTrip sends a request of the edge itself, without a timeout of its own. It follows
-// no redirects.
+// RoundTrip sends a request on the edge's own behalf. It sets no timeout and follows no redirects.
 func (p *Pool) RoundTrip(req *http.Request) (*http.Response, error) { return p.strict.RoundTrip(req) }
 
 // Close closes the idle connections.
@@ -103,7 +104,7 @@ func (p *Pool) Close() {
 	p.certificates.close()
 }
 
-// way returns how the backend of a call is reached.
+// way returns the resender to use for a call.
 func (p *Pool) way(c *Call) (*resender, error) {
 	strict, insecure := p.strict, p.insecure
 	if c.Certificate != nil {

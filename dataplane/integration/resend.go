@@ -7,16 +7,19 @@ import (
 	"sync/atomic"
 )
 
-// resender sends a request again on another connection if the backend had closed
-// the connection while it was idle, which can be noticed too late.
+// resender retries a request on another connection if the backend had closed the first one while it was
+// idle, which the edge may notice only after sending.
 //
-// A POST must not take effect twice (RFC 9110 §9.2.2), and an error alone does not say
-// whether the backend processed it. net/http itself repeats methods that are idempotent, and
-// requests with an Idempotency-Key, if it can read their body again.
+// A POST must not take effect twice (RFC 9110 §9.2.2), and an error alone does not say whether the backend
+// processed it. net/http itself retries idempotent methods and requests with an Idempotency-Key, if it can
+// rewind their body.
 type resender struct {
-	direct *direct         // for requests that are in memory
-	again  *http.Transport // for others that net/http may repeat
-	once   *http.Transport // for the rest: a connection for each, which costs little beside a large body
+	direct *direct // for requests that are in memory
+	// again sends the other requests that net/http may retry.
+	again *http.Transport
+	// once sends all remaining requests, each on a new connection, which costs little compared with a large
+	// body.
+	once *http.Transport
 }
 
 // close closes the idle connections.
@@ -43,8 +46,8 @@ func (s *resender) RoundTrip(r *http.Request) (*http.Response, error) {
 	return res, err
 }
 
-// idempotent reports whether net/http sends a request again if its body can be
-// rewound. For PUT and DELETE it needs a sign, see outgoing.
+// idempotent reports whether net/http retries the request, given that its body can be rewound. PUT and
+// DELETE need the marker header that outgoing adds.
 func idempotent(r *http.Request) bool {
 	switch r.Method {
 	case http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace:

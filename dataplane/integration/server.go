@@ -14,8 +14,8 @@ import (
 // Servers finds the backends that are programs of this machine with an address in a
 // VPC. Their names exist only there, so this machine's resolver does not know them.
 type Servers interface {
-	// Server returns the server for the host and port of a URI. ok is false if the host
-	// is none. It returns ErrNotListening if the host is a server without this port.
+	// Server returns the server for the host and port of a URI. ok is false if the host is not a server.
+	// The error is ErrNotListening if the server does not listen on the port.
 	Server(host string, port uint16) (s Server, ok bool, err error)
 }
 
@@ -34,9 +34,8 @@ var ErrNotListening = errors.New("connection refused: the program does not liste
 // serverContext is the key of the Server in the context of a call.
 type serverContext struct{}
 
-// toServer directs a request to a server, if its host is one. The transport then keeps
-// connections by the server's address on this machine, which is another one for each
-// server, VPC and port.
+// toServer directs a request to a server in a VPC, if the request's host names one. The transport then
+// pools connections by the server's local address, which is unique to the server, VPC and port.
 func toServer(out *http.Request, servers Servers) (*http.Request, error) {
 	if servers == nil {
 		return out, nil

@@ -9,10 +9,9 @@ import (
 	"github.com/posternhq/postern/dataplane/mapping"
 )
 
-// A body that is not binary reaches the other side as UTF-8 text, as on AWS. Nearly all
-// bodies are valid, and these pass while they are read, with the length that was announced.
-// Since a body that has to be changed has another length, its beginning is read first: that
-// is where images, archives and documents show what they are.
+// As on AWS, a body that is not declared binary is passed on as UTF-8 text. Nearly all bodies are valid
+// UTF-8 and are streamed with their announced length. Replacing invalid bytes changes the length, so the
+// start of the body is checked first: images, archives and documents are recognizable there.
 
 // textHead is how much of a request's body is read before the call of the backend, in bytes.
 const textHead = 4 << 10
@@ -24,9 +23,11 @@ type upload struct {
 	during *limited
 	err    atomic.Pointer[error]
 
-	text  bool              // the backend gets it as text
-	sized bool              // of the announced length
-	cut   [utf8.UTFMax]byte // the beginning of a character, of cuts bytes
+	text bool // the backend gets it as text
+	// sized is true if the body must keep its announced length.
+	sized bool
+	// cut[:cuts] holds an incomplete character from the previous read.
+	cut   [utf8.UTFMax]byte
 	cuts  int
 	ready []byte // converted, but not read yet
 	small [64]byte
@@ -87,8 +88,8 @@ func rejoin(head []byte, body io.ReadCloser) io.ReadCloser {
 	return &rejoined{Reader: io.MultiReader(bytes.NewReader(head), body), Closer: body}
 }
 
-// copyText copies a response's body as text: its beginning, which was already read, and the
-// rest, of which it returns the length. sized says that the length of all was announced.
+// copyText copies a response body as text. head is the part that was already read, and body is the rest,
+// whose length copyText returns. sized is true if the total length was announced.
 func copyText(w io.Writer, head []byte, body io.Reader, buf []byte, sized bool) (read int64, err error) {
 	for begin := copy(buf, head); ; {
 		n, end := body.Read(buf[begin:])

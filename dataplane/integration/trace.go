@@ -13,11 +13,11 @@ type Trace struct {
 
 	URI     string
 	Request http.Header
-	// Sent is zero if there was no call, and Latency the time until the backend's response
-	// or the error.
+	// Sent is when the call was made, or zero if there was no call. Latency is the time until the backend's
+	// response or the error.
 	Sent    time.Time
 	Latency time.Duration
-	// Status is that of the backend's response, 0 without one, Returned the one that the
+	// Status is the backend's HTTP status, or 0 if it did not respond. Returned is the status that the
 	// function of a proxy integration chose.
 	Status   int
 	Returned int
@@ -32,14 +32,14 @@ const MaxExcerpt = 4 << 10
 // Excerpt is the beginning of a body.
 type Excerpt []byte
 
-// Add keeps what has room.
+// Add appends as much of p as fits.
 func (x *Excerpt) Add(p []byte) {
 	if room := MaxExcerpt - len(*x); room > 0 {
 		*x = append(*x, p[:min(room, len(p))]...)
 	}
 }
 
-// Of returns a body that is kept while it is read.
+// Of wraps a body so that the bytes read from it are added to the excerpt.
 func (x *Excerpt) Of(body io.ReadCloser) io.ReadCloser { return &excerptReader{body, x} }
 
 type excerptReader struct {

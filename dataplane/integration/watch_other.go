@@ -4,5 +4,6 @@ package integration
 
 import "net"
 
-// watch is not available: a transport reads idle connections all the time.
+// watch is not available on this platform. The Transport is used instead, which reads idle connections
+// continuously.
 func watch(net.Conn) func() bool { return nil }

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// watch returns a function that reports whether nothing has arrived on an idle connection,
-// neither data nor its end. It is nil if that can't be known.
+// watch returns a function that reports whether an idle connection is still quiet: neither data nor EOF has
+// arrived. watch returns nil if that can't be determined.
 func watch(c net.Conn) func() bool {
 	s, ok := c.(syscall.Conn)
 	if !ok {

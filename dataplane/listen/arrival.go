@@ -56,14 +56,14 @@ func (e *endpoint) Accepts() bool                 { return e.endpoint.Accepts(e.
 func (e *endpoint) VPC() string                   { return e.endpoint.VPC }
 func (e *endpoint) Interface() netip.Addr         { return e.address }
 
-// arriving says how the connections of a listener are judged.
+// arriving returns the configuration for admitting a listener's connections.
 func (s *Server) arriving(public bool) vpce.Config {
 	return vpce.Config{Directory: directory{s}, Public: public, Trusted: s.cfg.Trusted, Silence: &s.silence}
 }
 
-// ServeFrom answers a request without a connection, as if it had come from an address of
-// this machine to another one. An invalid address stands for the public listener. It
-// reports whether the client is admitted; if not, the request gets no answer.
+// ServeFrom serves a request without a connection, as if it had been sent from the local address from to
+// the local address to. An invalid address stands for the public listener. ServeFrom reports whether the
+// client is admitted; if not, the request gets no response.
 func (s *Server) ServeFrom(from, to netip.Addr, w http.ResponseWriter, r *http.Request) (admitted bool) {
 	arrival, admitted := vpce.Listen(nil, s.arriving(!to.IsValid())).Arrival(from, to)
 	if admitted {

@@ -13,7 +13,7 @@ import (
 // handshakeTime is how long a client has for the handshake.
 const handshakeTime = 10 * time.Second
 
-// take serves the connections of a listener until it is closed.
+// take accepts and serves the connections of a listener until it is closed.
 func (s *Server) take(l net.Listener) error {
 	const longest = time.Second
 	for delay := 5 * time.Millisecond; ; {
@@ -34,7 +34,8 @@ func (s *Server) take(l net.Listener) error {
 	}
 }
 
-// serveConn answers the requests of a connection, as far as they are plain.
+// serveConn serves the plain requests on a connection, and hands the connection to net/http at the first
+// other request.
 func (s *Server) serveConn(conn *tls.Conn) {
 	ctx := withConn(context.Background(), conn)
 	if err := handshake(ctx, conn); err != nil {
@@ -84,7 +85,7 @@ func newHandover() *handover {
 	return &handover{conns: make(chan net.Conn), closed: make(chan struct{})}
 }
 
-// give reports whether the connection was taken. If not, it is closed.
+// give passes a connection to net/http and reports whether it was accepted. If not, give closes it.
 func (h *handover) give(c net.Conn) bool {
 	select {
 	case h.conns <- c:

@@ -19,8 +19,8 @@ import (
 	"github.com/posternhq/postern/internal/pki"
 )
 
-// certificate chooses the certificate for a handshake: that of the custom domain name that
-// the client asks for, else the edge's own.
+// certificate chooses the certificate for a handshake: the certificate of the requested custom domain name,
+// or else the edge's own.
 func (s *Server) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if d := s.domain(hello); d != nil {
 		if d.Certificate != nil {
@@ -47,8 +47,7 @@ func (s *Server) domain(hello *tls.ClientHelloInfo) *compile.Domain {
 	return t.Domain(endpoint, route.Name(hello.ServerName))
 }
 
-// Serve sets the domain names for which the edge needs a certificate each. They have to be
-// sorted.
+// Serve sets the domain names that each need a certificate. The names must be sorted.
 func (k *Keeper) Serve(names []string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -65,7 +64,8 @@ func (k *Keeper) Serve(names []string) {
 				delete(k.domains, name)
 			}
 		}
-		k.awake() // also for the files of those that are gone
+		// Run also deletes the files of names that were removed.
+		k.awake()
 	}
 }
 
@@ -92,8 +92,8 @@ func (k *Keeper) forDomain(ctx context.Context, name string) *tls.Certificate {
 	}
 }
 
-// renewDomains requests what is missing or about to expire. A name that can't be signed
-// does not keep the others from it.
+// renewDomains requests the domain certificates that are missing or about to expire. A failure for one name
+// does not stop the others.
 func (k *Keeper) renewDomains(ctx context.Context) error {
 	k.mu.Lock()
 	domains, served := maps.Clone(k.domains), k.served
@@ -134,8 +134,8 @@ func (k *Keeper) renewDomains(ctx context.Context) error {
 
 func (k *Keeper) domainFolder() string { return filepath.Join(k.cfg.Dir, "domains") }
 
-// domainFile returns the file of a domain name's certificate. Not all systems allow a star
-// in it.
+// domainFile returns the file name for a domain's certificate. It replaces the asterisk, which some file
+// systems forbid.
 func domainFile(name string) string { return strings.Replace(name, "*", "_", 1) + ".pem" }
 
 // savedDomain returns the certificate on disk, nil if there is none for the edge's key.
@@ -166,7 +166,8 @@ func (k *Keeper) forgetDomains(but map[string]*tls.Certificate) {
 	}
 	for _, f := range files {
 		if !keep[f.Name()] {
-			os.Remove(filepath.Join(k.domainFolder(), f.Name())) // tried again with the next change
+			// If this fails, the next change retries it.
+			os.Remove(filepath.Join(k.domainFolder(), f.Name()))
 		}
 	}
 }

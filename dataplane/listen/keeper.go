@@ -25,15 +25,15 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// KeeperConfig is what a Keeper needs.
+// KeeperConfig configures a Keeper.
 type KeeperConfig struct {
 	// Dir is the edge's data folder.
 	Dir string
 	// Sign sends a certificate request (PKCS #10, DER) to the cluster's CA and
 	// returns the signed chain, leaf first.
 	Sign func(ctx context.Context, csr []byte) ([][]byte, error)
-	// Issuer returns the name of the CA that signs now. A certificate from another one is replaced. nil:
-	// the CA never changes.
+	// Issuer returns the name of the current CA. A certificate from any other CA is replaced. Nil means
+	// that the CA never changes.
 	Issuer func() string
 	// Regions are covered from the beginning; none means DefaultRegion.
 	Regions []string
@@ -54,12 +54,14 @@ type Keeper struct {
 	key  *ecdsa.PrivateKey
 	wake chan struct{}
 
-	mu      sync.Mutex
-	regions map[string]bool // that the certificate has to cover
+	mu sync.Mutex
+	// regions is the set of regions that the certificate must cover.
+	regions map[string]bool
 	cert    *tls.Certificate
 	domains map[string]*tls.Certificate // by domain name; nil while it is being signed
-	served  bool                        // there was a call of Serve
-	changed chan struct{}               // closed when cert or domains change
+	// served is true once Serve has been called.
+	served  bool
+	changed chan struct{} // closed when cert or domains change
 }
 
 const (
@@ -73,7 +75,7 @@ const (
 	signTimeout = 2 * time.Minute
 	retryMin    = 100 * time.Millisecond
 	retryMax    = 10 * time.Second
-	// lookEvery is how often the validity of the certificates is checked: a clock may have been
+	// lookEvery is how often the validity of the certificates is checked, in case the clock has been
 	// corrected.
 	lookEvery = 5 * time.Second
 	// gatherTime lets regions that are added together share one signing request.
@@ -125,7 +127,7 @@ func (k *Keeper) certificate(chain []*x509.Certificate) *tls.Certificate {
 	return c
 }
 
-// Cover adds a region to those that the certificate has to cover.
+// Cover adds a region to the set that the certificate must cover.
 func (k *Keeper) Cover(region string) {
 	k.mu.Lock()
 	known := region == "" || k.regions[region]
@@ -145,7 +147,7 @@ func (k *Keeper) Cover(region string) {
 	}
 }
 
-// awake makes Run look for what has to be signed.
+// awake wakes Run to check which certificates must be signed.
 func (k *Keeper) awake() { sched.Signal(k.wake) }
 
 // Ready returns an error unless there is a serving certificate that is valid now.
@@ -158,7 +160,7 @@ func (k *Keeper) Ready() error {
 	return pki.Valid(k.cert.Leaf, clock.Now())
 }
 
-// ends returns when the certificate ends, in Unix time; 0 if there is none.
+// ends returns the certificate's expiry in Unix time, or 0 if there is no certificate.
 func (k *Keeper) ends() int64 {
 	if k == nil {
 		return 0
@@ -182,7 +184,9 @@ func (k *Keeper) forName(ctx context.Context, name string) (*tls.Certificate, er
 	defer deadline.Stop()
 	for {
 		k.mu.Lock()
-		cert, changed, complete := k.cert, k.changed, k.complete()
+		cert := k.cert
+		changed := k.changed
+		complete := k.complete()
 		k.mu.Unlock()
 		if cert != nil && (complete || name == "" || cert.Leaf.VerifyHostname(name) == nil) {
 			return cert, nil
@@ -277,7 +281,9 @@ func (k *Keeper) Run(ctx context.Context) error {
 
 func (k *Keeper) renew(ctx context.Context) error {
 	k.mu.Lock()
-	old, complete, names := k.cert, k.complete(), k.names()
+	old := k.cert
+	complete := k.complete()
+	names := k.names()
 	k.mu.Unlock()
 	if len(names) == 0 || complete && !k.due(old) {
 		return nil
@@ -286,8 +292,8 @@ func (k *Keeper) renew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The clock of this edge may be the wrong one, so a certificate that seems invalid is better than
-	// none. It is replaced soon.
+	// This edge's own clock may be wrong, so a certificate that seems invalid is better than none. It is
+	// replaced soon.
 	if err := pki.Valid(cert.Leaf, clock.Now()); err != nil && complete && pki.Valid(old.Leaf, clock.Now()) == nil {
 		return err
 	}

@@ -23,15 +23,13 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// Config is what a Server needs. All fields but AZs, Public, Trusted and Keeper are
-// required.
+// Config configures a Server. All fields except AZs, Public, Trusted and Keeper are required.
 type Config struct {
 	// AZs are the zones whose network interfaces are served; none means all.
 	AZs []string
 	// Port is the port of every network interface.
 	Port uint16
-	// Public is host:port of the public listener, or of several, with commas; empty for
-	// none.
+	// Public is a comma-separated list of host:port addresses for public listeners. It may be empty.
 	Public string
 	// Trusted are the peers whose PROXY protocol headers are believed.
 	Trusted []netip.Prefix
@@ -39,8 +37,9 @@ type Config struct {
 	MaxConnections int
 
 	Network netx.Network
-	Now     func() time.Time // the time of day
-	Logger  *slog.Logger
+	// Now returns the wall-clock time.
+	Now    func() time.Time
+	Logger *slog.Logger
 	// Certificates returns the serving certificate for a handshake.
 	Certificates func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	// Keeper, if set, is run by the server and told which regions it serves.
@@ -53,25 +52,25 @@ type Config struct {
 }
 
 const (
-	// readHeader is how much of a request's head is read, in bytes. It is far more than
-	// what the edge accepts, because beyond it net/http answers by itself, or ends the
-	// connection if it is HTTP/2.
+	// readHeader is the maximum size of a request head, in bytes. It is far above the edge's own limit,
+	// because beyond it net/http sends its own error, or closes an HTTP/2 connection.
 	readHeader = 1 << 20
-	// idleTimeout is above the 60 seconds for which common load balancers keep an idle
-	// connection: the side that sends the next request has to close it.
+	// idleTimeout exceeds the 60-second idle timeout of common load balancers, so that the side that sends
+	// requests closes the connection first.
 	idleTimeout = 75 * time.Second
 	// drainTime is how long open connections have to finish when the server stops.
 	drainTime = 5 * time.Second
-	// partTime is how long a connection must be unused before a server that stops closes
-	// it.
+	// partTime is how long a connection must be idle before a stopping server closes it.
 	partTime = 500 * time.Millisecond
 )
 
 // Server accepts and serves connections.
 type Server struct {
-	cfg     Config
-	plain   *http1.Server // takes all connections
-	http    *http.Server  // takes those that are not plain, by way of others
+	cfg Config
+	// plain receives every connection first.
+	plain *http1.Server
+	// http takes over the connections whose requests are not plain, through the listener others.
+	http    *http.Server
 	others  *handover
 	tls     *tlsConfigs
 	silence vpce.Silence
@@ -80,16 +79,18 @@ type Server struct {
 	draining atomic.Bool
 	answered atomic.Int64 // time of the last response while draining, Unix nanoseconds
 
-	mu        sync.Mutex
-	public    []*listener
-	bound     map[netip.AddrPort]*listener
-	failed    map[netip.AddrPort]Unbound
-	seen      []compile.Listener // the table's listeners at the last Follow
-	installed bool               // there was a Follow
-	followed  bool               // its addresses were tried
-	running   bool
-	closed    bool
-	serving   sync.WaitGroup
+	mu     sync.Mutex
+	public []*listener
+	bound  map[netip.AddrPort]*listener
+	failed map[netip.AddrPort]Unbound
+	seen   []compile.Listener // the table's listeners at the last Follow
+	// installed is true once Follow has been called.
+	installed bool
+	// followed is true once binding the table's addresses has been attempted.
+	followed bool
+	running  bool
+	closed   bool
+	serving  sync.WaitGroup
 
 	retry  chan struct{}
 	broken chan error // why the public listener could not be opened
@@ -154,7 +155,7 @@ func (s *Server) register(reg prometheus.Registerer) error {
 	return nil
 }
 
-// handle serves a request, and notes when it was answered while the server stops.
+// handle serves a request and, while the server is draining, records the time of the response.
 func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
 	defer func() {
 		if s.draining.Load() {
@@ -168,8 +169,8 @@ func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
 // to close the connection.
 func (s *Server) Draining() bool { return s.draining.Load() }
 
-// Ready says why the server does not accept connections yet, nil if it does. An address
-// that can't be bound does not count: it is retried, and the other endpoints are served.
+// Ready returns nil if the server accepts connections, and otherwise the reason why it does not. An address
+// that can't be bound is not such a reason: it is retried, and the other endpoints are served.
 func (s *Server) Ready() error {
 	if s.draining.Load() {
 		return errors.New("draining")
@@ -228,9 +229,9 @@ func (s *Server) serve(ctx, own context.Context) error {
 	return err
 }
 
-// part lets clients that use their connections learn that these end, by the next
-// response. A request that is sent while its connection is closed is lost, and the
-// client can't know whether it took effect.
+// part waits so that active clients learn from their next response that the connection will close. A
+// request that is sent just as its connection closes is lost, and the client can't know whether it took
+// effect.
 func (s *Server) part() {
 	begin := time.Now()
 	last := begin

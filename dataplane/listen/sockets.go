@@ -34,7 +34,8 @@ const (
 // listener is one socket.
 type listener struct {
 	net.Listener
-	socket net.Listener // the one of the operating system
+	// socket is the unwrapped listener of the operating system.
+	socket net.Listener
 	owner  *Server
 	last   atomic.Int64 // when the last connection was accepted, Unix nanoseconds
 }
@@ -43,7 +44,8 @@ type listener struct {
 type Unbound struct {
 	Endpoint string
 	Err      error
-	Since    uint64 // the oldest version that may lack it
+	// Since is the oldest version during which the address may have been unbound.
+	Since uint64
 }
 
 // wanted returns the addresses of a table that this edge has to bind, each with its endpoint.
@@ -82,7 +84,7 @@ func (s *Server) Follow() {
 	s.follow()
 }
 
-// follow is Follow for the sockets. The caller holds mu.
+// follow updates the sockets for Follow. The caller holds mu.
 func (s *Server) follow() {
 	if s.closed {
 		return
@@ -120,8 +122,8 @@ func (s *Server) follow() {
 		if s.bound[addr] != nil {
 			continue
 		}
-		// Binding takes microseconds, and after Install has returned, callers rely on
-		// the address.
+		// Bind synchronously: it takes microseconds, and callers rely on the address as soon as Install
+		// returns.
 		if err := s.bind(addr); err != nil {
 			u := Unbound{endpoint, err, since}
 			if old, known := s.failed[addr]; known {
@@ -185,7 +187,8 @@ func (s *Server) release(l *listener) {
 
 func (l *listener) closeWhenQuiet() {
 	defer func() {
-		netx.Refuse(l.socket) // where it is never quiet
+		// Refuse new connections, in case they never stop arriving.
+		netx.Refuse(l.socket)
 		l.Close()
 	}()
 	begin := time.Now()
@@ -199,10 +202,10 @@ func (l *listener) closeWhenQuiet() {
 	}
 }
 
-// open opens the public listeners, but not before the first table: until then the edge
-// would deny calls that it allows a moment later, while a refused connection makes
-// clients and load balancers turn to another edge. The same holds for the network
-// interfaces, which are known from the table. The caller holds mu.
+// open opens the public listeners once the first table has arrived. Before that, the edge would deny calls
+// that it allows a moment later, whereas a refused connection makes clients and load balancers try another
+// edge. Network interfaces behave the same way, because their addresses come from the table. The caller
+// holds mu.
 func (s *Server) open() error {
 	addresses := s.publicAddrs()
 	if len(s.public) == len(addresses) || !s.running || !s.installed {
@@ -287,7 +290,7 @@ func (s *Server) Unbound() []Unbound {
 	return list
 }
 
-// Degraded names the addresses that can't be bound; empty: there are none.
+// Degraded names the addresses that can't be bound. It is empty if all are bound.
 func (s *Server) Degraded() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -21,13 +21,17 @@ type tlsConfigs struct {
 	widened atomic.Bool
 }
 
-// oneAtATime are the protocols whose connections carry a request at a time. curl -0 offers the
-// second one alone.
+// oneAtATime lists the ALPN protocols that carry one request at a time. "curl -0" offers only http/1.0.
 var oneAtATime = []string{"http/1.1", "http/1.0"}
 
 func newTLSConfigs(certificates func(*tls.ClientHelloInfo) (*tls.Certificate, error)) *tlsConfigs {
 	c := &tlsConfigs{
-		narrow: &tls.Config{MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS12, NextProtos: oneAtATime, GetCertificate: certificates},
+		narrow: &tls.Config{
+			MinVersion:     tls.VersionTLS12,
+			MaxVersion:     tls.VersionTLS12,
+			NextProtos:     oneAtATime,
+			GetCertificate: certificates,
+		},
 		wide:   &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: oneAtATime, GetCertificate: certificates},
 		public: &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: append([]string{"h2"}, oneAtATime...), GetCertificate: certificates},
 	}

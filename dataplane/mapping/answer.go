@@ -15,7 +15,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/lambda"
 )
 
-// answer is what a function of a proxy integration returned.
+// answer is the response that the function of a proxy integration returned.
 type answer struct {
 	status  int
 	body    string
@@ -23,16 +23,16 @@ type answer struct {
 	headers headers
 }
 
-// proxyReply turns what a function returned into a response. An answer with another member
-// or a value of another type is malformed, as on AWS. One that can't be decoded is not:
-// API Gateway then answers 500.
+// proxyReply converts a function's result into a response. As on AWS, a result with an unknown member or a
+// value of the wrong type is malformed. A body that can't be decoded is a different error, for which API
+// Gateway returns 500.
 func (i *Integration) proxyReply(in *Input, payload []byte, header map[string][]string) (Reply, error) {
 	a, err := readAnswer(payload)
 	if err != nil {
 		return Reply{}, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
 	reply := Reply{Status: a.status, Replaced: true, Body: []byte(a.body)}
-	// Only a client that accepts a binary type first gets the decoded body.
+	// The body is decoded only if the first media type in the client's Accept header is binary.
 	if a.base64 && i.binary.match(firstOf(in.Header["Accept"])) {
 		if reply.Body, err = decode.convert(in, reply.Body); err != nil {
 			return Reply{}, fmt.Errorf("the function's answer has isBase64Encoded: true, but the %w", err)
@@ -84,7 +84,7 @@ func readAnswer(payload []byte) (a answer, err error) {
 			return a, err
 		}
 	}
-	// Those with several values come first, whatever the order in the answer.
+	// multiValueHeaders come before headers, regardless of their order in the result.
 	if err := a.headers.read(&multiple, true); err != nil {
 		return a, err
 	}
@@ -109,14 +109,15 @@ func (a *answer) setStatus(m *lambda.Member) error {
 	return nil
 }
 
-// headers are those of a function's answer. Names that differ in capitals and small letters
-// are one, written like the first.
+// headers holds the headers of a function's result. Names that differ only in case are merged, using the
+// first spelling.
 type headers []struct {
 	name   string
 	values []string
 }
 
-// read adds the values of a member. Those of headers that multiValueHeaders has, too, count once.
+// read adds the values of the member headers or multiValueHeaders. A value that occurs in both is added
+// once.
 func (h *headers) read(m *lambda.Member, multiple bool) error {
 	if m.Value == nil || m.Kind() == "null" {
 		return nil

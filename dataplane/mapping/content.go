@@ -34,7 +34,7 @@ const (
 	decode                   // from base64
 )
 
-// needsWhole reports whether a body can't be converted while it passes.
+// needsWhole reports whether the conversion needs the whole body and so can't be streamed.
 func (c conversion) needsWhole() bool { return c == encode || c == decode }
 
 const (
@@ -94,7 +94,8 @@ func (c conversion) convert(in *Input, body []byte) ([]byte, error) {
 	case encode:
 		return base64.StdEncoding.AppendEncode(nil, body), nil
 	case decode:
-		out, err := base64.StdEncoding.AppendDecode(nil, bytes.Trim(bytes.TrimSpace(body), `"`)) // a function answers with a text of JSON
+		// A function returns its body as a JSON string, so the quotes are trimmed.
+		out, err := base64.StdEncoding.AppendDecode(nil, bytes.Trim(bytes.TrimSpace(body), `"`))
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", errBase64, err)
 		}

@@ -8,16 +8,15 @@ import (
 	"github.com/posternhq/postern/dataplane/route"
 )
 
-// event is what a function of a proxy integration gets. Handlers are written against the
-// whole of it, so what is absent is null (API Gateway Developer Guide, "Lambda proxy
-// integrations in API Gateway").
+// event is the input of a proxy integration's function. Handlers expect every member to exist, so absent
+// values are null (API Gateway Developer Guide, "Lambda proxy integrations in API Gateway").
 type event struct {
 	head
 	Body            *string `json:"body"`
 	IsBase64Encoded bool    `json:"isBase64Encoded"`
 }
 
-// authorizerEvent is what the function of a REQUEST authorizer gets.
+// authorizerEvent is the input of a REQUEST authorizer's function.
 type authorizerEvent struct {
 	Type      string `json:"type"`
 	MethodARN string `json:"methodArn"`
@@ -59,14 +58,15 @@ type requestContext struct {
 	Authorizer any `json:"authorizer,omitempty"`
 }
 
-// identity has who called, in the order of the names.
+// identity holds the members of requestContext.identity, which describe the caller, in the order of
+// identities.
 type identity []struct {
 	name  string
 	value *string
 }
 
-// identities are the names of an event's identity in $context. Those of private APIs, the last
-// ones, are left out for others.
+// identities lists the members of an event's identity by their names in $context. The last ones apply only
+// to private APIs and are omitted for other APIs.
 var identities = []string{
 	"identity.accessKey", "identity.accountId", "identity.apiKey", "identity.apiKeyId", "identity.caller",
 	"identity.cognitoAuthenticationProvider", "identity.cognitoAuthenticationType", "identity.cognitoIdentityId",
@@ -96,14 +96,15 @@ func (i *Integration) event(in *Input) ([]byte, error) {
 func AuthorizerEvent(in *Input, methodARN string, variables map[string]string) ([]byte, error) {
 	h := headOf(in, variables)
 	h.Headers, h.MultiValueHeaders = present(h.Headers), present(h.MultiValueHeaders)
-	h.QueryStringParameters, h.MultiValueQueryStringParameters = present(h.QueryStringParameters), present(h.MultiValueQueryStringParameters)
+	h.QueryStringParameters = present(h.QueryStringParameters)
+	h.MultiValueQueryStringParameters = present(h.MultiValueQueryStringParameters)
 	h.PathParameters, h.StageVariables = present(h.PathParameters), present(h.StageVariables)
 	e := authorizerEvent{Type: "REQUEST", MethodARN: methodARN, head: h}
 	return e.text()
 }
 
-// present returns an empty map for none: the event of an authorizer has {} where that of an
-// integration has null.
+// present replaces a nil map with an empty one: an authorizer's event has {} where an integration's event
+// has null.
 func present[V any](m map[string]V) map[string]V {
 	if m == nil {
 		return map[string]V{}
@@ -126,7 +127,8 @@ func headOf(in *Input, variables map[string]string) head {
 		},
 	}
 	h.Path = value("path")
-	if value("customDomain.basePathMatched") == "" { // else the path has a base path, which stays
+	// If a base path matched, it stays in the path.
+	if value("customDomain.basePathMatched") == "" {
 		h.Path = route.OneSlash(strings.TrimPrefix(h.Path, "/"+value("stage")))
 	}
 	h.RequestContext.RequestTimeEpoch, _ = strconv.ParseInt(value("requestTimeEpoch"), 10, 64)

@@ -9,10 +9,10 @@ import (
 	"unicode/utf8"
 )
 
-// An event is written as encoding/json writes its struct, without HTML escapes. By reflection
-// it would take several times as long, for each call of a function.
+// This file encodes an event exactly as encoding/json would, without HTML escaping. Reflection would take
+// several times as long on every function call.
 
-// text is JSON that grows.
+// text is a buffer to which JSON is appended.
 type text []byte
 
 // value writes a value in the way of encoding/json.
@@ -36,7 +36,7 @@ func (t text) string(s string) text {
 	return append(append(append(t, '"'), s...), '"')
 }
 
-// member writes a name. All but an object's first member follow a comma.
+// member writes a member's name, preceded by a comma unless it is the object's first member.
 func (t text) member(name string) text {
 	if t[len(t)-1] != '{' {
 		t = append(t, ',')
@@ -65,7 +65,7 @@ func (t text) strings(list []string) text {
 	return append(t, ']')
 }
 
-// object writes a map by its names.
+// object writes a map in key order.
 func object[V any](t text, m map[string]V, write func(text, V) text) text {
 	if m == nil {
 		return append(t, "null"...)

@@ -10,11 +10,10 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// ErrFunction says that a function failed, or answered what a proxy integration can't
-// return.
+// ErrFunction means that a function failed, or returned a result that a proxy integration can't use.
 var ErrFunction = errors.New("the function failed")
 
-// ErrMalformed is the ErrFunction of an answer that a proxy integration can't return.
+// ErrMalformed wraps ErrFunction and means that a proxy integration can't use the function's result.
 var ErrMalformed = fmt.Errorf("%w: malformed proxy response", ErrFunction)
 
 // Invocation is a call of a function.
@@ -46,7 +45,7 @@ func (i *Integration) compileFunction(in *apigatewayv1.Integration, api API) err
 // Invocation maps a method's request to the call of a function.
 func (i *Integration) Invocation(in *Input) (Invocation, error) {
 	if i.Type == AWSProxy {
-		// Mapped headers are not sent, but those that are refused fail the call.
+		// Mapped headers are not sent to the function, but a forbidden header still fails the call.
 		for n := range i.params {
 			if m := &i.params[n]; m.to == toHeader && i.refuses(textproto.CanonicalMIMEHeaderKey(m.name)) {
 				return Invocation{}, errRefused(m.name)
@@ -73,9 +72,9 @@ func (i *Integration) Invocation(in *Input) (Invocation, error) {
 	return Invocation{ARN: i.function, Payload: payload, Header: out.Header}, nil
 }
 
-// Returned maps a function's answer to the method's response. It adds the headers to
-// header, unless there is an error. A custom integration chooses the response by the
-// message of an error, for which an answer without one is empty.
+// Returned maps a function's result to the method's response. On success it adds the response headers to
+// header. A custom integration selects the response by the function's error message, which is empty if the
+// function succeeded.
 func (i *Integration) Returned(in *Input, a lambda.Answer, header map[string][]string) (Reply, error) {
 	if i.Type == AWSProxy {
 		if a.Failed {

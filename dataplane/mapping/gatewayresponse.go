@@ -11,13 +11,14 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// GatewayResponses are the answers that an API has of its own for requests that its
-// backends do not answer, by response type; nil if it has none.
+// GatewayResponses holds an API's custom responses, by response type, for requests that no backend responds
+// to. It is nil if the API has none.
 type GatewayResponses map[string]*GatewayResponse
 
 // GatewayResponse is the answer for one response type.
 type GatewayResponse struct {
-	status  int // 0: that of the type
+	// status is 0 if the response type's default status applies.
+	status  int
 	headers []gatewayHeader
 	bodies  byAccept[*gatewayBody]
 }
@@ -32,9 +33,8 @@ type gatewayBody struct {
 	text        substitution
 }
 
-// CompileGatewayResponses reads the customized responses of an API. A header whose source
-// can't be read is left out, so that one mistake does not block a deployment; the control
-// plane refuses such sources.
+// CompileGatewayResponses compiles the custom responses of an API. A header whose source can't be parsed is
+// omitted, so that one error does not block a deployment; the control plane rejects such sources.
 func CompileGatewayResponses(list []*apigatewayv1.GatewayResponse, variables map[string]string) GatewayResponses {
 	if len(list) == 0 {
 		return nil
@@ -62,8 +62,8 @@ func CompileGatewayResponses(list []*apigatewayv1.GatewayResponse, variables map
 	return out
 }
 
-// Find returns the answer for a response type: its own, else that of DEFAULT_4XX or
-// DEFAULT_5XX, which one depends on the type's own status. It is nil if the API has neither.
+// Find returns the custom response for a response type. It falls back to DEFAULT_4XX or DEFAULT_5XX,
+// depending on the type's default status, and returns nil if that is not customized either.
 func (g GatewayResponses) Find(responseType string, status int) *GatewayResponse {
 	if own := g[responseType]; own != nil {
 		return own
@@ -71,8 +71,8 @@ func (g GatewayResponses) Find(responseType string, status int) *GatewayResponse
 	return g[fmt.Sprintf("DEFAULT_%dXX", status/100)]
 }
 
-// Reply returns the answer to a request, with the type's own status if it sets none, and
-// adds its headers to header. It has no body if there is no template.
+// Reply builds the response to a request and adds its headers to header. status is used unless the gateway
+// response sets its own. The reply has no body if there is no template.
 func (r *GatewayResponse) Reply(in *Input, status int, header map[string][]string) Reply {
 	reply := Reply{Status: cmp.Or(r.status, status), Replaced: true}
 	if body := r.bodies.pick(in.Header["Accept"]); body != nil {

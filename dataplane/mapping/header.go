@@ -30,8 +30,8 @@ var (
 		"X-Amzn-Apigateway-Api-Id", "X-Amzn-Vpc-Id", "X-Amzn-Vpce-Id", "X-Amzn-Vpce-Config",
 		"X-Amzn-Cipher-Suite", "X-Amzn-Tls-Version", "X-Amzn-Vpce-Policy-Url")
 
-	// mappedDropped are targets of a request mapping that are left out,
-	// mappedRefused those that make the call fail.
+	// mappedDropped are the headers that a request mapping sets in vain, because they are dropped. Mapping
+	// one of mappedRefused fails the call.
 	mappedDropped = names("Connection", "Expect", "Proxy-Authenticate", "TE", "Via")
 	mappedRefused = names("Content-Length", "Transfer-Encoding", "X-Amzn-Trace-Id", "X-Amzn-Apigateway-Api-Id")
 
@@ -46,14 +46,15 @@ var (
 	// notReturned are dropped from responses.
 	notReturned = names("Transfer-Encoding", "Keep-Alive", "Proxy-Connection")
 
-	// writtenByGateway are shown in canonical form, whatever the client wrote. As events of
-	// AWS show, Authorization and User-Agent are among them, also with HTTP/2.
-	writtenByGateway = names("Authorization", "Host", "User-Agent", "X-Amzn-Trace-Id", "X-Forwarded-For", "X-Forwarded-Port", "X-Forwarded-Proto")
+	// writtenByGateway are always shown in canonical form, whatever the client wrote. Events from AWS show
+	// that this includes Authorization and User-Agent, even with HTTP/2.
+	writtenByGateway = names("Authorization", "Host", "User-Agent", "X-Amzn-Trace-Id",
+		"X-Forwarded-For", "X-Forwarded-Port", "X-Forwarded-Proto")
 )
 
-// shown returns a header's name as functions and templates find it: as the client wrote it.
-// AWS writes those that tell the endpoint of a private API in lower case, and handlers look
-// for them by this name.
+// shown returns a header's name as functions and templates see it, which is normally the client's spelling.
+// The headers that identify a private API's endpoint are in lower case, as on AWS, because handlers look
+// them up that way.
 func shown(canonical string, written map[string]string) string {
 	if tellsEndpoint(canonical) {
 		return strings.ToLower(canonical)
@@ -64,7 +65,7 @@ func shown(canonical string, written map[string]string) string {
 	return canonical
 }
 
-// tellsEndpoint reports whether a header tells functions the endpoint of a private API.
+// tellsEndpoint reports whether a header identifies the endpoint of a private API.
 func tellsEndpoint(canonical string) bool {
 	rest, ok := strings.CutPrefix(canonical, "X-Amzn-")
 	if !ok {
@@ -116,8 +117,8 @@ func ReturnHeader(out map[string][]string, name string, values []string) {
 	}
 }
 
-// returnGatewayHeader is ReturnHeader for the answers of the gateway itself, which can have a
-// WWW-Authenticate header: browsers ask for a password because of it.
+// returnGatewayHeader is like ReturnHeader, but for the gateway's own responses. These may include
+// WWW-Authenticate, which makes browsers prompt for a password.
 func returnGatewayHeader(out map[string][]string, name string, values []string) {
 	if textproto.CanonicalMIMEHeaderKey(name) == "Www-Authenticate" {
 		out["WWW-Authenticate"] = values

@@ -21,20 +21,23 @@ type Input struct {
 	// Body is the whole body if the integration reads it (ReadsBody).
 	Body    []byte
 	Context Context
-	// Damaged says, after the mapping, that a body was changed when it was read as text.
+	// Damaged is set by the mapping if decoding a body as text changed it.
 	Damaged bool
-	// Authorizer is what functions learn from the method's authorizer, nil without one.
+	// Authorizer is the authorizer's context that is passed to functions, or nil if the method has no
+	// authorizer.
 	Authorizer any
 
-	// Late adds headers that begin with X-, before one of them is read; nil: all are there.
+	// Late, if not nil, is called to add the gateway's X- headers before the first of them is read.
 	Late Late
-	// Spelling says how functions and templates find the names in Header; nil: as they are.
+	// Spelling supplies the spelling of header names that functions and templates see. If it is nil, the
+	// names in Header are used.
 	Spelling Spelling
 
 	query  queryValues
 	parsed bool
 
-	// overrides are what the request's templates have set. They replace what is mapped.
+	// overrides holds the values that the request's templates have set. They take precedence over parameter
+	// mappings.
 	overrides vtl.Overrides
 }
 
@@ -50,14 +53,14 @@ type Late interface{ AddHeaders() }
 
 // Spelling knows how the client wrote the names of headers.
 type Spelling interface {
-	// WrittenNames returns the names by their canonical form. Some may be missing.
+	// WrittenNames maps canonical names to the client's spelling. Some names may be missing.
 	WrittenNames() map[string]string
-	// Known reports whether the client chose between capitals and small letters, and
-	// WrittenNames has what it chose. HTTP/2 has small letters only.
+	// Known reports whether the client could choose the case of header names and WrittenNames reflects that
+	// choice. HTTP/2 names are always lower case.
 	Known() bool
 }
 
-// written returns what Spelling knows.
+// written returns the client's spelling of the header names, if it is known.
 func (in *Input) written() map[string]string {
 	if in.Spelling == nil {
 		return nil
@@ -65,9 +68,9 @@ func (in *Input) written() map[string]string {
 	return in.Spelling.WrittenNames()
 }
 
-// Wrote reports whether a header would have this name in the request. Required parameters
-// tell X-Tenant from x-tenant (API Gateway Developer Guide, "Amazon API Gateway important
-// notes"), except where the gateway itself writes the name.
+// Wrote reports whether the client spelled a header exactly as name. Required parameters distinguish
+// X-Tenant from x-tenant (API Gateway Developer Guide, "Amazon API Gateway important notes"), except for
+// names that the gateway writes itself.
 func (in *Input) Wrote(name string) bool {
 	canonical := textproto.CanonicalMIMEHeaderKey(name)
 	if in.Spelling == nil || !in.Spelling.Known() || writtenByGateway[canonical] || tellsEndpoint(canonical) {
@@ -79,7 +82,7 @@ func (in *Input) Wrote(name string) bool {
 	return name == canonical
 }
 
-// complete adds the headers that are late if the name can be one of them.
+// complete calls Late if name could be one of the headers that it adds.
 func (in *Input) complete(name string) {
 	if in.Late != nil && (len(name) < 2 || name[0]|0x20 == 'x' && name[1] == '-') {
 		in.Late.AddHeaders()

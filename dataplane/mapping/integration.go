@@ -8,13 +8,14 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// The types of integrations that can be carried out.
+// The supported integration types.
 const (
 	Mock      = "MOCK"
 	HTTP      = "HTTP"
 	HTTPProxy = "HTTP_PROXY"
-	AWS       = "AWS" // a function, whose event and answer are mapped
-	AWSProxy  = "AWS_PROXY"
+	// AWS calls a Lambda function, with a mapped event and response.
+	AWS      = "AWS"
+	AWSProxy = "AWS_PROXY"
 )
 
 // MaxTimeout is the maximum and the default timeout of an integration (API Gateway
@@ -24,12 +25,11 @@ const (
 	minTimeout = 50 * time.Millisecond
 )
 
-// ErrMediaType says that no template fits the request's content type. Every other
-// error of this package says that the integration can't be carried out as it is
-// configured.
+// ErrMediaType means that no template matches the request's content type. Every other error from this
+// package means that the integration can't run as configured.
 var ErrMediaType = errors.New("no request template fits the content type")
 
-// API is what mappings depend on besides the integration.
+// API holds the settings of the API and stage that mappings depend on.
 type API struct {
 	Variables   map[string]string // of the stage
 	BinaryTypes []string          // binaryMediaTypes
@@ -53,16 +53,18 @@ type Integration struct {
 	params   []mapping
 	request  requestTemplates
 	binary   binaryTypes
-	handling string // contentHandling of the request's body
+	// handling is the contentHandling for the request body.
+	handling string
 
-	responses []Response // those with a pattern by status code, then those without
+	// responses lists the responses with a selection pattern first, ordered by status code, and then the
+	// rest.
+	responses []Response
 
 	transforms bool
 }
 
-// Compile reads an integration, which may be nil. It never fails: if an integration
-// can't be carried out, each call fails instead, so that one method does not block a
-// deployment.
+// Compile compiles an integration, which may be nil. It never fails: if the integration can't run, each
+// call fails instead, so that one method does not block a deployment.
 func Compile(in *apigatewayv1.Integration, api API) *Integration {
 	i := &Integration{
 		Type:     in.GetType(),

@@ -40,13 +40,13 @@ type Reply struct {
 	// Replaced means that Body takes the place of the backend's body.
 	Replaced bool
 	Body     []byte
-	// Text means that the backend's body, which is not replaced, is sent as Text returns it.
+	// Text is true if the backend's body is passed through after conversion by the function Text.
 	Text bool
 
 	length []string // value of Content-Length, if it was computed with the template
 }
 
-// ContentLength returns the value of the header for a Body that replaces.
+// ContentLength returns the Content-Length header value for a replaced body.
 func (r *Reply) ContentLength() []string {
 	if r.length != nil {
 		return r.length
@@ -59,8 +59,8 @@ func HasBody(status int) bool {
 	return status >= 200 && status != 204 && status != 304
 }
 
-// compileResponses reads the integration responses, those with a pattern first,
-// each group by status code: AWS does not document which of two matching ones wins.
+// compileResponses compiles the integration responses. Responses with a pattern come first, and each group
+// is sorted by status code, because AWS does not document which of two matching responses wins.
 func compileResponses(in *apigatewayv1.Integration, variables map[string]string, binary binaryTypes) ([]Response, error) {
 	list := make([]Response, 0, len(in.GetIntegrationResponses()))
 	for _, code := range slices.Sorted(maps.Keys(in.GetIntegrationResponses())) {
@@ -95,7 +95,8 @@ func compileResponses(in *apigatewayv1.Integration, variables map[string]string,
 // the error is an ErrNoResponse.
 func (i *Integration) Response(status int) (*Response, error) {
 	if len(i.responses) > 0 && i.responses[0].pattern == nil {
-		return &i.responses[0], nil // as for each HTTP_PROXY
+		// Every HTTP_PROXY integration takes this path.
+		return &i.responses[0], nil
 	}
 	if r := i.choose(strconv.Itoa(status)); r != nil {
 		return r, nil
@@ -202,7 +203,7 @@ func contentTypeOf(header map[string][]string) string {
 	return ""
 }
 
-// patterns are those of all integrations.
+// patterns caches the selection patterns of all integrations.
 var patterns patternCache
 
 // patternCache shares compiled patterns: a table has thousands of methods that

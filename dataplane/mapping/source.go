@@ -55,8 +55,9 @@ const (
 type source struct {
 	kind sourceKind
 	name string
-	path *jsonpath.Path // of fromBodyField
-	// within is the path in the JSON text of a function's errorMessage, nil for others.
+	// path is set for fromBodyField.
+	path *jsonpath.Path
+	// within is a path into the JSON contained in a function's errorMessage. It is nil for other sources.
 	within *jsonpath.Path
 }
 
@@ -159,8 +160,8 @@ func needsBody(list []mapping) bool {
 	return slices.ContainsFunc(list, func(m mapping) bool { return m.from.kind == fromBody || m.from.kind == fromBodyField })
 }
 
-// message is what the sources of one side read besides the request's parameters: the
-// method's request, or the backend's response.
+// message is the HTTP message that a mapping reads: the method's request for request mappings, or the
+// backend's response for response mappings.
 type message struct {
 	header map[string][]string
 	host   string          // value of the Host header
@@ -168,9 +169,9 @@ type message struct {
 	body   []byte
 }
 
-// values returns the values of a source; none means that the parameter is left
-// out. For a header or query parameter with several values, the plain sources
-// return the last, the multi-value ones all.
+// values returns the values of a source. An empty result means that the parameter is omitted. If a header
+// or query parameter has several values, a plain source returns the last one and a multi-value source
+// returns them all.
 func (s *source) values(in *Input, from *message) []string {
 	switch s.kind {
 	case fromText:
@@ -237,9 +238,8 @@ func field(body []byte, path *jsonpath.Path) (string, bool) {
 	return string(text), err == nil
 }
 
-// errorField returns a value in the message of a function's error. A function can only return
-// a text there, which may be JSON (API Gateway Developer Guide, "Handle Lambda errors in API
-// Gateway").
+// errorField extracts a value from a function's error message. The message is always a string, but the
+// string may contain JSON (API Gateway Developer Guide, "Handle Lambda errors in API Gateway").
 func errorField(body []byte, path *jsonpath.Path) (string, bool) {
 	members, err := lambda.Members(body)
 	i := slices.IndexFunc(members, func(m lambda.Member) bool { return m.Name == "errorMessage" })

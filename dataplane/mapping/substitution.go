@@ -2,9 +2,9 @@ package mapping
 
 import "github.com/posternhq/postern/internal/pattern"
 
-// substitution is a template of a gateway response: text with references to single values.
-// It is not in the language of the other templates, so that #, and a $ before anything else,
-// are text (API Gateway Developer Guide, "Gateway responses for REST APIs in API Gateway").
+// substitution is the template of a gateway response: literal text with references to single values. It is
+// not a Velocity template, so # is literal, as is a $ that does not start a reference (API Gateway
+// Developer Guide, "Gateway responses for REST APIs in API Gateway").
 type substitution []substitutionPart
 
 // substitutionPart is text, or a value if from is set.

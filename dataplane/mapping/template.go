@@ -21,11 +21,12 @@ type template struct {
 	err       error             // why it can't be rendered
 	variables map[string]string // of the stage
 
-	contentType []string     // the value of a response's header
-	room        atomic.Int32 // how long the output can be, as far as it was seen
+	contentType []string // the value of a response's header
+	// room is the largest output seen so far, which is used to size the buffer.
+	room atomic.Int32
 
-	// Of a template that renders the same text for every request: the text, its
-	// Content-Length, and the statusCode that it names if it is for a MOCK.
+	// constant is true if the template renders the same text for every request. The following fields then
+	// hold that text, its Content-Length and, for a MOCK integration, the statusCode that it names.
 	constant  bool
 	body      []byte // never changed
 	length    []string
@@ -39,8 +40,8 @@ var typeJSON = []string{"application/json"}
 // not if there is no template, or null.
 func (t *template) replaces() bool { return t != nil && !t.null }
 
-// render returns the output of a template that replaces. body is what the template
-// transforms: that of the method's request, or of the backend's response.
+// render returns the output of a template that replaces the body. body is the template's input: the body of
+// the method's request or of the backend's response.
 func (t *template) render(in *Input, body []byte) ([]byte, error) {
 	if t.constant || t.err != nil {
 		return t.body, t.err
@@ -69,7 +70,7 @@ const maxRoom = 16 << 10
 // readsBody reports whether rendering needs the body.
 func (t *template) readsBody() bool { return t.replaces() && !t.constant && t.err == nil }
 
-// anyDepends reports whether the output of a template is not always the same.
+// anyDepends reports whether the output of any of the templates varies between requests.
 func anyDepends(list map[string]*template) bool {
 	for _, t := range list {
 		if t.readsBody() {
@@ -92,8 +93,8 @@ func compileTemplates(m *awsv1.NullableStringMap, variables map[string]string) m
 	return list
 }
 
-// contentTypeFor returns the Content-Type of what a template with this key renders: the
-// key, or JSON if it is no media type, such as $default.
+// contentTypeFor returns the Content-Type for the output of the template with this key. That is the key
+// itself, or JSON if the key is not a media type, such as $default.
 func contentTypeFor(key string) []string {
 	if key != typeJSON[0] && strings.Contains(key, "/") {
 		if _, _, err := mime.ParseMediaType(key); err == nil {
@@ -114,7 +115,9 @@ func (t *template) compile(key, text string) {
 		return
 	}
 	if text, ok := t.program.Literal(); ok {
-		t.constant, t.body, t.length = true, []byte(text), []string{strconv.Itoa(len(text))}
+		t.constant = true
+		t.body = []byte(text)
+		t.length = []string{strconv.Itoa(len(text))}
 		t.status, t.hasStatus = mockStatus(t.body)
 	}
 }
@@ -160,8 +163,8 @@ func (r *requestTemplates) pick(contentType string) (*template, bool) {
 	return nil, true
 }
 
-// byAccept chooses among what there is for several media types: that for the first media
-// type of Accept, else that for JSON, else the first one.
+// byAccept selects a value by media type. It prefers the first media type in Accept, then JSON, and then
+// its first entry.
 type byAccept[T any] struct {
 	byType map[string]T // in lower case
 	first  T

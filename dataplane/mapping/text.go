@@ -6,8 +6,8 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
-// Text returns a body as the gateway reads one that is not binary: as UTF-8, with U+FFFD in
-// the place of everything that is malformed. A body that is valid is returned itself.
+// Text decodes a non-binary body as the gateway does: as UTF-8, with U+FFFD replacing malformed bytes. A
+// valid body is returned without copying.
 func Text(body []byte) []byte {
 	if utf8.Valid(body) {
 		return body
@@ -19,7 +19,7 @@ func Text(body []byte) []byte {
 	return text
 }
 
-// text is Text for a body of the request or its response, and takes note of damage.
+// text calls Text on the body of the request or response, and sets Damaged if the body changed.
 func (in *Input) text(body []byte) []byte {
 	text := Text(body)
 	if len(text) > 0 && &text[0] != &body[0] {
@@ -28,10 +28,10 @@ func (in *Input) text(body []byte) []byte {
 	return text
 }
 
-// TextPart is Text for a part of a body that passes in parts. If it is not the last one, its
-// last rest bytes may begin a character: they are not in the text, and belong before the next
-// part. If the length of the whole is sized, because it was announced before all of it was
-// read, each malformed byte becomes a question mark instead, in the part itself.
+// TextPart is like Text for one part of a streamed body. Unless the part is the last, its final rest bytes
+// may be an incomplete character; they are not included in text and must be prepended to the next part. If
+// sized is true, the total length was already announced, so each malformed byte is replaced in place by a
+// question mark instead.
 func TextPart(part []byte, last, sized bool) (text []byte, rest int) {
 	if !last {
 		rest = unfinished(part)
@@ -53,7 +53,7 @@ func TextPart(part []byte, last, sized bool) (text []byte, rest int) {
 // IsText reports whether the beginning of a body is valid.
 func IsText(head []byte) bool { return utf8.Valid(head[:len(head)-unfinished(head)]) }
 
-// unfinished returns how many bytes at the end may be the beginning of a character.
+// unfinished returns the number of trailing bytes that may be an incomplete character.
 func unfinished(text []byte) int {
 	for n := 1; n < utf8.UTFMax && n <= len(text); n++ {
 		if end := text[len(text)-n:]; utf8.RuneStart(end[0]) {

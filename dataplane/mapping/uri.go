@@ -12,7 +12,8 @@ import (
 // uri is the URI of a backend with {placeholders}. Stage variables are already
 // filled in.
 type uri struct {
-	fixed *url.URL // without placeholders
+	// fixed is the parsed URL if the URI has no placeholders.
+	fixed *url.URL
 	parts []uriPart
 }
 
@@ -86,8 +87,8 @@ func escapeOdd(text string) string {
 	return b.String()
 }
 
-// FillVariables replaces ${stageVariables.NAME}. Its errors continue the name of what has the
-// text.
+// FillVariables replaces ${stageVariables.NAME} in text. Its error messages are phrased to follow the name
+// of the field that contains the text.
 func FillVariables(text string, variables map[string]string) (string, error) {
 	const open = "${stageVariables."
 	var b strings.Builder

@@ -40,39 +40,42 @@ type Installer interface {
 
 // Decisions explains the edge's denials, and tells what another policy would change.
 type Decisions interface {
-	// FindDecision returns the denial with this id. If it is not held, the search
-	// says which denials are.
+	// FindDecision returns the denial with this ID. If the edge does not have it, the DecisionSearch
+	// describes the denials that the edge does have.
 	FindDecision(id string) (*edgev1.Decision, *edgev1.DecisionSearch)
 	ListDecisions(*edgev1.DecisionQuery) *edgev1.DecisionList
 	// TryPolicy returns an error for a policy that does not compile.
 	TryPolicy(*edgev1.PolicyTrial) (*edgev1.TrialResult, error)
 }
 
-// Logs has what the edge's requests have logged.
+// Logs provides the logs of the edge's requests.
 type Logs interface {
 	ReadLogs(*edgev1.LogQuery) *edgev1.LogPage
 }
 
 // Config configures a Receiver.
 type Config struct {
-	// ID is the id of the edge. It also is that of the carrier and the place (see
+	// ID is the edge's ID. It also serves as the ID of the carrier and of the place (see
 	// syncclient.Config).
-	ID           string
-	AZ           string
-	Address      string
-	Port         uint16        // of the endpoints' addresses
+	ID      string
+	AZ      string
+	Address string
+	// Port is the port of the endpoints' addresses.
+	Port         uint16
 	MaxStaleness time.Duration // 0: none
 	// VPCs limits endpoints to these VPCs; empty: all.
 	VPCs []string
 	// Dir is the edge's data folder; empty: memory only.
-	Dir     string
-	Files   durable.Files     // as in syncclient
-	Seal    syncclient.Sealer // of the cache in Dir
-	Faults  *fault.Set        // of the disk with Dir; nil: none
+	Dir   string
+	Files durable.Files // as in syncclient
+	// Seal encrypts the cache in Dir.
+	Seal syncclient.Sealer
+	// Faults injects disk faults into operations on Dir. It may be nil.
+	Faults  *fault.Set
 	Servers []string
 	Dial    func(address string) (grpc.ClientConnInterface, error)
 	Verify  func(domain int32, index uint64, setHash, signature, signer []byte) error
-	// Certificates are those of the process.
+	// Certificates returns the process's certificates.
 	Certificates func() []*syncv1.Certificate
 
 	Installer Installer
@@ -80,9 +83,10 @@ type Config struct {
 	Logs      Logs      // nil: there are none
 	// Usage has the limits and counts of the edge; nil: nothing is counted.
 	Usage *usage.Meter
-	// Lacks returns what is installed, but not in force, as in syncclient; nil: nothing.
+	// Lacks returns the resources that are installed but not in effect (see syncclient.Config). It may be
+	// nil.
 	Lacks func() []delivery.Rejection
-	// Degraded says what the edge can't do although it serves; nil: nothing.
+	// Degraded describes any function that is unavailable although the edge is serving. It may be nil.
 	Degraded func() string
 	Logger   *slog.Logger
 	Clock    func() time.Duration // nil: the system's
@@ -106,12 +110,26 @@ func New(cfg Config) (*Receiver, error) {
 	r := &Receiver{cfg: cfg}
 	var err error
 	config := syncclient.Config{
-		Domain: syncv1.Domain_DOMAIN_EDGE, Kinds: []string{"usageplan", "vpclink", "domain"}, Carrier: cfg.ID, VPCs: cfg.VPCs, Dir: cfg.Dir, Files: cfg.Files, Seal: cfg.Seal, Faults: cfg.Faults,
+		Domain:  syncv1.Domain_DOMAIN_EDGE,
+		Kinds:   []string{"usageplan", "vpclink", "domain"},
+		Carrier: cfg.ID,
+		VPCs:    cfg.VPCs,
+		Dir:     cfg.Dir,
+		Files:   cfg.Files,
+		Seal:    cfg.Seal,
+		Faults:  cfg.Faults,
 		Places: []syncclient.Place{{
 			ID: cfg.ID, Kind: "edge", AZ: cfg.AZ, Address: cfg.Address, VPCPort: cfg.Port, MaxStaleness: cfg.MaxStaleness,
 		}},
-		Servers: cfg.Servers, Dial: cfg.Dial, Verify: cfg.Verify, Install: r.install, Answer: r.answer, Certificates: cfg.Certificates, Lacks: cfg.Lacks, Degraded: cfg.Degraded,
-		Logger: cfg.Logger, Clock: cfg.Clock, Rand: cfg.Rand, Sched: cfg.Sched,
+		Servers:      cfg.Servers,
+		Dial:         cfg.Dial,
+		Verify:       cfg.Verify,
+		Install:      r.install,
+		Answer:       r.answer,
+		Certificates: cfg.Certificates,
+		Lacks:        cfg.Lacks,
+		Degraded:     cfg.Degraded,
+		Logger:       cfg.Logger, Clock: cfg.Clock, Rand: cfg.Rand, Sched: cfg.Sched,
 	}
 	if cfg.Usage != nil {
 		config.Usage = cfg.Usage
@@ -147,7 +165,7 @@ func (r *Receiver) install(u delivery.Update) []delivery.Rejection {
 	return rejections
 }
 
-// answer answers a query of the control plane, with nil if it can't.
+// answer responds to a query from the control plane. It returns nil if it can't.
 func (r *Receiver) answer(q *syncv1.Query) *syncv1.Answer {
 	if query := q.GetLogs(); query != nil && r.cfg.Logs != nil {
 		return &syncv1.Answer{Message: &syncv1.Answer_Logs{Logs: r.cfg.Logs.ReadLogs(query)}}
@@ -161,7 +179,8 @@ func (r *Receiver) answer(q *syncv1.Query) *syncv1.Answer {
 	if trial := q.GetTrial(); trial != nil {
 		result, err := r.cfg.Decisions.TryPolicy(trial)
 		if err != nil {
-			return nil // the control plane has checked it: this edge is older
+			// The control plane has validated the policy, so this edge must be an older release.
+			return nil
 		}
 		return &syncv1.Answer{Message: &syncv1.Answer_Trial{Trial: result}}
 	}
@@ -189,8 +208,8 @@ func (r *Receiver) Server() string { return r.client.Server() }
 // version.
 func (r *Receiver) Freshness() time.Duration { return r.client.Freshness() }
 
-// Ready says why the edge can't serve yet, nil if it can. A degraded edge is ready:
-// it serves, and without it a full disk would be an outage.
+// Ready returns nil if the edge can serve, and otherwise the reason why it can't. A degraded edge counts as
+// ready, because otherwise a full disk would cause an outage.
 func (r *Receiver) Ready() error {
 	if r.gone.Load() {
 		return syncclient.ErrRemoved
@@ -201,8 +220,8 @@ func (r *Receiver) Ready() error {
 	return nil
 }
 
-// Degraded says what keeps the edge from doing all that it should, although it
-// serves; empty: nothing.
+// Degraded describes any function that is unavailable although the edge is serving. It is empty if the edge
+// is healthy.
 func (r *Receiver) Degraded() string { return r.client.Degraded() }
 
 // Instance returns the instance number of the data folder.

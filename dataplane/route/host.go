@@ -161,8 +161,8 @@ func SplitStage(rawPath string) (stage, rest string) {
 	return stage, "/"
 }
 
-// OneSlash returns a path with one slash at its beginning, however many it has. Clients join
-// a base URL that ends with a slash and a path that begins with one.
+// OneSlash collapses the leading slashes of a path into one. Clients often join a base URL that ends with a
+// slash and a path that begins with one.
 func OneSlash(rawPath string) string {
 	if strings.HasPrefix(rawPath, "/") && !strings.HasPrefix(rawPath, "//") {
 		return rawPath

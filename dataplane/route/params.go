@@ -8,10 +8,12 @@ const inline = 16
 // Params are the path parameters of one matched request, in the order of the
 // path. The zero value is ready for use; Match resets it.
 type Params struct {
-	n     int
-	names []string // the router's; never changed
+	n int
+	// names is shared with the router and never modified.
+	names []string
 	raw   [inline]string
-	more  []string // those after the first inline ones
+	// more holds the values that don't fit in the inline array.
+	more []string
 }
 
 // Len returns the number of parameters.

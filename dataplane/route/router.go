@@ -137,9 +137,9 @@ func cutSegment(path string) (part, rest string) {
 	return path, ""
 }
 
-// Match finds the method for a raw path below the stage: of the resources that have the
-// verb, the most specific one. A resource without it hides no other, so /users/me with
-// only PATCH leaves GET to /users/{id}. One trailing slash is ignored.
+// Match finds the method for a raw path below the stage. It chooses the most specific resource that has the
+// verb. A resource without the verb does not hide others: if /users/me has only PATCH, a GET goes to
+// /users/{id}. One trailing slash is ignored.
 func (r *Router[T]) Match(rawPath, verb string, params *Params) (T, bool) {
 	params.n = 0
 	if rawPath == "" || rawPath[0] == '/' {

@@ -10,29 +10,36 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// shape is a schema as far as a body can be checked while it is scanned, without building
-// its values. Nearly all bodies fit their model, and most models need no more. What a shape
-// does not accept may still fit: then the library decides, and says what is wrong.
+// shape is the part of a schema that can be checked while scanning a body, without building its values.
+// Nearly all bodies are valid, and most models need nothing more. A body that a shape does not accept may
+// still be valid: the schema library then decides, and describes any errors.
 type shape struct {
-	unsure bool // the schema has other keywords
+	// unsure is true if the schema has keywords that a shape can't check.
+	unsure bool
 	types  kinds
 
 	properties map[string]*property
-	few        []named // the properties again, if looking at each is faster than hashing
-	required   uint64  // bits of properties
-	others     *shape  // values of other properties; nil: any
-	closed     bool    // other properties aren't allowed
+	// few repeats the properties if there are so few that a linear search is faster than hashing.
+	few []named
+	// required has one bit set for each required property.
+	required uint64
+	// others is the shape of additional properties. Nil allows any value.
+	others *shape
+	closed bool // other properties aren't allowed
 
 	items              *shape
 	minItems, maxItems int
 
-	measured             bool // the next two matter
+	// measured is true if the next two fields apply.
+	measured             bool
 	minLength, maxLength int
 	pattern              jsonschema.Regexp
-	words                map[string]bool // nil: any string
+	// words is the set of allowed strings. Nil allows any string.
+	words map[string]bool
 
-	least, most           float64
-	aboveLeast, belowMost bool // the limits themselves aren't allowed
+	least, most float64
+	// aboveLeast and belowMost make the limits exclusive.
+	aboveLeast, belowMost bool
 }
 
 type named struct {
@@ -40,10 +47,10 @@ type named struct {
 	*property
 }
 
-// maxFew is how many properties are few.
+// maxFew is the largest number of properties that is searched linearly.
 const maxFew = 8
 
-// property returns what is known of a property, nil if nothing is.
+// property returns the declaration of a property, or nil if it has none.
 func (s *shape) property(name []byte) *property {
 	if s.few == nil {
 		return s.properties[string(name)]
@@ -86,7 +93,8 @@ func (all shapes) of(s *jsonschema.Schema) *shape {
 	if s == nil {
 		return nil
 	}
-	if s.Ref != nil { // in draft 4, a reference hides all beside it
+	// In draft 4, $ref overrides all sibling keywords.
+	if s.Ref != nil {
 		s = s.Ref
 	}
 	if known := all[s]; known != nil {
@@ -96,7 +104,8 @@ func (all shapes) of(s *jsonschema.Schema) *shape {
 	all[s] = to
 	to.unsure = s.Ref != nil || s.Bool != nil || s.Const != nil || s.Not != nil || s.Format != nil ||
 		len(s.AllOf)+len(s.AnyOf)+len(s.OneOf)+len(s.PatternProperties)+len(s.Dependencies) > 0 ||
-		s.MinProperties != nil || s.MaxProperties != nil || len(s.Required) > 64 || s.UniqueItems || s.AdditionalItems != nil || s.MultipleOf != nil
+		s.MinProperties != nil || s.MaxProperties != nil || len(s.Required) > 64 ||
+		s.UniqueItems || s.AdditionalItems != nil || s.MultipleOf != nil
 	if to.unsure {
 		return to
 	}
@@ -165,7 +174,8 @@ func (all shapes) object(to *shape, s *jsonschema.Schema) {
 		if p == nil {
 			p = &property{shape: to.others}
 			to.properties[name] = p
-			to.unsure = to.unsure || to.closed // nothing fits, and the library says so
+			// No body can match, so let the library report the error.
+			to.unsure = to.unsure || to.closed
 		}
 		p.bit = 1 << i
 		to.required |= p.bit
@@ -190,13 +200,14 @@ func (to *shape) array(all shapes, s *jsonschema.Schema) {
 	bound(&to.maxItems, s.MaxItems)
 }
 
-// accepts reports whether a body is JSON that certainly fits.
+// accepts reports whether a body is JSON that certainly matches the schema.
 func (s *shape) accepts(body []byte) bool {
 	c := scan{text: body}
 	return c.value(s, 0) && c.next() == 0 && c.at == len(body)
 }
 
-// scan reads strict JSON. Its methods return false for what they aren't sure of, too.
+// scan reads strict JSON. Its methods return false both for invalid input and for input that they can't
+// judge.
 type scan struct {
 	text []byte
 	at   int
@@ -247,7 +258,8 @@ func (s *shape) fits(word []byte) bool {
 		return true
 	}
 	if s.minLength <= len(word)/utf8.UTFMax && len(word) <= s.maxLength {
-		return true // whatever the characters are
+		// The string's content does not matter.
+		return true
 	}
 	n := utf8.RuneCount(word)
 	return s.minLength <= n && n <= s.maxLength
@@ -261,7 +273,7 @@ func (c *scan) literal(word string) bool {
 	return true
 }
 
-// string reads a string. It is unsure of escapes.
+// string reads a string. It gives up on escape sequences.
 func (c *scan) string() ([]byte, bool) {
 	c.at++
 	for begin := c.at; c.at < len(c.text); c.at++ {

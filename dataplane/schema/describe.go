@@ -51,9 +51,11 @@ func wording(e *jsonschema.ValidationError, document any) string {
 	case *kind.AdditionalProperties:
 		return "object instance has properties which are not allowed by the schema: " + list(k.Properties)
 	case *kind.MinLength:
-		return fmt.Sprintf("string %s is too short (length: %d, required minimum: %d)", quoted(at(document, e.InstanceLocation)), k.Got, k.Want)
+		value := quoted(at(document, e.InstanceLocation))
+		return fmt.Sprintf("string %s is too short (length: %d, required minimum: %d)", value, k.Got, k.Want)
 	case *kind.MaxLength:
-		return fmt.Sprintf("string %s is too long (length: %d, maximum allowed: %d)", quoted(at(document, e.InstanceLocation)), k.Got, k.Want)
+		value := quoted(at(document, e.InstanceLocation))
+		return fmt.Sprintf("string %s is too long (length: %d, maximum allowed: %d)", value, k.Got, k.Want)
 	case *kind.Pattern:
 		return fmt.Sprintf("ECMA 262 regex %s does not match input string %s", quoted(k.Want), quoted(k.Got))
 	case *kind.Minimum:
@@ -121,7 +123,8 @@ func list(names []string) string {
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
 	if enc.Encode(names) != nil {
-		return "[]" // texts always encode
+		// Encoding strings cannot fail.
+		return "[]"
 	}
 	return strings.TrimSuffix(b.String(), "\n")
 }
@@ -139,7 +142,7 @@ func value(v any) string {
 	return shortened(strings.TrimSuffix(b.String(), "\n"))
 }
 
-// quoted returns a text in quotes, as it is.
+// quoted returns the value in quotes, without escaping it.
 func quoted(text any) string { return `"` + shortened(fmt.Sprint(text)) + `"` }
 
 func shortened(text string) string {

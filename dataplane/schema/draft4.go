@@ -9,9 +9,12 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 )
 
-// laterFormats are those that the library knows and draft 4 doesn't: there they are no condition.
+// laterFormats lists the formats that the library knows but draft 4 does not. In draft 4 they impose no
+// constraint.
 var laterFormats = []string{
-	"date", "time", "duration", "period", "uuid", "semver", "json-pointer", "relative-json-pointer", "iri", "uri-reference", "iri-reference", "uri-template",
+	"date", "time", "duration", "period", "uuid", "semver",
+	"json-pointer", "relative-json-pointer",
+	"iri", "uri-reference", "iri-reference", "uri-template",
 }
 
 // asDraft4 makes the compiler follow draft 4 where the library follows later drafts.
@@ -64,10 +67,10 @@ func typeOf(v any) string {
 	return "integer"
 }
 
-// drop removes keywords that would not be read as in draft 4, which is what every schema is
-// read as: the names of other drafts, the format regex, and ids. Generators of schemas give
-// each part an id, often the same to several, which would also change what references such as
-// #/definitions/NAME mean. Where references use ids, they stay.
+// drop removes the keywords that would keep the library from reading a schema as draft 4: references to
+// other drafts, the format "regex", and ids. Schema generators give each subschema an id, often a duplicate
+// one, and ids change the meaning of references such as #/definitions/NAME. Ids are kept if references use
+// them.
 func drop(schema map[string]any) { dropIn(schema, refersByID(schema)) }
 
 func dropIn(part any, keepIDs bool) {
@@ -78,7 +81,8 @@ func dropIn(part any, keepIDs bool) {
 			case text != "" && (name == "$schema" || name == "id" && !keepIDs || name == "format" && text == "regex"):
 				delete(part, name)
 			case name == "properties" || name == "patternProperties" || name == "definitions" || name == "dependencies":
-				named, _ := v.(map[string]any) // by names that aren't keywords
+				// The keys of this object are user-defined names, not keywords.
+				named, _ := v.(map[string]any)
 				for _, schema := range named {
 					dropIn(schema, keepIDs)
 				}

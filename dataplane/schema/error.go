@@ -13,7 +13,7 @@ import (
 
 // Error says what is wrong with a model.
 type Error struct {
-	// Place is a JSON pointer into the schema; empty if all of it is concerned.
+	// Place is a JSON pointer into the schema. It is empty if the error concerns the whole schema.
 	Place   string
 	Problem string
 	// Reference means that the model refers to something that is not a model of its API.
@@ -63,7 +63,7 @@ func pointer(location []string) string {
 	return b.String()
 }
 
-// fixOf says what to write instead, where the mistake is a common one.
+// fixOf suggests a fix for common errors.
 func fixOf(mistake *jsonschema.ValidationError) string {
 	last := ""
 	if n := len(mistake.InstanceLocation); n > 0 {

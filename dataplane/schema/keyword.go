@@ -8,7 +8,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// plain are the keywords of draft 4 that hold no schemas.
+// plain lists the draft 4 keywords whose values contain no schemas.
 var plain = strings.Fields(`$schema $ref id title description default format type enum required pattern multipleOf
 	minimum exclusiveMinimum maximum exclusiveMaximum minLength maxLength minItems maxItems uniqueItems minProperties maxProperties`)
 

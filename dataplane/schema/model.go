@@ -29,9 +29,9 @@ func New(texts map[string]string) *Models {
 	return m
 }
 
-// Models refer to each other by https://apigateway.amazonaws.com/restapis/API/models/NAME. The
-// other names are for the library only. What is compiled has a name of its own, so that a
-// relative reference does not lead to another model.
+// Models refer to each other by https://apigateway.amazonaws.com/restapis/API/models/NAME. The other URLs
+// are used only with the library. The model being compiled gets a separate URL, so that a relative
+// reference cannot lead to another model.
 const (
 	host     = "https://apigateway.amazonaws.com/restapis/"
 	compiled = "https://compiled.invalid/"
@@ -44,11 +44,12 @@ var errReference = errors.New("a model can only refer to its own parts, as #/def
 // loader finds schemas by their URLs, and loads nothing else.
 type loader struct {
 	texts map[string]string
-	name  string // of the model that is compiled
+	// name is the model that is being compiled.
+	name string
 }
 
-// Load implements jsonschema.URLLoader. The id of the API is not compared: an API that was
-// cloned refers to its own models by the id of the first.
+// Load implements jsonschema.URLLoader. It ignores the API ID in the URL, because a cloned API still refers
+// to its own models by the original API's ID.
 func (l *loader) Load(url string) (any, error) {
 	if url == compiled+l.name {
 		text, ok := l.texts[l.name]
@@ -96,12 +97,12 @@ func parseModel(text string) (any, error) {
 // Model is a compiled model.
 type Model struct {
 	shape *shape
-	// quick finds out whether a body fits, without collecting what is wrong.
+	// quick checks whether a body is valid without collecting errors, and full collects them.
 	quick, full *jsonschema.Schema
 }
 
-// Valid returns an *Error if a model, or one that it refers to, has a mistake. It costs less than to
-// compile the model: what models share is looked at once.
+// Valid returns an *Error if a model, or a model that it refers to, is invalid. It is cheaper than
+// compiling the model, because shared models are checked only once.
 func (m *Models) Valid(name string) error {
 	_, err := m.full(name)
 	return err
@@ -122,7 +123,7 @@ func (m *Models) Model(name string) (*Model, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Within a negation, the library stops at the first mistake and records none.
+	// Inside a negation, the library stops at the first error and records no details.
 	twice := map[string]any{"not": map[string]any{"not": map[string]any{"$ref": compiled + name}}}
 	var exists *jsonschema.ResourceExistsError
 	if err := m.compiler.AddResource(quick+name, twice); err != nil && !errors.As(err, &exists) {
@@ -135,7 +136,7 @@ func (m *Models) Model(name string) (*Model, error) {
 	return &Model{shape: shapes{}.of(full), quick: fast, full: full}, nil
 }
 
-// maxExplained is the size of a body up to which Check says all that is wrong with it.
+// maxExplained is the largest body for which Check lists every error.
 const maxExplained = 64 << 10
 
 // Check returns nil if a body fits the model. An empty body counts as {}. The error's text is
@@ -163,7 +164,7 @@ func (m *Model) Check(body []byte) error {
 	return describe(m.full.Validate(document), document)
 }
 
-// compilePattern compiles a pattern of ECMA 262, as far as Go has the same language.
+// compilePattern compiles an ECMA 262 pattern, to the extent that Go's regular expressions support it.
 func compilePattern(pattern string) (jsonschema.Regexp, error) {
 	re, err := regexp.Compile(goPattern(pattern))
 	if err != nil {
@@ -180,7 +181,7 @@ type ecmaPattern struct {
 
 func (p *ecmaPattern) String() string { return p.text }
 
-// goPattern writes \u00e9 as Go does.
+// goPattern converts escapes such as \u00e9 to Go's syntax.
 func goPattern(pattern string) string {
 	var b strings.Builder
 	for pattern != "" {

@@ -1,7 +1,7 @@
-// Package stagecache keeps the responses of stages that have a cache. What may be kept, and
-// for how long, is up to its callers. It is safe for concurrent use.
+// Package stagecache stores the responses of stages that have a cache. Callers decide what is cached and
+// for how long. The package is safe for concurrent use.
 //
-// A cache lives as long as its stage has one: tables come and go without it.
+// A cache exists as long as its stage has caching enabled; it survives the replacement of tables.
 package stagecache
 
 import (
@@ -16,12 +16,12 @@ import (
 const (
 	// MaxEntry is the largest response that AWS's caches take, in bytes.
 	MaxEntry = 1 << 20
-	// memoryOfGB is the memory for each GB of a stage's cacheClusterSize. It is the share of
-	// one edge among several, on machines that have other things to do.
+	// memoryOfGB is the memory allowed for each GB of a stage's cacheClusterSize. It is small because each
+	// edge holds only a share, on a machine that also runs other programs.
 	memoryOfGB = 64 << 20
 	// maxMemory bounds all caches of an edge together.
 	maxMemory = 1 << 30
-	// overhead is about what an entry takes besides its text.
+	// overhead estimates the memory that an entry uses in addition to its content.
 	overhead = 512
 )
 
@@ -51,7 +51,7 @@ type Response struct {
 	size int64
 }
 
-// Caches are those of all stages. The zero value is ready for use.
+// Caches holds the caches of all stages. The zero value is ready for use.
 type Caches struct {
 	mu     sync.Mutex
 	stages map[string]*cache
@@ -83,8 +83,8 @@ func (c *Caches) Get(s *Stage, key string, now time.Time) *Response {
 	return r
 }
 
-// Put keeps a response, in place of the one before. It forgets those that were not used for
-// the longest time if there is no room.
+// Put stores a response, replacing any previous one. If the cache is full, it evicts the least recently
+// used entries.
 func (c *Caches) Put(s *Stage, key string, r *Response) {
 	r.size = int64(len(key)+len(r.Body)) + overhead
 	for name, values := range r.Header {
@@ -105,7 +105,7 @@ func (c *Caches) Put(s *Stage, key string, r *Response) {
 	for in.size > in.Limit {
 		in.entries.RemoveOldest()
 	}
-	// A stage makes room for itself before others do.
+	// Evict this stage's own entries before those of other stages.
 	for c.size > maxMemory && in.entries.Len() > 1 {
 		in.entries.RemoveOldest()
 	}
@@ -140,8 +140,8 @@ func (c *Caches) of(s *Stage) *cache {
 	return in
 }
 
-// Keep forgets the caches of stages that have none any more, or are others than before.
-// current returns the cache that a stage has, nil if it has none.
+// Keep drops the caches of stages whose cache was removed or changed. current returns a stage's current
+// cache, or nil if it has none.
 func (c *Caches) Keep(current func(key string) *Stage) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,8 +1,7 @@
-// Package stagelog is about the logs that a stage of an API writes: the access log, in the
-// stage's own format, and the execution log, in AWS's words.
+// Package stagelog implements the logs of an API's stage: the access log, in the stage's own format, and
+// the execution log, in AWS's wording.
 //
-// A Format makes the line of a request. Logs takes what requests wrote: it keeps the last
-// ones of each stage for postern logs, and passes everything on to a Writer. Neither ever
-// waits, so that no request waits for its log. What a request has to tell is up to package
-// edge.
+// A Format produces the access log line of a request. Logs receives the log entries: it stores the latest
+// requests of each stage for "postern logs", and forwards everything to a Writer. Neither blocks, so no
+// request waits for its log. Package edge decides what is logged.
 package stagelog

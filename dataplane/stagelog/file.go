@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// File is a log file of a limited size. When it is full, it gets the suffix .1, in place of
-// the one before, and a new file begins. It is safe for concurrent use.
+// File is a log file of limited size. When it is full, it is renamed with the suffix .1, replacing the
+// previous such file, and a new file is started. It is safe for concurrent use.
 type File struct {
 	mu    sync.Mutex
 	name  string
@@ -18,7 +18,7 @@ type File struct {
 	size  int64
 }
 
-// OpenFile opens a file, and continues what it has.
+// OpenFile opens a log file for appending.
 func OpenFile(name string, limit int64) (*File, error) {
 	f := &File{name: name, limit: limit}
 	return f, f.open()
@@ -37,7 +37,7 @@ func (f *File) open() error {
 	return nil
 }
 
-// Write appends lines. The file before has only whole writes.
+// Write appends lines. A single write is never split across two files.
 func (f *File) Write(p []byte) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -68,7 +68,7 @@ func (f *File) Close() error {
 	return f.file.Close()
 }
 
-// Shared makes a destination safe for several edges.
+// Shared wraps a writer so that several edges can use it concurrently.
 func Shared(to io.Writer) io.Writer { return &shared{to: to} }
 
 type shared struct {

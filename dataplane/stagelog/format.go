@@ -18,8 +18,7 @@ type part struct{ text, variable string }
 // absent stands for a variable without a value.
 const absent = "-"
 
-// CompileFormat reads a format. Every text is one; a variable that nobody knows never has
-// a value.
+// CompileFormat compiles a format. Every string is a valid format; an unknown variable never has a value.
 func CompileFormat(text string) *Format {
 	// AWS allows a line break at the end only.
 	text = strings.TrimRight(text, "\r\n")
@@ -48,9 +47,9 @@ func (f *Format) literal(text string) *Format {
 	return f
 }
 
-// variableName returns the name that a text begins with. A dot or a hyphen belongs to it
-// only if more of the name follows, and a hyphen only where the name is the user's, as
-// that of a header: $context.status-$context.path has two variables.
+// variableName returns the variable name at the start of text. A dot or hyphen is part of the name only if
+// more of the name follows, and a hyphen only in user-defined names such as headers:
+// $context.status-$context.path has two variables.
 func variableName(text string) string {
 	end := 0
 	for end < len(text) {
@@ -73,9 +72,9 @@ func isWord(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '_'
 }
 
-// Append appends the line of a request, without a line break. value returns the values of
-// $context. They are escaped as text in JSON, or in XML if the format begins with an
-// element, so that nobody's value can end its field, an element or the line.
+// Append appends the log line of a request, without a line break. value looks up $context variables. Values
+// are escaped for JSON, or for XML if the format begins with an element, so that a value can never
+// terminate its field, element or line.
 func (f *Format) Append(line []byte, value func(name string) (string, bool)) []byte {
 	for i := range f.parts {
 		p := &f.parts[i]
@@ -119,7 +118,8 @@ func AppendEscaped(line []byte, v string) []byte {
 		case r == '\u2029':
 			line = append(line, `\u2029`...)
 		default:
-			line = utf8.AppendRune(line, r) // of invalid bytes: U+FFFD
+			// An invalid byte becomes U+FFFD.
+			line = utf8.AppendRune(line, r)
 		}
 	}
 	return line
@@ -139,7 +139,8 @@ func appendXML(line []byte, v string) []byte {
 		case r == '\'':
 			line = append(line, "&#39;"...)
 		case r < ' ' || r >= 0x7f && r < 0xa0 || r == '\u2028' || r == '\u2029':
-			line = append(line, ' ') // XML 1.0 can't have most of them
+			// XML 1.0 forbids most control characters.
+			line = append(line, ' ')
 		default:
 			line = utf8.AppendRune(line, r)
 		}

@@ -9,7 +9,7 @@ const (
 	Info
 )
 
-// LevelOf reads a loggingLevel. Without one there is no log.
+// LevelOf parses a loggingLevel. An empty level disables the log.
 func LevelOf(text string) Level {
 	switch text {
 	case "ERROR":

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// Kept is how many requests of a stage are kept, the latest ones.
+	// Kept is how many of a stage's latest requests are stored.
 	Kept = 100
-	// keptForFollowers is the same while somebody reads them regularly.
+	// keptForFollowers replaces Kept while a client is following the stage's log.
 	keptForFollowers = 10_000
 	// followTime is how long after the last reading a stage counts as followed.
 	followTime = 10 * time.Second
@@ -24,10 +24,10 @@ const (
 	maxPage = 1 << 20
 )
 
-// Logs takes what requests have logged. It is safe for concurrent use, and never waits for
-// anything but its own lock. The zero value is ready for use, and passes nothing on.
+// Logs receives the log entries of requests. It is safe for concurrent use, and blocks only on its own
+// lock. The zero value is ready for use and forwards nothing.
 type Logs struct {
-	// Out gets everything, too; nil: nobody does.
+	// Out, if not nil, also receives every entry.
 	Out *Writer
 
 	mu     sync.Mutex
@@ -35,8 +35,8 @@ type Logs struct {
 	size   int
 }
 
-// kept are the latest requests of a stage. Their positions follow each other without a gap.
-// The first is a time, so that those of a later process are greater.
+// kept holds the latest requests of a stage. Their positions are consecutive. The first position is a
+// timestamp, so positions keep increasing after a restart.
 type kept struct {
 	requests []request
 	next     uint64 // position of the next request
@@ -48,7 +48,7 @@ type request struct {
 	size int
 }
 
-// Add adds a request of a stage, which nobody may change any more.
+// Add stores and forwards a request of a stage. The caller must not modify r afterwards.
 func (l *Logs) Add(api, stage string, r *edgev1.LoggedRequest) {
 	if l.Out != nil {
 		l.Out.add(api, stage, r)
@@ -56,8 +56,7 @@ func (l *Logs) Add(api, stage string, r *edgev1.LoggedRequest) {
 	l.Note(api, stage, r)
 }
 
-// Note adds a request to what is kept, but does not pass it on: its stage has not asked for
-// a log of it.
+// Note stores a request without forwarding it, for stages that have logging disabled.
 func (l *Logs) Note(api, stage string, r *edgev1.LoggedRequest) {
 	size := proto.Size(r)
 	l.mu.Lock()
@@ -73,7 +72,7 @@ func (l *Logs) Note(api, stage string, r *edgev1.LoggedRequest) {
 	for len(s.requests) > limit {
 		l.forget(s)
 	}
-	// A busy stage makes room itself. Only if it has nothing else to give, others do.
+	// Evict the busy stage's own requests first, and those of other stages only when it has none to spare.
 	for l.size > maxKept && len(s.requests) > 1 {
 		l.forget(s)
 	}
@@ -90,7 +89,7 @@ func (l *Logs) Note(api, stage string, r *edgev1.LoggedRequest) {
 	}
 }
 
-// stage returns what is kept of a stage. l.mu is held.
+// stage returns the stored requests of a stage. l.mu is held.
 func (l *Logs) stage(api, name string) *kept {
 	key := api + "/" + name
 	s := l.stages[key]
@@ -104,7 +103,7 @@ func (l *Logs) stage(api, name string) *kept {
 	return s
 }
 
-// forget forgets the oldest request of a stage. l.mu is held.
+// forget evicts the oldest request of a stage. l.mu is held.
 func (l *Logs) forget(s *kept) {
 	l.size -= s.requests[0].size
 	s.requests[0] = request{}
@@ -131,7 +130,8 @@ func (l *Logs) Read(edge string, q *edgev1.LogQuery) *edgev1.LogPage {
 	from := 0
 	switch {
 	case !again || after < first:
-		if again && first-after < 1<<32 { // else the position is of another process
+		// A larger gap means that the position came from an earlier process.
+		if again && first-after < 1<<32 {
 			page.Missed = first - after
 		}
 	default:

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// shown is how many characters of a secret AWS's logs have, at its end.
+// shown is how many trailing characters of a secret appear in AWS's logs.
 const shown = 6
 
 // Hide returns a secret as it stands in AWS's logs, such as ********bMZHBg. A short one is
@@ -17,17 +17,19 @@ func Hide(secret string) string {
 	return strings.Repeat("*", len(secret)-shown) + secret[len(secret)-shown:]
 }
 
-// minSecret is the length from which a secret is hidden wherever it stands. A shorter one
-// could be any word.
+// minSecret is the minimum length for a secret to be masked wherever it appears. A shorter secret could be
+// an ordinary word.
 const minSecret = 8
 
-// Hider hides secrets in texts, wherever a mapping or an event has put them.
+// Hider returns a Replacer that masks the secrets wherever a mapping or an event has put them.
 func Hider(secrets []string) *strings.Replacer {
 	var pairs []string
 	for _, s := range secrets {
 		if _, token, ok := strings.Cut(s, " "); ok && len(token) >= minSecret {
-			pairs = append(pairs, s, Hide(s)) // before its part
-			s = token                         // of Bearer TOKEN
+			// Add the whole value first, so that it matches before the token inside it.
+			pairs = append(pairs, s, Hide(s))
+			// Also mask the token in "Bearer TOKEN".
+			s = token
 		}
 		if len(s) < minSecret {
 			continue

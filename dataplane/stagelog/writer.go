@@ -17,24 +17,26 @@ import (
 )
 
 const (
-	// maxWaiting bounds what waits to be written, in bytes, and maxQueue in requests.
+	// maxWaiting limits the queue of unwritten entries in bytes, and maxQueue limits it in requests.
 	maxWaiting = 16 << 20
 	maxQueue   = 1 << 14
-	// lastChance is how long a destination may take for the rest when the process ends.
+	// lastChance is how long the destination has to accept the remaining entries at shutdown.
 	lastChance = 2 * time.Second
-	// enough is how much is written at once, in bytes, while more waits.
+	// enough is the batch size, in bytes, at which the buffer is flushed even though more entries are
+	// queued.
 	enough = 64 << 10
 )
 
-// Writer writes logs to a destination, a JSON object a line. If the destination is too slow,
-// or fails, it drops requests, counts their lines, and says so in the log.
+// Writer writes logs to a destination, one JSON object per line. If the destination is too slow or fails,
+// the Writer drops requests and reports the number of lost lines in the log.
 type Writer struct {
 	to      io.Writer
 	edge    string
 	log     *slog.Logger
 	queue   chan queued
 	waiting atomic.Int64 // bytes
-	lost    atomic.Int64 // lines that the log does not mention yet
+	// lost counts the dropped lines that have not been reported yet.
+	lost    atomic.Int64
 	dropped prometheus.Counter
 }
 
@@ -74,8 +76,8 @@ func (w *Writer) drop(lines int) {
 	w.dropped.Add(float64(lines))
 }
 
-// Run writes until ctx ends, and then what waits. A destination that never returns, such as
-// a pipe that nobody reads, is left behind.
+// Run writes entries until ctx is done, and then flushes the queue. It abandons a destination that blocks
+// forever, such as a pipe that nobody reads.
 func (w *Writer) Run(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() {
@@ -92,7 +94,8 @@ func (w *Writer) Run(ctx context.Context) error {
 }
 
 func (w *Writer) write(ctx context.Context) {
-	var text bytes.Buffer // of whole lines
+	// text contains only complete lines.
+	var text bytes.Buffer
 	lines, failing := 0, false
 	flush := func() {
 		if text.Len() == 0 {
@@ -113,7 +116,8 @@ func (w *Writer) write(ctx context.Context) {
 		select {
 		case item = <-w.queue:
 		default:
-			flush() // whoever reads the log gets everything so far
+			// Flush, so that readers of the log see everything so far.
+			flush()
 			select {
 			case item = <-w.queue:
 			case <-ctx.Done():
@@ -156,7 +160,8 @@ type line struct {
 func encode(out *bytes.Buffer, l line) {
 	enc := json.NewEncoder(out)
 	enc.SetEscapeHTML(false)
-	_ = enc.Encode(l) // neither fails
+	// Neither encoding a line nor writing to memory can fail.
+	_ = enc.Encode(l)
 }
 
 func stamp(nano int64) string { return time.Unix(0, nano).UTC().Format(time.RFC3339Nano) }

@@ -19,8 +19,8 @@ type Quota struct {
 	Offset int32
 }
 
-// known returns what is allowed in the period that begins with a day, and what is used
-// of it at least.
+// known returns the allowance for the period that begins on the day first, and a lower bound on how much of
+// it is used.
 func (q *Quota) known(use *edgev1.QuotaUse, first int32) (allowed, used int64) {
 	if use != nil && use.GetFirstDay() == first {
 		return use.GetAllowed(), use.GetUsed()
@@ -28,13 +28,12 @@ func (q *Quota) known(use *edgev1.QuotaUse, first int32) (allowed, used int64) {
 	return q.Limit, 0
 }
 
-// Counts counts the calls of clients and reports them to the control plane. The zero
-// value is ready for use.
+// Counts counts the calls of clients and reports them to the control plane. The zero value is ready for
+// use.
 //
-// A client is refused when its quota is used up by what the control plane knows, or by
-// the calls at this edge alone. So no quota ends early, and the calls that the edges
-// don't know of each other in the end are those of one round trip: the less is left, the
-// sooner an edge reports (quota.Reserve).
+// A client is refused when either the control plane's count or this edge's own count has reached its quota,
+// so a quota never runs out early. An edge reports sooner as the remainder shrinks (quota.Reserve), so a
+// quota is exceeded only by the calls made during one round trip.
 type Counts struct {
 	mu      sync.RWMutex
 	clients map[Client]*counter
@@ -51,9 +50,12 @@ type Counts struct {
 type counter struct {
 	mu     sync.Mutex
 	client Client
-	own    *period // its calls at this edge, or at all that count together
-	day    int32   // of the last call
-	held   int64   // those that no report has
+	// own counts the client's calls at this edge, or at all edges that count together.
+	own *period
+	// day is the day of the last call.
+	day int32
+	// held counts the calls that are not in any report yet.
+	held   int64
 	days   []*edgev1.Calls
 	queued bool // in reports.queue
 }
@@ -105,8 +107,8 @@ func (c *counter) take(q *Quota, use *edgev1.QuotaUse, edges int, day int32) (ok
 	return true, due, queue
 }
 
-// add adds a client, and drops those that have not called today when their number has
-// doubled.
+// add adds a client. Whenever the number of clients has doubled, it drops the clients that have not called
+// today.
 func (c *Counts) add(client Client, now time.Time) *counter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -129,18 +131,20 @@ func (c *Counts) add(client Client, now time.Time) *counter {
 	return one
 }
 
-// idle reports whether a client has not called today and nothing of it is to be reported.
+// idle reports whether a client has not called today and has no unreported calls.
 func (c *counter) idle(today int32) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return !c.queued && c.day != today
 }
 
-// drain returns the calls that no report has.
+// drain removes and returns the calls that are not in any report yet.
 func (c *counter) drain() []*edgev1.Calls {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	days := c.days
-	c.days, c.held, c.queued = nil, 0, false
+	c.days = nil
+	c.held = 0
+	c.queued = false
 	return days
 }

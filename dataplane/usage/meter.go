@@ -15,21 +15,22 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// Meter has the limits and the counts of one edge, and keeps on disk what must outlast a
-// restart: the number of edges, since an edge without control plane keeps its share; and
-// the calls that were not reported when the edge was stopped. Those of an edge that is
-// killed are lost. The zero value keeps nothing on disk.
+// Meter holds the limits and counts of one edge. It stores two things on disk so that they survive a
+// restart: the number of edges, so that the edge keeps its share without a control plane, and the calls
+// that were still unreported when it stopped. A killed edge loses its unreported calls. The zero value
+// stores nothing on disk.
 type Meter struct {
 	Throttles
 	Counts
 	files durable.Files
-	path  string // of the file; empty: none
+	// path is the state file, or empty if there is none.
+	path string
 }
 
 const meterFile = "usage"
 
-// Open reads the file in the edge's data folder, if there is a folder. The random source
-// is that of the numbers of runs; nil: crypto/rand.
+// Open reads the state file in the edge's data directory, if dir is not empty. random generates the run
+// IDs; nil means crypto/rand.
 func (m *Meter) Open(files durable.Files, dir string, random io.Reader) error {
 	if random == nil {
 		random = rand.Reader
@@ -58,12 +59,13 @@ func (m *Meter) Open(files durable.Files, dir string, random io.Reader) error {
 	if len(kept.GetUnsent()) == 0 {
 		return nil
 	}
-	// Not twice, if the edge is killed later: its numbers would then be those of other calls.
+	// Load these reports only once. If the edge were killed and loaded them again, their sequence numbers
+	// could belong to other calls.
 	m.reports.unsent = kept.GetUnsent()
 	return m.keep(nil)
 }
 
-// Share says how many edges share the limits, and keeps the number.
+// Share sets and stores the number of edges that share the limits.
 func (m *Meter) Share(edges int) error {
 	if edges == m.Edges() {
 		return nil
@@ -72,14 +74,14 @@ func (m *Meter) Share(edges int) error {
 	return m.keep(nil)
 }
 
-// Take counts a call of a client at the time now, unless its quota is used up. use is what
-// the control plane has told about one period, nil if the quota's limit holds and little
-// is used. Without a quota, all calls are counted.
+// Take counts a client's call at the time now, unless its quota is used up. use is the control plane's
+// report for one period; it is nil if the quota's own limit applies and little of it is used. Without a
+// quota, all calls are counted.
 func (m *Meter) Take(client Client, q *Quota, use *edgev1.QuotaUse, now time.Time) bool {
 	return m.take(client, q, use, m.Edges(), now)
 }
 
-// Close keeps what was not reported. No calls may be counted any more.
+// Close stores the unreported calls. No calls may be counted afterwards.
 func (m *Meter) Close() error {
 	r := &m.reports
 	r.mu.Lock()

@@ -14,15 +14,16 @@ const (
 	maxReport = 1000
 )
 
-// reports has what the control plane doesn't know yet. A report stays the first until it
-// is recorded, so it can be repeated and is counted once.
+// reports queues the usage that the control plane doesn't know yet. A report stays at the front of the
+// queue until it is recorded, so it can be resent and is still counted once.
 type reports struct {
 	mu       sync.Mutex
 	run      string
 	sequence uint64
-	queue    []*counter // with calls that no report has
-	unsent   []*edgev1.Usage
-	last     time.Time // when the last report was made
+	// queue lists the counters that have calls which are not in any report yet.
+	queue  []*counter
+	unsent []*edgev1.Usage
+	last   time.Time // when the last report was made
 }
 
 func (r *reports) add(c *counter) {
@@ -31,7 +32,7 @@ func (r *reports) add(c *counter) {
 	r.queue = append(r.queue, c)
 }
 
-// Wake sets what is called when a report is due at once.
+// Wake sets the function that is called when a report becomes urgent.
 func (c *Counts) Wake(f func()) { c.wake.Store(&f) }
 
 // Report returns the report to send at the time now, nil if none is due. It returns the
@@ -41,7 +42,8 @@ func (c *Counts) Report(now time.Time) *edgev1.Usage {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.unsent) == 0 && (c.urgent.Load() || now.Sub(r.last) >= reportEvery) {
-		c.urgent.Store(false) // first, so that a call that is counted too late wakes again
+		// Clear the flag first, so that a call which misses this report triggers another.
+		c.urgent.Store(false)
 		if r.make(); len(r.queue) > 0 {
 			c.urgent.Store(true)
 		}
@@ -70,7 +72,7 @@ func (r *reports) make() {
 	r.unsent = append(r.unsent, u)
 }
 
-// Recorded says that a report is committed.
+// Recorded marks a report as committed by the control plane.
 func (c *Counts) Recorded(run string, sequence uint64) {
 	r := &c.reports
 	r.mu.Lock()

@@ -15,15 +15,17 @@ type Limit struct {
 
 // Throttles limits the rate of calls, by method or by client. The zero value is ready for use.
 type Throttles struct {
-	mu    sync.RWMutex
-	apis  map[string]map[string]*bucket // by id of the API or usage plan, and the whole key
-	edges atomic.Int64                  // that share the limits; 0: unknown
-	// sweepAt is the number of APIs from which Keep looks for those that are gone.
+	mu sync.RWMutex
+	// apis is keyed by the ID of the API or usage plan, and then by the whole key.
+	apis map[string]map[string]*bucket
+	// edges is the number of edges that share the limits, or 0 if it is unknown.
+	edges atomic.Int64
+	// sweepAt is the number of APIs at which Keep next looks for deleted APIs.
 	sweepAt int
 }
 
-// Share says how many edges share the limits. Until it is called, this edge has all of
-// them.
+// Share sets the number of edges that share the limits. Until it is called, this edge allows the full
+// limits.
 func (t *Throttles) Share(edges int) { t.edges.Store(int64(edges)) }
 
 // Edges returns how many edges share the limits; 0: unknown.
@@ -59,8 +61,7 @@ func (t *Throttles) add(api, key string, limit Limit, now time.Time) *bucket {
 	return b
 }
 
-// minSweep is the number of APIs below which those that are gone cost too little to look
-// for them.
+// minSweep is the number of APIs below which sweeping for deleted APIs is not worthwhile.
 const minSweep = 64
 
 // Keep drops the counters of the APIs and usage plans that no longer exist. Ids are never used again, so

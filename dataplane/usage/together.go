@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Together has what edges of one process count as if they were one: a limit then holds to
-// the call, wherever the calls arrive. The zero value is ready for use.
+// Together holds the counters that the edges of one process share. Limits are then exact, regardless of
+// which edge receives a call. The zero value is ready for use.
 type Together struct {
 	Throttles
 	mu      sync.Mutex
@@ -20,7 +20,7 @@ type period struct {
 	calls int64
 }
 
-// of returns the calls of a client at all edges; at this one alone if t is nil.
+// of returns a client's count at all edges, or a count for this edge alone if t is nil.
 func (t *Together) of(client Client) *period {
 	if t == nil {
 		return &period{}
@@ -38,10 +38,11 @@ func (t *Together) of(client Client) *period {
 	return p
 }
 
-// Join makes an edge count with others, before its first call.
+// Join makes the edge share its counters with other edges. It must be called before the edge's first
+// request.
 func (m *Meter) Join(t *Together) { m.together = t }
 
-// Allow is that of Throttles, for all edges that count together.
+// Allow is like Throttles.Allow, across all edges that count together.
 func (m *Meter) Allow(key string, limit Limit, now time.Time) bool {
 	if m.together != nil {
 		return m.together.Allow(key, limit, now)
@@ -49,7 +50,7 @@ func (m *Meter) Allow(key string, limit Limit, now time.Time) bool {
 	return m.Throttles.Allow(key, limit, now)
 }
 
-// Keep is that of Throttles, likewise.
+// Keep is like Throttles.Keep, across all edges that count together.
 func (m *Meter) Keep(exists func(id string) bool) {
 	if m.together != nil {
 		m.together.Keep(exists)

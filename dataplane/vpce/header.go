@@ -18,18 +18,19 @@ import (
 // everything that load balancers add.
 const headerSize = 4096
 
-// startSize is the size of version 2's beginning: signature, command, family and
-// length of the rest.
+// startSize is the size of the fixed part of a version 2 header: signature, command, family and length of
+// the rest.
 const startSize = 16
 
-// proxied is what a trusted peer says about a connection.
+// proxied is a trusted peer's description of a connection.
 type proxied struct {
-	// own means that the peer speaks for itself, for example in a health check, or
-	// does not know the client's address. The connection's own addresses then count.
-	own      bool
-	source   netip.Addr
-	called   netip.Addr // the peer's own address
-	endpoint string     // empty: the header names none
+	// own is true if the peer connects on its own behalf, for example for a health check, or does not know
+	// the client's address. The connection's own addresses are then used.
+	own    bool
+	source netip.Addr
+	called netip.Addr // the peer's own address
+	// endpoint is the VPC endpoint ID from the header, if there is one.
+	endpoint string
 }
 
 var errNoProxyHeader = errors.New("trusted peer sent no PROXY header")
@@ -112,11 +113,10 @@ const (
 	unknownAddress = 0x00 // AF_UNSPEC
 )
 
-// checkVersion2 checks size and checksum of a header of version 2. The library
-// refuses a client whose address the peer does not know, such as that of a Unix
-// socket, though the specification lets the receiver use the connection's own
-// addresses, as it demands for version 1. checkVersion2 reads such a header itself
-// and returns true.
+// checkVersion2 checks the size and checksum of a version 2 header. The library rejects a header without a
+// usable client address, such as one for a Unix socket. The specification lets the receiver use the
+// connection's own addresses in that case, and requires it for version 1. So checkVersion2 consumes such a
+// header itself and returns true.
 func checkVersion2(r *bufio.Reader) (own bool, err error) {
 	start, err := r.Peek(startSize)
 	if err != nil {

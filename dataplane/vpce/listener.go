@@ -51,7 +51,7 @@ type Arrival struct {
 // Private reports whether the connection came through a VPC endpoint.
 func (a *Arrival) Private() bool { return a.Endpoint != "" }
 
-// Config is what a Listener needs.
+// Config configures a Listener.
 type Config struct {
 	Directory Directory
 	// Public is true for the public listener, false for that of a network interface.
@@ -81,7 +81,8 @@ func (l *Listener) Accept() (net.Conn, error) {
 		}
 		remote := addrOf(raw.RemoteAddr())
 		if l.trusts(remote) {
-			// Its header is read with the first Read, off the accepting goroutine.
+			// The PROXY header is read by the first Read, so that it does not block the accepting
+			// goroutine.
 			return &Conn{Conn: raw, listener: l, in: bufio.NewReaderSize(raw, headerSize)}, nil
 		}
 		a, ok := l.Arrival(remote, addrOf(raw.LocalAddr()))
@@ -113,10 +114,9 @@ func (l *Listener) Arrival(remote, local netip.Addr) (*Arrival, bool) {
 	return &Arrival{Endpoint: id, VPC: e.VPC(), Source: source, Interface: e.Interface()}, true
 }
 
-// proxiedArrival decides whether a connection that a trusted peer forwards is
-// admitted. If the header names no endpoint, the client may have called the address
-// of one, which the peer has. The source in the header of an endpoint's connection is
-// already the address in the VPC.
+// proxiedArrival decides whether to admit a connection that a trusted peer forwards. If the header names no
+// endpoint, the address that the client called may still identify one. For a connection through an
+// endpoint, the header's source is already the address in the VPC.
 func (l *Listener) proxiedArrival(p proxied) (*Arrival, bool) {
 	id, e := p.endpoint, Endpoint(nil)
 	if id != "" {

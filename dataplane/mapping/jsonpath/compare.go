@@ -45,7 +45,8 @@ func compare(r *reader, operator string, left, right any) (bool, error) {
 		want, number := right.(int64)
 		return ok && number && int64(n) == want, nil
 	}
-	empty, _ := right.(bool) // of operator empty
+	// This is the operand of the operator "empty".
+	empty, _ := right.(bool)
 	return ok && (n == 0) == empty, nil
 }
 
@@ -61,7 +62,7 @@ func size(v any) (int, bool) {
 	return 0, false
 }
 
-// kindOf tells kinds of values apart for the strict comparisons.
+// kindOf classifies a value for the strict comparisons.
 func kindOf(v any) int {
 	switch v.(type) {
 	case nil:
@@ -106,7 +107,7 @@ func exact(v any) (*big.Float, bool) {
 	return big.NewFloat(f), true
 }
 
-// equal compares values. A number equals a text that is written like it.
+// equal compares two values. A number equals a string with the same digits.
 func (r *reader) equal(left, right any, depth int) (bool, error) {
 	if err := r.spend(1); err != nil {
 		return false, err

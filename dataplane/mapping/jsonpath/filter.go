@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// condition is what stands in the parentheses of [?()].
+// condition is a filter expression, the part inside [?()].
 type condition interface {
 	holds(r *reader, item any) (bool, error)
 }
@@ -21,7 +21,8 @@ type (
 	comparison struct {
 		left, right operand
 		operator    string
-		pattern     *regexp.Regexp // of =~
+		// pattern is set for the operator =~.
+		pattern *regexp.Regexp
 	}
 )
 
@@ -100,7 +101,7 @@ func (c *compiler) term() (condition, error) {
 	return cond, err
 }
 
-// operators, longer ones before those that they begin with.
+// operators lists the comparison operators. Each comes before any operator that is a prefix of it.
 var operators = []string{"===", "!==", "==", "!=", "<=", ">=", "=~", "<", ">",
 	"in", "nin", "subsetof", "anyof", "noneof", "size", "empty", "contains"}
 

@@ -2,7 +2,7 @@ package jsonpath
 
 import "math"
 
-// functions can stand at the end of a path, such as length() in $.items.length().
+// functions lists the functions that may end a path, such as length() in $.items.length().
 var functions = map[string]func(any) any{
 	"length": length,
 	"size":   length,
@@ -73,7 +73,8 @@ func sum(numbers []float64) float64 {
 	return total
 }
 
-// aggregate makes a function of the numbers in a list. Without any, the result is null.
+// aggregate builds a path function that applies f to the numbers in a list. The result is null if the list
+// has no numbers.
 func aggregate(f func([]float64) float64) func(any) any {
 	return func(v any) any {
 		list, ok := v.(*List)

@@ -22,12 +22,12 @@ var (
 	errLong  = fmt.Errorf("a number has more than %d digits", maxDigits)
 )
 
-// Parse reads a document. It accepts more than JSON: names and strings without
-// quotes or in single quotes, superfluous commas, and anything after the document.
-// A text that begins like no JSON value is a string.
+// Parse parses a document. It accepts more than JSON: names and strings without quotes or in single quotes,
+// superfluous commas, and anything after the document. Input that does not start like a JSON value is
+// parsed as a string.
 func Parse(text string) (any, error) { return new(Room).Parse(text) }
 
-// Parse is the function Parse, with values in the room.
+// Parse is like the package-level Parse, but allocates values from r.
 func (r *Room) Parse(text string) (any, error) {
 	p := parser{text: text, room: r}
 	p.space()
@@ -46,11 +46,11 @@ type parser struct {
 	depth int
 	open  *open
 	room  *Room
-	// shared means that the value is for several goroutines: reading must not change it.
+	// shared is true if several goroutines will read the value, so that reading must not modify it.
 	shared bool
 }
 
-// place is where a value stands, which determines the characters that end an unquoted one.
+// place is the syntactic position of a value. It determines which characters end an unquoted value.
 type place uint8
 
 const (
@@ -99,8 +99,8 @@ func (p *parser) value(where place) (any, error) {
 	return bare(p.word(where))
 }
 
-// integer reads an integer of up to 18 digits with nothing around it. Otherwise it reads
-// nothing.
+// integer reads a value that consists solely of an integer of up to 18 digits. For any other value it
+// consumes nothing.
 func (p *parser) integer(where place) (int64, bool) {
 	n, at := int64(0), p.at
 	for ; at < len(p.text) && '0' <= p.text[at] && p.text[at] <= '9'; at++ {
@@ -140,7 +140,7 @@ func bare(word string) (any, error) {
 	return number(word)
 }
 
-// number returns the number that a word is, or else the word.
+// number parses word as a number, or returns it unchanged if it is not one.
 func number(word string) (any, error) {
 	digits, real := 0, false
 	for i := range len(word) {
@@ -263,7 +263,7 @@ func (p *parser) member() error {
 	return nil
 }
 
-// memberValue is value for that of a member, which is an unread text if it is one.
+// memberValue is like value, but returns a string in its lazy form, unread.
 func (p *parser) memberValue() (any, error) {
 	p.space()
 	if p.shared || p.at == len(p.text) || p.text[p.at] != '"' && p.text[p.at] != '\'' {
@@ -321,7 +321,8 @@ func (p *parser) escaped(quote byte) (string, error) {
 			if err := p.escape(&b); err != nil {
 				return "", err
 			}
-		case c < ' ' || c == 0x7f: // left out, as API Gateway does if the string has an escape
+		case c < ' ' || c == 0x7f:
+			// API Gateway drops control characters from a string that contains an escape.
 		default:
 			b.WriteByte(c)
 		}

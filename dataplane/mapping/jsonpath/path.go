@@ -17,9 +17,11 @@ const (
 
 // Path is a compiled path.
 type Path struct {
-	steps    []step
-	function string // applied to what the steps select
-	definite bool   // it has at most one value
+	steps []step
+	// function, if set, is applied to the values that the steps select.
+	function string
+	// definite is true if the path selects at most one value.
+	definite bool
 }
 
 type stepKind uint8
@@ -39,8 +41,9 @@ type step struct {
 	names   []string
 	indexes []int
 	from    int
-	to      int // of a slice; noEnd for its last item
-	where   condition
+	// to is the end of a slice, or noEnd if the slice extends to the last item.
+	to    int
+	where condition
 }
 
 const noEnd = int(^uint(0) >> 1)
@@ -266,9 +269,9 @@ const noDefault = -noEnd
 // ErrBudget is returned when a path takes longer than its caller allows.
 var ErrBudget = errors.New("the path visits too many values")
 
-// Read returns what a path selects in a document: for a definite path its value, or
-// false if there is none, and for any other a list. It takes 1 from the budget for each
-// value that it visits.
+// Read returns the values that a path selects in a document. A definite path yields its single value, or
+// false if there is none; any other path yields a list. Read decrements budget for each value that it
+// visits.
 func (p *Path) Read(document any, budget *int) (any, bool, error) {
 	r := reader{root: document, budget: budget}
 	return r.read(p, document)
@@ -358,8 +361,8 @@ func (r *reader) single(s *step, v any) (any, bool, error) {
 	return picked, true, nil
 }
 
-// walk collects the values that the steps select. It returns false if a value that the
-// path requires is missing, which can only be before its first step to several values.
+// walk collects the values that the steps select. It returns false if a required value is missing. Values
+// are required only up to the first step that can select several values.
 func (r *reader) walk(steps []step, v any, required bool, depth int) (bool, error) {
 	if err := r.spend(1); err != nil {
 		return false, err
@@ -456,7 +459,8 @@ func bound(i, n int) int {
 // descend applies the steps to a value, then to each one below it.
 func (r *reader) descend(steps []step, v any, depth int) error {
 	if depth > MaxDepth {
-		return ErrBudget // a template put the value into itself
+		// A template has made the value contain itself.
+		return ErrBudget
 	}
 	var below []any
 	switch v := v.(type) {

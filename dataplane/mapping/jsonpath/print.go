@@ -29,9 +29,10 @@ func AppendText(dst []byte, v any, max int) ([]byte, error) {
 }
 
 type printer struct {
-	dst     []byte
-	max     int
-	slashes bool // escape them
+	dst []byte
+	max int
+	// slashes is true if slashes are escaped.
+	slashes bool
 }
 
 func (p *printer) full(depth int) bool { return len(p.dst) > p.max || depth > MaxDepth }
@@ -77,7 +78,8 @@ func (p *printer) json(v any, depth int) error {
 		p.dst = strconv.AppendInt(p.dst, v, 10)
 	case float64:
 		if math.IsInf(v, 0) || math.IsNaN(v) {
-			p.dst = append(p.dst, "null"...) // JSON has no word for it
+			// JSON cannot represent this number.
+			p.dst = append(p.dst, "null"...)
 		} else {
 			p.dst = appendDouble(p.dst, v)
 		}

@@ -2,8 +2,8 @@ package jsonpath
 
 import "sync"
 
-// open holds the members and items of the objects and arrays that a parser is within.
-// Their number is known only at their end, when they move to room of exactly their size.
+// open holds the members and items of the objects and arrays that are still being parsed. When an object or
+// array ends, its size is known and its contents move to a slice of exactly that size.
 type open struct {
 	members []Member
 	items   []any
@@ -11,7 +11,7 @@ type open struct {
 
 var opens = sync.Pool{New: func() any { return new(open) }}
 
-// maxOpen is how many members and items a pooled one may keep room for.
+// maxOpen is the largest capacity, in members and items, that a pooled open may retain.
 const maxOpen = 256
 
 func (o *open) release() {
@@ -24,7 +24,7 @@ func (o *open) release() {
 	opens.Put(o)
 }
 
-// Room is memory for the values of documents. The zero value is ready for use.
+// Room is an arena for the values of documents. The zero value is ready for use.
 type Room struct {
 	members pieces[Member]
 	items   pieces[any]
@@ -32,8 +32,8 @@ type Room struct {
 	texts   pieces[string]
 }
 
-// Reset makes the memory free for other documents. Nobody may use a map or a list from before
-// any more; texts and numbers stay valid.
+// Reset frees the memory for reuse by other documents. Maps and lists from earlier documents must no longer
+// be used; strings and numbers stay valid.
 func (r *Room) Reset() {
 	r.members.reset()
 	r.items.reset()
@@ -41,15 +41,16 @@ func (r *Room) Reset() {
 	r.texts.reset()
 }
 
-// pieces is memory for values of one type, got for several at once.
+// pieces allocates values of one type in chunks.
 type pieces[T any] struct {
 	free, all []T
-	taken     int // since the last reset
+	// taken counts the values allocated since the last reset.
+	taken int
 }
 
 const (
 	atOnce = 8
-	// maxKept is how many values there is room for after a reset.
+	// maxKept is the maximum capacity, in values, that is retained across a reset.
 	maxKept = 1024
 )
 
@@ -64,8 +65,8 @@ func (p *pieces[T]) take(n int) []T {
 	return part
 }
 
-// reset keeps what was got last, or gets room for all that was taken: the next document is
-// probably as large.
+// reset keeps the latest chunk, or allocates one that is large enough for everything taken, since the next
+// document is probably of a similar size.
 func (p *pieces[T]) reset() {
 	switch {
 	case p.taken > maxKept:
@@ -102,8 +103,8 @@ func (p *parser) closeObject(start int) *Map {
 	return m
 }
 
-// repeated reports whether a name occurs twice in a few members. The last one counts,
-// at the place of the first.
+// repeated reports whether a name occurs twice in a short list of members. For duplicate names, the last
+// value wins and takes the position of the first.
 func repeated(members []Member) bool {
 	for i := range members {
 		for j := range i {

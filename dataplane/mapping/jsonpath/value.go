@@ -29,11 +29,11 @@ type Map struct {
 	index   map[string]int // by name; nil while there are few members
 }
 
-// fewMembers is how many members are found faster by looking at each than by hashing.
+// fewMembers is the size up to which a linear search is faster than hashing.
 const fewMembers = 12
 
-// unread is a text of a document that nobody has read yet. Only members have one, and only
-// this package sees it: a text takes memory when it becomes a value, and most are never read.
+// unread is a member's string value that has not been read yet. It never leaves this package. Converting a
+// string to an interface value allocates, and most strings are never read.
 type unread *string
 
 // read returns the value of a member.

@@ -2,7 +2,7 @@ package template
 
 import "strings"
 
-// directives are the words after # that aren't text.
+// directives is the set of words that form a directive after #.
 var directives = map[string]bool{
 	"set": true, "if": true, "elseif": true, "else": true, "end": true, "foreach": true, "break": true, "stop": true,
 	"macro": true, "define": true, "literal": true, "evaluate": true, "parse": true, "include": true,
@@ -182,7 +182,7 @@ func (p *parser) define(start int) (node, error) {
 	return &define{slot: name.slot, value: &defined{body: body, at: p.here(start)}}, err
 }
 
-// literal reads a block whose text stays as it is.
+// literal reads a block whose text is output verbatim.
 func (p *parser) literal(start int) (node, error) {
 	if _, err := p.arguments(); err != nil {
 		return nil, err

@@ -8,18 +8,18 @@ import (
 	"github.com/posternhq/postern/dataplane/mapping/jsonpath"
 )
 
-// members are those of the objects that have the same ones for every request.
+// members lists the members of the built-in objects whose members are the same for every request.
 var members = map[int][]string{
 	slotInput: {"body", "json/1", "path/1", "params/1", "params/0", "getBody/0"},
 	slotUtil:  {"escapeJavaScript/1", "parseJson/1", "urlEncode/1", "urlDecode/1", "base64Encode/1", "base64Decode/1"},
 }
 
-// Doubts returns the references that can't have been meant: those that are an empty text for
-// every request, because $input or $util has no such member, and those whose path is wrong, so
-// that calls fail there. Neither is a mistake in the language.
+// Doubts returns the references that are probably errors, although they are valid syntax. These are
+// references to a member that $input or $util does not have, which always render as empty, and references
+// with an invalid JSON path, which fail the call.
 func (t *Template) Doubts() []*Error { return t.doubts }
 
-// check notes a reference that can't have a value.
+// check records a doubt for a reference that can never have a value.
 func (n *names) check(r *reference) {
 	known := members[r.slot]
 	if len(known) == 0 || len(r.parts) == 0 || r.parts[0].kind == index {
@@ -49,7 +49,7 @@ func (n *names) check(r *reference) {
 	})
 }
 
-// checkPath notes a constant path that can't be read.
+// checkPath records a doubt for a constant JSON path that can't be parsed.
 func (n *names) checkPath(p *part) {
 	c, _ := p.args[0].(constant)
 	text, ok := c.value.(string)

@@ -16,7 +16,7 @@ func (p *parser) space() {
 	}
 }
 
-// unexpected reports what stands here, after what was expected.
+// unexpected returns an error that states what was expected and what was found.
 func (p *parser) unexpected(expected string) error {
 	if p.at == len(p.text) {
 		return p.errorAt(p.at, "%s: the template ends here", expected)
@@ -28,7 +28,8 @@ func (p *parser) unexpected(expected string) error {
 	return p.errorAt(p.at, "%s: found %.20q", expected, rest)
 }
 
-// operators by precedence, the weakest first. Each has a sign and a word, if any.
+// operators lists the binary operators by precedence, lowest first. Each has a symbol and may also have a
+// keyword.
 var operators = [][]struct {
 	sign, word string
 	op         operator
@@ -86,7 +87,7 @@ func (p *parser) operator(level int) (operator, bool) {
 	return 0, false
 }
 
-// keyword skips a word, unless it goes on.
+// keyword consumes word, unless it is only the prefix of a longer word.
 func (p *parser) keyword(word string) bool {
 	if !strings.HasPrefix(p.text[p.at:], word) {
 		return false
@@ -129,7 +130,7 @@ func (p *parser) operand() (expr, error) {
 	return e, nil
 }
 
-// primary reads what can stand wherever a value can: also as an argument, in a list or in a map.
+// primary reads an expression that is allowed wherever a value is, including arguments, lists and maps.
 func (p *parser) primary() (expr, error) {
 	if err := p.enter(); err != nil {
 		return nil, err
@@ -149,7 +150,8 @@ func (p *parser) primary() (expr, error) {
 	case c == '"' || c == '\'':
 		return p.quoted(c)
 	case c == '\\' && (p.peek(1) == '"' || p.peek(1) == '\''):
-		// Escaped once too often, as happens in definitions. API Gateway takes it for the quote.
+		// The quote was escaped once too often, which is common in API definitions. API Gateway treats it
+		// as a plain quote.
 		p.at++
 		return p.quoted(p.peek(0))
 	case c == '[':
@@ -211,8 +213,8 @@ func (p *parser) number() (expr, error) {
 	return constant{n}, nil
 }
 
-// quoted reads a text in quotes. A quote in it is written twice. References and
-// directives in double quotes are replaced, and so is the escape \uXXXX, the only one.
+// quoted reads a string literal, in which a quote is escaped by doubling it. In double quotes, references
+// and directives are evaluated, and \uXXXX is the only escape sequence.
 func (p *parser) quoted(quote byte) (expr, error) {
 	start := p.at
 	p.at++
@@ -227,7 +229,8 @@ func (p *parser) quoted(quote byte) (expr, error) {
 		p.at++
 	}
 	text := p.text[start+1 : p.at-1]
-	if start > 0 && p.text[start-1] == '\\' { // so is the closing quote
+	// The opening quote was escaped, so the closing quote is too.
+	if start > 0 && p.text[start-1] == '\\' {
 		text = strings.TrimSuffix(text, `\`)
 	}
 	text = strings.ReplaceAll(text, string([]byte{quote, quote}), string(quote))
@@ -355,8 +358,8 @@ func (p *parser) mapping() (expr, error) {
 	}
 }
 
-// reference reads $name, $!name or ${name}, with the properties, methods and indexes
-// after the name. Without a name after the $ there is none, and nothing is read.
+// reference reads $name, $!name or ${name}, with any properties, methods and indexes that follow. If no
+// name follows the $, it consumes nothing and returns no reference.
 func (p *parser) reference() (*reference, error) {
 	start := p.at
 	if p.peek(0) != '$' {
@@ -456,7 +459,8 @@ func (p *parser) parameters(name string) ([]expr, error) {
 		case ',':
 			p.at++
 		default:
-			return nil, p.unexpected("a comma or ) is missing in the arguments of " + name + "(), which can't calculate: #set a variable before")
+			return nil, p.unexpected("a comma or ) is missing in the arguments of " + name +
+				"(), which can't calculate: #set a variable before")
 		}
 	}
 }

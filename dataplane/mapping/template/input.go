@@ -9,19 +9,19 @@ import (
 	"github.com/posternhq/postern/dataplane/mapping/jsonpath"
 )
 
-// Input is what a template reads, and where it leaves its overrides.
+// Input holds the data that a template reads, and receives the overrides that it sets.
 type Input struct {
 	Body       []byte            // of the request, or of the backend's response
 	Parameters Parameters        // of the request; nil for none
 	Context    Context           // nil for none
 	Variables  map[string]string // of the stage
 
-	// Overrides is shared by the templates of a request. If it is nil, a template that
-	// sets one fails.
+	// Overrides is shared by all templates of a request. If it is nil, a template that sets an override
+	// fails.
 	Overrides *Overrides
 }
 
-// Place is where a parameter of a request stands.
+// Place is the part of a request that contains a parameter.
 type Place uint8
 
 // The places, in the order in which $input.params(name) searches them.
@@ -46,7 +46,8 @@ type Context interface {
 	ContextValue(name string) (value string, ok bool)
 }
 
-// Authorized is a Context that can list what an authorizer has said, by the names after "authorizer.".
+// Authorized is a Context that can list the authorizer's values, keyed by their names without the prefix
+// "authorizer.".
 type Authorized interface {
 	Authorized() map[string]string
 }
@@ -54,7 +55,8 @@ type Authorized interface {
 // Override is a parameter or a header that templates have set.
 type Override struct {
 	Name, Value string
-	raw         any // what templates see
+	// raw is the value as templates see it.
+	raw any
 }
 
 // Overrides are what the templates of a request have set in $context.requestOverride
@@ -62,12 +64,13 @@ type Override struct {
 type Overrides struct {
 	Path, Query, Header []Override // of the request to the backend
 	ResponseHeader      []Override
-	other               []Override // which $context.responseOverride passes on to later templates
-	Status              int        // of the response; 0 if it isn't set
-	status              any
+	// other holds the remaining values set in $context.responseOverride, which later templates can read.
+	other  []Override
+	Status int // of the response; 0 if it isn't set
+	status any
 }
 
-// list returns the overrides that a name in $context has, and nil if it has none.
+// list returns the overrides of a group in $context, or nil if that group holds no overrides.
 func (o *Overrides) list(group string) *[]Override {
 	switch group {
 	case "requestOverride.path":
@@ -100,7 +103,7 @@ func (o *Overrides) Value(name string) (string, bool) {
 	return "", false
 }
 
-// selected is $input.path and $input.json.
+// selected implements $input.path and $input.json.
 func (s *state) selected(name string, path *jsonpath.Path) (any, error) {
 	if !s.parsed {
 		var err error
@@ -136,7 +139,7 @@ func (s *state) selected(name string, path *jsonpath.Path) (any, error) {
 
 // object is one of the objects that API Gateway gives to templates.
 type object interface {
-	// property returns nil if there is none of the name.
+	// property returns nil if the object has no property with that name.
 	property(s *state, name string) any
 	// entries returns the object as a map, and nil if it can't be one.
 	entries(s *state) *jsonpath.Map
@@ -150,7 +153,8 @@ func (inputObject) property(s *state, name string) any {
 	case name != "body":
 		return nil
 	case len(s.in.Body) == 0:
-		return "{}" // as API Gateway was observed to have it
+		// This is the value observed on API Gateway.
+		return "{}"
 	}
 	return string(s.in.Body)
 }
@@ -228,8 +232,8 @@ func (variablesObject) entries(s *state) *jsonpath.Map {
 // contextObject is $context, or a group of values in it.
 type contextObject struct{ group string }
 
-// groups are the names in $context that have no value themselves, with the names that
-// they are known to have. Those of an authorizer are the author's.
+// groups maps each namespace in $context to its known members. The members of "authorizer" are defined by
+// the API's author.
 var groups = map[string][]string{
 	"": {"accountId", "apiId", "authorizer", "awsEndpointRequestId", "deploymentId", "domainName", "domainPrefix", "error",
 		"extendedRequestId", "httpMethod", "identity", "isCanaryRequest", "path", "protocol", "requestId", "requestOverride",
@@ -276,13 +280,13 @@ func (c contextObject) property(s *state, name string) any {
 	return s.contextValue(full)
 }
 
-// known is a value of $context that was read before.
+// known is a cached $context value.
 type known struct {
 	name  string
 	value any
 }
 
-// readBefore returns one of the values that were read last, nil if it is none of them.
+// readBefore returns a cached $context value, or nil if it is not cached.
 func (s *state) readBefore(name string) any {
 	for i := range s.known {
 		if s.known[i].name == name {
@@ -292,8 +296,8 @@ func (s *state) readBefore(name string) any {
 	return nil
 }
 
-// contextValue returns a value that stays the same while a template is rendered. Those that
-// were read last are kept: a value takes memory each time that it is made one.
+// contextValue returns a $context value that is constant during rendering. Recently read values are cached,
+// because each conversion to an interface value allocates.
 func (s *state) contextValue(name string) any {
 	if s.in.Context == nil {
 		return nil
@@ -331,7 +335,7 @@ func (c contextObject) entries(s *state) *jsonpath.Map {
 	return m
 }
 
-// names returns those that a group may have.
+// names returns the names of the members that the group may have.
 func (c contextObject) names(s *state) []string {
 	prefix, isAuthorizers := strings.CutPrefix(c.group+".", "authorizer.")
 	said, ok := s.in.Context.(Authorized)
@@ -347,7 +351,7 @@ func (c contextObject) names(s *state) []string {
 	return names
 }
 
-// override returns what a template has set before.
+// override returns an override that a template has already set.
 func (s *state) override(full string) any {
 	if s.in.Overrides == nil {
 		return nil
@@ -366,8 +370,8 @@ func (s *state) override(full string) any {
 	return nil
 }
 
-// cutGroup divides a name such as requestOverride.header.X-Name behind its second part, if
-// that is a group.
+// cutGroup splits a name such as requestOverride.header.X-Name after its second part, if the first two
+// parts name a group.
 func cutGroup(full string) (group, name string) {
 	first, rest, _ := strings.Cut(full, ".")
 	second, name, _ := strings.Cut(rest, ".")
@@ -377,7 +381,7 @@ func cutGroup(full string) (group, name string) {
 	return first + "." + second, name
 }
 
-// set sets an override, which a request can do once for each.
+// set sets an override. Each override can be set only once per request.
 func (c contextObject) set(s *state, name string, v any) error {
 	full := c.full(name)
 	o := s.in.Overrides

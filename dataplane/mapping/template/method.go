@@ -11,9 +11,9 @@ import (
 
 func sortedKeys(m map[string]string) []string { return slices.Sorted(maps.Keys(m)) }
 
-// call calls a method of a value. Its name ends with the number of its arguments, as in
-// get/1, since Java's methods differ by it. The result is nil if the method has none, and also if
-// there is no such method, which is no error in a template.
+// call calls a method on a value. The name ends with the number of arguments, as in get/1, because Java
+// overloads methods by arity. The result is nil if the method returns nothing or does not exist; the latter
+// is not an error in a template.
 func (s *state) call(v any, name string, args []any) (any, error) {
 	switch name {
 	case "toString/0":

@@ -6,7 +6,7 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// Variables that a template has without setting them come first among the slots.
+// The predefined variables occupy the first slots.
 const (
 	slotInput = iota
 	slotContext
@@ -19,11 +19,13 @@ const (
 
 var builtin = []string{"input", "context", "stageVariables", "util", "foreach", "velocityCount", "velocityHasNext"}
 
-// names is what the parsers of a template and of the strings in it share.
+// names is the state shared by the parser of a template and the parsers of its interpolated strings.
 type names struct {
-	slots  map[string]int    // variables
-	macros map[string]*macro // also those that are defined further below
-	lines  []int             // offsets at which lines begin
+	// slots maps variable names to their slots.
+	slots map[string]int
+	// macros includes the macros that are defined later in the template.
+	macros map[string]*macro
+	lines  []int // offsets at which lines begin
 	doubts []*Error
 }
 

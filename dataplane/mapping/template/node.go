@@ -13,11 +13,12 @@ type node interface{ render(s *state) error }
 // expr is a part that has a value.
 type expr interface {
 	eval(s *state) (any, error)
-	// truth is the value as the condition of an #if, which is not always that of eval.
+	// truth evaluates the expression as the condition of an #if. The result can differ from the truth of
+	// eval's value.
 	truth(s *state) (bool, error)
 }
 
-// These end a rendering, or a part of it, without a failure.
+// These errors stop all or part of a rendering without failing it.
 var (
 	errStop  = errors.New("stop")
 	errBreak = errors.New("break")
@@ -87,7 +88,7 @@ func (n *ifNode) render(s *state) error {
 	return n.otherwise.render(s)
 }
 
-// loop is a #foreach at work, which templates see as $foreach.
+// loop is a running #foreach, which templates see as $foreach.
 type loop struct {
 	index, length int
 	outer         *loop
@@ -200,12 +201,13 @@ type call struct {
 	macro   *macro
 	args    []expr
 	content *defined // the block of #@name
-	slot    int      // of $bodyContent
-	at      position
+	// slot is the slot of $bodyContent.
+	slot int
+	at   position
 }
 
-// frame is a macro at work. Its arguments are evaluated where they are used, in the
-// frame of the caller, unless a #set has replaced them.
+// frame is a running macro call. Its arguments are evaluated lazily at each use, in the caller's frame,
+// unless a #set has replaced them.
 type frame struct {
 	call  *call
 	set   []any

@@ -103,7 +103,7 @@ func compared(op operator, order int) bool {
 	return order > 0
 }
 
-// join is the sum of a text and another value. Without a text there is none.
+// join concatenates two values, of which at least one must be a string. Otherwise there is no result.
 func (s *state) join(left, right any) (any, error) {
 	_, l := left.(string)
 	_, r := right.(string)
@@ -171,7 +171,7 @@ func compare(a, b any) int {
 	return 0
 }
 
-// calculate returns nil where Velocity has no result: for what is no number, and for a
+// calculate applies an arithmetic operator. Like Velocity, it returns nil for non-numeric operands and for
 // division by zero.
 func calculate(op operator, left, right any) (any, error) {
 	if !isNumber(left) || !isNumber(right) {
@@ -206,10 +206,10 @@ func calculate(op operator, left, right any) (any, error) {
 	return math.Mod(a, b), nil
 }
 
-// isShort reports whether no operation with another short integer can overflow.
+// isShort reports whether n is small enough that no operation on two such integers can overflow.
 func isShort(n int64) bool { return n == int64(int32(n)) }
 
-// short is integers for short ones, without memory for them.
+// short is the allocation-free path of integers, for operands that satisfy isShort.
 func short(op operator, a, b int64) any {
 	switch op {
 	case opAdd:
@@ -256,8 +256,8 @@ func integers(op operator, a, b *big.Int) (any, error) {
 	return n, nil
 }
 
-// equal is the operator ==: numbers are compared as numbers, values of the same kind as
-// such, and others by their text.
+// equal implements ==. Numbers are compared numerically, values of the same kind are compared directly, and
+// all others by their string form.
 func (s *state) equal(a, b any) (bool, error) {
 	if isNumber(a) && isNumber(b) {
 		return compare(a, b) == 0, nil
@@ -293,7 +293,7 @@ func (s *state) equal(a, b any) (bool, error) {
 	return x == y, err
 }
 
-// same is the method equals of Java: values of different kinds differ.
+// same implements Java's equals method, for which values of different kinds are never equal.
 func (s *state) same(a, b any, depth int) (bool, error) {
 	if err := s.spend(1); err != nil {
 		return false, err

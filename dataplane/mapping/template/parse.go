@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// parser reads a template, or a string in one that has references or directives.
+// parser parses a template, or a string literal that contains references or directives.
 type parser struct {
 	text   string
 	at     int
@@ -41,7 +41,7 @@ type ending struct {
 	at   int
 }
 
-// output collects the nodes of a block. Texts that follow each other become one.
+// output collects the nodes of a block, merging adjacent text nodes.
 type output struct {
 	nodes block
 	text  []byte
@@ -98,7 +98,7 @@ func (p *parser) block() (block, ending, error) {
 	return o.nodes, ending{}, nil
 }
 
-// dollar reads a reference, or the text that a $ is otherwise.
+// dollar reads a reference, or a literal $ if no reference follows.
 func (p *parser) dollar(o *output) error {
 	r, err := p.reference()
 	switch {
@@ -116,8 +116,8 @@ func (p *parser) dollar(o *output) error {
 	return nil
 }
 
-// backslashes reads backslashes. Before a reference or a directive two of them are one
-// backslash, and a last one makes text of what follows. Elsewhere they are text.
+// backslashes reads a run of backslashes. Before a reference or directive, each pair yields one backslash,
+// and a remaining single backslash escapes what follows. Elsewhere backslashes are literal.
 func (p *parser) backslashes(o *output) error {
 	start := p.at
 	for p.peek(0) == '\\' {
@@ -152,8 +152,7 @@ func (p *parser) backslashes(o *output) error {
 	return nil
 }
 
-// word returns the name of a directive at an offset, which can stand in braces, and
-// where it ends.
+// word returns the directive name at an offset, with or without braces, and the offset of its end.
 func (p *parser) word(at int) (string, int) {
 	start := at
 	if at < len(p.text) && p.text[at] == '{' {
@@ -213,7 +212,7 @@ func (p *parser) lineEnd() {
 	}
 }
 
-// hash reads a directive or a comment, or the text that a # is otherwise.
+// hash reads a directive or a comment, or a literal # if neither follows.
 func (p *parser) hash(o *output) (ending, error) {
 	start := p.at
 	switch rest := p.text[start:]; {
@@ -273,8 +272,8 @@ func (p *parser) hash(o *output) (ending, error) {
 	return ending{}, err
 }
 
-// unknownCall returns the arguments after an unknown directive, which is text as a
-// whole: references in them aren't replaced.
+// unknownCall returns the arguments of an unknown directive. The whole call is literal text, so references
+// in the arguments are not evaluated.
 func (p *parser) unknownCall() string {
 	start := p.at
 	trial := *p

@@ -4,8 +4,8 @@ import (
 	"github.com/posternhq/postern/dataplane/mapping/jsonpath"
 )
 
-// reference is a variable with the properties, indexes and methods after it. If it has
-// no value, its value is an empty text, as API Gateway was observed to have it.
+// reference is a variable with the properties, indexes and methods that follow it. A reference without a
+// value evaluates to the empty string, as observed on API Gateway.
 type reference struct {
 	slot  int
 	parts []part
@@ -22,13 +22,14 @@ const (
 
 type part struct {
 	kind partKind
-	name string // of a method with the number of its arguments, as in get/1
+	// name includes the number of arguments if the part is a method, as in get/1.
+	name string
 	args []expr
 	path *jsonpath.Path // the argument of $input.path and $input.json, if it is constant
 	at   position
 }
 
-// prepare does what doesn't depend on the request.
+// prepare precomputes everything that doesn't depend on the request.
 func (r *reference) prepare() {
 	if r.slot == slotContext {
 		// The names of $context have dots, as in identity.sourceIp.
@@ -43,7 +44,8 @@ func (r *reference) prepare() {
 	if p := &r.parts[0]; p.kind == method && (p.name == "path/1" || p.name == "json/1") {
 		if c, ok := p.args[0].(constant); ok {
 			text, _ := c.value.(string)
-			p.path, _ = jsonpath.Compile(text) // a wrong one is reported when it is used
+			// An invalid path is reported when it is used.
+			p.path, _ = jsonpath.Compile(text)
 		}
 	}
 }
@@ -85,7 +87,7 @@ func (r *reference) render(s *state) error {
 	return positioned(s.print(v), r.at)
 }
 
-// of returns a part of a value, and nil if it has none.
+// of applies the property, index or method to v. It returns nil if there is no result.
 func (p *part) of(s *state, v any) (any, error) {
 	switch p.kind {
 	case property:
@@ -182,8 +184,8 @@ func (s *state) index(v, key any) (any, error) {
 	return s.property(v, name), nil
 }
 
-// assign sets the variable, or the property or item that the reference names. Without
-// the object that would hold it nothing happens.
+// assign sets the variable, property or item that the reference names. It does nothing if the containing
+// object does not exist.
 func (r *reference) assign(s *state, v any) error {
 	if err := s.spend(1); err != nil {
 		return err

@@ -13,26 +13,31 @@ var (
 	errSteps  = fmt.Errorf("rendering takes more than %d steps: its loops run too often, or build too much text", MaxSteps)
 )
 
-// state is one rendering.
+// state is the state of one rendering.
 type state struct {
-	in     Input
-	out    []byte
-	limit  int // of len(out)
-	left   int // steps
-	depth  int // of macros and defined blocks
+	in  Input
+	out []byte
+	// limit is the maximum of len(out).
+	limit int
+	// left is the number of steps remaining.
+	left int
+	// depth is the nesting depth of macros and defined blocks.
+	depth  int
 	vars   []any
 	frame  *frame
 	loop   *loop
 	broken *loop // the loop that a #break ends, if it named one
 
 	known [2]known
-	reads int // of $context
+	// reads counts the reads of $context.
+	reads int
 
 	document any // the parsed body, in room
 	room     jsonpath.Room
-	kept     bool // a part of it outlives the rendering
-	parsed   bool
-	params   *jsonpath.Map
+	// kept is true if part of document outlives the rendering.
+	kept   bool
+	parsed bool
+	params *jsonpath.Map
 }
 
 func (s *state) spend(n int) error {
@@ -42,7 +47,7 @@ func (s *state) spend(n int) error {
 	return nil
 }
 
-// built spends the steps for a text, or a list, of a length.
+// built charges the steps for building a string or list of length n.
 func (s *state) built(n int) error { return s.spend(n / 16) }
 
 // lookup returns the value of a variable, and nil if it has none.
@@ -90,8 +95,8 @@ func (s *state) builtin(slot int) any {
 	return s.loop
 }
 
-// assign sets a variable. A macro's argument keeps the value until the macro ends, the
-// variable of the same name beyond that.
+// assign sets a variable. A macro argument keeps the new value until the macro returns, and the outer
+// variable of the same name keeps it afterwards.
 func (s *state) assign(slot int, v any) {
 	for f := s.frame; f != nil; f = f.outer {
 		if i := f.param(slot); i >= 0 {
@@ -160,8 +165,8 @@ type printed struct{ value any }
 
 func (p printed) render(s *state) error { return s.print(p.value) }
 
-// plain makes a value that can be part of a list or a map: the objects of API Gateway
-// and the blocks of #define become maps and text.
+// plain converts a value so that it can be stored in a list or map. API Gateway's built-in objects become
+// maps, and #define blocks become strings.
 func (s *state) plain(v any) (any, error) {
 	switch v := v.(type) {
 	case *defined:
@@ -192,7 +197,7 @@ func (s *state) evalText(e expr) (string, error) {
 	return s.text(v)
 }
 
-// positioned gives an error the place in the template at which it arose.
+// positioned adds the template position to an error.
 func positioned(err error, at position) error {
 	if err == nil || errors.Is(err, errStop) || errors.Is(err, errBreak) {
 		return err

@@ -8,19 +8,23 @@ import (
 	"github.com/posternhq/postern/dataplane/mapping/jsonpath"
 )
 
-// Limits of a template and of what one rendering may take.
+// Limits on the size of a template and on the cost of one rendering.
 const (
 	MaxTemplate = 300 << 10 // bytes of a template
 	MaxOutput   = 10 << 20  // bytes that a template can render
-	MaxRounds   = 1000      // rounds of a #foreach, which then ends without an error
-	MaxCalls    = 20        // macros that call each other
-	MaxSteps    = 2_000_000 // references, directives and operators evaluated; 16 bytes of text that is built count as one
+	// MaxRounds limits the iterations of a #foreach, which then ends without an error.
+	MaxRounds = 1000
+	// MaxCalls limits the depth of nested macro calls.
+	MaxCalls = 20
+	// MaxSteps limits the references, directives and operators evaluated. Building 16 bytes of text also
+	// counts as one step.
+	MaxSteps = 2_000_000
 )
 
 // maxNested is how deep directives, brackets and strings can be nested.
 const maxNested = 100
 
-// Error is a mistake in a template, or what ended its rendering.
+// Error is a syntax error in a template, or an error that stopped its rendering.
 type Error struct {
 	Line, Column int // from 1
 	Message      string
@@ -79,7 +83,10 @@ func (t *Template) render(dst []byte, in *Input, steps int) ([]byte, error) {
 		return append(dst, t.literal...), nil
 	}
 	s := states.Get().(*state)
-	s.in, s.out, s.limit, s.left = *in, dst, len(dst)+MaxOutput, steps
+	s.in = *in
+	s.out = dst
+	s.limit = len(dst) + MaxOutput
+	s.left = steps
 	if cap(s.vars) < t.slots {
 		s.vars = make([]any, t.slots)
 	}

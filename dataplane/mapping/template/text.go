@@ -13,7 +13,8 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// units is a text as Java counts it, in UTF-16. Most texts are ASCII, and stay as they are.
+// units is a string indexed as in Java, by UTF-16 code units. ASCII strings, the usual case, need no
+// conversion.
 type units struct {
 	ascii string
 	wide  []uint16
@@ -37,7 +38,7 @@ func (u units) part(from, to int) string {
 	return string(utf16.Decode(u.wide[from:to]))
 }
 
-// index converts an index of bytes in the text into one of units.
+// index converts a byte offset in text to an offset in UTF-16 code units.
 func (u units) index(text string, i int) int64 {
 	if i < 0 || u.wide == nil {
 		return int64(i)
@@ -45,7 +46,7 @@ func (u units) index(text string, i int) int64 {
 	return int64(unitsOf(text[:i]).length())
 }
 
-// hashCode is Java's hash of a text.
+// hashCode implements Java's String.hashCode.
 func hashCode(text string) int64 {
 	var h int32
 	for _, c := range utf16.Encode([]rune(text)) {
@@ -104,7 +105,7 @@ func (s *state) callString(text, name string, args []any) (any, error) {
 	return withOther(text, name, with)
 }
 
-// withOther calls a method that has another text as its argument.
+// withOther calls a string method that takes another string as its argument.
 func withOther(text, name, with string) (any, error) {
 	switch name {
 	case "contains/1":
@@ -134,7 +135,7 @@ func withOther(text, name, with string) (any, error) {
 	return nil, nil
 }
 
-// difference is Java's comparison of texts.
+// difference implements Java's String.compareTo.
 func difference(a, b string) int {
 	x, y := utf16.Encode([]rune(a)), utf16.Encode([]rune(b))
 	for i := range min(len(x), len(y)) {
@@ -207,7 +208,7 @@ func compilePattern(text string) (*regexp.Regexp, error) {
 	return re, nil
 }
 
-// split divides a text. Without a limit the empty parts at its end are left out.
+// split implements Java's String.split. Without a limit, trailing empty parts are dropped.
 func (s *state) split(text string, args []any) (any, error) {
 	by, err := s.text(args[0])
 	if err != nil {
@@ -225,7 +226,8 @@ func (s *state) split(text string, args []any) (any, error) {
 			break
 		}
 		if m[1] == 0 || m[0] == m[1] && m[0] == len(text) {
-			continue // nothing was matched before the first or after the last character
+			// Skip an empty match before the first or after the last character.
+			continue
 		}
 		list.Items = append(list.Items, text[start:m[0]])
 		start = m[1]
@@ -241,7 +243,7 @@ func (s *state) split(text string, args []any) (any, error) {
 	return list, s.spend(len(list.Items))
 }
 
-// replace replaces what matches. In the replacement, $1 is the first group, and a
+// replace replaces the matches of a regular expression. In the replacement, $1 is the first group, and a
 // backslash makes the next character literal.
 func (s *state) replace(text, by, with string, limit int) (any, error) {
 	re, err := compilePattern(by)

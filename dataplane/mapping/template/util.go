@@ -53,7 +53,7 @@ func (utilObject) call(s *state, name string, args []any) (any, error) {
 
 const hexDigits = "0123456789ABCDEF"
 
-// escapeJavaScript escapes quotes of both kinds, slashes, and all that isn't ASCII.
+// escapeJavaScript escapes single and double quotes, slashes, and all non-ASCII characters.
 func escapeJavaScript(text string) string {
 	b := make([]byte, 0, len(text)+len(text)/8+8)
 	for _, r := range text {
@@ -75,7 +75,7 @@ func escapeJavaScript(text string) string {
 	return string(b)
 }
 
-// urlEncode is Java's URLEncoder, which writes forms: a blank becomes a plus sign.
+// urlEncode implements Java's URLEncoder, which uses form encoding: a space becomes a plus sign.
 func urlEncode(text string) string {
 	var b strings.Builder
 	for i := range len(text) {

@@ -43,8 +43,7 @@ func (p *problem) condition(c *policy.ConditionView) *formula {
 	return f
 }
 
-// lacking returns the formula that some value of the key does not match the
-// condition.
+// lacking returns a formula that is true if some value of the key does not match the condition.
 func (p *problem) lacking(c *policy.ConditionView, closed meaning, open func() []*formula) *formula {
 	list := open()
 	if len(list) == 0 {
@@ -52,7 +51,8 @@ func (p *problem) lacking(c *policy.ConditionView, closed meaning, open func() [
 	}
 	if !p.dims[p.dim(c.Key)].lists() {
 		// For a single value: it is present and does not match.
-		return all(not(some(append(list, holds(p.exists(c.Key, closed, false, true)))...)), holds(p.exists(c.Key, p.globMeaning(nil), true, true)))
+		matches := append(list, holds(p.exists(c.Key, closed, false, true)))
+		return all(not(some(matches...)), holds(p.exists(c.Key, p.globMeaning(nil), true, true)))
 	}
 	a := p.atom(p.dim(c.Key), fmt.Sprintf("lacks %s %q", c.Operator, c.Values), func(i int) property {
 		return property{known: len(p.dims[p.dim(c.Key)].spaces[i].fixed) == 0 && i != spaceText}
@@ -61,8 +61,8 @@ func (p *problem) lacking(c *policy.ConditionView, closed meaning, open func() [
 	return holds(a)
 }
 
-// meanings returns the meaning of a condition's values without open variables,
-// and a function that returns a formula for each of the others.
+// meanings splits a condition's values. It returns the meaning of the values without open variables, and a
+// function that returns one formula for each value with open variables.
 func (p *problem) meanings(c *policy.ConditionView) (closed meaning, open func() []*formula) {
 	var list [][]item
 	var opened []variantGlob
@@ -178,7 +178,7 @@ func (p *problem) add(name string, d *dimension) int {
 	return len(p.dims) - 1
 }
 
-// absent returns the atom that a key has no value.
+// absent returns an atom that is true if the key has no value.
 func (p *problem) absent(key string) *atom {
 	dim := p.dim(key)
 	return p.atom(dim, "absent "+key, func(i int) property {
@@ -194,8 +194,8 @@ func (p *problem) absent(key string) *atom {
 	})
 }
 
-// exists returns the atom that some value of a key has the meaning, or lacks
-// it. For a set operator, a single empty text is no value.
+// exists returns an atom that is true if some value of the key has the meaning m or, if lacking is set,
+// does not have it. For a set operator, a single empty string counts as no value.
 func (p *problem) exists(key string, m meaning, lacking, set bool) *atom {
 	dim := p.dim(key)
 	d := p.dims[dim]
@@ -236,7 +236,8 @@ func (p *problem) timeProperty(key string, m meaning, lacking bool) property {
 		return property{lacking: lacking, pred: p.predicate(p.dim(key), key+" "+m.name, func() predicate {
 			return predicate{language: timeRanges(&m, text)}
 		})}
-	case m.language == nil: // of a type that times don't have
+	case m.language == nil:
+		// The operator expects a type that a time can't be.
 		return property{known: true, truth: lacking}
 	case key == epochTime:
 		return property{lacking: lacking, pred: p.predicate(p.dim(key), key+" "+m.name, func() predicate {
@@ -249,7 +250,7 @@ func (p *problem) timeProperty(key string, m meaning, lacking bool) property {
 	return property{lacking: lacking, pred: p.predicate(p.dim(key), m.name, func() predicate { return predicate{language: m.language()} })}
 }
 
-// single returns the formula that a key has no other value than v.
+// single returns a formula that is true if the key has no value other than v.
 func (p *problem) single(key, v string) *formula {
 	return not(holds(p.exists(key, p.globMeaning([][]item{exactly(v)}), true, false)))
 }

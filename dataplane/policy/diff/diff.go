@@ -109,15 +109,14 @@ func text(d *policy.Document) []byte {
 	return d.Text()
 }
 
-// direction is one way in which two decisions may differ.
+// direction is one way in which two decisions may differ, such as newly allowed or newly denied.
 type direction struct {
 	name string
 	slot func(*Result) **Witness
-	// goals are the formulas that hold for such a request. The first one follows from
-	// the others, and spares the search all statements that the policies share: a
-	// request that only new allows is one that a new Allow applies to, or an old Deny.
-	// shows reports whether
-	// two effects differ in this way.
+	// goals returns the formulas that hold for such a request. The first formula follows from the others,
+	// but lets the search skip the statements that the policies share: if only the new policy allows a
+	// request, a new Allow or an old Deny must apply to it. shows reports whether two effects differ in
+	// this direction.
 	goals func(old, new ruling) []*formula
 	shows func(old, new policy.Effect) bool
 }
@@ -161,8 +160,7 @@ type comparison struct {
 	relaxed   *problem // with variables left open
 }
 
-// variableKeys are the keys whose values the policies use as variables and
-// that are not given.
+// variableKeys returns the keys that the policies use as variables and that Options.Given does not fix.
 func (c *comparison) variableKeys() []string {
 	keys := map[string]bool{}
 	for _, d := range []*policy.Document{c.old, c.new} {
@@ -186,8 +184,8 @@ const (
 // difference.
 var errReplay = errors.New("a witness failed its replay")
 
-// find looks for a witness of a direction. If it finds none, reason says why
-// there may still be one; if reason is empty, there is none.
+// find looks for a witness of a direction. If it finds none, an empty reason means that none exists;
+// otherwise reason explains why one may still exist.
 func (c *comparison) find(d *direction) (w *Witness, reason string) {
 	if len(c.variables) == 0 {
 		if c.exact == nil {
@@ -204,7 +202,8 @@ func (c *comparison) find(d *direction) (w *Witness, reason string) {
 	case model == nil && s.budget.spent():
 		return nil, reasonBudget
 	case model == nil && !s.doubt:
-		return nil, "" // none even with variables that stand for anything
+		// There is no witness even if the variables can match anything.
+		return nil, ""
 	}
 	// There may be a witness: search again with fixed values for the variables.
 	var hypothetical *Witness
@@ -222,7 +221,8 @@ func (c *comparison) find(d *direction) (w *Witness, reason string) {
 			return w, ""
 		case hypothetical == nil:
 			hypothetical = w
-			tried = max(tried, maxAssignments-12) // a few more tries, for one that can occur at an edge
+			// Allow a few more attempts to find a witness that can occur at an edge.
+			tried = max(tried, maxAssignments-12)
 		}
 	}
 	if hypothetical != nil {

@@ -17,39 +17,41 @@ const (
 	numModes
 )
 
-// dimension is a part of a request that varies independently: the action, the
-// resource, the caller with everything that follows from it, the time, or a
-// condition key. Its values are divided into spaces.
+// dimension is a part of a request that varies independently: the action, the resource, the caller and its
+// derived keys, the time, or a condition key. Its values are divided into spaces.
 type dimension struct {
-	name    string
-	spaces  []*space
-	preds   []*predicate // the predicates of all its atoms
-	letters []rune       // made when first needed
+	name   string
+	spaces []*space
+	preds  []*predicate // the predicates of all its atoms
+	// letters is the alphabet, computed on first use.
+	letters []rune
 	memo    map[string]*value
 }
 
-// space is one kind of value that a dimension can have: absent, a text, a list
-// of texts. In a space without texts every atom is constant.
+// space is one kind of value that a dimension can have: absent, a string, or a list of strings. In a space
+// without strings, every atom is constant.
 type space struct {
 	name string
 	// in says in which modes the space exists.
 	in [numModes]bool
-	// list: the value is a list of one or more texts, except one empty text.
+	// list is true if the value is a list of one or more strings, other than a single empty string.
 	list bool
 	// fixed is the only value of the space if texts is false; nil means absent.
 	fixed []string
 	texts bool
-	// edge holds the texts that can occur at an edge, stated all texts.
+	// edge is the set of strings that can occur at an edge, and stated is the set of all strings that a
+	// query can state.
 	edge, stated *base
 }
 
-// base is a set of texts.
+// base is a set of strings.
 type base struct {
 	languages []language
-	test      func(string) bool // nil: true
-	// all is true if the base contains every text but the empty one.
+	// test further restricts the set. Nil accepts every string.
+	test func(string) bool
+	// all is true if the set contains every non-empty string.
 	all bool
-	// first are texts to try before searching.
+	// first lists candidates to try before searching.
 	first []string
 }
 
@@ -69,24 +71,23 @@ func (s *space) base(m mode) *base {
 	return s.edge
 }
 
-// lists says whether the dimension has values of several texts.
+// lists reports whether the dimension can have multi-valued values.
 func (d *dimension) lists() bool {
 	return slices.ContainsFunc(d.spaces, func(s *space) bool { return s.list || len(s.fixed) > 1 })
 }
 
-// predicate is a property of one text: that it is in a language, or a property
-// of values of a type.
+// predicate is a property of one string: either membership in a language, or a property of a typed value.
 type predicate struct {
 	name     string
 	language language
 	typed    *typed
 }
 
-// typed is a property of texts that are values of a type.
+// typed is a property of strings that represent values of a type, such as numbers or addresses.
 type typed struct {
 	kind typeKind
-	// holds reports whether a text has the property; representatives are texts of
-	// the type, at least one for each side of each bound.
+	// holds reports whether a string has the property. representatives are sample strings of the type, at
+	// least one on each side of each bound.
 	holds           func(string) bool
 	representatives []string
 }
@@ -108,15 +109,15 @@ func (p *predicate) holds(text string) bool {
 	return p.typed.holds(text)
 }
 
-// atom is a property of a dimension's value: that one of its texts has the
-// predicate, or lacks it if lacking is set.
+// atom is a property of a dimension's value. It is true if one of the value's strings satisfies the
+// predicate or, if lacking is set, fails it.
 type atom struct {
 	name string
 	id   int
 	dim  int
 	on   []property // by space
-	// relaxed is true if the property also depends on other dimensions. Then a
-	// true atom implies on, and a false one implies nothing.
+	// relaxed is true if the property also depends on other dimensions. A true atom then implies the
+	// property in on, and a false atom implies nothing.
 	relaxed bool
 }
 
@@ -130,9 +131,10 @@ type property struct {
 type value struct {
 	space int
 	texts []string
-	truth map[*atom]bool // of the atoms evaluated so far
-	// doubt is true if the texts do not meet all demands, although the demands of
-	// each type can be met on their own.
+	// truth caches the atoms evaluated so far.
+	truth map[*atom]bool
+	// doubt is true if the strings do not meet all demands, although the demands of each type can be met
+	// separately.
 	doubt bool
 }
 
@@ -149,22 +151,22 @@ func (a *atom) of(v *value) bool {
 	on := &a.on[v.space]
 	switch {
 	case a.relaxed:
-		return false // until it is asserted
+		// Such an atom is false until a demand asserts it.
+		return false
 	case on.known:
 		return on.truth
 	}
 	return slices.ContainsFunc(v.texts, func(t string) bool { return on.pred.holds(t) != on.lacking })
 }
 
-// demand is an atom with the truth that it must have.
+// demand is an atom with its required truth value.
 type demand struct {
 	atom *atom
 	want bool
 }
 
-// solve returns a value that meets the demands. If it finds none, but can't
-// exclude that there is one, it returns a value in doubt; nil means that there
-// is none, or that the budget is spent.
+// solve returns a value that meets the demands. If it finds none but can't rule one out, it returns a value
+// with doubt set. Nil means that no value exists, or that the budget is spent.
 func (d *dimension) solve(m mode, demands []demand, b *budget) *value {
 	key := demandKey(m, demands)
 	if v, ok := d.memo[key]; ok {
@@ -209,7 +211,8 @@ func demandKey(m mode, demands []demand) string {
 
 func (d *dimension) inSpace(m mode, i int, demands []demand, b *budget) *value {
 	s := d.spaces[i]
-	var some, none []filter // filters that one text must pass, and that all must pass
+	// At least one string must pass each filter in some, and every string must pass the filters in none.
+	var some, none []filter
 	for _, w := range demands {
 		on := &w.atom.on[i]
 		switch {
@@ -217,7 +220,8 @@ func (d *dimension) inSpace(m mode, i int, demands []demand, b *budget) *value {
 		case on.known && on.truth != w.want:
 			return nil
 		case on.known:
-		case on.pred == nil: // relaxed, and nothing is known of it
+		case on.pred == nil:
+			// The atom is relaxed, and constrains nothing.
 		case w.want:
 			some = append(some, filter{on.pred, !on.lacking})
 		default:
@@ -275,7 +279,7 @@ func (d *dimension) inSpace(m mode, i int, demands []demand, b *budget) *value {
 	return v
 }
 
-// filter is a predicate that a text must have, or must not.
+// filter is a predicate that a string is required to satisfy or to fail.
 type filter struct {
 	pred *predicate
 	want bool
@@ -291,10 +295,9 @@ const (
 	yes
 )
 
-// text looks for a text of the base that passes the filters. The answer is
-// exact if all filters are languages, or all are of a single type. Otherwise
-// each type is decided on its own: if the filters of one type exclude each
-// other, there is no text, else there may be one.
+// text looks for a string in base that passes the filters. The answer is exact if all filters are
+// languages, or all are of a single type. Otherwise each type is checked separately: if the filters of one
+// type contradict each other, no string exists, and otherwise one may exist.
 func (d *dimension) text(base *base, filters []filter, b *budget) (string, answer) {
 	passes := func(t string) bool {
 		return base.contains(t) && !slices.ContainsFunc(filters, func(f filter) bool { return !f.passes(t) })
@@ -372,8 +375,8 @@ func (d *dimension) text(base *base, filters []filter, b *budget) (string, answe
 	return text, maybe
 }
 
-// typeShapes are forms of texts to try if filters of a type are combined with
-// others. The first form is not of the type.
+// typeShapes lists the forms of strings to try when filters of a type are combined with other filters. The
+// first form is not a valid value of the type.
 var typeShapes = [numTypes][]string{
 	typeAddress: {"{*}{q}{*}", "{1}.{1}.{1}.{1}", "{1}{d}.{1}.{1}.{1}", "{1}{d}.{d}.{d}.{1}{d}{d}"},
 	typeNumber:  {"{*}{q}{*}", "{d+}", "-{d+}", "{d+}.{d+}"},
@@ -381,7 +384,7 @@ var typeShapes = [numTypes][]string{
 	typeOpaque:  {"20{d2}-0{1}-0{1}T0{d}:0{d}:0{d}Z"},
 }
 
-// representatives returns those of all properties of a type in this dimension.
+// representatives returns the representatives of all properties of one type in this dimension.
 func (d *dimension) representatives(k typeKind) []string {
 	var out []string
 	for _, p := range d.preds {

@@ -27,7 +27,7 @@ var (
 	never  = &formula{kind: isFalse}
 )
 
-// key appends text that only the same formula over the same atoms has.
+// key appends a string that uniquely identifies the formula and its atoms.
 func (f *formula) key(b []byte) []byte {
 	b = append(b, byte('0'+f.kind))
 	if f.kind == isDemand {
@@ -99,8 +99,7 @@ type search struct {
 	dims   []*dimension
 	mode   mode
 	budget *budget
-	// doubt is true if a doubtful request was skipped. Then it proves nothing if
-	// the search finds no request.
+	// doubt is true if an uncertain candidate was skipped. Finding no request then proves nothing.
 	doubt bool
 }
 
@@ -177,8 +176,8 @@ func (s *search) run(goals []*formula) []*value {
 	return s.extend(goals, p)
 }
 
-// extend settles the unmet goals one by one, each in such a way that later
-// demands can't invalidate it. It modifies p.
+// extend satisfies the unmet goals one by one, in such a way that later demands can't invalidate them. It
+// modifies p.
 func (s *search) extend(goals []*formula, p *position) []*value {
 	for {
 		if !s.budget.spend(10 + len(goals)) {

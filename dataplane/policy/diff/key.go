@@ -15,13 +15,15 @@ type keyShape struct {
 	forms []string
 	test  func(string) bool
 	first []string
-	// presence in the calls of private and of public APIs: - never, + always, ? perhaps.
+	// private and public give the key's presence in calls to private and public APIs: '-' never, '+'
+	// always, '?' sometimes.
 	private, public byte
 	// authenticated: only requests of authenticated callers have the key.
 	authenticated bool
 	// signed: all requests of authenticated callers have the key.
 	signed bool
-	empty  bool // the empty text is possible
+	// empty is true if the value can be the empty string.
+	empty bool
 }
 
 // keyShapes follows the API Gateway Developer Guide, "AWS condition keys that can be used
@@ -44,13 +46,16 @@ var keyShapes = sync.OnceValue(func() map[string]keyShape {
 		"aws:multifactorauthpresent": {forms: []string{"true", "false"}, private: '?', public: '?', authenticated: true},
 		"aws:multifactorauthage":     {forms: []string{"{d}", "{1}{d+}"}, private: '?', public: '?', authenticated: true},
 		"aws:principalorgid":         {forms: []string{"o-{k+}"}, private: '?', public: '?', authenticated: true},
-		"aws:principalorgpaths":      {forms: []string{"o-{k+}/r-{k+}/", "o-{k+}/r-{k+}/ou-{r+}/"}, private: '?', public: '?', authenticated: true},
+		"aws:principalorgpaths": {
+			forms:   []string{"o-{k+}/r-{k+}/", "o-{k+}/r-{k+}/ou-{r+}/"},
+			private: '?', public: '?', authenticated: true,
+		},
 	}
 })
 
-// implied reports whether policy.Query supplies a value of the key by itself, from its resource or its principal.
-// The comparison treats such a key as independent of them, so it may report a difference that needs an unusual
-// value, but misses none.
+// implied reports whether policy.Query derives the key's value from its resource or principal. The
+// comparison treats such a key as independent, so it may report a difference that needs an unusual value,
+// but never misses one.
 func implied(key string) bool {
 	return key == "aws:resourceaccount" || key == "aws:requestedregion" || shapeOf(key).signed
 }
@@ -116,7 +121,8 @@ func timeForms(year string) []string {
 		month := string([]byte{'0' + byte((m+1)/10), '0' + byte((m+1)%10)})
 		days[month] = []string{"0{1}", "1{d}", "2{d}"}
 		switch month {
-		case "02": // isTime excludes the 29th where there is none
+		case "02":
+			// isTime rejects February 29 in years that are not leap years.
 		case "04", "06", "09", "11":
 			days[month] = append(days[month], "30")
 		default:
@@ -135,7 +141,7 @@ func timeForms(year string) []string {
 	return out
 }
 
-// They are made at the first comparison, since most programs never compare policies.
+// These values are built on first use, because most programs never compare policies.
 var (
 	timesOfCentury   = sync.OnceValue(func() []string { return timeForms("20{d2}") })
 	timesOfMillennia = sync.OnceValue(func() []string { return timeForms("{2}{d3}") })
@@ -146,8 +152,8 @@ func isTime(s string) bool {
 	return err == nil
 }
 
-// First and last time of the universe. Earlier epoch seconds can have four
-// digits, which Date operators read as a year.
+// The earliest and latest times that are considered. Earlier epoch seconds can have four digits, which Date
+// operators read as a year.
 var (
 	firstTime = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
 	lastTime  = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC).Unix()

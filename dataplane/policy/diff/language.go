@@ -7,13 +7,14 @@ import (
 	"unicode"
 )
 
-// language is a set of texts, as a deterministic automaton whose states are
-// created when they are first reached. It belongs to one comparison.
+// language is a set of strings, represented as a deterministic automaton whose states are created lazily.
+// It belongs to one comparison.
 type language interface {
 	start() int32
 	step(state int32, r rune) int32
 	accepts(state int32) bool
-	// dead: no continuation is accepted. full: every one is.
+	// dead reports whether no continuation from the state is accepted, and full whether every continuation
+	// is.
 	dead(state int32) bool
 	full(state int32) bool
 	// runes calls add with the characters that the language distinguishes from all
@@ -49,7 +50,8 @@ type item struct {
 	kind  itemKind
 	r     rune
 	class class
-	any   bool // the class holds everything
+	// any is true if the class contains every character.
+	any bool
 }
 
 // globs is the union of globs. Its automaton is built by subset construction
@@ -89,7 +91,8 @@ func (g *globs) state(positions []int32) int32 {
 		end = end || g.items[p].kind == itemEnd
 		if g.items[p].kind == itemStar && g.items[p].any && g.items[p+1].kind == itemEnd {
 			end, all = true, true
-			positions = []int32{p, p + 1} // this matches everything, so the others don't matter
+			// This position matches everything, so the other positions don't matter.
+			positions = []int32{p, p + 1}
 			break
 		}
 	}
@@ -185,10 +188,9 @@ func exactly(text string) []item {
 func anyClass(rune) bool   { return true }
 func notColon(r rune) bool { return r != ':' }
 
-// projection is a language of texts that consist of pieces between separators.
-// A text belongs to it if some of the pieces, with fixed text around them, form
-// a text of the inner language. The condition keys that follow from a caller
-// are such projections of its encoding.
+// projection is a language of strings that consist of pieces between separators. A string belongs to it if
+// the selected pieces, with fixed text around them, form a string of the inner language. The condition keys
+// that are derived from a caller are projections of the caller's encoding.
 type projection struct {
 	inner language
 	// before[i] is the fixed text before piece i, before[len(pieces)] that after
@@ -263,8 +265,8 @@ func (p *projection) apply(pieces []string) string {
 	return b.String()
 }
 
-// ranges is the language of texts between inclusive bounds, in a format whose
-// values sort like their texts, such as times in UTC.
+// ranges is the language of strings between inclusive bounds, for formats whose values sort lexically, such
+// as times in UTC.
 type ranges struct {
 	low, high []string
 	states    []rangeState
@@ -272,8 +274,10 @@ type ranges struct {
 }
 
 type rangeState struct {
-	pos   int
-	sides []byte // by range: whether the text is in it so far, and which bounds it still equals
+	pos int
+	// sides records, for each range, whether the input so far is inside it and which bounds it still
+	// equals.
+	sides []byte
 }
 
 const (

@@ -17,20 +17,22 @@ type problem struct {
 
 	dims   []*dimension
 	byName map[string]int
-	names  map[string]string // of condition keys, as written
-	preds  map[string]*predicate
-	atoms  map[string]*atom
+	// names holds the condition keys as the policies spell them.
+	names map[string]string
+	preds map[string]*predicate
+	atoms map[string]*atom
 
 	old, new ruling
-	// links hold for all requests, edgeLinks for those that can occur at an edge.
+	// links are constraints that hold for all requests. edgeLinks hold only for requests that can occur at
+	// an edge.
 	links, edgeLinks []*formula
 }
 
-// ruling is one policy: its statements by effect.
+// ruling holds the formulas of one policy's statements, grouped by effect.
 type ruling struct {
 	allow, deny []*formula
-	// changed are the statements that the other policy does not have with the same
-	// effect. Where two decisions differ, one of them applies.
+	// changedAllow and changedDeny are the statements that the other policy does not have with the same
+	// effect. Wherever the two decisions differ, one of these statements applies.
 	changedAllow, changedDeny []*formula
 }
 
@@ -60,7 +62,11 @@ func newProblem(old, new *policy.Document, g *given, variables map[string]*strin
 	p := &problem{given: g, variables: variables, relaxed: relaxed,
 		byName: map[string]int{}, names: map[string]string{}, preds: map[string]*predicate{}, atoms: map[string]*atom{}}
 	_, given := g.fixed("aws:userid")
-	p.dims = []*dimension{dimAction: g.actions(), dimResource: g.resources(), dimCaller: g.callers(!given && mentions("aws:userid", old, new))}
+	p.dims = []*dimension{
+		dimAction:   g.actions(),
+		dimResource: g.resources(),
+		dimCaller:   g.callers(!given && mentions("aws:userid", old, new)),
+	}
 	p.old, p.new = p.ruling(old), p.ruling(new)
 	p.old.changedAllow, p.new.changedAllow = unlike(p.old.allow, p.new.allow), unlike(p.new.allow, p.old.allow)
 	p.old.changedDeny, p.new.changedDeny = unlike(p.old.deny, p.new.deny), unlike(p.new.deny, p.old.deny)
@@ -134,7 +140,11 @@ func (p *problem) ruling(d *policy.Document) ruling {
 	}
 	for i := range d.Statements() {
 		v := d.View(i)
-		parts := []*formula{p.principal(v.Principal, v.Effect == policy.ExplicitDeny), p.action(v.Action), p.resource(v.Resource, d.ResourcePatterns(i))}
+		parts := []*formula{
+			p.principal(v.Principal, v.Effect == policy.ExplicitDeny),
+			p.action(v.Action),
+			p.resource(v.Resource, d.ResourcePatterns(i)),
+		}
 		for j := range v.Conditions {
 			if c := &v.Conditions[j]; p.names[c.Key] == "" {
 				p.names[c.Key] = c.Name
@@ -205,8 +215,8 @@ func wildcards(s string) []item {
 	return out
 }
 
-// text returns the formula that the text of a dimension has a meaning. Values
-// of the dimension must always be a single text.
+// text returns a formula that is true if the dimension's string has the meaning m. The dimension's value
+// must always be a single string.
 func (p *problem) text(dim int, m meaning) *formula {
 	pred := p.predicate(dim, m.name, func() predicate { return predicate{language: m.language()} })
 	return holds(p.atom(dim, m.name, func(int) property { return property{pred: pred} }))
@@ -289,10 +299,12 @@ func (p *problem) open(g *glob, made func(meaning) *atom) *formula {
 type glob struct {
 	problem *problem
 	items   []item
-	never   bool            // a variable without a value
-	open    bool            // variables are left open
-	name    strings.Builder // of an open pattern, with its variables
-	needs   []string        // variables that must have a value
+	// never is true if a variable has no value, so that the pattern can't match.
+	never bool
+	open  bool // variables are left open
+	// name identifies an open pattern, including its variables.
+	name  strings.Builder
+	needs []string // variables that must have a value
 }
 
 func (g *glob) add(pieces []policy.Piece, c class) {
@@ -348,15 +360,14 @@ func (g *glob) arn(parts [][]policy.Piece) {
 	}
 }
 
-// variant is a pattern under a condition on its variables.
+// variant is the form that a pattern takes under a condition on its variables.
 type variant struct {
 	parts [][]policy.Piece
 	when  *formula
 }
 
-// variants distinguishes, for each open variable with a default, whether it has
-// a value: if not, the default is literal text; if so, the pattern is the same
-// as without the default.
+// variants splits a pattern into cases for each open variable that has a default. If the variable has no
+// value, the default is literal text; otherwise the pattern is the same as without the default.
 func (p *problem) variants(parts [][]policy.Piece) []variant {
 	const most = 8
 	list := []variant{{parts, always}}
@@ -429,7 +440,7 @@ func (p *problem) principal(v *policy.PrincipalView, deny bool) *formula {
 	return not(some(everyLevel, external))
 }
 
-// kind returns the formula that the caller is of a kind.
+// kind returns a formula that is true if the caller is of the named kind.
 func (p *problem) kind(name string) *formula {
 	spaces := p.dims[dimCaller].spaces
 	return holds(p.atom(dimCaller, "is "+name, func(i int) property { return property{known: true, truth: spaces[i].name == name} }))
@@ -439,7 +450,7 @@ func (p *problem) anonymous() *atom {
 	return p.atom(dimCaller, "is anonymous", func(i int) property { return property{known: true, truth: i == 0} })
 }
 
-// fact returns the formula that a fact about the caller is one of the texts.
+// fact returns a formula that is true if a fact about the caller equals one of the strings.
 func (p *problem) fact(fact string, texts []string) *formula {
 	if len(texts) == 0 {
 		return never
@@ -451,8 +462,8 @@ func (p *problem) fact(fact string, texts []string) *formula {
 	return holds(p.callerAtom(fact, p.globMeaning(list), false))
 }
 
-// callerAtom returns the atom that a fact about the caller has a meaning, or
-// lacks it.
+// callerAtom returns an atom that is true if a fact about the caller has the meaning m or, if lacking is
+// set, does not have it.
 func (p *problem) callerAtom(fact string, m meaning, lacking bool) *atom {
 	return p.atom(dimCaller, fmt.Sprintf("%s %v %s", fact, lacking, m.name), func(i int) property {
 		if i == 0 {

@@ -19,8 +19,8 @@ func (b *budget) spend(n int) bool {
 
 func (b *budget) spent() bool { return b.left <= 0 }
 
-// fresh are characters that can represent all those that no policy mentions,
-// grouped by the sorts that shapes require.
+// fresh lists characters that can stand in for all characters that no policy mentions, grouped by the
+// classes that shapes require.
 var fresh = [][]rune{
 	[]rune("xyzwvutsrqponmlkjihgabcdef"),
 	[]rune("0123456789"),
@@ -28,12 +28,12 @@ var fresh = [][]rune{
 	[]rune("~!$&'()+,;=@%#^éøþßæœđħłŋ"),
 }
 
-// shapely are characters that shapes mention.
+// shapely lists the characters that shapes mention.
 const shapely = "-_./:"
 
-// alphabet returns enough characters to distinguish everything that the
-// languages distinguish: the characters that they name, and another one of each
-// sort. It has no control characters, since requests have none.
+// alphabet returns enough characters to distinguish everything that the languages distinguish: the
+// characters that they name, plus one more of each class. It contains no control characters, because
+// requests contain none.
 func alphabet(languages []language) []rune {
 	named := map[rune]bool{}
 	for _, l := range languages {
@@ -76,9 +76,9 @@ func plain(r rune) int {
 	return 0
 }
 
-// shortest finds a shortest text over letters that is in all languages of in
-// and in none of out, by breadth-first search of their product. It skips texts that
-// accept refuses; refused is then true, and not finding a text proves nothing.
+// shortest finds a shortest string over letters that is in every language of in and in no language of out,
+// by breadth-first search of their product. It skips strings that accept rejects. If it skipped any,
+// refused is true, and finding no string proves nothing.
 func shortest(letters []rune, in, out []language, accept func(string) bool, b *budget) (text string, ok, refused bool) {
 	all := slices.Concat(in, out)
 	n := len(all)

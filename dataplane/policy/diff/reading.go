@@ -12,14 +12,14 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// meaning is a property of the text of a key, independent of its dimension.
+// meaning is a property of a key's value, independent of the key's dimension.
 type meaning struct {
-	name     string
-	language func() language // nil: typed
+	name string
+	// language is nil for a typed property.
+	language func() language
 	typed    *typed
 	holds    func(string) bool
-	// bounds in epoch seconds between which the truth does not change, for
-	// Date and Numeric operators.
+	// bounds lists the epoch seconds at which the truth can change, for Date and Numeric operators.
 	bounds []int64
 	date   bool
 }
@@ -51,7 +51,7 @@ func (p *problem) meaningOf(c *policy.ConditionView, globs [][]item) meaning {
 	return m
 }
 
-// globMeaning returns the meaning that a text matches one of the globs.
+// globMeaning returns the property of matching at least one of the globs.
 func (p *problem) globMeaning(list [][]item) meaning {
 	var name strings.Builder
 	keys := make([]string, len(list))
@@ -108,13 +108,14 @@ func foldLeast(r rune) rune {
 	return least
 }
 
-// junk is a text that is not a value of any type.
+// junk is a string that is not a valid value of any type.
 const junk = "none"
 
 // addressesAround returns an address of each interval into which the prefixes
 // divide the addresses of both families, and a text that is not an address.
 func addressesAround(list []netip.Prefix) []string {
-	out := []string{junk, "0.0.0.0", "::", "::1:0:0:0"} // the last follows the v4-mapped ones
+	// The last address comes just after the IPv4-mapped range.
+	out := []string{junk, "0.0.0.0", "::", "::1:0:0:0"}
 	add := func(a netip.Addr) {
 		if a.IsValid() && !a.Is4In6() {
 			out = append(out, a.String())
@@ -162,8 +163,8 @@ func numbersAround(list []string) []string {
 	return out
 }
 
-// decimal returns the number with all its digits. They are finite, since sums
-// and halves of decimals are decimals.
+// decimal formats a number with all its digits. There are finitely many, because sums and halves of
+// decimals are decimals.
 func decimal(r *big.Rat) string {
 	n, _ := r.FloatPrec()
 	return r.FloatString(n)
@@ -199,8 +200,8 @@ func datesAround(list []time.Time) []string {
 
 func epochText(seconds int64) string { return strconv.FormatInt(seconds, 10) }
 
-// timeRanges returns the language of the times at which a Date or Numeric
-// condition matches the text that the time key has then.
+// timeRanges returns the language of the times at which a Date or Numeric condition matches. text formats a
+// time as the condition's key would contain it.
 func timeRanges(m *meaning, text func(int64) string) language {
 	at := []int64{firstTime, lastTime + 1}
 	for _, b := range m.bounds {

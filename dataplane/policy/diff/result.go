@@ -90,7 +90,8 @@ func (w *Witness) texts(key string) []string {
 // Outcome is the decision of one policy on a witness.
 type Outcome struct {
 	policy.Decision
-	Sid string // of the deciding statement
+	// Sid is the Sid of the deciding statement.
+	Sid string
 }
 
 // MarshalJSON writes the effect as allow, explicit-deny or implicit-deny.

@@ -24,7 +24,7 @@ var classes = map[byte]class{
 	'n': func(r rune) bool { return r != ':' && r != separator },
 	'N': func(r rune) bool { return r != '/' && r != separator },
 	't': func(r rune) bool { return r != separator },
-	// The same for names of callers, which contain no wildcards.
+	// The same characters for the names of callers, which also exclude wildcards.
 	'o': func(r rune) bool { return r != ':' && r != separator && r != '*' && r != '?' },
 	'O': func(r rune) bool { return r != '/' && r != separator && r != '*' && r != '?' },
 	'u': func(r rune) bool { return r != separator && r != '*' && r != '?' },

@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/dataplane/policy/lookalike"
 )
 
-// question is a line of Run's input, answer one of its output.
+// question is one line of Run's input, and answer is one line of its output.
 type (
 	question struct {
 		ID      json.RawMessage `json:"id"`
@@ -30,7 +30,7 @@ type (
 // Program takes up to about thirty times the memory of its text.
 const maxCompiled = 8 << 20
 
-// policies are those of earlier lines, by their exact text.
+// policies caches the compiled policies of earlier lines, keyed by their exact text.
 type policies struct {
 	compiled map[string]*compiled
 	size     int
@@ -60,8 +60,8 @@ func (p *policies) find(text []byte) *compiled {
 	return c
 }
 
-// compile compiles a policy of a resource or, if no statement has a Principal, of a
-// caller. problem says why it can't be saved, whatever its size.
+// compile compiles a resource policy or, if no statement has a Principal, an identity policy. problem is
+// the reason why the policy could not be saved, ignoring size limits.
 func compile(doc *policy.Document) (program *policy.Program, problem string, err error) {
 	kind, attach := policy.IdentityPolicy, policy.CompileIdentity
 	for i := range doc.Statements() {
@@ -80,7 +80,7 @@ func compile(doc *policy.Document) (program *policy.Program, problem string, err
 	return program, problem, err
 }
 
-// answer returns the answer to a line without blanks around it. It ends with a line break.
+// answer returns the output line, including its line break, for a trimmed input line.
 func (p *policies) answer(line []byte) []byte {
 	var q question
 	var a answer
@@ -101,7 +101,8 @@ func (p *policies) answer(line []byte) []byte {
 	enc := json.NewEncoder(&out)
 	enc.SetEscapeHTML(false)
 	if err := enc.Encode(a); err != nil {
-		panic(err) // of strings, and JSON that was read
+		// Encoding cannot fail, because the answer contains only strings and valid JSON.
+		panic(err)
 	}
 	return out.Bytes()
 }

@@ -24,11 +24,14 @@ func Run(ctx context.Context, in io.Reader, out io.Writer) error {
 // Totals count the requests of a Replay.
 type Totals struct{ Requests, Allowed int }
 
-// Replay decides one request per line, in the form of policy.ParseQuery, by one policy,
-// such as a day's access log. text returns what to print for the request at a position, from
-// 0. Replay ends at the first line that is not a request, with an error, after it has written
-// the answers before it.
-func Replay(ctx context.Context, program *policy.Program, in io.Reader, out io.Writer, text func(position int, d policy.Decision) string) (Totals, error) {
+// Replay evaluates one policy against a stream of requests, such as a day's access log. Each line is a
+// request in the format of policy.ParseQuery. text returns the output for the request at a zero-based
+// position. At the first line that is not a request, Replay writes the earlier answers and returns an
+// error.
+func Replay(
+	ctx context.Context, program *policy.Program, in io.Reader, out io.Writer,
+	text func(position int, d policy.Decision) string,
+) (Totals, error) {
 	var t Totals
 	err := each(ctx, in, out, func(line []byte) ([]byte, error) {
 		d, err := decide(program, line)
@@ -65,7 +68,8 @@ func each(ctx context.Context, in io.Reader, out io.Writer, answer func(line []b
 	}()
 	w := bufio.NewWriter(out)
 	for number := 1; ; number++ {
-		if len(lines) == 0 { // whoever asks may wait for the answer
+		// No more input is ready, and the sender may be waiting for this answer.
+		if len(lines) == 0 {
 			if err := w.Flush(); err != nil {
 				return err
 			}

@@ -28,14 +28,15 @@ func textOf(statements ...object) []byte {
 
 var privateNetwork = netip.MustParsePrefix("10.0.0.0/8")
 
-// through draws a call of a shop's API through one endpoint.
+// through generates a random call to a shop's API through one endpoint.
 func (t *traffic) through(endpoint int) call {
 	path := t.pick("prod", "prod", "prod", "beta") + "/" + t.pick("GET", "GET", "GET", "POST", "PUT", "DELETE") + "/" +
-		t.pick("pets", "orders", "customers", "carts", "invoices") + "/" + t.word() + t.pick("", "", "/items", "/items/"+t.word(), "/status")
+		t.pick("pets", "orders", "customers", "carts", "invoices") + "/" + t.word() +
+		t.pick("", "", "/items", "/items/"+t.word(), "/status")
 	return call{endpoint: endpointID(endpoint), vpc: vpcID(endpoint), address: t.inside(privateNetwork), path: path}
 }
 
-// oneEndpoint makes W1.
+// oneEndpoint generates workload W1.
 func oneEndpoint(t *traffic) []byte {
 	t.fill(func(i int) call {
 		if i%2 == 0 {
@@ -53,7 +54,9 @@ func oneEndpoint(t *traffic) []byte {
 // tenants makes W3: each tenant has its own paths and its own endpoint.
 func tenants(t *traffic, n int) []byte {
 	prefix := func(tenant int) string {
-		return fmt.Sprintf("prod/%s/%s/tenant-%d/", []string{"GET", "POST", "PUT", "GET"}[tenant%4], []string{"orders", "carts", "invoices"}[tenant%3], tenant)
+		method := []string{"GET", "POST", "PUT", "GET"}[tenant%4]
+		collection := []string{"orders", "carts", "invoices"}[tenant%3]
+		return fmt.Sprintf("prod/%s/%s/tenant-%d/", method, collection, tenant)
 	}
 	visit := func(endpoint, tenant int) call {
 		c := t.through(endpoint)
@@ -101,8 +104,8 @@ func networks(t *traffic) []byte {
 			c.address = t.inside(p)
 			return c
 		}
-		// From a network that is wider by some bits: usually next to the range,
-		// sometimes in it.
+		// Pick an address from a slightly wider network, so that it is usually just outside the range and
+		// sometimes inside.
 		wide, _ := p.Addr().Prefix(max(12, p.Bits()-5))
 		c.address = t.inside(wide)
 		return c
@@ -113,7 +116,7 @@ func networks(t *traffic) []byte {
 	return textOf(clause("Allow", "*", apiARN+"*", object{"IpAddress": object{"aws:VpcSourceIp": texts}}))
 }
 
-// endpoints makes W5.
+// endpoints generates workload W5.
 func endpoints(t *traffic) []byte {
 	const n = 1000
 	t.fill(func(i int) call { return t.through(i%2*n + i/2%n) })
@@ -129,8 +132,10 @@ func endpoints(t *traffic) []byte {
 func callers(t *traffic) []byte {
 	const n = 200
 	patterns := []string{
-		"*/GET/tenant-*/orders/*/items", "*/POST/tenant-*/orders/*/items", "*/GET/tenant-*/orders/*/status", "*/GET/tenant-*/invoices/*/pdf",
-		"*/GET/tenant-*/invoices/*/lines", "*/PUT/tenant-*/carts/*/items", "*/DELETE/tenant-*/carts/*/items/*", "*/GET/tenant-*/shipments/*/track",
+		"*/GET/tenant-*/orders/*/items", "*/POST/tenant-*/orders/*/items",
+		"*/GET/tenant-*/orders/*/status", "*/GET/tenant-*/invoices/*/pdf",
+		"*/GET/tenant-*/invoices/*/lines", "*/PUT/tenant-*/carts/*/items",
+		"*/DELETE/tenant-*/carts/*/items/*", "*/GET/tenant-*/shipments/*/track",
 		"*/POST/tenant-*/returns/*/label", "*/GET/region-*/stock/*/level",
 	}
 	listed := func(i int) string {
@@ -142,7 +147,8 @@ func callers(t *traffic) []byte {
 		}
 		return fmt.Sprintf("%suser/user-%d", iamARN, i)
 	}
-	arrives := func(i int) string { // a role calls as a session
+	// arrives returns the ARN that a caller's requests carry. A role calls as one of its sessions.
+	arrives := func(i int) string {
 		if role, ok := strings.CutPrefix(listed(i), iamARN+"role/"); ok {
 			return "arn:aws:sts::111122223333:assumed-role/" + role + "/i-" + t.word()
 		}

@@ -17,7 +17,7 @@ const (
 	iamARN = "arn:aws:iam::111122223333:"
 )
 
-// traffic draws the queries of one workload.
+// traffic generates the random queries of one workload.
 type traffic struct {
 	*rand.Rand
 	seen    map[string]bool
@@ -31,7 +31,7 @@ func newTraffic(name string) *traffic {
 	return &traffic{Rand: rand.New(rand.NewPCG(h.Sum64(), 0x74726166)), seen: make(map[string]bool)}
 }
 
-// call is what spell makes a query from.
+// call describes a request, which spell converts to a query.
 type call struct {
 	endpoint, vpc string
 	address       netip.Addr
@@ -40,7 +40,8 @@ type call struct {
 	plain         bool   // without TLS
 }
 
-var userAgents = [...]string{"curl/8.5.0", "python-requests/2.32.3", "Go-http-client/1.1", "Apache-HttpClient/4.5.14 (Java/21.0.4)", "axios/1.7.7",
+var userAgents = [...]string{"curl/8.5.0", "python-requests/2.32.3", "Go-http-client/1.1",
+	"Apache-HttpClient/4.5.14 (Java/21.0.4)", "axios/1.7.7",
 	"Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/131.0.0.0 Safari/537.36"}
 
 func (t *traffic) spell(c call) *policy.Query {
@@ -63,7 +64,7 @@ func (t *traffic) spell(c call) *policy.Query {
 	return q
 }
 
-// fill draws until there are enough distinct queries; i counts the attempts.
+// fill calls draw until there are enough distinct queries. i counts the attempts.
 func (t *traffic) fill(draw func(i int) call) {
 	for i := 0; len(t.queries) < queryCount; i++ {
 		c := draw(i)
@@ -119,7 +120,7 @@ func endpointID(n int) string { return hexID("vpce", uint64(n)) }
 
 func vpcID(endpoint int) string { return hexID("vpc", uint64(endpoint/4)) }
 
-// inside draws an address in a prefix.
+// inside returns a random address in a prefix.
 func (t *traffic) inside(p netip.Prefix) netip.Addr {
 	b := p.Addr().AsSlice()
 	for i := p.Bits(); i < len(b)*8; i++ {
@@ -131,7 +132,7 @@ func (t *traffic) inside(p netip.Prefix) netip.Addr {
 
 func (t *traffic) pick(list ...string) string { return list[t.IntN(len(list))] }
 
-// word draws a path segment that a client could choose.
+// word returns a random path segment of the kind that a client might choose.
 func (t *traffic) word() string {
 	return t.pick("spring", "eu", "north", "blue", "basic", "q", "item", "box") + "-" + strconv.Itoa(t.IntN(100_000))
 }

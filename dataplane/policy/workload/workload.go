@@ -1,5 +1,4 @@
-// Package workload has policies with the traffic that they decide, for benchmarks of package
-// policy.
+// Package workload provides policies and matching traffic for the benchmarks of package policy.
 package workload
 
 import (
