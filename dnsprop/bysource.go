@@ -8,9 +8,9 @@ import (
 	"github.com/posternhq/postern/dnsprop/resolver"
 )
 
-// bySource answers clients of VPCs at the address of the public resolver. On a network
-// whose addresses are not translated, a client's source address tells its VPC, and only
-// this server's own addresses can be bound, not the VPC's base address + 2.
+// bySource answers VPC clients at the public resolver's address. It is used on networks without address
+// translation, where this server can't bind a VPC's base address + 2, but a client's source address
+// identifies its VPC.
 type bySource struct {
 	public *resolver.Resolver
 	vpcs   atomic.Pointer[[]origin]
@@ -46,7 +46,7 @@ func (b *bySource) of(source netip.Addr) *resolver.Resolver {
 // Respond implements message.Responder.
 func (b *bySource) Respond(q message.Query) message.Reply { return b.of(q.Source).Respond(q) }
 
-// route updates the VPCs that bySource knows. s.mu is held.
+// route updates the address ranges that bySource uses. s.mu is held.
 func (s *Server) route() {
 	var all []origin
 	for _, v := range s.vpcs {

@@ -47,15 +47,16 @@ type Config struct {
 	// Resolvers adds named resolvers, and overrides the options of the default ones.
 	Resolvers []NamedResolver
 
-	Network    netx.Network
-	Sched      sched.Scheduler // nil: goroutines on real time
-	Now        func() time.Time
-	Pick       func(n int) int                  // picks the authority that a resolver asks; default: rand.IntN
+	Network netx.Network
+	Sched   sched.Scheduler // nil: goroutines on real time
+	Now     func() time.Time
+	// Pick chooses the authority that a resolver asks. The default is rand.IntN.
+	Pick       func(n int) int
 	Shuffle    func(n int, swap func(i, j int)) // shuffles the addresses of an answer; default: rand.Shuffle
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 
-	// Derived from Cache and Resolvers. nil means the options of the profile.
+	// public and vpc are derived from Cache and Resolvers. Nil means the profile's options.
 	public, vpc *resolver.Options
 	named       []NamedResolver
 }

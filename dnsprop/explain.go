@@ -26,8 +26,8 @@ const (
 	// maxAsked bounds the text of a question, in bytes. In presentation form, a name
 	// of 255 bytes takes up to four times as many.
 	maxAsked = 1024
-	// maxExplained is the size in bytes from which an explanation omits further
-	// places. One message carries the explanations of several servers.
+	// maxExplained is the size in bytes at which an explanation starts omitting places, because one message
+	// must carry the explanations of several servers.
 	maxExplained = 1 << 20
 )
 
@@ -82,7 +82,8 @@ func newQuery(q *dnsv1.Question) (message.Query, error) {
 	}
 	asked := q.GetName()
 	if owner, err := rdata.Owner(asked); err == nil {
-		asked = owner // without the escapes of Route 53, which the library would take for decimal
+		// Use the form without Route 53's octal escapes, which the library would read as decimal.
+		asked = owner
 	}
 	var wire [256]byte
 	n, err := dns.PackDomainName(dns.Fqdn(asked), wire[:], 0, nil, false)
@@ -123,9 +124,8 @@ type reply struct {
 	next int64 // the reply stays the same until this instant
 }
 
-// ask returns what a place answers at an instant. A resolver starts with the
-// authority first. asked reports whether the data of an authority took part in the
-// answer.
+// ask returns a place's answer at an instant. first is the authority that a resolver tries first. asked
+// reports whether an authority's data contributed to the answer.
 func (i *inquiry) ask(p *place, at int64, first int, visit func(*dnsv1.Link)) (r reply, asked bool) {
 	upcoming := i.any
 	if p.authority != nil {
@@ -170,7 +170,9 @@ func (i *inquiry) explain(p place) *dnsv1.PlaceAnswer {
 		}
 		at, then, looked := i.change(&p, first, r, key)
 		if at < changesAt {
-			changesAt, out.NotBefore, out.Then = at, !looked, nil
+			changesAt = at
+			out.NotBefore = !looked
+			out.Then = nil
 			if looked {
 				out.Then = i.result(then.Reply, p.authority == nil)
 			}

@@ -8,22 +8,19 @@ import (
 )
 
 const (
-	// releaseEvery is the minimum time between two searches for forgotten changes that
-	// are no longer needed.
+	// releaseEvery is the minimum interval between sweeps for forgotten changes that are no longer needed.
 	releaseEvery = time.Second
 	// skew is how far the clock of this machine may be behind that of the control plane.
 	skew = 10 * time.Minute
 )
 
-// A change that the control plane has forgotten matters to no authority. But its time
-// may not have come yet by the clock of this machine, or a cache may still have an
-// older answer. It stays until then, so that answers, versions and explanations are as
-// without forgetting.
+// The control plane forgets a change once no authority's answer depends on it. On this machine, however,
+// the clock may not have reached that point yet, or a cache may still hold an older answer. The change is
+// kept until then, so that forgetting does not affect answers, versions or explanations.
 
-// forget begins to forget changes that the control plane no longer has. It removes
-// those at once that still mattered, and reports whether there were any: the state was
-// replaced by an older one, or this server has missed what came after them. s.mu is
-// held.
+// forget marks the changes that the control plane no longer has. Changes that still affected answers are
+// removed immediately, and forget reports whether there were any. That happens if the state was replaced by
+// an older one, or if this server missed the changes that superseded them. s.mu is held.
 func (s *Server) forget(ids []string) (replaced bool) {
 	var changes []*zone.Change
 	for _, id := range ids {
@@ -59,7 +56,7 @@ func (s *Server) remove(edit *zone.Edit, c *zone.Change) {
 	delete(s.changes, c.ID)
 }
 
-// drop removes a change from the next zones. s.mu is held.
+// drop removes a forgotten change from the zones being edited. s.mu is held.
 func (s *Server) drop(edit *zone.Edit, c *zone.Change) {
 	if s.forgets(c) {
 		edit.Drop(c)
@@ -69,8 +66,8 @@ func (s *Server) drop(edit *zone.Edit, c *zone.Change) {
 	}
 }
 
-// release removes the forgotten changes that are no longer needed. It looks for them
-// now and then. s.mu is held.
+// release removes the forgotten changes that are no longer needed, at most once per releaseEvery. s.mu is
+// held.
 func (s *Server) release() {
 	now := s.cfg.Now()
 	if len(s.forgotten) == 0 || now.Sub(s.released).Abs() < releaseEvery {
@@ -78,7 +75,9 @@ func (s *Server) release() {
 	}
 	s.released = now
 	set := s.zones.Load()
-	edit, at, any := set.Edit(s.settings.regions), set.At(now), false
+	edit := set.Edit(s.settings.regions)
+	at := set.At(now)
+	any := false
 	for id, c := range s.forgotten {
 		if s.tracker.follows(c) || !set.Spent(c, at, func(*zone.Change) bool { return false }) {
 			continue

@@ -52,8 +52,8 @@ func (f forwarder) over(ctx context.Context, network string, q *dns.Msg) (*dns.M
 	}
 }
 
-// answers reports whether a response belongs to a question, which some servers repeat in
-// lower case (RFC 4343), and some not at all with an error.
+// answers reports whether a response matches a question. Some servers echo the question in lower case (RFC
+// 4343), and some omit it from error responses.
 func answers(m *dns.Msg, q dns.Question) bool {
 	if len(m.Question) == 0 {
 		return m.Rcode != dns.RcodeSuccess

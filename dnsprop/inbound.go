@@ -13,9 +13,9 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// openInbound binds the addresses of a VPC's inbound endpoints, and closes those that are
-// gone. Addresses that are not translated belong to other machines, so nothing is bound
-// then. s.mu is held.
+// openInbound binds the addresses of a VPC's inbound endpoints, and closes the sockets of removed
+// endpoints. Without address translation it binds nothing, because the addresses belong to other machines.
+// s.mu is held.
 func (s *Server) openInbound(ctx context.Context, id string, addresses []string, octet uint32) error {
 	v := s.vpcs[id]
 	wanted := map[netip.AddrPort]bool{}
@@ -41,7 +41,8 @@ func (s *Server) openInbound(ctx context.Context, id string, addresses []string,
 		}
 		sock, err := open(ctx, s.cfg.Network, at.String(), s.resolverHandler(s.vpcID(id), v.resolver), s.cfg.Logger.With("vpc_id", id))
 		if err != nil {
-			failed = append(failed, fmt.Errorf("an inbound endpoint can't have its address: %w", netx.Missing(at.Addr(), err, "give it the address")))
+			cause := netx.Missing(at.Addr(), err, "give it the address")
+			failed = append(failed, fmt.Errorf("an inbound endpoint can't have its address: %w", cause))
 			continue
 		}
 		if v.inbound == nil {
@@ -57,7 +58,7 @@ func (s *Server) openInbound(ctx context.Context, id string, addresses []string,
 	return nil
 }
 
-// letIn updates the resolvers that forwardTo knows. s.mu is held.
+// letIn updates the VPC resolvers that forwardTo can reach. s.mu is held.
 func (s *Server) letIn() {
 	all := make(map[string]*message.Handler, len(s.vpcs))
 	for id, v := range s.vpcs {
@@ -72,8 +73,8 @@ const maxHops = 8
 
 type hopsKey struct{}
 
-// forwardTo asks the targets of a Resolver rule, one after the other until one answers. Each
-// has an equal share of the time.
+// forwardTo tries the targets of a Resolver rule in order until one answers. Each target gets an equal
+// share of the timeout.
 func (s *Server) forwardTo(ctx context.Context, targets []message.Target, q *dns.Msg) (*dns.Msg, error) {
 	var failed []error
 	for i, t := range targets {
@@ -101,8 +102,8 @@ func (s *Server) forwardTo(ctx context.Context, targets []message.Target, q *dns
 	return nil, errors.Join(failed...)
 }
 
-// askVPC asks the resolver of a VPC, as its inbound endpoint does. It takes no lock: a VPC
-// waits for its queries before it closes.
+// askVPC asks the resolver of a VPC, as its inbound endpoint does. It must not take s.mu, because closing a
+// VPC waits for the VPC's queries.
 func (s *Server) askVPC(ctx context.Context, t message.Target, q *dns.Msg) (*dns.Msg, error) {
 	hops, _ := ctx.Value(hopsKey{}).(int)
 	if hops == maxHops {

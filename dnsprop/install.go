@@ -18,7 +18,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Names for programs outside this module, which can't import the package of these types.
+// These aliases are for programs outside this module, which can't import the internal package that defines
+// the types.
 type (
 	Update    = delivery.Update
 	Resource  = delivery.Resource
@@ -29,7 +30,8 @@ type (
 type settings struct {
 	clock   propagation.Clock
 	profile propagation.Profile
-	cache   resolver.Options // the profile's
+	// cache holds the profile's cache options.
+	cache   resolver.Options
 	regions []string
 	faults  []*statev1.DnsFault
 	serials uint32 // see zone.Set
@@ -86,10 +88,9 @@ func (s settings) apply(set *zone.Set) *zone.Set {
 	return set
 }
 
-// Install applies an update. When it returns, queries are answered from the new
-// snapshot, in which each change becomes visible at its scheduled instants. It
-// returns the resources of this update that it could not apply; Rejections
-// returns those of earlier ones, too.
+// Install applies an update. When it returns, queries are answered from the new snapshot, in which each
+// change becomes visible at its scheduled instants. Install returns the resources of this update that it
+// could not apply; Rejections also includes those from earlier updates.
 func (s *Server) Install(ctx context.Context, u delivery.Update) []delivery.Rejection {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -129,8 +130,7 @@ func (s *Server) Install(ctx context.Context, u delivery.Update) []delivery.Reje
 			s.setCaches()
 		}
 	}
-	// The control plane of a release that forgets nothing has no eras: it removes
-	// changes only in a reset.
+	// Older control planes have no eras and never forget changes, so there a removed change means a reset.
 	reset := s.settings.era != era || s.settings.era == 0 && len(in.removed["change"]) > 0
 	if reset {
 		s.reset(in.removed["change"])
@@ -155,10 +155,12 @@ func (s *Server) Install(ctx context.Context, u delivery.Update) []delivery.Reje
 	s.release()
 	s.evaluate()
 	if len(before)+len(rejections) > 0 {
-		signal(s.notify) // even if no version moved
+		// Notify the owner even if no version changed.
+		signal(s.notify)
 	}
 	signal(s.wake)
-	s.cfg.Logger.Debug("dns snapshot installed", "index", u.Index, "changed", len(u.Changed), "removed", len(u.Removed), "under_way", len(s.tracker.underway))
+	s.cfg.Logger.Debug("dns snapshot installed",
+		"index", u.Index, "changed", len(u.Changed), "removed", len(u.Removed), "under_way", len(s.tracker.underway))
 	return rejections
 }
 
@@ -173,8 +175,8 @@ func (s *Server) reset(ids []string) {
 	s.publish(edit)
 }
 
-// installChanges builds and publishes the next zones. first means that the changes
-// are history, so their propagation time cannot be measured.
+// installChanges builds and publishes the next zones. first is true for the initial snapshot, whose changes
+// happened earlier, so that their propagation time cannot be measured.
 func (s *Server) installChanges(in sortedUpdate, first bool, reject func(string, error)) {
 	edit := s.zones.Load().Edit(s.settings.regions)
 	for id, r := range in.changed["change"] {
@@ -191,7 +193,8 @@ func (s *Server) installChanges(in sortedUpdate, first bool, reject func(string,
 		old := s.changes[id]
 		known := old != nil && old.Same(c)
 		if known && !s.forgets(old) {
-			continue // a full update after a reconnection brings everything again
+			// After a reconnection, the full update repeats changes that are already installed.
+			continue
 		}
 		if old != nil {
 			s.drop(edit, old)

@@ -28,10 +28,11 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 			Help: "Responses of the public name servers, by place and rcode.",
 		}, []string{"place", "rcode"}),
 		programming: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name:    "postern_propagation_programming_seconds",
-			Help:    "Time from the commit of a DNS change until all places of a kind answer with it, on the DNS clock.",
-			Buckets: prometheus.ExponentialBuckets(0.001, 2, 21), // to 17 minutes: the longest negative TTL
-			// Native histograms, too, with buckets 10% apart, for scrapers that support them.
+			Name: "postern_propagation_programming_seconds",
+			Help: "Time from the commit of a DNS change until all places of a kind answer with it, on the DNS clock.",
+			// The buckets reach 17 minutes, which covers the longest negative TTL.
+			Buckets: prometheus.ExponentialBuckets(0.001, 2, 21),
+			// Also export a native histogram, with buckets 10% apart, for scrapers that support it.
 			NativeHistogramBucketFactor:     1.1,
 			NativeHistogramMaxBucketNumber:  160,
 			NativeHistogramMinResetDuration: time.Hour,
@@ -104,10 +105,22 @@ func (c census) Collect(to chan<- prometheus.Metric) {
 			continue
 		}
 		found := p.resolver.Census(p.az, at)
-		for state, n := range map[string]int{"positive": found.Positive, "negative": found.Negative, "stale": found.Stale, "failure": found.Failures} {
+		entries := map[string]int{
+			"positive": found.Positive,
+			"negative": found.Negative,
+			"stale":    found.Stale,
+			"failure":  found.Failures,
+		}
+		for state, n := range entries {
 			to <- prometheus.MustNewConstMetric(cacheEntries, prometheus.GaugeValue, float64(n), p.id, state)
 		}
-		for result, n := range map[string]uint64{"hit": found.Lookups.Hits, "miss": found.Lookups.Misses, "stale": found.Lookups.Stale, "failure": found.Lookups.Failures} {
+		lookups := map[string]uint64{
+			"hit":     found.Lookups.Hits,
+			"miss":    found.Lookups.Misses,
+			"stale":   found.Lookups.Stale,
+			"failure": found.Lookups.Failures,
+		}
+		for result, n := range lookups {
 			to <- prometheus.MustNewConstMetric(cacheLookups, prometheus.CounterValue, float64(n), p.id, result)
 		}
 	}

@@ -27,11 +27,13 @@ const (
 type notifier struct {
 	network   netx.Network
 	authority *authority.Authority
-	from      netip.Addr // the authority's own address: secondaries accept no other
+	// from is the authority's own address, the only source that secondaries accept.
+	from      netip.Addr
 	secondary string
 	logger    *slog.Logger
 
-	wake     chan struct{} // capacity 1: serials may have grown
+	// wake signals that serials may have increased. Its capacity is 1.
+	wake     chan struct{}
 	notified map[string]uint32
 }
 

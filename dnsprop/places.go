@@ -16,13 +16,18 @@ const maxPlaces = 500
 // place is a server that answers on its own: an authority, or the cache of a
 // resolver for one availability zone.
 type place struct {
-	id        string // with the name of the process
-	short     string // without the name of the process
+	// id is the place's name, prefixed with the name of the process.
+	id string
+	// short is the place's name without that prefix.
+	short     string
 	authority *authority.Authority
-	number    int // of the authority
-	resolver  *resolver.Resolver
-	az        string
-	client    func(seen netip.Addr) netip.Addr // converts the source address of a client to its address in the VPC; nil: they are the same
+	// number is the authority's number.
+	number   int
+	resolver *resolver.Resolver
+	az       string
+	// client converts a client's source address to its address in the VPC. It is nil if no conversion is
+	// needed.
+	client func(seen netip.Addr) netip.Addr
 }
 
 func (p *place) kind() string {

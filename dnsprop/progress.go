@@ -11,9 +11,8 @@ import (
 // maxFollowed bounds how many changes one call of Progress covers.
 const maxFollowed = 32
 
-// Progress reports how far each place is with some changes: when it shows them, and
-// until when its cache may return older answers. It covers at most the first 32
-// changes.
+// Progress reports how far some changes have propagated to each place: when the place shows them, and until
+// when its cache may return older answers. It covers at most the first 32 changes.
 func (s *Server) Progress(q *dnsv1.ProgressQuestion) *dnsv1.Progress {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -44,16 +43,17 @@ func (s *Server) Progress(q *dnsv1.ProgressQuestion) *dnsv1.Progress {
 	return out
 }
 
-// progress returns how far a place is with a change, and the instant of the next
-// step; 0 if there is none.
+// progress returns the state of a change at a place, and the instant at which that state next advances, or
+// 0 if it never does.
 func (p *place) progress(set *zone.Set, c *zone.Change, at int64) (dnsv1.ProgressState, int64) {
 	state, until := dnsv1.ProgressState_PROGRESS_STATE_DONE, int64(0)
 	if p.authority != nil {
 		return shown(set, c, p.number, at)
 	}
-	// A resolver is as far as the slowest authority that it may ask.
+	// A resolver's progress is that of the slowest authority that it may ask.
 	for a := range propagation.Authorities {
-		if worse, when := shown(set, c, a, at); worse != dnsv1.ProgressState_PROGRESS_STATE_DONE && rank(worse, when) >= rank(state, until) {
+		worse, when := shown(set, c, a, at)
+		if worse != dnsv1.ProgressState_PROGRESS_STATE_DONE && rank(worse, when) >= rank(state, until) {
 			state, until = worse, when
 		}
 	}
@@ -74,7 +74,7 @@ func rank(state dnsv1.ProgressState, until int64) int64 {
 	return until
 }
 
-// shown returns how far an authority is with a change.
+// shown returns the state of a change at an authority.
 func shown(set *zone.Set, c *zone.Change, authority int, at int64) (dnsv1.ProgressState, int64) {
 	switch shownAt, settledAt := c.ShownAt(authority), c.SettledAt(authority); {
 	case shownAt == zone.Never:

@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/internal/delivery"
 )
 
-// PlaceVersion is what a place shows.
+// PlaceVersion describes which version a place shows.
 type PlaceVersion struct {
 	Place string
 	// Index is the newest version that the place shows, except for Rejections.
@@ -22,9 +22,9 @@ type PlaceVersion struct {
 	Rejections []delivery.Rejection
 }
 
-// bindEvery is how often the Server tries again to bind the address of a VPC's
-// resolver. Whoever adds the missing address to the machine, or stops the program
-// that uses it, does not have to restart the Server.
+// bindEvery is how often the Server retries binding the address of a VPC's resolver. After adding the
+// missing address to the machine, or stopping the program that uses it, an operator need not restart the
+// Server.
 const bindEvery = 5 * time.Second
 
 // rejected is a resource whose newest form is not in effect.
@@ -34,13 +34,13 @@ type rejected struct {
 	vpc    []byte // the rules of a VPC whose address could not be bound
 }
 
-// unbound is the error of a VPC whose resolver can't have its address.
+// unbound is the error for a VPC whose resolver address can't be bound.
 type unbound struct{ error }
 
 func (u unbound) Unwrap() error { return u.error }
 
-// forgetRejections drops the rejections that an update settles, and returns those
-// from before. s.mu is held.
+// forgetRejections drops the rejections of resources that an update replaces or removes, and returns the
+// previous rejections. s.mu is held.
 func (s *Server) forgetRejections(u delivery.Update) (before map[string]*rejected) {
 	before = maps.Clone(s.rejected)
 	if u.Full {
@@ -106,8 +106,8 @@ func (s *Server) rejections(concerns func(resource string) bool) []delivery.Reje
 	return all
 }
 
-// version returns what a place shows that has reached an index. The rules of VPCs
-// concern only the resolvers: vpcs says which. s.mu is held.
+// version builds the PlaceVersion of a place that has reached index. Rejected VPC rules affect only
+// resolvers; vpcs reports which VPCs concern this place. s.mu is held.
 func (s *Server) version(place string, index uint64, vpcs func(id string) bool) PlaceVersion {
 	v := PlaceVersion{Place: place, Index: index, Whole: index}
 	v.Rejections = s.rejections(func(resource string) bool {

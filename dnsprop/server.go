@@ -20,7 +20,8 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// minPause keeps a burst of instants from waking the Server for each of them.
+// minPause is the minimum sleep between evaluations, so that a burst of scheduled instants wakes the Server
+// only once.
 const minPause = 5 * time.Millisecond
 
 // Server is a DNS server with all its places.
@@ -29,31 +30,40 @@ type Server struct {
 	metrics *metrics
 
 	// zones is the Set that queries read. Only Install replaces it, with mu held.
-	zones       atomic.Pointer[zone.Set]
-	installed   atomic.Bool // there was an Install
+	zones atomic.Pointer[zone.Set]
+	// installed is true once Install has been called.
+	installed   atomic.Bool
 	authorities [propagation.Authorities]*authority.Authority
 	public      *resolver.Resolver
 	sources     bySource // answers at the address of the public resolver
 	named       []named
-	inbound     atomic.Pointer[map[string]*message.Handler] // of the resolvers of VPCs, for forwardTo
+	// inbound holds the handlers of the VPC resolvers, for forwardTo.
+	inbound atomic.Pointer[map[string]*message.Handler]
 
-	notify chan struct{} // capacity 1: versions moved
-	wake   chan struct{} // capacity 1: the next instant moved
+	// notify signals that versions have changed. Its capacity is 1.
+	notify chan struct{}
+	// wake signals that the next instant has changed. Its capacity is 1.
+	wake chan struct{}
 
 	mu          sync.Mutex
 	phase       phase
 	secondaries []*notifier // one for each authority and secondary
-	sockets     []*socket   // of the authorities, the public resolver, the named ones
-	port        uint16      // of the public resolver and those of VPCs
-	settings    settings
-	changes     map[string]*zone.Change
-	forgotten   map[string]*zone.Change // those of changes that the control plane no longer has
-	released    time.Time               // when forgotten changes were last removed
-	vpcs        map[string]*vpc
-	tracker     tracker
-	next        int64                // instant at which the tracker must run again
-	rejected    map[string]*rejected // by the name of the resource
-	again       time.Time            // when to try again to bind addresses; zero: there is none to bind
+	// sockets holds the sockets of the authorities, the public resolver and the named resolvers, in that
+	// order.
+	sockets []*socket
+	// port is the port of the public resolver and of the VPC resolvers.
+	port     uint16
+	settings settings
+	changes  map[string]*zone.Change
+	// forgotten holds the changes that the control plane no longer has.
+	forgotten map[string]*zone.Change
+	released  time.Time // when forgotten changes were last removed
+	vpcs      map[string]*vpc
+	tracker   tracker
+	next      int64                // instant at which the tracker must run again
+	rejected  map[string]*rejected // by the name of the resource
+	// again is when to retry binding addresses. It is zero if all are bound.
+	again time.Time
 }
 
 type phase int
@@ -164,11 +174,22 @@ func (s *Server) listen(ctx context.Context) error {
 }
 
 func (s *Server) authorityHandler(i int) *message.Handler {
-	return &message.Handler{Responder: s.authorities[i], Ready: s.installed.Load, Count: count(s.metrics.authorityAnswers, s.authorityID(i)), Logger: s.cfg.Logger}
+	return &message.Handler{
+		Responder: s.authorities[i],
+		Ready:     s.installed.Load,
+		Count:     count(s.metrics.authorityAnswers, s.authorityID(i)),
+		Logger:    s.cfg.Logger,
+	}
 }
 
 func (s *Server) resolverHandler(place string, r message.Responder) *message.Handler {
-	h := &message.Handler{Responder: r, Ready: s.installed.Load, Count: count(s.metrics.resolverAnswers, place), Logger: s.cfg.Logger, ForwardTo: s.forwardTo}
+	h := &message.Handler{
+		Responder: r,
+		Ready:     s.installed.Load,
+		Count:     count(s.metrics.resolverAnswers, place),
+		Logger:    s.cfg.Logger,
+		ForwardTo: s.forwardTo,
+	}
 	if s.cfg.Forward != "" {
 		h.Forward = forwarder{network: s.cfg.Network, address: s.cfg.Forward}.exchange
 	}
@@ -274,9 +295,8 @@ func (s *Server) evaluate() {
 	}
 }
 
-// stale is resolver.Stale for the resolver with a number. 0 is the public resolver,
-// whose version also covers the resolvers of VPCs; the others are the named
-// resolvers.
+// stale calls Resolver.Stale on the resolver numbered place. Number 0 is the public resolver, whose version
+// also covers the VPC resolvers; higher numbers are the named resolvers.
 func (s *Server) stale(place int, c *zone.Change, at int64) int64 {
 	if place > 0 {
 		return s.named[place-1].resolver.Stale(c, at)

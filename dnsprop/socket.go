@@ -15,7 +15,7 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// Limits of one address.
+// Limits per listening address.
 const (
 	maxQuery      = 4096             // bytes of a query, on UDP and TCP
 	packetsBuffer = 1 << 20          // bytes of the receive buffer, where the system allows it
@@ -34,7 +34,8 @@ type socket struct {
 
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup
-	slots      chan struct{} // of streams
+	// slots limits the number of TCP connections.
+	slots      chan struct{}
 	forwarding chan struct{}
 }
 
@@ -59,7 +60,8 @@ func open(ctx context.Context, network netx.Network, address string, handler *me
 		streams, err := network.Listen(ctx, "tcp", net.JoinHostPort(host, bound))
 		if err == nil {
 			if conn, ok := packets.(*net.UDPConn); ok {
-				_ = conn.SetReadBuffer(packetsBuffer) // the system's default size is sufficient, too
+				// If this fails, the system's default size is sufficient.
+				_ = conn.SetReadBuffer(packetsBuffer)
 			}
 			return &socket{
 				packets:    packets,
@@ -120,8 +122,8 @@ func (s *socket) readPackets(ctx context.Context) {
 	}
 }
 
-// sendLater answers in another goroutine, so that the packets behind do not
-// wait. Above maxForwarding it drops queries, as a congested network does.
+// sendLater answers in another goroutine, so that later packets do not wait. Above maxForwarding it drops
+// queries, as a congested network does.
 func (s *socket) sendLater(ctx context.Context, later func(context.Context) []byte, to net.Addr) {
 	select {
 	case s.forwarding <- struct{}{}:

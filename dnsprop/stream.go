@@ -14,9 +14,8 @@ import (
 )
 
 const (
-	// maxWaiting bounds the forwarded queries and transfers in flight on one
-	// connection. At the limit the connection is not read, so TCP holds up its
-	// client.
+	// maxWaiting limits the forwarded queries and transfers in flight on one connection. At the limit the
+	// server stops reading, so TCP applies backpressure to the client.
 	maxWaiting = 32
 	// flushSize is how many bytes of responses are buffered while further complete
 	// queries can be read.
@@ -36,11 +35,13 @@ type stream struct {
 	reader  *bufio.Reader
 
 	waiting sync.WaitGroup
-	slots   chan struct{} // of waiting
+	// slots limits the goroutines started by wait.
+	slots chan struct{}
 
 	mu  sync.Mutex // one writer at a time
 	out []byte
-	err error // of the first write that failed
+	// err is the first write error.
+	err error
 }
 
 func newStream(handler *message.Handler, conn net.Conn) *stream {
@@ -101,7 +102,7 @@ func (s *stream) next() (packet []byte, ok bool) {
 	return b[2:], true
 }
 
-// size returns the length that the frame being read states.
+// size returns the length prefix of the frame being read.
 func (s *stream) size() int {
 	b, err := s.reader.Peek(2)
 	if err != nil {
@@ -110,9 +111,8 @@ func (s *stream) size() int {
 	return int(binary.BigEndian.Uint16(b))
 }
 
-// answer answers one query. It returns false if the connection must end: after
-// a write error, or after a packet that has no answer, which over TCP is not
-// sent by mistake.
+// answer answers one query. It returns false if the connection must be closed: after a write error, or
+// after an unanswerable packet, which on TCP cannot be a stray.
 func (s *stream) answer(ctx context.Context, packet []byte) bool {
 	response, later := s.handler.Handle(packet, s.source, true)
 	switch {

@@ -10,23 +10,25 @@ import (
 	"github.com/posternhq/postern/dnsprop/zone"
 )
 
-// tracker computes the versions of the places: the index of the snapshot, held
-// below the first change that a place does not show yet.
+// tracker computes the version of each place: the snapshot's index, capped just below the first change that
+// the place does not show yet.
 //
-// A place that has shown a change continues to show it, and a cache without answers older
-// than an INSYNC change cannot get them back. A change therefore leaves the tracker for
-// good, and the cost of an evaluation depends on the changes in flight. A reordered
-// change, which an older one can replace for a time, leaves after all older ones.
+// A place that has shown a change continues to show it, and once a cache has no answers older than an
+// INSYNC change, it cannot get any again. A change therefore leaves the tracker permanently, and the cost
+// of an evaluation depends only on the changes in flight. A reordered change, which an older change can
+// temporarily replace, leaves after all older changes.
 type tracker struct {
-	index    uint64
-	underway []*underway // by (index, id) of the change
-	// versions are those of the authorities, of the public resolver, which covers those
-	// of all VPCs, and of the named ones.
+	index uint64
+	// underway is sorted by the index and ID of the change.
+	underway []*underway
+	// versions holds the versions of the authorities, the public resolver (which covers all VPC resolvers)
+	// and the named resolvers, in that order.
 	versions []uint64
-	// limits are the newest versions that the first changes under way allow the places,
+	// limits caches the highest version that the first changes in underway allow each place. It is valid
 	// from the instant since until next.
-	limits      []uint64
-	known       int // number of these changes
+	limits []uint64
+	// known is the number of changes that limits covers.
+	known       int
 	since, next int64
 }
 
@@ -39,9 +41,10 @@ type underway struct {
 	clearAt []int64
 	// timed means that the change arrived while this server was running, so its propagation
 	// time can be measured.
-	timed   bool
-	shown   [propagation.Authorities]bool
-	cleared []bool // of the resolvers
+	timed bool
+	shown [propagation.Authorities]bool
+	// cleared has one entry per resolver.
+	cleared []bool
 }
 
 func order(a *underway, c *zone.Change) int {
@@ -80,7 +83,11 @@ func (t *tracker) remove(c *zone.Change) {
 // flight. stale is resolver.Stale over all caches of a resolver. evaluate returns the
 // next instant at which something changes by itself, zone.Never if there is none. Until
 // then, it visits only changes that are new.
-func (t *tracker) evaluate(set *zone.Set, at int64, stale func(resolver int, c *zone.Change, at int64) int64, programming *prometheus.HistogramVec) (next int64) {
+func (t *tracker) evaluate(
+	set *zone.Set, at int64,
+	stale func(resolver int, c *zone.Change, at int64) int64,
+	programming *prometheus.HistogramVec,
+) (next int64) {
 	if t.known == 0 || at < t.since || at >= t.next {
 		t.known, t.next = 0, zone.Never
 		t.limits = slices.Repeat([]uint64{math.MaxUint64}, len(t.versions))
@@ -136,7 +143,8 @@ func (t *tracker) evaluate(set *zone.Set, at int64, stale func(resolver int, c *
 	clear(t.underway[len(left):])
 	t.underway, t.known = left, len(left)
 	if reordered {
-		t.known = 0 // other changes decide whether it shows
+		// Whether this change shows depends on other changes, so the cached limits are invalid.
+		t.known = 0
 	}
 	for p, limit := range t.limits {
 		t.versions[p] = max(t.versions[p], min(t.index, limit))

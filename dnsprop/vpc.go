@@ -23,9 +23,10 @@ import (
 type vpc struct {
 	resolver *resolver.Resolver
 	address  netip.AddrPort
-	socket   *socket                    // nil if bySource passes queries on
-	inbound  map[netip.AddrPort]*socket // at the addresses of inbound endpoints
-	network  network
+	// socket is nil if the resolver gets its queries from bySource.
+	socket  *socket
+	inbound map[netip.AddrPort]*socket // at the addresses of inbound endpoints
+	network network
 }
 
 // network holds the address ranges of a VPC, and the octet that maps them to
@@ -100,8 +101,7 @@ func (s *Server) installVPC(ctx context.Context, id string, body []byte) error {
 	if err != nil {
 		return err
 	}
-	// The address includes the port of the public resolver, which may not be chosen
-	// before it is bound.
+	// The address uses the public resolver's port, which may not be known until that port is bound.
 	if err := s.listen(ctx); err != nil {
 		return err
 	}
@@ -133,9 +133,11 @@ func (s *Server) openVPC(ctx context.Context, id string, rules resolver.VPC, add
 	opened := &vpc{resolver: res, address: address}
 	if address.IsValid() {
 		var err error
-		opened.socket, err = open(ctx, s.cfg.Network, address.String(), s.resolverHandler(s.vpcID(id), res), s.cfg.Logger.With("vpc_id", id))
+		handler := s.resolverHandler(s.vpcID(id), res)
+		opened.socket, err = open(ctx, s.cfg.Network, address.String(), handler, s.cfg.Logger.With("vpc_id", id))
 		if err != nil {
-			return unbound{fmt.Errorf("the resolver of the VPC can't have its address: %w", netx.Missing(address.Addr(), err, "give it the address"))}
+			cause := netx.Missing(address.Addr(), err, "give it the address")
+			return unbound{fmt.Errorf("the resolver of the VPC can't have its address: %w", cause)}
 		}
 	}
 	if v := s.vpcs[id]; v != nil {

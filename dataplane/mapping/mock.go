@@ -9,9 +9,8 @@ import (
 
 var errNoStatus = errors.New("mock integration: the request template has no integer statusCode")
 
-// Mock answers as a MOCK integration: its request template names a status, for which an
-// integration response is chosen as if a backend had returned it. It adds the headers to
-// header, unless there is an error.
+// Mock runs a MOCK integration. The request template names a status, and the integration response is
+// selected as if a backend had returned that status. On success Mock adds the response headers to header.
 func (i *Integration) Mock(in *Input, header map[string][]string) (Reply, error) {
 	t, err := i.template(in)
 	if err == nil {
@@ -33,8 +32,8 @@ func (i *Integration) Mock(in *Input, header map[string][]string) (Reply, error)
 
 var outputs = sync.Pool{New: func() any { return new([]byte) }}
 
-// mockStatus returns the status that the output of a MOCK's request template names.
-// Without a template it is in the request's body.
+// mockStatus returns the status named in the output of a MOCK's request template. Without a template, the
+// status is read from the request body.
 func (t *template) mockStatus(in *Input) (int, error) {
 	var status int
 	var ok bool
@@ -46,7 +45,7 @@ func (t *template) mockStatus(in *Input) (int, error) {
 	case t.err != nil:
 		return 0, t.err
 	default:
-		// Nobody gets the output, so its memory serves the next request.
+		// The output is discarded, so its buffer can be reused by the next request.
 		room := outputs.Get().(*[]byte)
 		text, err := t.renderTo((*room)[:0], in, in.Body)
 		if err == nil {
@@ -100,7 +99,11 @@ type scanner struct {
 func isSpace(c byte) bool { return c == ' ' || c == '\n' || c == '\t' || c == '\r' }
 
 // endsWord has the characters that end a bare word.
-var endsWord = [256]bool{' ': true, '\t': true, '\r': true, '\n': true, ',': true, ':': true, '{': true, '}': true, '[': true, ']': true, '"': true, '\'': true}
+var endsWord = [256]bool{
+	' ': true, '\t': true, '\r': true, '\n': true,
+	',': true, ':': true, '"': true, '\'': true,
+	'{': true, '}': true, '[': true, ']': true,
+}
 
 func (s *scanner) space() {
 	for s.at < len(s.text) && isSpace(s.text[s.at]) {

@@ -37,14 +37,13 @@ func (i *Integration) ReadsBody(contentType string) bool {
 	return i.binary.ofRequest(i.handling, contentType).needsWhole()
 }
 
-// TakesText reports whether the backend gets a request's body of this content type as text,
-// as Text returns it.
+// TakesText reports whether a request body of this content type is converted by Text before the backend
+// gets it.
 func (i *Integration) TakesText(contentType string) bool {
 	return i.binary.ofRequest(i.handling, contentType) == asText
 }
 
-// convertBody converts the body, if there is one. Everything that reads it, such as a
-// template, sees the converted one.
+// convertBody converts the body, if there is one. Templates and mappings then see the converted body.
 func (i *Integration) convertBody(in *Input) error {
 	if in.Body == nil {
 		return nil
@@ -69,8 +68,7 @@ func (i *Integration) template(in *Input) (*template, error) {
 	return t, nil
 }
 
-// Request maps a method's request to that for the backend of an HTTP or HTTP_PROXY
-// integration.
+// Request maps a method's request to the backend request of an HTTP or HTTP_PROXY integration.
 func (i *Integration) Request(in *Input) (Outgoing, error) {
 	out := Outgoing{Method: i.method}
 	if out.Method == "" || out.Method == "ANY" {
@@ -88,7 +86,7 @@ func (i *Integration) Request(in *Input) (Outgoing, error) {
 	return out, i.mapParameters(in, from, &out)
 }
 
-// mapBody converts the body, lets a template replace it, and begins the headers.
+// mapBody converts the body, applies the request template, and initializes the headers.
 func (i *Integration) mapBody(in *Input, out *Outgoing) error {
 	contentType := in.first("Content-Type")
 	if err := i.convertBody(in); err != nil {
@@ -117,9 +115,9 @@ func (i *Integration) mapBody(in *Input, out *Outgoing) error {
 	return nil
 }
 
-// mapParameters sets the mapped headers, then those that the template has overridden. The
-// query follows that of the URI. With HTTP_PROXY it is that of the client, in which mapped
-// parameters replace others.
+// mapParameters sets the mapped headers and then the template's overrides. Query parameters are appended to
+// the URI's own query. HTTP_PROXY passes on the client's query, with mapped parameters replacing those of
+// the same name.
 func (i *Integration) mapParameters(in *Input, from *message, out *Outgoing) error {
 	var query queryValues
 	setQuery := func(name string, values []string) {
@@ -138,7 +136,8 @@ func (i *Integration) mapParameters(in *Input, from *message, out *Outgoing) err
 			continue
 		}
 		if m.to == toQuery {
-			if m.from.kind == fromPath { // or the backend would get it encoded twice
+			// Path parameters are still encoded. Decode them, or the backend would get them encoded twice.
+			if m.from.kind == fromPath {
 				values = []string{route.Unescape(values[0])}
 			}
 			setQuery(m.name, values)
@@ -182,7 +181,7 @@ func (i *Integration) setHeader(out *Outgoing, name string, values []string) err
 	return nil
 }
 
-// refuses reports whether mapping a header fails the call, by its canonical name.
+// refuses reports whether mapping the header with this canonical name fails the call.
 func (i *Integration) refuses(name string) bool {
 	return mappedRefused[name] || i.function != "" && refusedByFunctions[name]
 }

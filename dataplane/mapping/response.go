@@ -16,7 +16,7 @@ import (
 // Response is an integration response: how a backend's response, or that of a MOCK,
 // becomes the method's.
 type Response struct {
-	// passes means that status, headers and body are the backend's (HTTP_PROXY).
+	// passes is true if the backend's status, headers and body are passed through (HTTP_PROXY).
 	passes    bool
 	status    int
 	pattern   *selection.Pattern // nil: the default

@@ -59,7 +59,7 @@ type Answer struct {
 	zone.Answer
 	Zone   *zone.Zone
 	Serial uint32
-	// TTL is that of the records, NegativeTTL that of negative answers.
+	// TTL applies to the records, and NegativeTTL to negative answers.
 	TTL, NegativeTTL time.Duration
 	// SOA is the record that the user gave a hosted zone; nil in Postern's own
 	// zones.
@@ -90,8 +90,8 @@ func (a *Authority) Zone(set *zone.Set, private, name string, at int64) *zone.Zo
 	return nil
 }
 
-// AskIn is Ask in a zone that the authority has. The zone may be a private one,
-// which only the resolvers of its VPCs may ask.
+// AskIn is like Ask, but looks in a specific zone of the authority. The zone may be private, in which case
+// only the resolvers of its VPCs may ask.
 func (a *Authority) AskIn(set *zone.Set, z *zone.Zone, name string, rtype uint16, at int64) Answer {
 	answer := Answer{
 		Answer:      set.Lookup(z, name, rtype, a.cfg.Number, at),
@@ -119,7 +119,10 @@ func (a *Authority) Respond(q message.Query) message.Reply {
 	return a.respond(set, q, set.At(a.cfg.Now()), a.cfg.Shuffle, nil)
 }
 
-func (a *Authority) respond(set *zone.Set, q message.Query, at int64, shuffle func(int, func(i, j int)), visit func(string, *Answer)) message.Reply {
+func (a *Authority) respond(
+	set *zone.Set, q message.Query, at int64,
+	shuffle func(int, func(i, j int)), visit func(string, *Answer),
+) message.Reply {
 	switch a.Condition(set, q.Key, at) {
 	case zone.Down:
 		return message.Reply{Silent: true}

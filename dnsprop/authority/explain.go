@@ -44,7 +44,9 @@ func (a *Authority) Explain(set *zone.Set, q message.Query, at int64, visit func
 // Describe adds to link the source of an authority's answer.
 func (a *Answer) Describe(link *dnsv1.Link, number int, qtype uint16, at int64) {
 	link.Authority = propagation.PlaceOf(number)
-	link.Zone, link.ZoneId, link.Private = a.Zone.Apex(), a.Zone.ID(), a.Zone.Private()
+	link.Zone = a.Zone.Apex()
+	link.ZoneId = a.Zone.ID()
+	link.Private = a.Zone.Private()
 	link.By = a.Wildcard
 	version := a.Version
 	if a.Zone.Hosted() {
@@ -58,7 +60,9 @@ func (a *Answer) Describe(link *dnsv1.Link, number int, qtype uint16, at int64) 
 		}
 	}
 	if c := version.Change; c != nil {
-		link.Change, link.Index, link.ShownAt = c.ID, c.Index, c.ShownAt(number)
+		link.Change = c.ID
+		link.Index = c.Index
+		link.ShownAt = c.ShownAt(number)
 	}
 }
 

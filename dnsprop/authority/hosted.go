@@ -25,7 +25,10 @@ func (a *Authority) soa(answer *Answer, at int64) {
 
 // chain answers a query, and follows CNAMEs that stay in the zone. If visit is not
 // nil, chain calls it with the answer for each name.
-func (a *Authority) chain(set *zone.Set, q message.Query, at int64, shuffle func(int, func(i, j int)), visit func(string, *Answer)) message.Reply {
+func (a *Authority) chain(
+	set *zone.Set, q message.Query, at int64,
+	shuffle func(int, func(i, j int)), visit func(string, *Answer),
+) message.Reply {
 	answer, ok := a.Ask(set, q.Key, q.Type, at)
 	if !ok {
 		return message.Reply{Rcode: dns.RcodeRefused, Errors: []message.ExtendedError{{Code: dns.ExtendedErrorCodeNotAuthoritative}}}
@@ -58,8 +61,8 @@ func (a *Authority) chain(set *zone.Set, q message.Query, at int64, shuffle func
 	}
 }
 
-// glue returns the addresses of a delegation's name servers whose names are below it.
-// Without them nobody could ask these servers (RFC 9471).
+// glue returns the addresses of the delegated name servers whose names are inside the delegated zone.
+// Without glue, these servers would be unreachable (RFC 9471).
 func (a *Authority) glue(set *zone.Set, answer *Answer, at int64) (out []dns.RR) {
 	for _, rr := range answer.RRset.Data {
 		ns, ok := rr.(*dns.NS)

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	maxTransfers = 8  // in progress at an authority
+	// maxTransfers limits the concurrent transfers of one authority.
+	maxTransfers = 8
 	maxGiven     = 64 // versions of a zone from which IXFR can start
 )
 
@@ -33,7 +34,8 @@ type journal struct {
 	mu    sync.Mutex
 	zones map[string][]given // by apex, newest last
 	seed  maphash.Seed
-	slots chan struct{} // of transfers
+	// slots limits the number of concurrent transfers.
+	slots chan struct{}
 }
 
 // given is one transferred version, with the settings from which its TTLs were
@@ -43,8 +45,8 @@ type given struct {
 	set    *zone.Set
 	serial uint32
 	print  uint64 // fingerprint of the content
-	// ambiguous means that the serial was also given with other content, because
-	// of other TTLs. A secondary with this serial may have either.
+	// ambiguous is true if the same serial was also transferred with different content, because the TTLs
+	// changed. A secondary with this serial may have either content.
 	ambiguous bool
 }
 
@@ -195,8 +197,8 @@ func (g *given) since(before given) iter.Seq[dns.RR] {
 	}
 }
 
-// sameTTLs reports whether two versions have the same TTL settings. If not,
-// every record differs, and the whole zone is shorter.
+// sameTTLs reports whether two versions have the same TTL settings. If not, every record differs, and a
+// full transfer is shorter than an incremental one.
 func (g *given) sameTTLs(before given) bool {
 	return g.set.PositiveTTL == before.set.PositiveTTL && g.set.NegativeTTL == before.set.NegativeTTL &&
 		g.set.Clock.Speed == before.set.Clock.Speed

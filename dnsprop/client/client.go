@@ -31,8 +31,7 @@ type Rule struct{ Min, Max time.Duration }
 // Keep returns how long an answer with this TTL is cached.
 func (r Rule) Keep(ttl time.Duration) time.Duration { return min(max(ttl, r.Min), r.Max) }
 
-// Keep returns how long the client caches an answer. The TTL of a negative answer
-// is that of RFC 2308.
+// Keep returns how long the client caches an answer. The TTL of a negative answer is defined by RFC 2308.
 func (c Cache) Keep(positive bool, ttl time.Duration) time.Duration {
 	if positive {
 		return c.Positive.Keep(ttl)
@@ -50,7 +49,10 @@ var presets = []Cache{
 	{Name: "systemd-resolved", Positive: Rule{0, 2 * time.Hour}, Negative: Rule{0, 2 * time.Hour}, Help: "the TTL, at most 2h"},
 	{Name: "windows", Positive: Rule{0, 24 * time.Hour}, Negative: Rule{5 * time.Second, 5 * time.Minute}, Help: "the TTL, at most 1 day, 5s to 5min negative"},
 	{Name: "jvm", Positive: fixed(30 * time.Second), Negative: fixed(10 * time.Second), Help: "networkaddress.cache.ttl: 30s, 10s negative"},
-	{Name: "jvm-security-manager", Positive: fixed(Forever), Negative: fixed(10 * time.Second), Help: "a JVM with a security manager: forever, 10s negative"},
+	{
+		Name: "jvm-security-manager", Positive: fixed(Forever), Negative: fixed(10 * time.Second),
+		Help: "a JVM with a security manager: forever, 10s negative",
+	},
 	{Name: "browser", Positive: fixed(time.Minute), Negative: fixed(time.Minute), Help: "60s, regardless of the TTL"},
 }
 
@@ -80,13 +82,14 @@ func Parse(text string) (Cache, error) {
 	return Cache{Name: text, Positive: fixed(p), Negative: fixed(n), Help: fmt.Sprintf("%v, %v negative", p, n)}, nil
 }
 
-// OfProfile returns the client cache that belongs to a propagation profile: that
-// of a JVM for profiles with delays of minutes as on AWS, none otherwise.
+// OfProfile returns the default client cache for a propagation profile: a JVM's cache for profiles with
+// delays of minutes, as on AWS, and no cache otherwise.
 func OfProfile(profile string) Cache {
 	name := "none"
 	if profile == "aws" || profile == "hostile" {
 		name = "jvm"
 	}
-	c, _ := Parse(name) // a preset
+	// Parsing a preset cannot fail.
+	c, _ := Parse(name)
 	return c
 }

@@ -15,8 +15,7 @@ import (
 // maxChanges bounds the changes of a Lab.
 const maxChanges = 100_000
 
-// Change is a committed change of records. Each authority shows it from its own
-// instant on.
+// Change is a committed change of records. Each authority starts showing it at a different instant.
 type Change struct {
 	lab *Lab
 	id  string
@@ -171,8 +170,8 @@ func (c *Change) resend() error {
 	return nil
 }
 
-// Visible reports whether a place shows the change and answers with no older data.
-// The places are those of Settled.
+// Visible reports whether a place shows the change and no longer answers with older data. It accepts the
+// same places as Lab.Settled.
 func (c *Change) Visible(at Place) bool {
 	ok, err := c.visible(at)
 	c.lab.must(err)

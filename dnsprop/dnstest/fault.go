@@ -57,7 +57,8 @@ func (l *Lab) setFault(f Fault) error {
 	if f.For > 0 {
 		m.EndsAt = l.now().Add(f.For).UnixNano()
 	}
-	faults := slices.DeleteFunc(slices.Clone(l.settings.GetFaults()), func(other *statev1.DnsFault) bool { return other.GetId() == m.GetId() })
+	sameID := func(other *statev1.DnsFault) bool { return other.GetId() == m.GetId() }
+	faults := slices.DeleteFunc(slices.Clone(l.settings.GetFaults()), sameID)
 	l.settings.Faults = append(faults, m)
 	return l.installLocked(resource("settings", l.settings))
 }

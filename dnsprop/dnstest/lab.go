@@ -36,10 +36,12 @@ type Lab struct {
 	prefer int // the authority that resolvers ask first; -1: any
 
 	wallMu sync.Mutex
-	moved  time.Duration // by how much the test has advanced a clock that stands still
+	// moved is how far the test has advanced the frozen clock.
+	moved time.Duration
 
-	mu       sync.Mutex
-	dns      *dnsprop.Server // never run: it answers in process
+	mu sync.Mutex
+	// dns is never run; its handlers are called in process.
+	dns      *dnsprop.Server
 	sockets  map[Place]*socket
 	settings *dnsv1.Settings
 	sent     map[string]delivery.Resource // the snapshot
@@ -47,7 +49,8 @@ type Lab struct {
 	zones    []*Zone
 	vpcs     []*VPC
 	changes  []*Change
-	held     map[setKey]bool // the sets that exist after the newest changes
+	// held contains the record sets that exist after the newest changes.
+	held map[setKey]bool
 }
 
 // setKey identifies a set of a zone. The zone is empty for Postern's own names.
@@ -113,9 +116,9 @@ func Forward(address string) Option {
 	return func(o *options) error { o.forward = address; return nil }
 }
 
-// Live lets the clock run by itself, speed times as fast as that of the time
-// package. In a bubble of testing/synctest, that is the clock of the bubble. TTLs
-// are then in the client's seconds, as with a server under --dns-speed.
+// Live makes the clock run by itself, speed times as fast as the clock of the time package (in a
+// testing/synctest bubble, the bubble's clock). TTLs are then in the client's seconds, as with a server
+// under --dns-speed.
 func Live(speed float64) Option {
 	return func(o *options) error {
 		if !(speed > 0 && speed <= 1e6) {
@@ -172,7 +175,12 @@ func newLab(opts []Option) (*Lab, error) {
 	if l.options.live {
 		clock.Speed = l.options.speed
 	}
-	l.settings = &dnsv1.Settings{Profile: l.options.profile, CustomProfile: l.options.custom, Regions: []string{Region}, Clock: clock.Proto()}
+	l.settings = &dnsv1.Settings{
+		Profile:       l.options.profile,
+		CustomProfile: l.options.custom,
+		Regions:       []string{Region},
+		Clock:         clock.Proto(),
+	}
 	if err := l.open(); err != nil {
 		return nil, err
 	}

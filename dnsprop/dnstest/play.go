@@ -12,9 +12,10 @@ import (
 
 // player runs a script.
 type player struct {
-	lab      *Lab
-	start    time.Time
-	below    string // the origin of names
+	lab   *Lab
+	start time.Time
+	// below is the origin for relative names.
+	below    string
 	changes  map[string]*Change
 	vpcs     map[string]*VPC
 	got      map[int]string // the results of the checks, by line
@@ -255,8 +256,8 @@ func (p *player) ask(s statement) error {
 	})
 }
 
-// each checks the common answer of the places of a statement, or the answer of each if
-// they differ.
+// each checks a statement against several places. The result is their common answer, or a list of their
+// answers if they differ.
 func (p *player) each(s statement, answer func(at Place) (string, error)) error {
 	places := []Place{Place(s.words[1])}
 	if s.words[1] == "authorities" {

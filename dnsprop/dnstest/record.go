@@ -17,8 +17,8 @@ const (
 	maxRecords = 2000 // of a change
 )
 
-// readRecords parses the lines of a change. It returns what the change makes of
-// each set, in the order in which the sets are first named.
+// readRecords parses the lines of a change. It returns the new content of each record set, in the order in
+// which the sets are first named.
 func readRecords(lines []string, origin string) ([]*statev1.RecordChange, error) {
 	if len(lines) == 0 {
 		return nil, errors.New("change has no records")
@@ -46,7 +46,8 @@ func readRecords(lines []string, origin string) ([]*statev1.RecordChange, error)
 		case a == nil || b == nil || a.GetAlias() != "" || b.GetAlias() != "":
 			return nil, fmt.Errorf("record %q: the change already has the record set %s %s", shortened(line), k.name, k.rtype)
 		case a.GetTtl() != b.GetTtl():
-			return nil, fmt.Errorf("record %q: the records of a set must have the same TTL, not %d and %d", shortened(line), a.GetTtl(), b.GetTtl())
+			return nil, fmt.Errorf("record %q: the records of a set must have the same TTL, not %d and %d",
+				shortened(line), a.GetTtl(), b.GetTtl())
 		}
 		a.Addresses = append(a.Addresses, b.GetAddresses()...)
 		a.Values = append(a.Values, b.GetValues()...)

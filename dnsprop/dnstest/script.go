@@ -69,17 +69,19 @@ func Run(t testing.TB, script string) {
 
 // statement is one statement of a script.
 type statement struct {
-	line    int
-	text    string // without the expected result
-	words   []string
-	records []string // of a commit
+	line  int
+	text  string // without the expected result
+	words []string
+	// records holds the record lines of a commit statement.
+	records []string
 	checks  bool
 	want    string
 }
 
 // verb is a kind of statement.
 type verb struct {
-	min, max int // words after the verb
+	// min and max limit the number of words after the verb.
+	min, max int
 	checks   bool
 	run      func(p *player, s statement) error
 }
@@ -171,7 +173,9 @@ func parseScript(script string) ([]Option, []statement, error) {
 func parseStatement(line string) statement {
 	s := statement{text: line}
 	if text, want, ok := strings.Cut(line, " ="); ok && (want == "" || want[0] == ' ') {
-		s.text, s.want, s.checks = strings.TrimSpace(text), strings.TrimSpace(want), true
+		s.text = strings.TrimSpace(text)
+		s.want = strings.TrimSpace(want)
+		s.checks = true
 	}
 	s.words = strings.Fields(s.text)
 	return s

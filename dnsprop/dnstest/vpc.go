@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	maxVPCs  = 200
-	maxZones = 16 // of a VPC
+	maxVPCs = 200
+	// maxZones limits the availability zones of a VPC.
+	maxZones = 16
 )
 
 // VPC is a VPC, whose resolver keeps a cache for each availability zone.
@@ -122,7 +123,7 @@ func (v *VPC) edit(change func(*dnsv1.Vpc)) error {
 	return nil
 }
 
-// plain reports whether a text has only characters that names of places have.
+// plain reports whether text contains only characters that are valid in the name of a place.
 func plain(text string) bool {
 	return !strings.ContainsFunc(text, func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-' && r != '_'

@@ -16,7 +16,8 @@ const maxHosted = 1000
 // Zone is a zone that the test has created.
 type Zone struct {
 	lab *Lab
-	ref *statev1.ZoneRef // nil: Postern's own names
+	// ref is nil for Postern's own zones.
+	ref *statev1.ZoneRef
 }
 
 // Zone creates a public zone that contains only its SOA and NS records. Like any
@@ -65,7 +66,10 @@ func (l *Lab) createZone(name, profile string, in []*VPC) (*Zone, error) {
 	}
 	if _, err := l.commit(z.ref, profile, []*statev1.RecordChange{
 		// The timers and the minimum of a new zone of Route 53.
-		{Name: apex, Type: "SOA", After: &statev1.RRset{Ttl: 900, Values: []string{servers[0] + " " + rdata.Hostmaster + " 1 7200 900 1209600 86400"}}},
+		{Name: apex, Type: "SOA", After: &statev1.RRset{
+			Ttl:    900,
+			Values: []string{servers[0] + " " + rdata.Hostmaster + " 1 7200 900 1209600 86400"},
+		}},
 		{Name: apex, Type: "NS", After: &statev1.RRset{Ttl: 172800, Values: servers}},
 	}); err != nil {
 		return nil, err

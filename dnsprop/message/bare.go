@@ -6,9 +6,9 @@ import (
 	"github.com/miekg/dns"
 )
 
-// bare returns a response without records, for queries that can't be answered. Like
-// every response, it repeats the question and has an OPT record if the query has one
-// (RFC 6891, 6.1.1), as far as both can be read.
+// bare returns a response without records, for queries that can't be answered. Like every response, it
+// echoes the question and includes an OPT record if the query has one (RFC 6891, 6.1.1), provided that they
+// can be parsed.
 func (h *Handler) bare(packet []byte, rcode int) []byte {
 	h.count(rcode)
 	b := make([]byte, headerSize, headerSize+64)
@@ -70,8 +70,8 @@ func outline(packet []byte) (question []byte, opt, do bool) {
 	return question, opt, do
 }
 
-// afterName returns the offset after a name that begins at off, and whether the name
-// has a pointer, which it ends with.
+// afterName returns the offset after the name that begins at off, and whether the name ends with a
+// compression pointer.
 func afterName(packet []byte, off int) (end int, pointer, ok bool) {
 	for begin := off; off < len(packet) && off-begin < 255; {
 		size := int(packet[off])

@@ -10,14 +10,15 @@ import (
 
 // Facts is what a place knows about a name. TTLs are those that the client receives.
 type Facts struct {
-	Apex   string // of the zone that the name is in
-	Exists bool   // if false: NXDOMAIN
+	// Apex is the name of the zone that contains the name.
+	Apex   string
+	Exists bool // if false: NXDOMAIN
 	// The addresses of an existing name, or its records of another type, without owners
 	// and TTLs. None means NODATA.
 	Addresses []netip.Addr
 	Data      []dns.RR
 	TTL       uint32
-	// Others means that the name has records, of whatever type.
+	// Others is true if the name has records of any type.
 	Others bool
 	// The fields of the SOA record. A negative answer may be cached for the smaller of
 	// its TTL and its minimum (RFC 2308, 5).
@@ -45,7 +46,8 @@ func (f Facts) Reply(q Query, shuffle func(n int, swap func(i, j int))) Reply {
 	case q.Type == dns.TypeNS && apex:
 		return Reply{Answer: f.NS(q.Name)}
 	case q.Type == dns.TypeANY && (apex || f.Others || len(f.Addresses) > 0):
-		// RFC 8482: one small record instead of all that a spoofed source would get.
+		// Answer ANY with one small record, so that a spoofed query can't be used for amplification (RFC
+		// 8482).
 		return Reply{Answer: []dns.RR{&dns.HINFO{
 			Hdr: dns.RR_Header{Name: q.Name, Rrtype: dns.TypeHINFO, Class: dns.ClassINET, Ttl: f.TTL},
 			Cpu: "RFC8482",
@@ -87,7 +89,9 @@ func (f Facts) A(owner string) []dns.RR {
 func (f Facts) SOA(owner string) dns.RR {
 	if f.Hosted != nil {
 		soa := *f.Hosted
-		soa.Hdr.Name, soa.Hdr.Ttl, soa.Serial = owner, f.SOATTL, f.Serial
+		soa.Hdr.Name = owner
+		soa.Hdr.Ttl = f.SOATTL
+		soa.Serial = f.Serial
 		return &soa
 	}
 	soa := ownSOA

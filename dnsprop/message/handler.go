@@ -22,7 +22,9 @@ const (
 
 // Query is a well-formed question of class IN.
 type Query struct {
-	Name   string // as the client spelled it: the answer repeats it (0x20)
+	// Name is spelled as in the query, because clients that randomize its case (0x20) expect it back
+	// unchanged.
+	Name   string
 	Key    string // canonical: lower case, trailing dot
 	Type   uint16
 	Source netip.Addr
@@ -59,8 +61,8 @@ type Target struct {
 	Assigned bool
 }
 
-// Here returns the reply of a place that forwards nothing. The beginning of a chain of
-// CNAMEs is no answer if the rest fails.
+// Here returns the reply that a place gives if it does not forward. A partial CNAME chain is not an answer
+// if the rest of the chain fails.
 func (r Reply) Here() Reply {
 	if r.Foreign && r.Rcode == dns.RcodeServerFailure {
 		r.Answer = nil
@@ -85,8 +87,7 @@ type Handler struct {
 	// Forward answers queries that are foreign to the Responder. If it is nil, they
 	// are refused.
 	Forward func(context.Context, *dns.Msg) (*dns.Msg, error)
-	// ForwardTo answers those for which the Responder names targets. If it is nil, they are
-	// refused.
+	// ForwardTo answers the queries for which the Responder names targets. If it is nil, they are refused.
 	ForwardTo func(context.Context, []Target, *dns.Msg) (*dns.Msg, error)
 	// Ready, if not nil, reports whether the Responder knows its zones. Until then all
 	// questions are answered SERVFAIL, so that clients ask another server or try again:
@@ -99,9 +100,9 @@ type Handler struct {
 	Logger   *slog.Logger
 }
 
-// Handle answers one packet. A nil response means that nothing is sent. If an
-// answer takes time, Handle returns later instead of a response. The caller calls
-// later where it can block.
+// Handle answers one packet. A nil response means that nothing is sent. If the answer needs to block,
+// Handle returns the function later instead of a response, and the caller runs it on a goroutine that may
+// block.
 func (h *Handler) Handle(packet []byte, source netip.Addr, stream bool) (response []byte, later func(context.Context) []byte) {
 	if len(packet) < headerSize || packet[2]&0x80 != 0 {
 		return nil, nil // too short to be answered, or a response, which could cause a loop
@@ -206,9 +207,8 @@ func assemble(req *dns.Msg, opt *dns.OPT, r Reply) *dns.Msg {
 	return m
 }
 
-// forward asks another server for what the local reply does not answer. The
-// response has the sections of the forwarded answer, with the client's own id,
-// question and OPT record.
+// forward asks another server for the part that the local reply does not answer. The response has the
+// sections of the forwarded answer, with the client's own ID, question and OPT record.
 func (h *Handler) forward(ctx context.Context, packet []byte, req *dns.Msg, opt *dns.OPT, reply Reply, limit int) (response []byte) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -235,7 +235,12 @@ func (h *Handler) forward(ctx context.Context, packet []byte, req *dns.Msg, opt 
 	}
 	if err != nil {
 		h.Logger.Debug("forward query", "err", err)
-		unreached := Reply{Rcode: dns.RcodeServerFailure, Recursion: true, Answer: reply.Answer, Errors: []ExtendedError{{dns.ExtendedErrorCodeNetworkError, "the forwarding target does not answer"}}}
+		unreached := Reply{
+			Rcode:     dns.RcodeServerFailure,
+			Recursion: true,
+			Answer:    reply.Answer,
+			Errors:    []ExtendedError{{dns.ExtendedErrorCodeNetworkError, "the forwarding target does not answer"}},
+		}
 		return h.pack(packet, assemble(req, opt, unreached), limit)
 	}
 	m := assemble(req, opt, Reply{Rcode: got.Rcode & 0xf, Recursion: true, Answer: append(reply.Answer, got.Answer...), Authority: got.Ns})

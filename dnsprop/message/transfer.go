@@ -102,7 +102,10 @@ func asksTransfer(packet []byte) bool {
 	return false
 }
 
-func (h *Handler) sendTransfer(ctx context.Context, req *dns.Msg, opt *dns.OPT, records func(func(dns.RR) bool), send func([]byte) error) error {
+func (h *Handler) sendTransfer(
+	ctx context.Context, req *dns.Msg, opt *dns.OPT,
+	records func(func(dns.RR) bool), send func([]byte) error,
+) error {
 	var (
 		batch []dns.RR
 		size  int

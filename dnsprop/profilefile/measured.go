@@ -30,7 +30,8 @@ func (p *profile) measured(name string) (propagation.Empirical, error) {
 	defer f.Close()
 	text, err := io.ReadAll(textfile.NewReader(io.LimitReader(f, maxMeasuredBytes+1)))
 	if err == nil {
-		text, err = textfile.Decode(text) // for its line ends
+		// Decode normalizes the line endings.
+		text, err = textfile.Decode(text)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)

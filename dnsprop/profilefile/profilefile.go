@@ -81,7 +81,7 @@ func (p *profile) key(key string, v *document.Value) (err error) {
 	if err != nil {
 		return err
 	}
-	// The keys read before are within their limits, so an error refers to this key.
+	// The earlier keys were already validated, so any error belongs to this key.
 	name := p.name
 	if name == "" && key != "name" {
 		name = "unnamed"
@@ -107,10 +107,16 @@ func (p *profile) distribution(v *document.Value) (*statev1.DelayDistribution, e
 			return err
 		case "uniform":
 			d.Values = make([]int64, 2)
-			return members(v, map[string]func(*document.Value) error{"from": into(&d.Values[0], duration), "to": into(&d.Values[1], duration)})
+			return members(v, map[string]func(*document.Value) error{
+				"from": into(&d.Values[0], duration),
+				"to":   into(&d.Values[1], duration),
+			})
 		case "lognormal":
 			d.Values = make([]int64, 1)
-			return members(v, map[string]func(*document.Value) error{"median": into(&d.Values[0], duration), "sigma": into(&d.Sigma, number)})
+			return members(v, map[string]func(*document.Value) error{
+				"median": into(&d.Values[0], duration),
+				"sigma":  into(&d.Sigma, number),
+			})
 		case "empirical":
 			name, err := text(v)
 			if err != nil {

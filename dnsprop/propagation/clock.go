@@ -79,8 +79,7 @@ func (c Clock) WithSpeed(wall time.Time, speed float64) Clock {
 	return Clock{DNSTime: c.Now(wall), WallTime: c.base(wall), Speed: max(speed, 0)}
 }
 
-// base returns the recorded wall time if the given one is before it. Otherwise
-// the same interval would be counted twice.
+// base returns the later of wall and the recorded wall time, so that no interval is counted twice.
 func (c Clock) base(wall time.Time) time.Time {
 	if wall.Before(c.WallTime) {
 		return c.WallTime

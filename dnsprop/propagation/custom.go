@@ -19,7 +19,13 @@ func Resolve(name string, content *statev1.DnsProfile) (Profile, error) {
 	if content == nil {
 		return Lookup(name)
 	}
-	p := Profile{Name: name, Lost: content.GetLost(), Reorder: content.GetReorder(), Lag: time.Duration(content.GetLag()), Resolver: content.GetResolver()}
+	p := Profile{
+		Name:     name,
+		Lost:     content.GetLost(),
+		Reorder:  content.GetReorder(),
+		Lag:      time.Duration(content.GetLag()),
+		Resolver: content.GetResolver(),
+	}
 	if err := checkName(name); err != nil {
 		return Profile{}, err
 	}

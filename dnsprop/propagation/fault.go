@@ -70,8 +70,8 @@ func notPrintable(r rune) bool { return r <= ' ' || r > '~' }
 // the network interfaces of endpoints.
 func OfNames(f *statev1.DnsFault) bool { return f.GetKind() != FaultENILate }
 
-// FaultID returns the id of a fault, which consists of its kind and target:
-// dns-lag:api.example.@ns3, with a dot before a zone. Only one fault has an id
+// FaultID returns the ID of a fault, which consists of its kind and target, such as
+// dns-lag:api.example.@ns3. A zone is written with a leading dot. At most one fault with a given ID exists
 // at a time.
 func FaultID(f *statev1.DnsFault) string {
 	id := f.GetKind()
@@ -122,10 +122,9 @@ func At(f *statev1.DnsFault, authority int) bool {
 	return f.GetPlace() == "" || authorityNumber(f.GetPlace()) == authority
 }
 
-// Befall records in a new change, which has only its first attempt, the effects
-// of the faults that are in force at that time and of the change's own profile.
-// A fault that matches one name of the change applies to all of it, because a
-// change arrives as a whole.
+// Befall records on a new change the effects of its profile and of the faults currently in force. The
+// change must have only its first attempt. A fault that matches one name of the change applies to the whole
+// change, because a change arrives as a unit.
 func Befall(change *statev1.DnsChange, faults []*statev1.DnsFault) {
 	committed := change.GetAttempts()[0]
 	var lag [Authorities]int64
@@ -160,15 +159,16 @@ func Befall(change *statev1.DnsChange, faults []*statev1.DnsFault) {
 	}
 }
 
-// Late returns by how much the network interface of an endpoint accepts
-// connections later than the endpoint's names are visible. It depends on the
-// faults in force when the endpoint is created, and on its availability zone
+// Late returns how long after an endpoint's names become visible its network interface starts accepting
+// connections. It depends on the faults in force when the endpoint is created, and on its availability zone
 // and region. A fault matches the endpoint by the name of its private zone,
 // execute-api.REGION.amazonaws.com in most partitions.
 func Late(faults []*statev1.DnsFault, at int64, region, zone string) time.Duration {
 	late := int64(0)
 	for _, f := range faults {
-		if f.GetKind() == FaultENILate && InForce(f, at) && Befalls(f, partition.APIDomain(region)+".") && (f.GetPlace() == "" || f.GetPlace() == zone) {
+		if f.GetKind() == FaultENILate && InForce(f, at) &&
+			Befalls(f, partition.APIDomain(region)+".") &&
+			(f.GetPlace() == "" || f.GetPlace() == zone) {
 			late = max(late, f.GetLag())
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// MaxInstants is the maximum number of instants at which one change alters the
-// content of a zone at a name server: it shows, and it settles.
+// MaxInstants is the maximum number of instants at which one change alters a zone at a name server: once
+// when it shows, and once when it settles.
 const MaxInstants = 2
 
 // Committed is a change with the index of its commit.
@@ -25,8 +25,7 @@ type set struct {
 	zone, name, rtype string
 }
 
-// version is what one change says about a set: the positions of the change and of
-// its record.
+// version identifies one change's value for a record set, by the positions of the change and of its record.
 type version struct {
 	change, record int
 }
@@ -41,17 +40,15 @@ func setOf(change *statev1.DnsChange, r *statev1.RecordChange) set {
 	return s
 }
 
-// Spent returns the changes that determine no answer of any name server at an
-// instant or later, oldest first. The given changes must be all that are not
-// spent yet; Spent sorts them by commit.
+// Spent returns the changes that no longer affect any name server's answer from the instant at onward,
+// oldest first. changes must contain every change that is not yet spent; Spent sorts it by commit.
 //
-// A change is spent once newer ones have replaced each of its sets, for good, at
-// every name server. The removal of a set is also spent if all older changes of
-// the set are: without any history, the set does not exist either. The result may
-// therefore be forgotten only in this order.
+// A change is spent once newer changes have permanently replaced each of its record sets at every name
+// server. The removal of a set is also spent if all older changes of the set are, because a set without
+// history does not exist either. The returned changes must therefore be forgotten in order.
 //
-// The newest change of each region is never spent, because the zones of a region
-// exist as long as something is in it.
+// The newest change of each region is never spent, because a region's zones exist only while they contain a
+// change.
 func Spent(changes []Committed, at time.Time) []Committed {
 	slices.SortFunc(changes, func(a, b Committed) int {
 		return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Change.GetId(), b.Change.GetId()))
@@ -112,7 +109,8 @@ func empty(s *statev1.RRset) bool {
 type schedules struct {
 	changes []Committed
 	at      time.Time
-	known   []uint8 // a bit for each authority, and asked
+	// known has one bit per authority, plus the bit asked.
+	known []uint8
 }
 
 const (

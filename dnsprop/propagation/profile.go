@@ -126,7 +126,7 @@ func (p Profile) Deleting(seed uint64, endpoint string) time.Duration {
 	return p.endpointDelay(seed, endpoint, stageDeleting)
 }
 
-// Unknown returns how long policies can't name a new user or role.
+// Unknown returns how long after its creation a user or role can't be named in policies.
 func (p Profile) Unknown(seed uint64, id string) time.Duration {
 	return p.Principal.Quantile(uniform(seed, id, 0, stagePrincipal, 0))
 }
@@ -140,8 +140,8 @@ func (p Profile) laggard(seed uint64) int {
 	return int(uniform(seed, "", 0, stageLag, 0) * Authorities)
 }
 
-// A stage separates the draws of one attempt from each other. The numbers are
-// part of every recorded schedule and must never change.
+// A stage distinguishes the random draws within one attempt. The numbers are part of every recorded
+// schedule and must never change.
 type stage uint64
 
 const (

@@ -32,8 +32,8 @@ func Reordered(change *statev1.DnsChange, authority int) bool {
 	return change.GetReorderedAt()&(1<<authority) != 0
 }
 
-// earliest returns the first instant at an authority, over the attempts that
-// begin with number from.
+// earliest returns the first instant at which a change arrives at an authority, considering the attempts
+// numbered from and later.
 func earliest(change *statev1.DnsChange, authority, from int) (time.Time, bool) {
 	p, err := Resolve(change.GetProfile(), change.GetCustomProfile())
 	if err != nil {
@@ -97,13 +97,14 @@ func AllSettled(change *statev1.DnsChange, at time.Time) bool {
 
 func settledBy(change *statev1.DnsChange, authority int, at time.Time) bool {
 	if attempts := change.GetAttempts(); len(attempts) > 0 && time.Unix(0, attempts[0]).After(at) {
-		return false // no delay is negative, and the schedule takes longer to compute
+		// Delays are never negative, so there is no need to compute the schedule.
+		return false
 	}
 	t, ok := Settled(change, authority)
 	return ok && !t.After(at)
 }
 
-// Settles reports whether every name server shows a change for good at some time.
+// Settles reports whether every name server eventually shows a change permanently.
 func Settles(change *statev1.DnsChange) bool {
 	return AllSettled(change, time.Unix(0, math.MaxInt64))
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// byLibrary parses a value of a type for which the dns library's own parser does. The
-// record is returned as it arrives, so that what can't be sent is an error.
+// byLibrary parses a value with the dns library's own parser. It returns the record as a client would
+// receive it, so that a record that can't be sent is an error.
 func byLibrary(h dns.RR_Header, value string) (dns.RR, error) {
 	text, quotes, err := zoneFileText(value)
 	switch {
@@ -43,9 +43,8 @@ func byLibrary(h dns.RR_Header, value string) (dns.RR, error) {
 	return rr, nil
 }
 
-// zoneFileText returns a value in the syntax of zone files, whose escapes are decimal, and
-// the number of its quotation marks. Characters with which a zone file structures its lines
-// are allowed within quotation marks only.
+// zoneFileText converts a value to zone-file syntax, whose escapes are decimal, and counts its quotation
+// marks. Characters that are special in zone files are allowed only within quotation marks.
 func zoneFileText(value string) (text string, quotes int, err error) {
 	var b strings.Builder
 	for i := 0; i < len(value); i++ {

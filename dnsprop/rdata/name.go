@@ -15,18 +15,19 @@ func Domain(text string) (string, error) {
 	return Name(text)
 }
 
-// Name returns the canonical form of a domain name: lower case, with a trailing
-// dot, which the text may omit. As in Route 53, a label may contain all printable
-// characters. A backslash precedes three octal digits, or a character that is no
-// digit and stands for itself. The canonical form has a backslash only before the
-// characters before which the dns library prints one, so that names can be compared
-// as strings, and Name returns it unchanged. The root and wildcards are not accepted.
+// Name returns the canonical form of a domain name: lower case, with a trailing dot, which text may omit.
+// As in Route 53, a label may contain any printable character. A backslash is followed by three octal
+// digits, or by a non-digit that stands for itself.
+//
+// The canonical form escapes exactly the characters that the dns library escapes, so names can be compared
+// as strings, and Name returns a canonical name unchanged. The root and wildcards are rejected.
 func Name(text string) (string, error) {
 	if text == "" || text == "." {
 		return "", errors.New("domain name is empty")
 	}
 	var b strings.Builder
-	size, label := 1, 0 // on the wire; without the length of the label
+	// size is the name's length on the wire, and label is the length of the current label.
+	size, label := 1, 0
 	last := byte(0)
 	end := func() error {
 		switch {

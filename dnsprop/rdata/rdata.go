@@ -162,8 +162,8 @@ func (f *fields) address(is func(netip.Addr) bool, kind string) netip.Addr {
 
 func (f *fields) name() string { return f.domain(Name) }
 
-// server reads the name of a server. The root says that there is none: that a domain takes
-// no mail (RFC 7505), or lacks a service (RFC 2782).
+// server reads the name of a server. The root name means that there is no server: the domain accepts no
+// mail (RFC 7505), or does not offer the service (RFC 2782).
 func (f *fields) server() string { return f.domain(Domain) }
 
 func (f *fields) domain(parse func(string) (string, error)) string {

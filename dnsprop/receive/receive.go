@@ -34,21 +34,22 @@ type Config struct {
 	Server *dnsprop.Server
 	// Dir is the data directory, which holds the instance number and the cache. If
 	// it is empty, they are kept in memory.
-	Dir   string
-	Files durable.Files // as in syncclient
+	Dir string
+	// Files is passed to syncclient.Config.
+	Files durable.Files
 	// Seal encrypts the cache in Dir.
 	Seal syncclient.Sealer
-	// Faults are those of the disk with Dir; nil: there are none.
+	// Faults injects disk faults into operations on Dir. It may be nil.
 	Faults *fault.Set
 	// Servers are addresses of control-plane nodes.
 	Servers []string
 	Dial    func(address string) (grpc.ClientConnInterface, error)
 	Verify  func(domain int32, index uint64, setHash, signature, signer []byte) error
-	// Certificates are those of the process.
+	// Certificates returns the process's certificates.
 	Certificates func() []*syncv1.Certificate
 	Logger       *slog.Logger
 	Sched        sched.Scheduler // nil: goroutines on real time
-	// Clock and Rand are those of syncclient.
+	// Clock and Rand are passed to syncclient.Config.
 	Clock func() time.Duration
 	Rand  io.Reader
 	// Registerer receives the metrics; nil: none.
@@ -119,7 +120,13 @@ func (r *Receiver) Run(ctx context.Context) error {
 	}
 	var places []syncclient.Place
 	for _, p := range r.cfg.Server.Places() {
-		places = append(places, syncclient.Place{ID: p.GetId(), Kind: p.GetKind(), AZ: p.GetAz(), Address: p.GetAddress(), VPCPort: uint16(p.GetVpcPort())})
+		places = append(places, syncclient.Place{
+			ID:      p.GetId(),
+			Kind:    p.GetKind(),
+			AZ:      p.GetAz(),
+			Address: p.GetAddress(),
+			VPCPort: uint16(p.GetVpcPort()),
+		})
 	}
 	r.client.SetPlaces(places)
 	ctx, cancel := context.WithCancel(ctx)

@@ -20,8 +20,9 @@ const maxTypes = 8
 // cache holds answers by name. When it is full, it evicts the least recently used
 // names.
 type cache struct {
-	mu       sync.Mutex
-	capacity int // names
+	mu sync.Mutex
+	// capacity is the maximum number of names.
+	capacity int
 	names    map[string]*list.Element
 	recent   list.List // of *cached, most recently used first
 	// aliases maps the targets of aliases to the cached names whose answers they led
@@ -123,7 +124,7 @@ func (c *cache) store(name string, qtype uint16, e *entry) {
 	if el := c.names[name]; el != nil {
 		k := el.Value.(*cached)
 		k.failure = Failure{}
-		// What was kept to be served stale is older than this answer.
+		// Any NXDOMAIN that was kept for serving stale is older than this answer.
 		k.nxdomain = nil
 		k.drop(qtype)
 		if k.empty() {
@@ -219,9 +220,8 @@ func (k *cached) entries() iter.Seq[*entry] {
 	}
 }
 
-// answer returns the entry that answers for a type; nil if there is none that may
-// still be used. itself is false for a question about a name below this one,
-// which only an NXDOMAIN can answer.
+// answer returns the usable entry for a query type, or nil. itself is false if the question is about a name
+// below this one, which only an NXDOMAIN can answer.
 func (k *cached) answer(qtype uint16, itself bool, at int64) *entry {
 	if e := k.nxdomain; e != nil && at < e.Keep {
 		return e

@@ -48,7 +48,8 @@ func (r *Resolver) Explain(q message.Query, i Inquiry) Inquired {
 	}
 	caches := rules.in(i.AZ)
 	if caches.public == nil {
-		caches = rules.caches[0] // the subnets have moved
+		// The availability zone no longer exists, because the subnets have changed.
+		caches = rules.caches[0]
 	}
 	out.Reply = chain(q, func(q message.Query) (message.Reply, string) {
 		if rules.vpc.DNSHostnames {

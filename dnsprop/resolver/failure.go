@@ -36,7 +36,6 @@ func (f Failure) Again(at int64, spare bool) Failure {
 // Holds reports whether the authorities must not be asked yet.
 func (f Failure) Holds(at int64) bool { return at < f.until }
 
-// Forgotten reports whether the next failure starts again with the shortest
-// wait. That is the case if, after the end of the last wait, the same time has
-// passed again without a query.
+// Forgotten reports whether the backoff has been reset, so that the next failure starts with the shortest
+// wait. That happens when the last wait has ended and the same time has passed again without a query.
 func (f Failure) Forgotten(at int64) bool { return at >= f.until+int64(f.wait) }

@@ -7,19 +7,18 @@ import (
 	"github.com/posternhq/postern/dnsprop/zone"
 )
 
-// ForwardRule says who answers for a domain and all names below it, once the DNS clock has
+// ForwardRule names the servers that answer for a domain and all names below it, once the DNS clock has
 // reached From.
 type ForwardRule struct {
 	Domain string // canonical
 	From   int64
-	// Targets are asked in this order. Without them, the VPC's resolver answers as if there
-	// were no rules, which exempts the domain from the rule of a wider one.
+	// Targets are tried in order. If there are none, the VPC's resolver answers as if there were no rules,
+	// which exempts the domain from the rule of a parent domain.
 	Targets []message.Target
 }
 
-// forwarding returns the targets for a name, nil if the VPC's resolver answers itself. The
-// most specific rule applies. Private zones count as rules without targets, but for a rule of
-// the same domain.
+// forwarding returns the targets for a name, or nil if the VPC's resolver answers itself. The most specific
+// rule applies. A private zone counts as a rule without targets, but loses to a rule for the same domain.
 func (s *rules) forwarding(name string, at int64) []message.Target {
 	if len(s.vpc.Forward) == 0 {
 		return nil
@@ -48,7 +47,7 @@ func (s *rules) ruleFor(name string, at int64) *ForwardRule {
 	return nil
 }
 
-// forwardTo is the reply to a question that others answer.
+// forwardTo returns the reply that tells the handler to forward a question to targets.
 func forwardTo(targets []message.Target) message.Reply {
 	return message.Reply{Rcode: dns.RcodeRefused, Foreign: true, Targets: targets}
 }

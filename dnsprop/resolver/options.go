@@ -29,7 +29,7 @@ type Options struct {
 // capacity.
 const DefaultCapacity = 10_000
 
-// Bounds are a floor and a ceiling, Min <= Max unless there is no ceiling.
+// Bounds are a floor and a ceiling for a TTL. Min <= Max, unless there is no ceiling.
 type Bounds struct {
 	Min time.Duration
 	Max time.Duration // 0: no ceiling; Nothing: nothing is cached

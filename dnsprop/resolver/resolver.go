@@ -62,7 +62,8 @@ type PrivateZone struct {
 
 // Resolver is the resolver of one VPC, or the public one.
 type Resolver struct {
-	cfg     Config // except Cache, which is in options
+	// cfg.Cache is not used; the current value is in options.
+	cfg     Config
 	options atomic.Pointer[Options]
 	rules   atomic.Pointer[rules]
 	seen    atomic.Int64 // a recent reading of the clock, in Unix nanoseconds
@@ -120,11 +121,12 @@ func (r *Resolver) Install(vpc VPC) {
 	r.rules.Store(next)
 }
 
-// setBack is more than a clock goes back when it is merely kept in time.
+// setBack is the smallest backward step that counts as setting the clock back. Routine time synchronization
+// makes smaller steps.
 const setBack = time.Second
 
-// checkClock empties the caches if the clock was set back: their answers would outlive their TTLs
-// by as much. It returns the time of day. No cache may be locked.
+// checkClock empties the caches if the clock was set back, because their answers would otherwise outlive
+// their TTLs. It returns the wall-clock time. The caller must not hold a cache's lock.
 func (r *Resolver) checkClock() time.Time {
 	seen := r.seen.Load()
 	now := r.cfg.Now()
@@ -241,7 +243,9 @@ func (r *Resolver) resolve(c *cache, private string, q message.Query) (reply mes
 }
 
 // say answers from a live or new entry, or otherwise from a stale one.
-func say(set *zone.Set, q message.Query, at int64, e, stale *entry, shuffle func(int, func(i, j int))) (reply message.Reply, follow string) {
+func say(
+	set *zone.Set, q message.Query, at int64, e, stale *entry, shuffle func(int, func(i, j int)),
+) (reply message.Reply, follow string) {
 	left := int64(StaleTTL)
 	var staleness []message.ExtendedError
 	switch {
@@ -253,8 +257,8 @@ func say(set *zone.Set, q message.Query, at int64, e, stale *entry, shuffle func
 		e, staleness = stale, because(dns.ExtendedErrorCodeStaleNXDOMAINAnswer, "")
 	}
 	if e.Cut != "" {
-		// The delegated name servers are elsewhere. Where queries are forwarded, others
-		// follow the delegation; but nobody outside knows a private zone.
+		// The delegated name servers are outside Postern. The forwarding target, if there is one, follows
+		// the delegation, but it cannot know about a private zone.
 		return message.Reply{
 			Rcode: dns.RcodeServerFailure, Foreign: !e.Zone.Private(),
 			Errors: because(dns.ExtendedErrorCodeNoReachableAuthority, "the name servers of "+e.Cut+" are not asked"),
@@ -285,8 +289,8 @@ func (r *Resolver) ask(c *cache, set *zone.Set, private string, q message.Query,
 	return e, nil
 }
 
-// fetch returns the answer of the authorities, of which it asks first first; nil
-// and the reason if none answers.
+// fetch returns the authorities' answer, starting with the authority numbered first. If none answers, it
+// returns nil and the reason.
 func (r *Resolver) fetch(first int, set *zone.Set, private string, q message.Query, at int64) (*entry, []message.ExtendedError) {
 	from, z, why := r.answering(first, set, private, q.Key, at)
 	if z == nil {
@@ -301,7 +305,9 @@ func (r *Resolver) fetch(first int, set *zone.Set, private string, q message.Que
 // down, fails, or does not have the zone. It returns a nil zone and the reason if
 // none answers. The timeout before the next attempt is not modelled, because it
 // would be wall time, not DNS time.
-func (r *Resolver) answering(first int, set *zone.Set, private, name string, at int64) (from int, z *zone.Zone, why []message.ExtendedError) {
+func (r *Resolver) answering(
+	first int, set *zone.Set, private, name string, at int64,
+) (from int, z *zone.Zone, why []message.ExtendedError) {
 	n := len(r.cfg.Authorities)
 	from = first
 	reached := false
@@ -334,8 +340,8 @@ func (r *Resolver) span(a authority.Answer, q message.Query, at int64) Span {
 	return r.options.Load().Span(at, false, a.NegativeTTL)
 }
 
-// Stale returns the last instant at which a cache may still answer for one of a
-// change's sets with data older than the change; 0 if none can.
+// Stale returns the last instant at which a cache may still answer for one of a change's record sets with
+// data older than the change, or 0 if no cache can.
 func (r *Resolver) Stale(c *zone.Change, at int64) int64 {
 	r.checkClock()
 	var last int64

@@ -99,8 +99,8 @@ func (c *cache) aliased(target string, than zone.Version, at int64) (last int64)
 	return last
 }
 
-// older returns until when an entry may answer, if it comes from an older
-// version of the same set; 0 otherwise.
+// older returns the last instant at which an entry may be served, if it comes from an older version of the
+// same record set. Otherwise it returns 0.
 func (e *entry) older(than zone.Version, at int64) int64 {
 	if e == nil || e.Version.Compare(than) >= 0 {
 		return 0
@@ -108,8 +108,7 @@ func (e *entry) older(than zone.Version, at int64) int64 {
 	return e.until(at)
 }
 
-// aged is older for an entry whose version cannot be compared. It compares the
-// age instead.
+// aged is like older, for an entry whose version cannot be compared. It compares the entry's age instead.
 func (e *entry) aged(than zone.Version, at int64) int64 {
 	if e == nil || e.At >= than.Change.Insync() {
 		return 0

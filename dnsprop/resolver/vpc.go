@@ -103,9 +103,9 @@ func (s caches) stale(than zone.Version, at int64) int64 {
 	return last
 }
 
-// Sees reports whether a change is visible through the resolver. A change of a
-// user's private zone is visible only if the zone is associated with the VPC, and one
-// of public names unless private zones answer for all of them.
+// Sees reports whether a change is visible through the resolver. A change to a user's private zone is
+// visible only if the zone is associated with the VPC. A change to public names is visible unless private
+// zones hide all of those names.
 func (r *Resolver) Sees(c *zone.Change, at int64) bool {
 	rules := r.rules.Load()
 	if c.Zone.Private {

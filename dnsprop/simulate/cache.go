@@ -10,14 +10,16 @@ import (
 // cache holds what one resolver has cached for one name. It applies the rules
 // of dnsprop/resolver, and takes only a few words of memory.
 type cache struct {
-	said    *said // nil: nothing is cached
+	// said is the cached answer, or nil.
+	said    *said
 	span    resolver.Span
 	failure resolver.Failure
 }
 
 // reply is the answer of a resolver to a client.
 type reply struct {
-	said  *said         // nil: SERVFAIL
+	// said is the answer, or nil for SERVFAIL.
+	said  *said
 	ttl   time.Duration // how long a client may cache it, in whole seconds
 	asked int           // number of authorities asked
 	first int           // the authority asked first, if any

@@ -37,14 +37,17 @@ type Config struct {
 	// queries.
 	Changes   int
 	Operation Operation
-	Gap       time.Duration // of Reassociate
+	// Gap is the time between removal and addition for Reassociate.
+	Gap time.Duration
 	// Deployments are the times at which the API is deployed. A change that is not
 	// settled at such a time gets a new attempt.
 	Deployments []time.Duration
 	Faults      []Fault
 
 	Resolvers int
-	Cache     resolver.Options // of each; without a capacity, because a resolver has one name
+	// Cache holds the options of each resolver. Capacity is unused, because a resolver caches only one
+	// name.
+	Cache resolver.Options
 	// Clients are spread evenly over the resolvers.
 	Clients int
 	// Mix sets which caches clients have. If it is empty, they cache nothing.
@@ -77,17 +80,19 @@ type Share struct {
 
 // Fault is a fault that is in force from an instant on.
 type Fault struct {
-	// Kind, place and lag. The fault affects the names of all changes.
+	// DnsFault supplies the kind, place and lag. The fault affects the names of all changes.
 	*statev1.DnsFault
 	From time.Duration
-	For  time.Duration // 0: to the end
+	// For is how long the fault lasts. Zero means until the end of the simulation.
+	For time.Duration
 }
 
 // Bounds of a Config.
 const (
-	maxResolvers  = 1_000_000_000
-	maxClients    = 1_000_000_000
-	maxTogether   = 20_000_000 // clients of one resolver, which are in memory at the same time
+	maxResolvers = 1_000_000_000
+	maxClients   = 1_000_000_000
+	// maxTogether limits the clients of one resolver, which are all in memory at the same time.
+	maxTogether   = 20_000_000
 	maxChanges    = 1_000_000
 	maxTime       = 365 * 24 * time.Hour
 	maxQueries    = 1e13

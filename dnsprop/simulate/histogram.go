@@ -12,7 +12,8 @@ type Histogram struct {
 	// counts holds the buckets of the first range, and then those of each doubling. A part
 	// is nil until it counts something.
 	counts [parts][]uint64
-	number uint64 // includes those that never came
+	// number counts all events, including those that never happened.
+	number uint64
 	nevers uint64
 	most   int64 // the longest time, exact
 }
@@ -24,7 +25,7 @@ const (
 	parts     = 64 - exactBits
 )
 
-// add counts a time in nanoseconds, or never.
+// add counts one event at a time in nanoseconds, which may be the constant never.
 func (h *Histogram) add(ns int64) {
 	h.number++
 	if ns == never {

@@ -15,34 +15,34 @@ import (
 // Answer is the answer to a client's query, for Config.Observe.
 type Answer struct {
 	Change, Resolver int
-	Client           int           // of this resolver, from 0
-	At               time.Duration // after the commit
-	Own              bool          // from the client's own cache, without a query to the resolver
-	Rcode            string        // NOERROR, NXDOMAIN, SERVFAIL
-	TTL              time.Duration // given by the resolver
-	Authority        int           // the authority asked first, if AskedAuthority
-	AskedAuthority   bool
+	// Client is the zero-based index of the client at this resolver.
+	Client         int
+	At             time.Duration // after the commit
+	Own            bool          // from the client's own cache, without a query to the resolver
+	Rcode          string        // NOERROR, NXDOMAIN, SERVFAIL
+	TTL            time.Duration // given by the resolver
+	Authority      int           // the authority asked first, if AskedAuthority
+	AskedAuthority bool
 }
 
 // Result is the result of Run. The times in histograms count from the commit.
 type Result struct {
-	// Authority is when each authority begins to show the change for good. Insync is when
-	// the last of the four does.
+	// Authority is when each authority begins to show the change permanently. Insync is when the last of
+	// the four does.
 	Authority, Insync Histogram
-	// First is the first answer that shows the change. Good is the answer from which on all
-	// others show it, too. Resolvers and clients without a query after the commit are not
-	// counted.
+	// The First histograms record the first answer that shows the change. The Good histograms record the
+	// answer after which every answer shows it. Resolvers and clients without a query after the commit are
+	// not counted.
 	ResolverFirst, ResolverGood Histogram
 	ClientFirst, ClientGood     Histogram
-	// Wrong is how long clients received answers from before the change, such as NXDOMAIN
-	// if a name was added: from the first such answer until the answers were right for
-	// good. Late counts the clients that still received such answers after Insync, from
-	// Insync on.
+	// Wrong is how long clients received outdated answers, such as NXDOMAIN for an added name: from the
+	// first such answer until all answers were correct. Late is the same, measured from Insync, for the
+	// clients that still received outdated answers after Insync.
 	Wrong, Late Histogram
 	// Failed is the number of clients that received a SERVFAIL.
 	Failed uint64
-	// The queries of clients, those of them that reached a resolver, and the queries to
-	// authorities that resulted.
+	// Queries counts the queries of clients, ResolverQueries those that reached a resolver, and
+	// AuthorityQueries the resulting queries to authorities.
 	Queries, ResolverQueries, AuthorityQueries uint64
 }
 
@@ -96,12 +96,14 @@ type worker struct {
 	ctx    context.Context
 	cfg    *Config
 	commit int64
-	caches []client.Cache // of clients, by kind
-	upTo   []uint64       // cumulative weights of the kinds
+	// caches holds the cache rules of each kind of client.
+	caches []client.Cache
+	upTo   []uint64 // cumulative weights of the kinds
 
 	change   int
 	timeline *timeline
-	insync   int64 // after the commit; never
+	// insync is the time from the commit until the change is INSYNC, or never.
+	insync int64
 
 	resolver int
 	cache    cache
@@ -110,12 +112,13 @@ type worker struct {
 	source   rand.PCG
 	rand     *rand.Rand
 	clients  []simulated
-	phases   []int64 // of periodic clients, sorted
-	stopped  error
+	// phases holds each periodic client's offset within the query interval, ascending.
+	phases  []int64
+	stopped error
 }
 
-// simulated is a client. It fills one cache line of the processor, because the clients of
-// a resolver query in random order.
+// simulated is the state of one client. It fits in one CPU cache line, because the clients of a resolver
+// query in random order.
 type simulated struct {
 	watch
 	said  *said // the answer in its cache
@@ -168,7 +171,9 @@ func (w *worker) begin(change int, count bool) error {
 		if err != nil {
 			return err
 		}
-		w.change, w.timeline, w.insync = change, t, w.after(t.insync)
+		w.change = change
+		w.timeline = t
+		w.insync = w.after(t.insync)
 	}
 	if count {
 		w.tally.insync.add(w.insync)
@@ -193,7 +198,9 @@ func (w *worker) play(resolver int) {
 	if resolver < w.cfg.Clients%w.cfg.Resolvers {
 		n++
 	}
-	w.resolver, w.cache, w.watch = resolver, cache{}, newWatch()
+	w.resolver = resolver
+	w.cache = cache{}
+	w.watch = newWatch()
 	w.clients = slices.Grow(w.clients[:0], n)[:n]
 	for i := range w.clients {
 		w.clients[i] = simulated{watch: newWatch(), kind: w.kind(i)}

@@ -53,7 +53,8 @@ func (c *Config) Records(n int) []*dnsv1.Change {
 		index := uint64(n*3 + len(records) + 1)
 		records = append(records, &dnsv1.Change{Index: index, ModifyIndex: index, Change: change})
 		if profile == "instant" && custom == nil && at.Before(commit) {
-			return // has been there from the beginning
+			// This record has existed since before the simulation began.
+			return
 		}
 		propagation.Befall(change, c.faultsAt(at))
 		for _, d := range slices.Sorted(slices.Values(c.Deployments)) {
@@ -80,7 +81,13 @@ func (c *Config) faultsAt(at time.Time) []*statev1.DnsFault {
 		if at.Before(from) {
 			continue
 		}
-		recorded := &statev1.DnsFault{Id: propagation.FaultID(f.DnsFault), Kind: f.GetKind(), Place: f.GetPlace(), Lag: f.GetLag(), SetAt: from.UnixNano()}
+		recorded := &statev1.DnsFault{
+			Id:    propagation.FaultID(f.DnsFault),
+			Kind:  f.GetKind(),
+			Place: f.GetPlace(),
+			Lag:   f.GetLag(),
+			SetAt: from.UnixNano(),
+		}
 		if f.For > 0 {
 			recorded.EndsAt = from.Add(f.For).UnixNano()
 		}
@@ -91,13 +98,12 @@ func (c *Config) faultsAt(at time.Time) []*statev1.DnsFault {
 	return out
 }
 
-// timeline holds all answers of the authorities for a name: for each authority,
-// the answers with the instants from which on they apply. The first instant is
-// before all others.
+// timeline holds each authority's successive answers for a name, with the instants at which they take
+// effect. The first answer applies from the beginning of time.
 type timeline struct {
 	steps [propagation.Authorities][]step
-	// places are the instants from which on each authority shows the intended result
-	// for good, or zone.Never. insync is the last of them.
+	// places holds the instant from which each authority permanently shows the intended result, or
+	// zone.Never. insync is the latest of these instants.
 	places [propagation.Authorities]int64
 	insync int64
 }
@@ -109,9 +115,11 @@ type step struct {
 
 // said is the answer of an authority, if it answers.
 type said struct {
-	answers       bool
-	exists, right bool          // right: as the change intends
-	ttl, negative time.Duration // of the set, and of a negative answer
+	answers bool
+	// exists is true if the name exists, and right is true if that is what the change intends.
+	exists, right bool
+	// ttl applies to the record set, and negative to a negative answer.
+	ttl, negative time.Duration
 }
 
 // newTimeline asks the authorities for the n-th name at every instant at which

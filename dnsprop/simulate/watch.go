@@ -5,11 +5,12 @@ import "math"
 // never is later than all instants.
 const never = math.MaxInt64
 
-// watch records how the answers to a client, or of a resolver, develop after a
-// commit. Times count from the commit.
+// watch tracks the answers that one client receives, or one resolver gives, after a commit. Times are
+// relative to the commit.
 type watch struct {
 	first int64 // first right answer
-	good  int64 // the answer from which on all were right; never while one is wrong
+	// good is the time since which all answers have been right. It is never if the latest answer was wrong.
+	good  int64
 	wrong int64 // first wrong answer
 	late  bool  // a wrong answer came after all authorities were right
 	fail  bool  // there was a SERVFAIL
@@ -18,8 +19,8 @@ type watch struct {
 
 func newWatch() watch { return watch{first: never, good: never, wrong: never} }
 
-// saw records an answer. insync is when all authorities are right. A SERVFAIL is
-// neither right nor wrong, but answers before it do not count as right for good.
+// saw records an answer. insync is when all authorities are right. A SERVFAIL is neither right nor wrong,
+// but it ends a run of right answers.
 func (w *watch) saw(at int64, s *said, insync int64) {
 	w.asked = true
 	switch {
@@ -39,12 +40,14 @@ func (w *watch) saw(at int64, s *said, insync int64) {
 // tally holds the results. They are sums, so the order of resolvers does not
 // matter.
 type tally struct {
-	authority, insync                       Histogram
-	resolverFirst, resolverGood             Histogram
-	clientFirst, clientGood                 Histogram
-	wrong, late                             Histogram // for how long
-	clients, resolvers                      uint64    // with a query after the commit
-	failed                                  uint64    // clients that saw SERVFAIL
+	authority, insync           Histogram
+	resolverFirst, resolverGood Histogram
+	clientFirst, clientGood     Histogram
+	// wrong and late are the durations for Result.Wrong and Result.Late.
+	wrong, late Histogram
+	// clients and resolvers count only those with a query after the commit.
+	clients, resolvers                      uint64
+	failed                                  uint64 // clients that saw SERVFAIL
 	queries, resolverQueries, authorityAsks uint64
 }
 

@@ -26,9 +26,11 @@ const maxAddresses = 1000
 
 // RRset is the record set of a name and type.
 type RRset struct {
-	Addresses []netip.Addr // of type A
-	Data      []dns.RR     // of any other type: records with type and content, without owner and TTL
-	TTL       time.Duration
+	// Addresses holds the records of type A.
+	Addresses []netip.Addr
+	// Data holds the records of any other type, without owner and TTL.
+	Data []dns.RR
+	TTL  time.Duration
 	// Alias is the name whose records of the same type make up this set.
 	Alias string
 }
@@ -39,9 +41,10 @@ func (s RRset) Empty() bool { return len(s.Addresses)+len(s.Data) == 0 && s.Alia
 // Change is one committed change of public names, with the instant at which
 // each authority begins to show it.
 type Change struct {
-	ID        string
-	Index     uint64 // of its commit; orders the changes of a name
-	Committed int64  // instant of the first attempt
+	ID string
+	// Index is the index of the commit. It orders the changes of a name.
+	Index     uint64
+	Committed int64 // instant of the first attempt
 	// Zone is the user's zone that the change belongs to. The zero Ref means
 	// Postern's own names.
 	Zone    Ref
@@ -167,9 +170,11 @@ func (c *Change) Insync() int64 { return c.insync }
 
 // Same reports whether two changes have the same content and schedule.
 func (c *Change) Same(d *Change) bool {
-	return c.ID == d.ID && c.Index == d.Index && c.Zone == d.Zone && c.Committed == d.Committed && c.shown == d.shown && c.settled == d.settled &&
+	return c.ID == d.ID && c.Index == d.Index && c.Zone == d.Zone &&
+		c.Committed == d.Committed && c.shown == d.shown && c.settled == d.settled &&
 		slices.EqualFunc(c.Records, d.Records, func(a, b Record) bool {
-			return a.Name == b.Name && a.Type == b.Type && a.Exists == b.Exists && a.RRset.TTL == b.RRset.TTL && a.RRset.Alias == b.RRset.Alias &&
+			return a.Name == b.Name && a.Type == b.Type && a.Exists == b.Exists &&
+				a.RRset.TTL == b.RRset.TTL && a.RRset.Alias == b.RRset.Alias &&
 				slices.Equal(a.RRset.Addresses, b.RRset.Addresses) && slices.EqualFunc(a.RRset.Data, b.RRset.Data, dns.IsDuplicate)
 		})
 }
@@ -181,8 +186,8 @@ type Version struct {
 	Ordinal int // position in Change.Records
 }
 
-// Compare orders the versions of a set: by commit, then, because one log
-// entry can carry several changes, by id, then by place in the change.
+// Compare orders the versions of a record set by commit index, then by change ID (one log entry can carry
+// several changes), and then by position within the change.
 func (v Version) Compare(w Version) int {
 	switch {
 	case v.Change == nil || w.Change == nil:

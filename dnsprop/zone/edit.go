@@ -13,7 +13,7 @@ import (
 // Edit collects the changes that lead to the next Set. It belongs to one
 // goroutine.
 type Edit struct {
-	// Serials becomes that of the next Set.
+	// Serials becomes Set.Serials of the next Set.
 	Serials uint32
 
 	from *Set
@@ -32,7 +32,13 @@ type zoneEdit struct {
 // adds missing zones, which begin empty, and removes those of other regions. A
 // user's zone exists as long as it contains changes.
 func (s *Set) Edit(regions []string) *Edit {
-	e := &Edit{Serials: s.Serials, from: s, zones: make(map[string]*zoneEdit), public: map[string]*zoneEdit{}, private: map[string]*zoneEdit{}}
+	e := &Edit{
+		Serials: s.Serials,
+		from:    s,
+		zones:   make(map[string]*zoneEdit),
+		public:  map[string]*zoneEdit{},
+		private: map[string]*zoneEdit{},
+	}
 	for _, region := range regions {
 		for _, apex := range apexes(region) {
 			z := s.zones[apex]
@@ -45,8 +51,8 @@ func (s *Set) Edit(regions []string) *Edit {
 	return e
 }
 
-// Holds reports whether all names of a change are in zones. If not, it returns the
-// first that is in none.
+// Holds reports whether every name of a change belongs to a zone. If not, it returns the first name that
+// does not.
 func (e *Edit) Holds(c *Change) (stray string, ok bool) {
 	for _, r := range c.Records {
 		if c.Zone != (Ref{}) {
@@ -78,8 +84,8 @@ func (e *Edit) Remove(c *Change) {
 	e.Drop(c)
 }
 
-// Forget excludes a change from the serials, which Serials makes up for. The change
-// still determines answers, until Drop removes it.
+// Forget stops counting a change in the zones' serials; Serials compensates for that. The change still
+// determines answers until Drop removes it.
 func (e *Edit) Forget(c *Change) {
 	for z := range e.touched(c) {
 		for a := range z.dropped {
@@ -111,9 +117,13 @@ func (e *Edit) zoneOf(c *Change, name string) *zoneEdit {
 	if c.Zone == (Ref{}) {
 		return e.find(name)
 	}
-	edits, zones, key := e.public, e.from.public, c.Zone.Apex
+	edits := e.public
+	zones := e.from.public
+	key := c.Zone.Apex
 	if c.Zone.Private {
-		edits, zones, key = e.private, e.from.private, c.Zone.ID
+		edits = e.private
+		zones = e.from.private
+		key = c.Zone.ID
 	}
 	if edits[key] == nil {
 		z := zones[key]
@@ -195,8 +205,8 @@ func (e *Edit) Set(at int64) *Set {
 	return s
 }
 
-// commit copies edited zones of users into a map of zones. A zone without changes
-// is deleted: they were removed when a lab was reset.
+// commit copies the edited user zones into a map of zones. It deletes a zone that has no changes left,
+// which happens when a lab is reset.
 func commit(zones *map[string]*Zone, edits map[string]*zoneEdit, at int64) {
 	if *zones == nil && len(edits) > 0 {
 		*zones = make(map[string]*Zone, len(edits))

@@ -47,7 +47,11 @@ func (s *Set) FaultsOf(name string, authority int, at int64) []*dnsv1.FaultInFor
 			continue
 		}
 		if propagation.InForce(f, at) && propagation.At(f, authority) && propagation.Befalls(f, name) {
-			all = append(all, &dnsv1.FaultInForce{Id: propagation.FaultID(f), Authority: propagation.PlaceOf(authority), EndsAt: f.GetEndsAt()})
+			all = append(all, &dnsv1.FaultInForce{
+				Id:        propagation.FaultID(f),
+				Authority: propagation.PlaceOf(authority),
+				EndsAt:    f.GetEndsAt(),
+			})
 		}
 	}
 	return all

@@ -2,8 +2,8 @@ package zone
 
 import "github.com/posternhq/postern/dnsprop/propagation"
 
-// Spent reports whether a change can be removed without a difference to any answer
-// from an instant on, if the changes for which gone returns true are removed, too.
+// Spent reports whether removing a change affects no answer from the instant at onward, assuming that the
+// changes for which gone returns true are removed too.
 func (s *Set) Spent(c *Change, at int64, gone func(*Change) bool) bool {
 	for i, r := range c.Records {
 		if z := s.zoneOf(c, r.Name); z != nil && !z.set(r.Name, r.Type).without(Version{Change: c, Ordinal: i}, at, gone) {
@@ -23,7 +23,7 @@ func (h history) without(v Version, at int64, gone func(*Change) bool) bool {
 	return true
 }
 
-// replaced reports whether newer versions have replaced v for good.
+// replaced reports whether newer versions have permanently replaced v.
 func (h history) replaced(v Version, authority int, at int64) bool {
 	for _, w := range h {
 		if w.Compare(v) <= 0 {
@@ -36,8 +36,8 @@ func (h history) replaced(v Version, authority int, at int64) bool {
 	return false
 }
 
-// implied reports whether v is the end of a set that is as good as no history: no
-// older version is left to come back, and v takes the place of no newer one.
+// implied reports whether v is a deletion that is equivalent to having no history: no older version remains
+// that could reappear, and v hides no newer version.
 func (h history) implied(v Version, authority int, at int64, gone func(*Change) bool) bool {
 	if v.record().Exists || v.Change.settled[authority] > at {
 		return false

@@ -10,9 +10,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Users' zones. The changes of a user's zone contain everything that is known of
-// it, including its creation and deletion: the zone exists while its apex has an
-// SOA record.
+// This file implements users' zones. The changes of a user's zone contain everything that is known about
+// it, including its creation and deletion: the zone exists while its apex has an SOA record.
 
 // newRecord decodes one set of a user's zone.
 func (z Ref) newRecord(r *statev1.RecordChange) (Record, error) {
@@ -104,7 +103,10 @@ func (z *Zone) lookup(key []byte, rtype uint16, authority int, at int64) Answer 
 		return Answer{Version: own, Inferred: true, Shadowed: z.shadowed(key[:covered])}
 	}
 	answer := s.answer(rtype, authority, at)
-	answer.Exists, answer.Wildcard, answer.Version, answer.Inferred = true, s.name(), own, true
+	answer.Exists = true
+	answer.Wildcard = s.name()
+	answer.Version = own
+	answer.Inferred = true
 	return answer
 }
 
@@ -175,7 +177,7 @@ func (s *Set) Lookup(z *Zone, name string, rtype uint16, authority int, at int64
 			answer.RRset = own.Lookup(target, rtype, authority, at).RRset
 			answer.RRset.TTL = min(answer.RRset.TTL, s.PositiveTTL)
 		} else if other := s.public[target]; other != nil && other.Present(authority, at) {
-			// The name of a distribution, which is a zone of its own.
+			// The target is the name of a distribution, which has its own zone.
 			answer.RRset = other.Lookup(target, rtype, authority, at).RRset
 		}
 	}

@@ -32,8 +32,7 @@ type Set struct {
 // At converts a wall time to an instant of the DNS clock.
 func (s *Set) At(wall time.Time) int64 { return s.Clock.Now(wall).UnixNano() }
 
-// Find returns the zone of Postern's own that contains a canonical name; nil if
-// there is none.
+// Find returns the built-in zone that contains a canonical name, or nil.
 func (s *Set) Find(name string) *Zone { return enclosing(s.zones, name) }
 
 // Serving returns the public zone, Postern's own or a user's, from which an

@@ -28,7 +28,7 @@ type Zone struct {
 	// back, so a count is sufficient for the past.
 	passed [propagation.Authorities]uint32
 	toCome [propagation.Authorities][]int64
-	// forgotten stands for the changes that were forgotten: see Set.Serials.
+	// forgotten is added to the serial in place of the forgotten changes. See Set.Serials.
 	forgotten uint32
 }
 
@@ -67,8 +67,8 @@ func (s sets) exist(authority int, at int64) bool {
 
 // Answer is what an authority has for a name at an instant.
 type Answer struct {
-	// Exists without a set means NODATA: the name has other sets, there is a name below
-	// it, or it is the apex.
+	// Exists is false for NXDOMAIN. If it is true but there is no record set, the answer is NODATA: the
+	// name has other sets, has a name below it, or is the apex.
 	Exists bool
 	RRset  RRset
 	// Version is the version that determines the answer; zero if none has shown here.
@@ -82,7 +82,7 @@ type Answer struct {
 	Follow string
 	// Cut is the name at which the zone is delegated, to the name servers in RRset.
 	Cut string
-	// Others means that the name has sets, of whatever type.
+	// Others is true if the name has record sets of any type.
 	Others bool
 	// Wildcard is the wildcard that the set belongs to, if it is not the name's own.
 	Wildcard string
@@ -151,8 +151,8 @@ func (h history) at(authority int, at int64) Answer {
 	return Answer{Exists: r.Exists, RRset: r.RRset, Version: last}
 }
 
-// Shows reports whether an authority answers for each set of a change from this
-// change or a newer one.
+// Shows reports whether, for each record set of a change, the authority answers from this change or a newer
+// one.
 func (s *Set) Shows(c *Change, authority int, at int64) bool {
 	for i, r := range c.Records {
 		z := s.zoneOf(c, r.Name)
@@ -211,7 +211,8 @@ func (z *Zone) key(name string) ([]byte, bool) {
 		return nil, true
 	}
 	relative, ok := strings.CutSuffix(name, "."+z.apex)
-	if !ok || rdata.EscapedAt(relative, len(relative)) { // the dot belongs to a label
+	// An escaped dot is part of a label, so the name is not below the apex.
+	if !ok || rdata.EscapedAt(relative, len(relative)) {
 		return nil, false
 	}
 	return appendKey(make([]byte, 0, len(relative)+1), relative), true
