@@ -8,15 +8,15 @@ import (
 // serviceActions are the actions of a service that Postern implements.
 type serviceActions struct {
 	service string
-	// complete is true if names has all actions of the service. Otherwise it has
-	// those that Postern checks, and AWS has more.
+	// complete is true if names lists every action of the service. Otherwise it lists only the actions that
+	// Postern checks, and AWS has more.
 	complete bool
 	names    []string
 }
 
-// knownActions serves to recognize misspelt actions. API Gateway's follow AWS's
-// Service Authorization Reference; operations are added to the table as Postern
-// implements them. sts:AssumeRoot is there because it resembles sts:AssumeRole.
+// knownActions is used to recognize misspelt actions. The list for API Gateway follows AWS's Service
+// Authorization Reference; other operations are added as Postern implements them. sts:AssumeRoot is listed
+// so that it is not taken for a misspelling of sts:AssumeRole.
 var knownActions = []serviceActions{
 	{"apigateway", true, strings.Fields(`
 		AddCertificateToDomain CreateAccessAssociation CreatePortal CreatePortalProduct CreateProductPage CreateProductRestEndpointPage
@@ -86,9 +86,9 @@ var knownActions = []serviceActions{
 // the name that was probably meant.
 const maxTypos = 2
 
-// unknownAction returns why an action, which may have wildcards, probably matches
-// nothing: it is misspelt, or a service of which all actions are known does not
-// have it. It returns "" for all other actions, since AWS accepts any name.
+// unknownAction explains why an action, which may contain wildcards, probably matches nothing: either it is
+// misspelt, or it is missing from a service whose actions are all known. It returns "" for every other
+// action, because AWS accepts any name.
 func unknownAction(text string) string {
 	service, name, found := strings.Cut(text, ":")
 	if !found || service == "*" {

@@ -46,7 +46,8 @@ func parseIPv4(s string) (b [4]byte, ok bool) {
 // parseIPv6 parses the text forms of RFC 4291 §2.2: hexadecimal fields, at most
 // one ::, and optionally an IPv4 address instead of the last two fields.
 func parseIPv6(s string) (b [16]byte, ok bool) {
-	n, gap := 0, -1 // bytes read; where :: stood
+	// n is the number of bytes read, and gap is the position of the ::.
+	n, gap := 0, -1
 	if strings.HasPrefix(s, "::") {
 		gap, s = 0, s[2:]
 	}
@@ -91,7 +92,8 @@ func parseIPv6(s string) (b [16]byte, ok bool) {
 		}
 	}
 	if (gap < 0) != (n == len(b)) {
-		return b, false // too short, or a :: that stands for nothing
+		// The address is too short, or its :: replaces no fields.
+		return b, false
 	}
 	if gap >= 0 {
 		tail := n - gap

@@ -47,8 +47,8 @@ func PartitionOf(region string) string {
 	return "aws"
 }
 
-// partitions lists all partitions but "aws" by how their regions begin. It is that of
-// internal/aws/partition, which this package does not import, so that it stands alone.
+// partitions lists every partition except "aws" by the prefix of its regions. It duplicates the table in
+// internal/aws/partition, so that this package has no dependencies on the rest of Postern.
 var partitions = []struct{ prefix, id string }{
 	{"cn-", "aws-cn"}, {"us-gov-", "aws-us-gov"}, {"eusc-", "aws-eusc"},
 	{"us-iso-", "aws-iso"}, {"us-isob-", "aws-iso-b"}, {"eu-isoe-", "aws-iso-e"}, {"us-isof-", "aws-iso-f"},

@@ -10,31 +10,36 @@ import (
 // batchSize is how many rules a batch can hold: one for each bit of a word.
 const batchSize = 64
 
-// batch decides up to 64 rules together. Rule i is bit i of every mask. A
-// single lookup of a key yields a mask of the rules whose conditions on that
-// key hold. These masks are ANDed, and only the remaining rules are tested one
-// by one, with the conditions that no mask holds.
+// batch evaluates up to 64 rules together. Rule i is bit i of every mask. A single lookup of a key yields a
+// mask of the rules whose conditions on that key are satisfied. These masks are ANDed, and only the
+// remaining rules are tested one by one, for the conditions that no mask covers.
 type batch struct {
-	rules []rule // their conditions are those that no mask holds
+	// rules retain only the conditions that no mask covers.
+	rules []rule
 	all   uint64
 	// The rules that apply to DefaultAction, and those that apply to anonymous callers.
 	invoke    uint64
 	anonymous uint64
-	actions   []actionMask    // for other actions
-	everyone  uint64          // the rules that apply to all callers
-	callers   *principalMasks // nil: all rules do
-	bools     []boolMask
-	keys      []keyMask // cheapest first
-	networks  []networkMask
-	// plain is true if all rules have the same resources, and masks hold all their
-	// conditions.
-	plain     bool
-	lone      *keyMask     // the only mask, if plain and for all callers
-	text      string       // if the common resources are usual: the prefix that is all of them
-	resources *resourceSet // the resources that all rules have in common; nil: see heads and text
+	// actions is used for actions other than DefaultAction.
+	actions  []actionMask
+	everyone uint64 // the rules that apply to all callers
+	// callers is nil if all rules apply to every caller.
+	callers  *principalMasks
+	bools    []boolMask
+	keys     []keyMask // cheapest first
+	networks []networkMask
+	// plain is true if all rules have the same resources and masks cover all their conditions.
+	plain bool
+	// lone is set if the batch is plain, applies to all callers, and has only this one mask.
+	lone *keyMask
+	// text is set if the common resources reduce to a single prefix (see resourceSet.usual).
+	text string
+	// resources is the set that all rules share. If it is nil, heads or text is used instead.
+	resources *resourceSet
 	heads     []headMask
-	headed    uint64 // the rules in heads: only the paths of their resources are left to match
-	paths     []pathMask
+	// headed marks the rules in heads, for which only the resource's path remains to be matched.
+	headed uint64
+	paths  []pathMask
 }
 
 // actionMask holds the rules with the same action set.
@@ -49,8 +54,8 @@ type headMask struct {
 	rules uint64
 }
 
-// newBatch builds a batch of at most batchSize rules. It copies them, since it
-// removes the conditions that its masks hold.
+// newBatch builds a batch of at most batchSize rules. It copies the rules, because it removes the
+// conditions that its masks cover.
 func newBatch(rules []rule) batch {
 	b := batch{rules: slices.Clone(rules), all: ^uint64(0) >> (batchSize - len(rules))}
 	for i := range b.rules {
@@ -146,8 +151,8 @@ func (b *batch) acting(r *Request, invoke bool) uint64 {
 	return alive
 }
 
-// satisfied returns those of the rules in alive whose conditions in masks hold.
-// It looks up no keys that only other rules test.
+// satisfied narrows alive to the rules whose masked conditions are satisfied. It skips the keys that no
+// rule in alive tests.
 func (b *batch) satisfied(r *Request, alive uint64) uint64 {
 	for i := range b.bools {
 		if m := &b.bools[i]; alive&m.asked != 0 {
@@ -170,7 +175,8 @@ func (b *batch) satisfied(r *Request, alive uint64) uint64 {
 // search returns the best rule that applies, or best if there is no better one.
 func (b *batch) search(r *Request, invoke bool, best finding) finding {
 	alive := b.acting(r, invoke)
-	arn, path := view(r.Resource), "" // the same for all heads that match
+	// path is the same for every head that matches.
+	arn, path := view(r.Resource), ""
 	if !strings.HasPrefix(arn, b.text) {
 		return best
 	}

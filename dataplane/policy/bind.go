@@ -2,9 +2,9 @@ package policy
 
 import "strings"
 
-// Known holds what all requests to a Program have in common, such as those that
-// one listener accepts for one stage. Empty fields and keys that were not set are
-// unknown. Bind does not modify a Known, so it can be used for several Programs.
+// Known describes what all requests to a Program have in common, for example the requests that one listener
+// accepts for one stage. Empty fields and keys that were not set are unknown. Bind does not modify a Known,
+// so it can be used for several Programs.
 type Known struct {
 	// Action is as in Request.
 	Action string
@@ -17,7 +17,8 @@ type Known struct {
 	Anonymous bool
 
 	request Request // holds the keys with a value
-	keys    uint64  // bit k: key k is known, to be absent if request has no value
+	// keys has bit k set if key k is known. A known key without a value in request is known to be absent.
+	keys uint64
 }
 
 // Set declares that every request has this value for a key, as set by Request.Set.
@@ -61,7 +62,8 @@ func (p *Program) Bind(k *Known) *Program {
 		return p
 	}
 	b := binder{
-		Known:     *k, // a copy: looking up a key writes to the request's scratch
+		// Copy k, because looking up a key writes to the request's scratch space.
+		Known:     *k,
 		heads:     make(map[*arnHead]boundHead),
 		resources: make(map[*resourceSet]boundSet),
 	}
@@ -77,13 +79,16 @@ func (p *Program) Bind(k *Known) *Program {
 
 type binder struct {
 	Known
-	// Rules that shared a head or a set share the bound one, too.
+	// These maps let rules that shared a head or a set share its bound form too.
 	heads     map[*arnHead]boundHead
 	resources map[*resourceSet]boundSet
 
-	parts [arnParts]string // of Known.Resource; the last one may be incomplete
-	whole int              // how many of them are complete
-	held  *arnHead         // if the whole head of the resource is known: replaces the heads that match it
+	// parts holds the parts of Known.Resource. The last part may be incomplete.
+	parts [arnParts]string
+	// whole is the number of complete parts.
+	whole int
+	// held is set if the resource's whole head is known. It replaces the heads that match.
+	held *arnHead
 }
 
 type boundHead struct {

@@ -8,9 +8,8 @@ import (
 type principalMasks struct {
 	everyone uint64 // rules without a principal test
 	excepts  uint64 // rules with NotPrincipal or {"Federated": "*"}, tested one by one
-	// named are the rules with a Principal element. If there is only one, sole is
-	// its set; otherwise exact, roles and accounts hold the names of all, as in
-	// principalSet.
+	// named marks the rules with a Principal element. If there is only one such rule, sole is its set;
+	// otherwise exact, roles and accounts hold the names from all of them, as in principalSet.
 	sole     *principalSet
 	named    uint64
 	exact    maskSet
@@ -49,12 +48,13 @@ func newPrincipalMasks(rules []rule) *principalMasks {
 		roles = append(roles, valueList{&set.roles, bit})
 		accounts = append(accounts, valueList{&set.accounts, bit})
 	}
-	m.exact, m.roles, m.accounts = newMaskSet(exact), newMaskSet(roles), newMaskSet(accounts)
+	m.exact = newMaskSet(exact)
+	m.roles = newMaskSet(roles)
+	m.accounts = newMaskSet(accounts)
 	return &m
 }
 
-// find returns the rules that apply to a caller, and those of them that name
-// only its account.
+// find returns the rules that apply to a caller, and the subset that names only the caller's account.
 func (m *principalMasks) find(p *Principal, rules []rule) (speaking, delegated uint64) {
 	direct := m.everyone
 	if m.sole != nil {

@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// collector collects candidates for one place of a request. It derives them from
-// values of the policy: for a pattern, a text that matches it; for a range, an
-// address or number inside and one outside. Each candidate is then evaluated.
+// collector collects candidate changes for one place of a request. It derives them from the policy's
+// values: a matching string for a pattern, or one value inside and one outside a range. Each candidate is
+// then evaluated.
 type collector struct {
 	*explainer
 	place place
 	list  []candidate
 	seen  map[string]bool
 	text  bool // a condition compares the place as text
-	// source goes into each candidate that is added.
+	// source is copied into each candidate that is added.
 	source string
 }
 
@@ -75,7 +75,7 @@ func (c *collector) takeGeneral() {
 	}
 }
 
-// entry adds the candidate that the caller is an entry of a Principal.
+// entry adds a candidate in which the caller is the given entry of a Principal element.
 func (c *collector) entry(text string) {
 	who := ""
 	if digits(text) {
@@ -104,11 +104,14 @@ func (c *collector) value(t *elementTest, v, why string) {
 		at, ok := parseInstant(v)
 		if when := time.Unix(at.seconds, int64(at.nanos)).UTC(); ok && when.Year() > 0 && when.Year() <= 9999 && !when.IsZero() {
 			v = when.Format("2006-01-02T15:04:05Z")
-			c.add(NearMiss{Element: KeyCurrentTime.String(), Value: v, Text: "if the time were " + v}, func(r *Request) { setTime(r, when) })
+			miss := NearMiss{Element: KeyCurrentTime.String(), Value: v, Text: "if the time were " + v}
+			c.add(miss, func(r *Request) { setTime(r, when) })
 		}
 	default:
 		key := t.condition.key
-		if f := c.req.lookup(&key); len(v) > maxARNText || f.n == 1 && f.at(0) == v || v == "" && (key.key == KeyReferer || key.key == KeyUserAgent) {
+		if f := c.req.lookup(&key); len(v) > maxARNText ||
+			f.n == 1 && f.at(0) == v ||
+			v == "" && (key.key == KeyReferer || key.key == KeyUserAgent) {
 			return
 		}
 		c.add(NearMiss{Element: shown(t.key.name), Value: v, Text: text(v)}, func(r *Request) { setKey(r, &key, v, false) })
@@ -198,7 +201,7 @@ func (c *collector) arn(t *elementTest, pattern string) {
 	c.value(t, strings.Join(text[:], ":"), why)
 }
 
-// like adds a text that matches a pattern, with fill for its stars.
+// like adds a string that matches a pattern, replacing each star with fill.
 func (c *collector) like(t *elementTest, pattern, fill string) {
 	tokens := tokenize(pattern, true, c.doc.variables())
 	why := ""

@@ -10,8 +10,7 @@ const (
 	AuthCognito             // COGNITO_USER_POOLS: callers send a token, which is verified elsewhere
 )
 
-// Verdict is the decision of one policy, or that there is no such policy, which
-// is the zero Verdict.
+// Verdict is the decision of one policy. The zero Verdict means that the policy does not exist.
 type Verdict struct {
 	// Attached is true if the policy exists. For APIs and endpoints, a missing
 	// policy and a silent one have different effects.
@@ -51,9 +50,9 @@ type Combination struct {
 	// Private: the API is PRIVATE, so the call came through a VPC endpoint.
 	Private bool
 
-	// For callers that sign: SameAccount is true if the caller belongs to the
-	// API's account, Root if it is the root user of its account. Root alone does
-	// not allow anything; set Identity to an Allow for a root user.
+	// For signed requests, SameAccount is true if the caller belongs to the API's account, and Root is true
+	// if the caller is its account's root user. Root alone does not allow anything; set Identity to an
+	// Allow for a root user.
 	SameAccount, Root bool
 	// Named is true if the resource policy allows the caller by its own ARN: that
 	// of a user, a role session or a federated user (see CompileNamed). It matters
@@ -150,10 +149,9 @@ var suffixes = [numSources][ExplicitDeny + 1]string{
 	},
 }
 
-// Gate returns the denials that don't depend on the caller's own policies:
-// first an explicit deny of the resource policy, then an endpoint policy that
-// does not allow. For such requests, no token is verified and no authorizer
-// called. If open is true, Outcome still has to decide.
+// Gate checks the denials that don't depend on the caller's own policies: first an explicit deny by the
+// resource policy, then an endpoint policy that does not allow the request. For a request that Gate denies,
+// no token is verified and no authorizer is called. If open is true, Outcome still has to decide.
 func (c *Combination) Gate() (o Outcome, open bool) {
 	switch {
 	case c.Resource.denies():
@@ -186,8 +184,8 @@ func (c *Combination) Outcome() Outcome {
 	return silent(SourceResource)
 }
 
-// custom decides with a Lambda authorizer: its policy takes the place of the
-// caller's own, and the caller counts as one of the API's account.
+// custom combines the decisions for a Lambda authorizer. The authorizer's policy takes the place of the
+// caller's own, and the caller is treated as a member of the API's account.
 func (c *Combination) custom() Outcome {
 	authorized := c.Identity.allows()
 	switch {
@@ -227,9 +225,8 @@ func (c *Combination) signed() Outcome {
 			return silent(SourceResource)
 		}
 	case granted && c.Named:
-		// An Allow that names the caller's own ARN is independent of its own
-		// policies, so boundary and session policy don't limit it. They do limit an
-		// Allow for its role or for everyone.
+		// An Allow that names the caller's own ARN is independent of the caller's policies, so the boundary
+		// and session policy don't limit it. They do limit an Allow for the caller's role or for everyone.
 		return c.Resource.by(SourceResource)
 	case granted:
 	case own:
@@ -258,7 +255,7 @@ func (c *Combination) resourceGrants(own bool) bool {
 func (v *Verdict) allows() bool { return v.Attached && v.Effect == Allow }
 func (v *Verdict) denies() bool { return v.Attached && v.Effect == ExplicitDeny }
 
-// by returns the outcome that this verdict decides.
+// by returns the outcome for the case that this verdict, from source s, is the deciding one.
 func (v *Verdict) by(s Source) Outcome {
 	if v.Effect == Silent {
 		return silent(s)

@@ -19,7 +19,8 @@ type condition struct {
 	patterns []pattern // values with wildcards, variables or ignored case
 	decimals []decimal
 	instants []instant
-	bools    [2]bool // Bool and Null: false, true is among the values
+	// bools records whether false and true are among the values of a Bool or Null condition.
+	bools    [2]bool
 	arns     []arnPattern
 	networks networkSet
 }
@@ -27,8 +28,8 @@ type condition struct {
 // arnPattern is a value of an Arn operator: six parts, each a pattern.
 type arnPattern [arnParts]pattern
 
-// compileCondition drops values that are not valid literals of the operator's
-// family: they match nothing, so that a negated operator holds.
+// compileCondition compiles one operator and key. It drops values that are not valid literals for the
+// operator's family. Such values match nothing, so a negated operator is satisfied.
 func compileCondition(op operator, kv *keyValues, variables bool) condition {
 	c := condition{op: op, key: refKey(kv.name)}
 	variables = variables && op.family.takesVariables()
@@ -96,7 +97,8 @@ func sortByCost(list []condition) {
 // single value: absent keys, negation, IfExists and the set operators.
 func (c *condition) holds(r *Request) bool {
 	if c.op.family == familyIP && c.op.set == noSet {
-		if a, ok := r.addr(&c.key); ok { // the hot case: an address that need not be parsed
+		// This is the common case: the address is already parsed.
+		if a, ok := r.addr(&c.key); ok {
 			return c.networks.contains(a) != c.op.negated
 		}
 	}

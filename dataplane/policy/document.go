@@ -4,8 +4,9 @@ package policy
 // that it can be printed, checked and explained; Compile turns it into a
 // Program that decides requests.
 type Document struct {
-	src        *source
-	version    *entry // nil: absent, which means 2008-10-17
+	src *source
+	// version is nil if Version is absent, which means 2008-10-17.
+	version    *entry
 	id         *entry
 	statements []statement
 	single     bool // Statement was an object, not a list
@@ -36,12 +37,13 @@ type statement struct {
 
 // principals is a Principal or NotPrincipal element.
 type principals struct {
-	name     string // Principal or NotPrincipal
-	negated  bool
-	offset   int
-	anyone   bool // the bare string "*"
-	byType   []principalType
-	compiled principalSet // filled by Parse, which has to parse each of them anyway
+	name    string // Principal or NotPrincipal
+	negated bool
+	offset  int
+	anyone  bool // the bare string "*"
+	byType  []principalType
+	// compiled is filled in by Parse, which has to parse every entry anyway.
+	compiled principalSet
 }
 
 type principalType struct {

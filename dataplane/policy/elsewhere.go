@@ -22,15 +22,16 @@ func (d *Document) Elsewhere(t Target) []Problem {
 	return out
 }
 
-// differs returns the first part of a resource that no request to the API can have, and
-// the API's own value, or "" if there is none.
+// differs returns the first part of a resource that no request to the API can match, together with the
+// API's own value for that part. It returns empty strings if there is no such part.
 func (t *Target) differs(resource string) (part, own string) {
 	if !strings.HasPrefix(resource, "arn:") {
 		return "", ""
 	}
 	parts, n := splitARN(resource)
 	if n < arnParts || parts[servicePart] != invokeService {
-		return "", "" // wildcards that span parts, and other services, which Validate reports
+		// Skip wildcards that span parts, and resources of other services, which Validate reports.
+		return "", ""
 	}
 	for _, p := range []struct {
 		name, pattern, own string
@@ -41,7 +42,7 @@ func (t *Target) differs(resource string) (part, own string) {
 			return p.name, p.own
 		}
 	}
-	// Only the id's literal text is certain: a wildcard may go on into the path.
+	// Only the ID's literal text can be compared, because a wildcard may extend into the path.
 	id := parts[arnColon]
 	if end := strings.IndexAny(id, "/*?$"); end >= 0 && id[end] != '/' {
 		if !strings.HasPrefix(t.APIID, id[:end]) {

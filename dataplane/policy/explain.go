@@ -9,7 +9,8 @@ import (
 // Limits of an Explanation, which bound its cost and its size for any policy
 // and request.
 const (
-	maxShownValues  = 8   // of one element or key; only the number of the others is shown
+	// maxShownValues limits the values shown for one element or key. The rest are only counted.
+	maxShownValues  = 8
 	maxShownLength  = 200 // of one value, in bytes
 	maxShownKeys    = 64  // condition keys of the request
 	maxNearMisses   = 8
@@ -60,7 +61,7 @@ type ExplainedStatement struct {
 	Failed *ElementTest `json:"failed,omitempty"`
 	// FailedToo is how many later elements do not match either.
 	FailedToo int `json:"failed_too,omitempty"`
-	// Held holds all elements if the statement applies.
+	// Held lists all elements, if the statement applies.
 	Held []ElementTest `json:"held,omitempty"`
 }
 
@@ -72,13 +73,14 @@ type ElementTest struct {
 	Key      string `json:"key,omitempty"`
 	Line     int    `json:"line"`
 	Column   int    `json:"column"`
-	// Wanted are values of the policy, More how many of them are not shown.
+	// Wanted lists values of the policy, and More is the number of values that are omitted.
 	Wanted []string `json:"wanted,omitempty"`
 	More   int      `json:"more,omitempty"`
 	// Text says what the request has and what the policy requires.
 	Text string `json:"text"`
 
-	plain bool // the element needs no mention, and is not printed
+	// plain is true if the element is not worth mentioning and is not printed.
+	plain bool
 }
 
 // Explain explains why the policy decides a request as it does. It always
@@ -112,22 +114,27 @@ func (p *Program) Explain(r *Request) *Explanation {
 
 // explainer is the state of one Explain call.
 type explainer struct {
-	req      *Request
-	doc      *Document
-	full     *Program // of the whole document, bound to nothing
+	req *Request
+	doc *Document
+	// full is the unbound Program of the whole document.
+	full     *Program
 	compiler compiler
 	places   places
-	tests    [][]elementTest // of each statement
+	// tests holds the element tests of each statement.
+	tests [][]elementTest
 }
 
 // elementTest is an element with the result of its test.
 type elementTest struct {
-	offset    int
-	holds     bool
-	grant     grant       // of a principal
-	principal *principals // one of these three is set
-	element   *element    // action or resource
-	condition *condition  // with the following two
+	offset int
+	holds  bool
+	// grant is the result for a principal element.
+	grant grant
+	// Exactly one of principal, element and condition is set.
+	principal *principals
+	element   *element // action or resource
+	// condition is set together with the next two fields.
+	condition *condition
 	block     *block
 	key       *keyValues
 }
@@ -207,7 +214,9 @@ func (x *explainer) explain(s *statement, t *elementTest) ElementTest {
 		out.Wanted, out.More = shownEntries(p.entries())
 		out.Text = principalText(s, t.grant, x.req.Principal)
 	case t.condition != nil:
-		out.Element, out.Operator, out.Key = "Condition", t.block.name, shown(t.key.name)
+		out.Element = "Condition"
+		out.Operator = t.block.name
+		out.Key = shown(t.key.name)
 		out.Wanted, out.More = shownEntries(t.key.values)
 		out.Text = x.conditionText(t)
 	default:
@@ -338,7 +347,9 @@ type places struct {
 func (p *places) find(offset int) (line, column int) {
 	offset = min(offset, len(p.text))
 	if offset < p.at {
-		p.at, p.line, p.column = 0, 1, 1
+		p.at = 0
+		p.line = 1
+		p.column = 1
 	}
 	passed := p.text[p.at:offset]
 	if i := bytes.LastIndexByte(passed, '\n'); i >= 0 {

@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// maxPrintedIdle is how many of the statements that do not apply are printed as
-// text; JSON has all of them.
+// maxPrintedIdle limits how many non-applying statements the text output lists. The JSON output lists all
+// of them.
 const maxPrintedIdle = 20
 
 // MarshalJSON writes the same facts as String, one object with keys in
@@ -28,7 +28,7 @@ func (x *Explanation) MarshalJSON() ([]byte, error) {
 	}{
 		Decision: decisionWord(x.Decision.Effect), Delegated: x.Decision.Delegated,
 		Principal: x.Principal, Action: x.Action, Resource: x.Resource,
-		// Empty lists, not null.
+		// Copy into empty slices, so that the lists are encoded as [] rather than null.
 		Context: append([]ContextValue{}, x.Context...), Statements: append([]ExplainedStatement{}, x.Statements...),
 		NearMisses: append([]NearMiss{}, x.NearMisses...),
 	}
@@ -118,7 +118,10 @@ func (v *ContextValue) text() string {
 }
 
 func (x *Explanation) statements(b *strings.Builder) {
-	index, sid, at := 1, 0, 0
+	// These are the widths of the columns.
+	index := 1
+	sid := 0
+	at := 0
 	for i := range x.Statements {
 		s := &x.Statements[i]
 		index = max(index, len(fmt.Sprint(s.Index)))
@@ -139,7 +142,8 @@ func (x *Explanation) statements(b *strings.Builder) {
 		if s.Sid != "" {
 			label = plain(s.Sid)
 		}
-		fmt.Fprintf(b, "  %*d  %-5s  %-*s%-*s  %s\n", index, s.Index, s.Effect, sid, label, at, fmt.Sprintf("%d:%d", s.Line, s.Column), x.applies(s))
+		position := fmt.Sprintf("%d:%d", s.Line, s.Column)
+		fmt.Fprintf(b, "  %*d  %-5s  %-*s%-*s  %s\n", index, s.Index, s.Effect, sid, label, at, position, x.applies(s))
 		for j := range s.Held {
 			if t := &s.Held[j]; !t.plain {
 				fmt.Fprintf(b, "  %*s  %s\n", index, "", t)

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// The sentences of an Explanation. Each says what the request has, then what
-// the policy requires, whether the element matches or not.
+// This file builds the sentences of an Explanation. Each sentence states the request's value and then the
+// policy's requirement, whether or not the element matches.
 
 func sortByOffset(tests []elementTest) {
 	slices.SortStableFunc(tests, func(a, b elementTest) int { return a.offset - b.offset })
@@ -98,9 +98,23 @@ func wanted(op operator, values entries) string {
 	case familyStringLike:
 		text = "text matching " + one
 	case familyNumeric:
-		text = "a number " + [...]string{equal: "equal to", less: "less than", lessOrEqual: "at most", greater: "greater than", greaterOrEqual: "at least"}[op.comparison] + " " + one
+		relations := [...]string{
+			equal:          "equal to",
+			less:           "less than",
+			lessOrEqual:    "at most",
+			greater:        "greater than",
+			greaterOrEqual: "at least",
+		}
+		text = "a number " + relations[op.comparison] + " " + one
 	case familyDate:
-		text = "a time " + [...]string{equal: "equal to", less: "before", lessOrEqual: "not after", greater: "after", greaterOrEqual: "not before"}[op.comparison] + " " + one
+		relations := [...]string{
+			equal:          "equal to",
+			less:           "before",
+			lessOrEqual:    "not after",
+			greater:        "after",
+			greaterOrEqual: "not before",
+		}
+		text = "a time " + relations[op.comparison] + " " + one
 	case familyBinary:
 		text = "text whose base64 encoding is " + one
 	case familyIP:
@@ -126,9 +140,8 @@ func nullWanted(c *condition, values entries) string {
 	return quote(values[0].text) + ", which is neither true nor false"
 }
 
-// unreadable returns the type that a value should have but does not, empty if
-// the value is valid. For addresses, a value in the policy may be a range, one
-// in a request may not.
+// unreadable returns the name of the expected type if v is not a valid value of it, and otherwise "". For
+// addresses, a value in the policy may be a range, but a value in a request may not.
 func (f family) unreadable(v string, inPolicy bool) string {
 	ok, kind := true, ""
 	switch f {

@@ -28,7 +28,7 @@ var unsetKeys = map[string]bool{
 	"lambda:sourcefunctionarn":         true,
 }
 
-// unsetByPostern reports whether AWS may have a key in calls of APIs that Postern leaves absent.
+// unsetByPostern reports whether the key is one that AWS may set in API calls but Postern does not.
 func (k *keyRef) unsetByPostern() bool {
 	return unsetKeys[k.name] || strings.HasPrefix(k.name, "aws:resourcetag/")
 }

@@ -5,21 +5,22 @@ import (
 	"strings"
 )
 
-// group decides any number of rules. Up to 64 rules form a single batch. Larger
-// groups are indexed: a rule that requires a key to have one of some exact
-// values is filed under these values, so that a request is only tested against
-// the rules for its own values. The other rules are in batches.
+// group evaluates any number of rules. Up to 64 rules form a single batch. Larger groups are indexed: a
+// rule that requires a key to have one of several exact values is filed under those values, so that a
+// request is tested only against the rules for its own values. The remaining rules are in batches.
 type group struct {
 	batches []batch
 	index   []filing
 	callers *callerFiling
-	alone   *filing // the only filing, if there is nothing else
+	// alone is set if the group consists of a single filing and nothing else.
+	alone *filing
 }
 
 // filing holds the rules that are filed under the values of one key.
 type filing struct {
-	key     keyRef
-	inPlace uint64 // as in keyMask, like slot
+	key keyRef
+	// inPlace and slot are as in keyMask.
+	inPlace uint64
 	slot    Key
 	folders
 }
@@ -30,21 +31,23 @@ type callerFiling struct {
 	exact, roles, accounts folders
 }
 
-// folders holds rules by value, without the condition that the value satisfies.
+// folders indexes rules by value. The stored rules omit the condition that the value already satisfies.
 type folders struct {
-	// one holds the values with a single, simple rule, which are most values in
-	// large policies. The entry itself has the text to compare.
+	// one holds the values that have a single, simple rule, as most values in large policies do. The entry
+	// itself contains the text to compare.
 	one map[string]leaf
-	// few holds values with up to fewRules rules, which are tested in order. For
-	// values with more rules the list is empty, and many has batches.
+	// few holds the values that have up to fewRules rules, which are tested in order. For a value with more
+	// rules, its list here is empty and many holds the batches.
 	few  map[string][]rule
 	many map[string][]batch
 }
 
 // leaf is a simple rule with copies of the fields that a search needs.
 type leaf struct {
-	text  string // of ru
-	order uint32 // of ru
+	// text is a copy of ru.text.
+	text string
+	// order is a copy of ru.order.
+	order uint32
 	ru    *rule
 }
 
@@ -89,8 +92,8 @@ func newFolders(byValue map[string][]rule) folders {
 		}
 		switch {
 		case len(rules) == 1 && rules[0].simple:
-			// Every request looks up a value and then compares a resource. With many
-			// values, both are cache misses, so the two strings are adjacent in memory.
+			// Every request looks up a value and then compares a resource. With many values both would be
+			// cache misses, so the two strings are stored next to each other.
 			both := v + rules[0].text
 			put(&f.one, both[:len(v)], leaf{both[len(v):], rules[0].order, &rules[0]})
 		case len(rules) <= fewRules:
@@ -124,10 +127,9 @@ type cabinetKey struct {
 	byValue map[string][]rule
 }
 
-// newCabinet files each rule under its most selective key: the one whose
-// values, of those that the rule lists, are listed by the fewest rules. A rule
-// is copied once for each value, so there are at most as many copies as the
-// document has values. To keep it that way, folders are not indexed again.
+// newCabinet files each rule under its most selective key, which is the key whose listed values are shared
+// with the fewest other rules. A rule is copied once for each value, so there are at most as many copies as
+// the document has values. To preserve that bound, folders are not indexed recursively.
 func newCabinet(rules []rule) *cabinet {
 	c := &cabinet{exact: make(map[string][]rule), roles: make(map[string][]rule), accounts: make(map[string][]rule)}
 	named := make(map[string]int) // how many rules name each principal
@@ -154,7 +156,9 @@ func newCabinet(rules []rule) *cabinet {
 	}
 	for i := range rules {
 		ru := &rules[i]
-		best, bestKey, bestCost := -1, -1, len(rules)
+		best := -1
+		bestKey := -1
+		bestCost := len(rules)
 		for j := range ru.conditions {
 			cond := &ru.conditions[j]
 			if !cond.filable() {
@@ -165,7 +169,9 @@ func newCabinet(rules []rule) *cabinet {
 				cost = max(cost, c.keys[at].wanted[v])
 			}
 			if cost < bestCost {
-				best, bestKey, bestCost = j, at, cost
+				best = j
+				bestKey = at
+				bestCost = cost
 			}
 		}
 		callerCost := 0
@@ -212,8 +218,8 @@ func (ru *rule) names() func(yield func(string) bool) {
 	}
 }
 
-// fileByCaller files a rule under the principals that it names. The rule keeps its
-// principal test, which tells callers that are named from those whose account is.
+// fileByCaller files a rule under the principals that it names. The rule keeps its principal test, which
+// distinguishes a named caller from a caller whose account is named.
 func (c *cabinet) fileByCaller(ru *rule) {
 	for name := range ru.principals.exact.all() {
 		c.exact[name] = append(c.exact[name], *ru)

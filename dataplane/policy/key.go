@@ -147,8 +147,8 @@ func (k *keyRef) inPlace() uint64 {
 	return 0
 }
 
-// nowhere reports whether only Request.Extra can hold a value of the key if its
-// bit in Request.present is not set.
+// nowhere reports whether Request.Extra is the only other source of the key's value when its bit in
+// Request.present is clear.
 func (k *keyRef) nowhere() bool {
 	return k.inPlace() != 0 && k.key != KeyCurrentTime && k.key != KeyEpochTime
 }

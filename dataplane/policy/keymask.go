@@ -8,22 +8,25 @@ import (
 // keyMask holds all exactStrings and Null conditions on one key.
 type keyMask struct {
 	inPlace uint64 // the key's bit in Request.present, if its value is stored in Request.values
-	slot    Key    // index of the value there
-	nowhere bool   // otherwise, only Request.Extra can hold a value
-	// For a present key: the rules that list its value, XORed with flip, are the
-	// rules that it satisfies. flip has the bits of negated conditions and of
-	// rules that do not test the key.
+	// slot is the index of the value in Request.values.
+	slot Key
+	// nowhere is true if Request.Extra is the only other source of a value.
+	nowhere bool
+	// A present key satisfies the rules that list its value, XORed with flip. flip has the bits of negated
+	// conditions and of rules that do not test the key.
 	flip   uint64
 	values maskSet
 	absent uint64 // the rules that an absent key satisfies
 	asked  uint64 // the rules that test the key
 	key    keyRef
-	lists  []valueList // only while the batch is built
+	// lists is used only while the batch is being built.
+	lists []valueList
 }
 
 // boolMask holds all plain Bool conditions on one key.
 type boolMask struct {
-	inPlace uint64 // as in keyMask, and so are slot, flip, absent and asked
+	// inPlace, slot, flip, absent and asked are as in keyMask.
+	inPlace uint64
 	slot    Key
 	flip    uint64
 	values  [2]uint64 // the rules that require false, and those that require true
@@ -32,8 +35,8 @@ type boolMask struct {
 	key     keyRef
 }
 
-// addKey adds a condition to the mask of its key. It returns false if a mask
-// can't hold the condition, or already holds one of the same rule.
+// addKey adds a condition to the mask of its key. It returns false if a mask can't represent the condition,
+// or already contains another condition of the same rule.
 func (b *batch) addKey(c *condition, bit uint64) bool {
 	if !c.exactStrings() && c.op.family != familyNull {
 		return false
@@ -41,7 +44,14 @@ func (b *batch) addKey(c *condition, bit uint64) bool {
 	i := slices.IndexFunc(b.keys, func(k keyMask) bool { return k.key.name == c.key.name })
 	if i < 0 {
 		i = len(b.keys)
-		b.keys = append(b.keys, keyMask{key: c.key, slot: c.key.key, inPlace: c.key.inPlace(), nowhere: c.key.nowhere(), absent: b.all, flip: b.all})
+		b.keys = append(b.keys, keyMask{
+			key:     c.key,
+			slot:    c.key.key,
+			inPlace: c.key.inPlace(),
+			nowhere: c.key.nowhere(),
+			absent:  b.all,
+			flip:    b.all,
+		})
 	}
 	k := &b.keys[i]
 	if k.asked&bit != 0 {
@@ -82,12 +92,13 @@ func (b *batch) addBool(c *condition, bit uint64) bool {
 // maskSet maps values to the rules that list them: a slice for a few values, a
 // map for more.
 type maskSet struct {
-	few   []valueMask
-	lasts string // last bytes of a longer few: ids differ there, and searching bytes is fast
+	few []valueMask
+	// lasts holds the last byte of each value when few is long. IDs usually differ there, and searching
+	// bytes is fast.
+	lasts string
 	many  map[string]uint64
-	// sole replaces many if all values are of one condition: it is the set of the
-	// condition itself, which bound Programs share. soleRules is the mask of the
-	// condition's rule.
+	// sole replaces many if all values come from one condition. It is that condition's own set, so bound
+	// Programs share it. soleRules is the mask of the condition's rule.
 	sole      map[string]struct{}
 	soleRules uint64
 }
@@ -186,7 +197,7 @@ func (k *keyMask) satisfied(r *Request) uint64 {
 	return k.values.hits(v) ^ k.flip
 }
 
-// elsewhere is satisfied for a key whose value is not in Request.values.
+// elsewhere is the slow path of satisfied, for a key whose value is not in Request.values.
 func (k *keyMask) elsewhere(r *Request) uint64 {
 	f := r.lookup(&k.key)
 	if f.n == 0 {

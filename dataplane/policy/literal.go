@@ -84,7 +84,8 @@ func parseInstant(s string) (instant, bool) {
 		}
 	}
 	c := cutter{s: s, ok: true}
-	year, month, day := c.number(4, 0, 9999), 1, 1
+	year := c.number(4, 0, 9999)
+	month, day := 1, 1
 	var hour, minute, second, nanos, offset int
 	if c.skip('-') {
 		month = c.number(2, 1, 12)
@@ -171,7 +172,9 @@ func (c *cutter) need(b byte) {
 // fraction parses the digits after the point as nanoseconds; further digits are
 // dropped.
 func (c *cutter) fraction() int {
-	n, nanos, scale := 0, 0, 100_000_000
+	n := 0
+	nanos := 0
+	scale := 100_000_000
 	for n < len(c.s) && c.s[n] >= '0' && c.s[n] <= '9' {
 		nanos += int(c.s[n]-'0') * scale
 		scale /= 10

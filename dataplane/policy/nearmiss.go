@@ -25,7 +25,8 @@ type NearMiss struct {
 // place is a part of a request that can only change as a whole.
 type place struct {
 	kind placeKind
-	key  keyRef // of placeKey
+	// key is set for placeKey.
+	key keyRef
 }
 
 type placeKind uint8
@@ -61,12 +62,12 @@ type candidate struct {
 	source string
 }
 
-// nearMisses changes one place of the request at a time, to values that follow
-// from the statements, and returns the changes after which the policy allows.
+// nearMisses changes one place of the request at a time, to values derived from the statements, and returns
+// the changes that make the policy allow the request.
 //
-// If no statement applies, only changes to a place that alone keeps an Allow
-// from applying can help; if a Deny applies, only changes to what it tests.
-// Evaluating the changed request shows whether the other statements agree.
+// If no statement applies, a change can help only at a place that is the sole reason why an Allow does not
+// apply. If a Deny applies, it can help only at a place that the Deny tests. Evaluating the changed request
+// then confirms the result against all statements.
 func (x *explainer) nearMisses(d Decision) []NearMiss {
 	var out []NearMiss
 	tries := maxNearTries
@@ -95,8 +96,8 @@ func (x *explainer) nearMisses(d Decision) []NearMiss {
 	return out
 }
 
-// changeable returns the places whose change could reverse the decision: first
-// those of conditions, each kind in the order of the document.
+// changeable returns the places whose change could reverse the decision. Condition keys come first, and
+// each kind is in document order.
 func (x *explainer) changeable(d Decision) []place {
 	var out []place
 	add := func(p place) {

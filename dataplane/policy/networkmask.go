@@ -9,20 +9,22 @@ import (
 	"github.com/gaissmai/bart"
 )
 
-// networkMask holds all address conditions without set operator on one key;
-// absent, flip and asked are as in keyMask. In the trie each prefix also has
-// the rules of the prefixes that contain it, so that the longest match has all
-// matching rules.
+// networkMask holds all address conditions on one key that have no set operator; absent, flip and asked are
+// as in keyMask. In the trie, each prefix also carries the rules of the prefixes that contain it, so the
+// longest match yields all matching rules.
 type networkMask struct {
 	key    keyRef
 	absent uint64
 	flip   uint64
 	asked  uint64
-	few4   []prefix4Mask // few4 and few: a small number of prefixes, tested one by one
-	few    []prefixMask
-	trie   *bart.Table[uint64] // all prefixes, if there are more
-	sole   *bart.Lite          // instead of trie if all are of one condition, as in maskSet
-	lists  []networkList
+	// few4 and few hold the prefixes if there are few enough to test one by one.
+	few4 []prefix4Mask
+	few  []prefixMask
+	// trie holds the prefixes if there are more.
+	trie *bart.Table[uint64]
+	// sole replaces trie if all prefixes come from one condition, as in maskSet.
+	sole  *bart.Lite
+	lists []networkList
 }
 
 // prefix4Mask is an IPv4 prefix as numbers, for fast comparison.

@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// Validate reports that a statement can never match only if that is certain.
-// For each condition key on its own, it tests the absent key and a set of
-// values that represents all values. If there is no such set, it assumes that
-// some value satisfies all conditions.
+// Validate reports that a statement can never match only if that is certain. For each condition key
+// separately, it tests the absent key and a set of values that is representative of all values. If no such
+// set exists, it assumes that some value satisfies all conditions.
 
 // keyConditions are all conditions of a statement on one key.
 type keyConditions struct {
-	name   string // as first written
-	path   string // of the first
+	name string // as first written
+	// path is the document path of the first condition.
+	path   string
 	offset int
 	list   []condition
 	values []*keyValues // list[i] was compiled from values[i]
@@ -105,12 +105,14 @@ func (c *condition) neverPresent() bool {
 		return !c.bools[0]
 	case c.op.negated:
 		return c.op.set == noSet && slices.ContainsFunc(c.patterns, func(p pattern) bool {
-			return c.op.family == familyStringLike && p.tokens == nil && !p.exact && p.prefix+p.suffix == "" && len(p.inner) == 0 // "*"
+			// The pattern is "*".
+			return c.op.family == familyStringLike && p.tokens == nil && !p.exact && p.prefix+p.suffix == "" && len(p.inner) == 0
 		})
 	case c.op.set == forAllValues:
 		return false // an empty value is an empty set
 	}
-	return len(c.patterns)+len(c.decimals)+len(c.instants)+len(c.arns) == 0 && c.bools == [2]bool{} && c.strings.empty() && c.networks.empty()
+	return len(c.patterns)+len(c.decimals)+len(c.instants)+len(c.arns) == 0 &&
+		c.bools == [2]bool{} && c.strings.empty() && c.networks.empty()
 }
 
 func (s *stringSet) empty() bool {
@@ -138,7 +140,9 @@ func (k *keyConditions) excluded() bool {
 		}
 		for j := range k.list {
 			n := &k.list[j]
-			if n.op.negated && n.op.set == noSet && n.op.family == p.op.family && n.op.comparison == p.op.comparison && contains(k.values[j], k.values[i]) {
+			if n.op.negated && n.op.set == noSet &&
+				n.op.family == p.op.family && n.op.comparison == p.op.comparison &&
+				contains(k.values[j], k.values[i]) {
 				return true
 			}
 		}
@@ -245,7 +249,7 @@ func (k *keyConditions) dates() (out []string, known bool) {
 
 // addresses returns the first address of each interval that no range divides.
 func (k *keyConditions) addresses() []string {
-	// The last one follows the v4-mapped addresses, which count as IPv4.
+	// The last address comes just after the IPv4-mapped range, which counts as IPv4.
 	out := []string{"0.0.0.0", "::", "::1:0:0:0"}
 	for i := range k.list {
 		for p := range k.list[i].networks.all() {

@@ -9,7 +9,8 @@ import (
 
 // Target is the API that a resource policy is saved on.
 type Target struct {
-	Partition string // empty: that of Region
+	// Partition defaults to the partition of Region.
+	Partition string
 	Region    string
 	Account   string
 	APIID     string
@@ -161,7 +162,8 @@ var errNotDocument = errors.New("policy is neither a JSON document nor a quoted 
 // escaped form that API Gateway returns. It checks only the JSON; Parse decides
 // whether it is a policy.
 func Unwrap(s string) (string, error) {
-	const layers = 3 // quoted and escaped, and one more
+	// layers allows for a policy that is both quoted and escaped, plus one more layer.
+	const layers = 3
 	text := strings.TrimSpace(s)
 	for range layers {
 		n, err := readJSON(&source{text: []byte(text)})
@@ -183,8 +185,8 @@ func Unwrap(s string) (string, error) {
 	return "", errNotDocument
 }
 
-// isObject guesses whether text, though invalid, is an unescaped object: then a
-// member name or the end follows the brace, not a backslash.
+// isObject guesses whether text, though invalid JSON, is an unescaped object. It is if the opening brace is
+// followed by a member name or the end, rather than by a backslash.
 func isObject(text string) bool {
 	rest := strings.TrimLeft(text[1:], " \t\r\n")
 	return rest == "" || rest[0] == '"' || rest[0] == '}'

@@ -14,7 +14,8 @@ import (
 func Parse(doc []byte) (*Document, error) {
 	d, err := parse(doc)
 	if err != nil {
-		return nil, err // not a typed nil
+		// Return early, so that a nil *Error does not become a non-nil error.
+		return nil, err
 	}
 	return d, nil
 }
@@ -25,7 +26,7 @@ func Parse(doc []byte) (*Document, error) {
 func ParseTrust(doc []byte) (*Document, error) {
 	d, err := parseAs(doc, parser{trust: true})
 	if err != nil {
-		return nil, err // not a typed nil
+		return nil, err
 	}
 	return d, nil
 }
@@ -46,13 +47,13 @@ func ParseGeneral(doc []byte) (*Document, error) {
 	return d, nil
 }
 
-// ParseAnswer parses the policy that an authorizer's function answers. Unlike one that is
-// stored, it may have an empty list of actions or resources, which matches nothing: such is
-// the answer about a caller that may call nothing.
+// ParseAnswer parses the policy that an authorizer's function returns. Unlike a stored policy, it may have
+// an empty list of actions or resources, which matches nothing. Authorizers return that for a caller who
+// may call nothing.
 func ParseAnswer(doc []byte) (*Document, error) {
 	d, err := parseAs(doc, parser{answer: true})
 	if err != nil {
-		return nil, err // not a typed nil
+		return nil, err
 	}
 	return d, nil
 }
@@ -73,10 +74,11 @@ func parseAs(text []byte, p parser) (*Document, *Error) {
 }
 
 type parser struct {
-	src     *source
-	doc     *Document
-	trust   bool // the document is a trust policy
-	answer  bool // an authorizer's function has answered it
+	src   *source
+	doc   *Document
+	trust bool // the document is a trust policy
+	// answer is true if the document came from an authorizer's function.
+	answer  bool
 	general bool // The document is only analysed, so the rules for saving it do not apply.
 }
 
@@ -206,7 +208,8 @@ func (p *parser) trusting(s *statement, effect bool) *Error {
 	case !effect:
 		return p.src.errorf(s.path, s.offset, missingEffect)
 	case s.resource != nil:
-		return p.src.errorf(s.path+"."+s.resource.name, s.resource.offset, "a trust policy applies to its role; leave %s out", s.resource.name)
+		return p.src.errorf(s.path+"."+s.resource.name, s.resource.offset,
+			"a trust policy applies to its role; leave %s out", s.resource.name)
 	case s.principal == nil || s.principal.negated && !p.general:
 		return p.src.errorf(s.path, s.offset, `Principal is missing; write "Principal": {"AWS": "111122223333"} to trust an account`)
 	case s.action == nil || s.action.negated && !p.general:
@@ -215,13 +218,15 @@ func (p *parser) trusting(s *statement, effect bool) *Error {
 	for _, t := range s.principal.byType {
 		for i, e := range t.values {
 			if id, _ := parseIdentity(e.text); t.name == "AWS" && id.account != "" && len(id.account) != 12 {
-				return p.src.errorf(indexed(s.path+"."+s.principal.name+"."+t.name, t.values, i), e.offset, "account id %q must have 12 digits", id.account)
+				path := indexed(s.path+"."+s.principal.name+"."+t.name, t.values, i)
+				return p.src.errorf(path, e.offset, "account id %q must have 12 digits", id.account)
 			}
 		}
 	}
 	for i, e := range s.action.values {
 		if !strings.HasPrefix(strings.ToLower(e.text), "sts:") && !(p.general && e.text == "*") {
-			return p.src.errorf(indexed(s.path+"."+s.action.name, s.action.values, i), e.offset, "%q: a trust policy can contain only STS actions", e.text)
+			path := indexed(s.path+"."+s.action.name, s.action.values, i)
+			return p.src.errorf(path, e.offset, "%q: a trust policy can contain only STS actions", e.text)
 		}
 	}
 	s.resource = &element{name: "Resource", offset: s.offset, values: entries{{text: "*", offset: s.offset}}}

@@ -7,15 +7,16 @@ type pathMask struct {
 	at    int        // position of the byte in the sixth part of the ARN
 	class [256]uint8 // index in masks, by the value of the byte
 	masks []uint64
-	short uint64 // the rules that can match a path without this byte
+	// short marks the rules that can match a path which ends before this byte.
+	short uint64
 }
 
 const (
 	// maxPathMasks is how many bytes are tested; more would cost as much as they save.
 	maxPathMasks = 3
-	// maxPathAt bounds their position in the path.
+	// maxPathAt limits the position of a tested byte in the path.
 	maxPathAt = 64
-	// minPathRules is the number of rules from which on masks are faster than matching.
+	// minPathRules is the smallest number of rules for which masks are faster than matching.
 	minPathRules = 3
 )
 
@@ -38,8 +39,8 @@ func (s *byteSet) meets(t *byteSet) bool {
 
 var anyByte = byteSet{^uint64(0), ^uint64(0), ^uint64(0), ^uint64(0)}
 
-// bytesAt returns the bytes that matching paths can have at a position. open is
-// true if a path can end before it, or have any byte there. The set must be alike.
+// bytesAt returns the bytes that a matching path can have at a position. open is true if a path can end
+// before that position or have any byte there. It requires s.alike.
 func (s *resourceSet) bytesAt(at int) (set byteSet, open bool) {
 	for i := range s.paths {
 		lead, at := s.lead, at

@@ -24,8 +24,8 @@ type token struct {
 	hasDefault bool
 }
 
-// tokenize splits a value into tokens. Unless wildcards is set, * and ? are
-// text; unless variables is set, ${ is.
+// tokenize splits a value into tokens. * and ? are literal unless wildcards is set, and ${ is literal
+// unless variables is set.
 func tokenize(s string, wildcards, variables bool) []token {
 	var out []token
 	start := 0
@@ -153,9 +153,12 @@ type pattern struct {
 	suffix string
 	inner  []string
 	exact  bool // no star: prefix is the whole value
-	open   bool // prefix and a star, nothing else
-	last   byte // the last byte of every match, 0 if it can differ
-	piece  int  // in a resourceSet: number of the piece after the leading star, 0 if there is none
+	// open is true if the pattern is just prefix followed by a star.
+	open bool
+	last byte // the last byte of every match, 0 if it can differ
+	// piece is used in a resourceSet. It numbers the piece after the leading star, and is 0 if there is
+	// none.
+	piece  int
 	tokens []token
 	vars   bool // tokens include variables
 }
@@ -215,7 +218,9 @@ func newPattern(tokens []token) pattern {
 		p.exact = true
 		return p
 	case len(tokens) == 1 && tokens[0].kind == tokenText:
-		p.exact, p.prefix, p.last = true, tokens[0].text, lastByte(tokens[0].text)
+		p.exact = true
+		p.prefix = tokens[0].text
+		p.last = lastByte(tokens[0].text)
 		return p
 	}
 	if first := tokens[0]; first.kind == tokenText {

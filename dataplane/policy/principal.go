@@ -88,7 +88,9 @@ func ParsePrincipal(arn string) (*Principal, error) {
 	case identityRole:
 		p.Type, p.RoleARN = TypeAssumedRole, arn
 	case identitySession:
-		p.Type, p.RoleARN, p.RolePathUnknown = TypeAssumedRole, id.roleWithoutPath(), true
+		p.Type = TypeAssumedRole
+		p.RoleARN = id.roleWithoutPath()
+		p.RolePathUnknown = true
 	case identityFederatedUser:
 		p.Type, p.UserID = TypeFederatedUser, id.account+":"+id.name
 	default:
@@ -323,7 +325,8 @@ func (p *parser) principals(path string, m *member) (*principals, *Error) {
 				case p.general && tm.name == "Federated" && v.text == "*":
 					out.compiled.anyFederated = true
 				case v.text == "" || strings.ContainsAny(v.text, "*?"):
-					return nil, p.src.errorf(indexed(at, values, j), v.offset, "%q: a %s principal must be a name without wildcards", v.text, tm.name)
+					return nil, p.src.errorf(indexed(at, values, j), v.offset,
+						"%q: a %s principal must be a name without wildcards", v.text, tm.name)
 				default:
 					out.compiled.exact.add(externalName(PrincipalType(tm.name), v.text))
 				}

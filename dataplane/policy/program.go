@@ -15,8 +15,8 @@ type Program struct {
 	settled  bool
 	decision Decision
 	root     group
-	// only is the batch of the root if there is nothing else in it; plain is the
-	// same batch if it is plain, else nil.
+	// only is set if the root group consists of a single batch. plain is the same batch if that batch is
+	// plain, and otherwise nil.
 	only, plain *batch
 }
 
@@ -162,9 +162,8 @@ func (p *Program) Eval(r *Request) Decision {
 	return Decision{Effect: ru.effect, Statement: int(ru.statement)}
 }
 
-// finding is the best rule found so far that applies, with its rank: lower is
-// better. A Deny, or an Allow that names the caller, ranks by its order; Allows
-// that name only the caller's account come after all of these.
+// finding is the best applying rule found so far, with its rank; lower is better. A Deny, or an Allow that
+// names the caller, ranks by its order. Allows that name only the caller's account rank after all of those.
 type finding struct {
 	ru   *rule
 	rank uint32

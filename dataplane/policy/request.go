@@ -29,11 +29,12 @@ type Request struct {
 	// only the pattern * matches it.
 	Resource []byte
 
-	// These fields are here so that what nearly every policy tests is adjacent in
+	// The following fields are grouped so that the data that nearly every policy tests is adjacent in
 	// memory.
 	present uint64 // bit k: key k was set
 	values  [numKeys]string
-	addrs   [2]netip.Addr // of the address keys, by addrSlot
+	// addrs holds the values of the address keys, indexed by addrSlot.
+	addrs [2]netip.Addr
 
 	// Time is when the request was received; it is the value of aws:CurrentTime
 	// and aws:EpochTime, to the second, unless these were set by Set. The zero
@@ -136,7 +137,8 @@ func (r *Request) setContext(lower string, k Key, known bool, values []string) {
 		return
 	}
 	if known {
-		r.Unset(k) // or its single value would take precedence over these
+		// Otherwise the key's single value would take precedence over the new values.
+		r.Unset(k)
 	}
 	if r.Extra == nil {
 		r.Extra = make(map[string][]string)
@@ -154,10 +156,16 @@ func (r *Request) SetPrincipal(p *Principal) {
 		isService = "true"
 	}
 	if p != nil && !p.external() {
-		arn, account, org, kind, id, name = p.ARN, p.Account, p.OrgID, string(p.Type), p.UserID, p.UserName
+		arn = p.ARN
+		account = p.Account
+		org = p.OrgID
+		kind = string(p.Type)
+		id = p.UserID
+		name = p.UserName
 		isService, viaService = "false", "false"
 		if p.RoleARN != "" {
-			arn = p.RoleARN // for a session, the key holds the role
+			// For a role session, aws:PrincipalArn is the role's ARN.
+			arn = p.RoleARN
 		}
 	}
 	for _, kv := range [...]struct {

@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	shortForm     = "execute-api:/" // this API, whatever its ARN
+	// shortForm is the prefix that stands for the API to which the policy is attached.
+	shortForm     = "execute-api:/"
 	invokeService = "execute-api"
 )
 
@@ -37,9 +38,9 @@ type resourceSet struct {
 	// lead is the common prefix of all paths; paths holds what follows it.
 	lead  string
 	paths []pattern
-	// text is the prefix of all matching ARNs: the text of an exact head, and
-	// lead. usual is true if text is all there is to compare, because the only
-	// path is a prefix and a star. Most policies are of this kind.
+	// text is the prefix of all matching ARNs: the text of an exact head, followed by lead. usual is true
+	// if comparing text is enough, because the only path is a prefix followed by a star. Most policies are
+	// of this kind.
 	text  string
 	usual bool
 }
@@ -57,9 +58,8 @@ type resourcePattern struct {
 // arnHead matches the five parts before the path. Patterns with the same head
 // share it, so that it is tested once for all of them.
 type arnHead struct {
-	// exact is true if there are no wildcards, so that an ARN has these parts if
-	// it begins with text, which has five colons. held is true if all requests are
-	// known to match.
+	// exact is true if the head has no wildcards, so that an ARN matches if it begins with text, which
+	// contains five colons. held is true if all requests are known to match.
 	exact, held bool
 	text        string
 	// parts are matched one to one. If a pattern has fewer than six parts and ends
@@ -91,7 +91,9 @@ func (s *resourceSet) numberPieces() {
 		return p.inner[0]
 	}
 	slices.SortStableFunc(s.paths, func(a, b pattern) int {
-		if a.last == 0 != (b.last == 0) { // a last byte avoids most searches, so these come first
+		// Patterns with a known last byte come first, because that byte rules out most paths without a
+		// search.
+		if a.last == 0 != (b.last == 0) {
 			return cmp.Compare(b.last, a.last)
 		}
 		return strings.Compare(first(&a), first(&b))
@@ -223,7 +225,8 @@ func (h *arnHead) cut(arn string) (path string, ok bool) {
 	if n != arnParts {
 		return "", false
 	}
-	for i := arnColon - 1; i >= 0; i-- { // the first parts differ least between requests
+	// Compare from the end, because the first parts differ least between requests.
+	for i := arnColon - 1; i >= 0; i-- {
 		if !h.parts[i].match(parts[i], nil) {
 			return "", false
 		}
@@ -258,8 +261,8 @@ func (s *resourceSet) match(r *Request) bool {
 	return s.negated
 }
 
-// anyPath reports whether a path, the sixth part of an ARN, matches one of the
-// patterns. The set must be alike.
+// anyPath reports whether a path, the sixth part of an ARN, matches one of the patterns. It requires
+// s.alike.
 func (s *resourceSet) anyPath(path string, r *Request) bool {
 	if s.lead != "" {
 		var ok bool

@@ -5,16 +5,19 @@ import (
 	"strings"
 )
 
-// rule is a compiled statement. It applies if all its tests hold. The field of
-// a test that holds for every request is nil.
+// rule is a compiled statement. It applies if all its tests pass. A test that passes for every request is
+// nil.
 type rule struct {
-	order      uint32 // position among the rules: the first that applies wins
-	statement  int32
-	effect     Effect
-	deny       bool
-	notPerson  bool
-	usual      bool // resources is usual and not negated, so text is all there is to compare
-	simple     bool // for DefaultAction only text has to be tested; set only for rules in folders
+	order     uint32 // position among the rules: the first that applies wins
+	statement int32
+	effect    Effect
+	deny      bool
+	notPerson bool
+	// usual is true if resources.usual is set and the set is not negated, so that comparing text is enough.
+	usual bool
+	// simple is true if a request for DefaultAction needs only text to be tested. It is set only for rules
+	// in folders.
+	simple     bool
 	text       string
 	principals *principalSet
 	actions    *actionSet

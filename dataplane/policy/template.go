@@ -10,13 +10,12 @@ import (
 //go:embed template/*.json
 var templateFiles embed.FS
 
-// Template returns a template for the resource policy of a private API:
-// "source-vpc" admits one VPC, "source-vpce" one endpoint. Replace the
-// placeholders in double braces, including the braces; the other placeholders
-// may become "*".
+// Template returns a template for the resource policy of a private API: "source-vpc" admits one VPC, and
+// "source-vpce" one endpoint. Replace the placeholders in double braces, including the braces; the other
+// placeholders may become "*".
 //
-// There are two because the AWS console has only the one for a VPC, and the AWS
-// guide tells readers to put an endpoint's id into it, which denies every request.
+// There are two templates because the AWS console offers only the one for a VPC, and the AWS guide tells
+// readers to put an endpoint's ID into it, which denies every request.
 func Template(name string) (string, error) {
 	text, err := fs.ReadFile(templateFiles, "template/"+name+".json")
 	if err != nil {
@@ -29,7 +28,8 @@ func Template(name string) (string, error) {
 func TemplateNames() []string {
 	files, err := fs.Glob(templateFiles, "template/*.json")
 	if err != nil {
-		panic(err) // only for a malformed pattern, and this one is a constant
+		// Only a malformed pattern causes an error, and this pattern is a constant.
+		panic(err)
 	}
 	for i, f := range files {
 		files[i] = strings.TrimSuffix(strings.TrimPrefix(f, "template/"), ".json")

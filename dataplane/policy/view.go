@@ -115,7 +115,9 @@ func (e entries) texts() []string {
 func (c *ConditionView) Matches(value string) bool {
 	const key = "posterntest:value" // an ordinary key without special treatment of values
 	op := c.op
-	op.negated, op.ifExists, op.set = false, false, noSet
+	op.negated = false
+	op.ifExists = false
+	op.set = noSet
 	compiled := compileCondition(op, &keyValues{name: key, values: c.values}, false)
 	r := Request{Extra: map[string][]string{key: {value}}}
 	return compiled.holds(&r)
