@@ -24,9 +24,9 @@ import (
 
 // Cluster is a running cluster.
 type Cluster struct {
-	// URL is the endpoint of AWS clients for all services. Any region and any secret key will do.
+	// URL is the endpoint URL for AWS clients of all services. Any region and any secret key are accepted.
 	URL string
-	// Addresses are all others, as in the ready file of `postern dev`.
+	// Addresses holds the cluster's other addresses, as in the ready file of `postern dev`.
 	Addresses local.Addresses
 
 	accounts atomic.Int64
@@ -50,7 +50,8 @@ func Start(t testing.TB) *Cluster {
 	return c
 }
 
-// New runs a cluster until Close, such as one for all tests of a package. Changes of DNS names take no time.
+// New starts a cluster that runs until Close, for example to share among all tests of a package. DNS
+// changes propagate instantly.
 func New() (*Cluster, error) {
 	cluster, err := local.New(local.Config{DefaultProfile: "instant"})
 	if err != nil {
@@ -81,8 +82,8 @@ func (c *Cluster) Close() error {
 	return <-c.ended
 }
 
-// Account returns the access key id of an account that nobody has used, so that tests which share a
-// cluster don't meet. It is also the account's id.
+// Account returns the access key ID of a fresh account, so that tests which share a cluster don't interfere
+// with each other. The same string is the account's ID.
 func (c *Cluster) Account() string { return fmt.Sprintf("%012d", 200_000_000_000+c.accounts.Add(1)) }
 
 // Client returns a client that calls from a VPC, which is given by its id, or from outside all VPCs if it is
@@ -94,7 +95,7 @@ func (c *Cluster) Client(vpc string) *http.Client {
 	}}
 }
 
-// Wait returns when all edges and DNS servers show everything that was written before.
+// Wait returns when all edges and DNS servers show every earlier write.
 func (c *Cluster) Wait(ctx context.Context) error {
 	conn, err := channel.ToCluster("passthrough:///"+c.Addresses.API, insecure.NewCredentials())
 	if err != nil {

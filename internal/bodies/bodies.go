@@ -11,11 +11,11 @@ import (
 	"sync"
 )
 
-// Memory limits the total size of bodies in memory. So that a client can't use up the
-// memory of other callers, each access key has only a share of it.
+// Memory limits the total size of bodies in memory. Each access key may use only a share, so that one
+// client can't starve other callers.
 type Memory struct {
-	// Limit is the limit for all bodies, in bytes. Largest is the size of the largest
-	// body: each access key can have that much in any case.
+	// Limit is the limit for all bodies, in bytes. Largest is the maximum size of one body; each access
+	// key's share is at least that large.
 	Limit, Largest int64
 
 	mu    sync.Mutex

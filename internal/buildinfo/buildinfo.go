@@ -3,8 +3,8 @@ package buildinfo
 
 import "runtime/debug"
 
-// Version is that of the latest release, or of the next one while it is made. Packages, the
-// image and docs/operate.md have the same.
+// Version is the version of the latest release, or of the next release while it is being prepared. The
+// packages, the image and docs/operate.md state the same version.
 const Version = "1.0.0"
 
 // Commit returns the commit that the binary was built from, with "+dirty" if files had

@@ -1,9 +1,8 @@
-// Package channel makes gRPC connections: those between the processes of a
-// cluster, and those of its clients.
+// Package channel creates gRPC connections, both between the processes of a cluster and from its clients.
 //
-// All connections of the program come from here, so that none lacks the settings
-// that they need: messages as large as any server sends, and time limits that slow
-// links can keep. It does not know who is called, and with which credentials.
+// All connections in the program come from here, so that each has the settings it needs: a message limit as
+// large as anything a server sends, and timeouts that work on slow links. The caller chooses the target and
+// the credentials.
 package channel
 
 import (
@@ -40,14 +39,13 @@ const (
 	// may take.
 	pingAfter   = 10 * time.Second
 	pingTimeout = 3 * time.Second
-	// dialTimeout limits how long a host may take to accept a connection. What
-	// follows is a transfer: a handshake fails when nothing arrives for
-	// handshakeSilence, and at the latest after connectTimeout.
+	// dialTimeout limits how long a host may take to accept a connection. The handshake that follows fails
+	// if nothing arrives for handshakeSilence, and after connectTimeout at the latest.
 	dialTimeout      = 2 * time.Second
 	handshakeSilence = 5 * time.Second
 	connectTimeout   = 30 * time.Second
-	// transfer is how many bytes show that a message is arriving. HTTP/2 answers each
-	// heartbeat of an edge with a few bytes, also when the server hangs.
+	// transfer is the number of bytes that must arrive to count as progress. HTTP/2 acknowledges each
+	// heartbeat of an edge with a few bytes, even if the server hangs.
 	transfer = 4 << 10
 )
 
@@ -82,17 +80,15 @@ type Conn struct {
 	progress *netx.Progress
 }
 
-// Heard returns when data last arrived from the other process, in an amount that
-// only messages have.
+// Heard returns when the other process last sent enough data to indicate a real message.
 func (c *Conn) Heard() time.Time { return c.progress.Heard() }
 
 // Dialer connects to "host:port".
 type Dialer func(ctx context.Context, address string) (net.Conn, error)
 
-// Between returns the connection to the process at an address ("host:port"). It
-// does not wait for the process, and it finds one that was restarted within a
-// second. It connects with dial, or over the host's network if dial is nil; Over returns
-// the dialer of another network.
+// Between returns a connection to the process at an address ("host:port"). It does not wait for the
+// process, and reconnects within a second after the process restarts. It connects with dial, or over the
+// host's network if dial is nil; Over returns a dialer for another network.
 func Between(dial Dialer, address string, creds credentials.TransportCredentials) (*Conn, error) {
 	if dial == nil {
 		dial = Over(netx.Host())
@@ -100,8 +96,8 @@ func Between(dial Dialer, address string, creds credentials.TransportCredentials
 	c := &Conn{progress: netx.NewProgress(transfer)}
 	options := []grpc.DialOption{
 		limits(),
-		// HTTPS_PROXY is for calls to the outside. A proxy has no way to the other
-		// processes, or must not be one.
+		// HTTPS_PROXY is meant for external calls. Traffic within the cluster either cannot or must not go
+		// through a proxy.
 		grpc.WithNoProxy(),
 		grpc.WithTransportCredentials(patient{creds}),
 		grpc.WithStaticStreamWindowSize(Window), grpc.WithStaticConnWindowSize(Window),
@@ -140,7 +136,7 @@ func Over(network netx.Network) Dialer {
 		}
 		if c, ok := conn.(syscall.Conn); ok {
 			if raw, err := c.SyscallConn(); err == nil {
-				// Without it, pings find a dead connection, a little later.
+				// If this fails, pings still detect a dead connection, a little later.
 				_ = raw.Control(func(fd uintptr) { _ = setUserTimeout(fd, pingTimeout) })
 			}
 		}

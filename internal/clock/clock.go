@@ -1,9 +1,8 @@
-// Package clock tells the time of day as this process believes it. It is the system's,
-// until somebody makes this process's clock wrong.
+// Package clock provides this process's wall clock. It is the system clock, unless a fault has skewed it.
 //
-// Use Now where the time of day decides something that others see, such as the age of a
-// signature, the validity of a certificate or the time of a commit. Timeouts, pauses and
-// leases use package time: a wrong clock doesn't change how fast time passes for them.
+// Use Now where the time of day affects something that other processes see, such as the age of a signature,
+// the validity of a certificate or the time of a commit. Timeouts, pauses and leases use package time,
+// because a skewed clock doesn't change how fast time passes for them.
 package clock
 
 import (
@@ -11,11 +10,12 @@ import (
 	"time"
 )
 
-// wrong describes a clock that showed a certain time at an instant, and has gone at rate
-// since then. It is immutable.
+// wrong describes a skewed clock: its offset at an instant, and the rate at which it has run since. It is
+// immutable.
 type wrong struct {
 	since time.Time
-	ahead time.Duration // at since
+	// ahead is the offset at the instant since.
+	ahead time.Duration
 	rate  float64
 	jump  time.Duration // the part of ahead that Adjust was asked for
 }
@@ -44,15 +44,15 @@ func Ahead() time.Duration {
 	return 0
 }
 
-// Adjust makes the clock wrong by a jump, and lets it go at a rate from now on. 0 and 1
-// make it right again. It is not for concurrent use with itself.
+// Adjust offsets the clock by jump and makes it run at rate from now on. Adjust(0, 1) restores the correct
+// time. Calls of Adjust must not be concurrent.
 func Adjust(jump time.Duration, rate float64) {
 	if jump == 0 && rate == 1 {
 		adjusted.Store(nil)
 		return
 	}
 	w := &wrong{since: time.Now(), ahead: jump, rate: rate, jump: jump}
-	// What it has gained by its rate so far stays while there are faults.
+	// The drift accumulated so far persists as long as any clock fault is in force.
 	if old := adjusted.Load(); old != nil {
 		w.ahead += old.at(w.since) - old.jump
 	}

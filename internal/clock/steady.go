@@ -2,11 +2,11 @@ package clock
 
 import "time"
 
-// Steady returns a clock that follows now, but is never ahead of the time that has passed
-// since this call. Use it to delete what others need until a certain time: by a clock that
-// jumped ahead, that time seems to be over. passed measures time that can't jump.
+// Steady returns a clock that follows now, but never advances by more than the time that has really passed
+// since this call. Use it to expire data that is needed until a certain time, which a clock that jumped
+// ahead would delete too early. passed is a monotonic measure of elapsed time.
 //
-// After a correction of a clock that was late, it stays late until the process ends.
+// If a clock that was behind is corrected, the returned clock stays behind until the process exits.
 func Steady(now func() time.Time, passed func() time.Duration) func() time.Time {
 	began, before := now(), passed()
 	return func() time.Time {

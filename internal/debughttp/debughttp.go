@@ -1,8 +1,7 @@
-// Package debughttp serves the admin endpoints of every role: liveness,
-// readiness, metrics and profiles. It has no authentication. Orchestrators and
-// Prometheus may read the first three from anywhere, so the listener can be beyond
-// loopback. Profiles contain what is in the memory of the process, and recording one
-// slows it down, so they are only for callers on this machine, as are faults.
+// Package debughttp serves the admin endpoints of every role: liveness, readiness, metrics and profiles. It
+// has no authentication. Orchestrators and Prometheus may read the first three from anywhere, so the
+// listener need not be on loopback. Profiles expose the memory of the process and slow it down, so they are
+// served only to callers on this machine, as are faults.
 package debughttp
 
 import (
@@ -27,7 +26,7 @@ type Config struct {
 	Gatherer prometheus.Gatherer
 	// Ready returns nil if the role is ready, else the reason why not. It must not block.
 	Ready func() error
-	// Faults serves /faults to callers on this machine; nil: there is none.
+	// Faults, if not nil, serves /faults to callers on this machine.
 	Faults http.Handler
 }
 

@@ -1,10 +1,10 @@
-// Package delivery has the form in which verified snapshots pass from the stream with the
-// control plane to those who use them: edges and DNS servers.
+// Package delivery defines the form in which verified snapshots pass from the control-plane stream to their
+// consumers, the edges and DNS servers.
 package delivery
 
 import "crypto/sha256"
 
-// Update brings what is installed to the version Index.
+// Update advances the installed state to the version Index.
 type Update struct {
 	Index uint64
 	// Full means that Changed is complete: all other resources are removed.
@@ -24,7 +24,7 @@ type Resource struct {
 // effect.
 type Rejection struct {
 	Resource, Reason string
-	// Since is the oldest version that may contain a form that is not in effect, 0 if that is
-	// said elsewhere.
+	// Since is the oldest version that may contain a form that is not in effect, or 0 if the rejection does
+	// not specify one.
 	Since uint64
 }

@@ -11,18 +11,29 @@ import (
 
 // argument is a word after an effect.
 type argument struct {
-	name     string // in messages
-	after    string // the word that comes before it, if it needs one
+	// name is the argument's name in error messages.
+	name string
+	// after is the keyword that precedes the argument, if any.
+	after    string
 	optional bool
-	absent   func(f *Fault) // what its absence means, besides zero
-	read     func(f *Fault, word string) error
-	write    func(f Fault) string // "" if the word can be left out
+	// absent, if set, applies the default for an omitted argument.
+	absent func(f *Fault)
+	read   func(f *Fault, word string) error
+	// write formats the argument. It returns "" if the argument can be omitted.
+	write func(f Fault) string
 }
 
 // forms lists the effects of each kind with their arguments.
 var forms = map[Kind]map[Effect][]argument{
 	Link: {
-		Cut: nil, Blackhole: nil, Delay: {howLong, jitter}, Loss: {share}, Duplicate: {share}, Reorder: {share}, Corrupt: {share}, Rate: {size},
+		Cut:       nil,
+		Blackhole: nil,
+		Delay:     {howLong, jitter},
+		Loss:      {share},
+		Duplicate: {share},
+		Reorder:   {share},
+		Corrupt:   {share},
+		Rate:      {size},
 	},
 	Disk:        {Slow: {howLong}, Hang: nil, Full: nil, ReadError: {perhaps}, Torn: {perhaps}, Lost: {perhaps}, Flip: {perhaps}},
 	Process:     {Kill: nil, Pause: nil, Loop: {howLong}, Memory: {size}},
@@ -37,7 +48,11 @@ var forms = map[Kind]map[Effect][]argument{
 var (
 	howLong = argument{name: "TIME", read: func(f *Fault, word string) (err error) { f.Time, err = readTime(word); return err },
 		write: func(f Fault) string { return writeTime(f.Time) }}
-	jitter = argument{name: "JITTER", optional: true, read: func(f *Fault, word string) (err error) { f.Jitter, err = readTime(word); return err },
+	jitter = argument{name: "JITTER", optional: true,
+		read: func(f *Fault, word string) (err error) {
+			f.Jitter, err = readTime(word)
+			return err
+		},
 		write: func(f Fault) string {
 			if f.Jitter == 0 {
 				return ""
@@ -51,12 +66,14 @@ var (
 		return "+" + writeTime(f.Time)
 	}}
 	share   = argument{name: "PERCENT", read: readPercent, write: writePercent}
-	perhaps = argument{name: "PERCENT", optional: true, absent: func(f *Fault) { f.Percent = 100 }, read: readPercent, write: func(f Fault) string {
-		if f.Percent == 100 {
-			return ""
-		}
-		return writePercent(f)
-	}}
+	perhaps = argument{name: "PERCENT", optional: true, read: readPercent,
+		absent: func(f *Fault) { f.Percent = 100 },
+		write: func(f Fault) string {
+			if f.Percent == 100 {
+				return ""
+			}
+			return writePercent(f)
+		}}
 	size = argument{name: "SIZE", read: func(f *Fault, word string) (err error) { f.Bytes, err = readSize(word); return err },
 		write: func(f Fault) string { return writeSize(f.Bytes) }}
 	first = argument{name: "N", after: "first", optional: true, read: readFirst, write: func(f Fault) string {
@@ -120,7 +137,8 @@ func readFactor(f *Fault, word string) error {
 	if err != nil || !(r >= 0 && r <= maxFactor) {
 		return fmt.Errorf("must be a number from 0, a clock that stands still, to %d; 1.05 is 5%% too fast", maxFactor)
 	}
-	f.Factor = math.Abs(r) // -0
+	// Abs turns -0 into 0.
+	f.Factor = math.Abs(r)
 	return nil
 }
 

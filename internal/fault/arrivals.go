@@ -11,57 +11,64 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// piece is something on its way: data, the end of a stream, or the error of the network.
+// piece is an item in transit: data, the end of a stream, or a network error.
 type piece struct {
 	at   time.Time // when it arrives
 	data []byte
-	from net.Addr // of a packet
+	// from is the sender of a packet.
+	from net.Addr
 	err  error
-	end  ending // of what is sent on a stream
+	// end is set if the piece closes the sending side of a stream.
+	end ending
 }
 
-// source is the real connection, from which arrivals come.
+// source is the real connection that arrivals reads from.
 type source interface {
 	receive(b []byte) (int, net.Addr, error)
 	limit(deadline time.Time) error
 }
 
-// queueLimit bounds the bytes that are on their way in one direction, as the buffers of a
-// real connection do.
+// queueLimit limits the bytes in transit in one direction, as the buffers of a real connection do.
 const queueLimit = 256 << 10
 
-// arrivals delays what a connection receives. It needs no goroutine: while a Read waits
-// for something to arrive, it already takes what comes behind, and notes the time.
+// arrivals delays the data that a connection receives. It needs no goroutine: while a Read waits for a
+// delayed piece, it keeps reading from the source and timestamps the new data.
 type arrivals struct {
-	packets bool // or else a stream
+	// packets is true for UDP and false for a stream.
+	packets bool
 
-	reading  sync.Mutex // held by the Read in progress; guards the next ones
-	schedule *schedule  // nil before the first fault
-	queue    []piece    // in the order in which they arrive
-	size     int        // bytes in queue
+	// reading is held by the Read in progress, and guards the following fields.
+	reading  sync.Mutex
+	schedule *schedule // nil before the first fault
+	queue    []piece   // in the order in which they arrive
+	size     int       // bytes in queue
 
 	mu       sync.Mutex
 	deadline time.Time // as the caller set it
-	look     time.Time // when the Read in progress has to look at the queue; zero: needn't
-	set      time.Time // the deadline of the source
-	again    bool      // Read has to look at everything again
-	woken    chan struct{}
+	// look is when the Read in progress must check the queue again, or zero if it need not.
+	look time.Time
+	set  time.Time // the deadline of the source
+	// again is true if Read must recheck its whole state.
+	again bool
+	woken chan struct{}
 }
 
-// stirred is the deadline of a source whose Read has to look again.
+// stirred is a deadline in the past, which interrupts a Read of the source.
 var stirred = time.Unix(1, 0)
 
-// read is Read and ReadFrom of a connection.
+// read implements Read and ReadFrom for a connection.
 func (a *arrivals) read(w *wire, from source, b []byte) (int, net.Addr, error) {
 	a.reading.Lock()
 	defer a.reading.Unlock()
 	if a.schedule == nil && w.path.Load() == nil {
 		n, addr, err := from.receive(b)
 		switch {
-		case timeout(err) && !a.over(): // stirred
+		case timeout(err) && !a.over():
+			// The Read was interrupted by stir, not by the caller's deadline.
 		case w.path.Load() == nil, timeout(err), errors.Is(err, net.ErrClosed):
 			return n, addr, err
-		default: // a fault has begun while this waited
+		default:
+			// A fault began while the Read was waiting.
 			a.push(w, slices.Clone(b[:n]), addr, err)
 		}
 	}
@@ -118,7 +125,7 @@ func (a *arrivals) bufferSize() int {
 	return pieceSize
 }
 
-// push takes what has just come from the source.
+// push queues the data that was just read from the source.
 func (a *arrivals) push(w *wire, data []byte, from net.Addr, err error) {
 	if a.schedule == nil {
 		a.schedule = &schedule{random: w.network.set.random(2 * w.number)}
@@ -156,14 +163,15 @@ func insert(queue []piece, p piece) []piece {
 	return slices.Insert(queue, i, p)
 }
 
-// take delivers the first piece, and of a stream perhaps only its beginning.
+// take delivers the first piece. For a stream, it may deliver only part of the piece.
 func (a *arrivals) take(b []byte) (int, net.Addr, error) {
 	p := &a.queue[0]
 	from, err := p.from, p.err
 	n := copy(b, p.data)
 	used := n
 	if a.packets {
-		used = len(p.data) // a short buffer loses the rest
+		// As with UDP, the part of a packet that does not fit is lost.
+		used = len(p.data)
 	}
 	p.data = p.data[used:]
 	a.size -= used
@@ -183,8 +191,8 @@ func (a *arrivals) over() bool {
 	return !a.deadline.IsZero() && !time.Now().Before(a.deadline)
 }
 
-// arm makes the source's next Read return when the caller's deadline has passed or the
-// queue needs a look. It returns false if everything needs one now.
+// arm sets the source's deadline to the earlier of the caller's deadline and look. It returns false if Read
+// must recheck its state immediately.
 func (a *arrivals) arm(from source, look time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -209,7 +217,7 @@ func (a *arrivals) apply(from source) error {
 	return from.limit(want)
 }
 
-// earliest returns the earlier of two times, of which zero is never.
+// earliest returns the earlier of two times, treating zero as never.
 func earliest(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
@@ -217,8 +225,7 @@ func earliest(a, b time.Time) time.Time {
 	return a
 }
 
-// wait takes nothing from the source until the queue needs a look, the caller's deadline
-// passes, or something changes.
+// wait blocks without reading from the source, until look, the caller's deadline, or a change of state.
 func (a *arrivals) wait(look time.Time) {
 	a.mu.Lock()
 	if a.woken == nil {
@@ -231,7 +238,7 @@ func (a *arrivals) wait(look time.Time) {
 	}
 }
 
-// sleep waits for a channel or a time, of which zero is never.
+// sleep waits for a channel or until a time. The zero time means no timeout.
 func sleep(woken <-chan struct{}, until time.Time) {
 	var over <-chan time.Time
 	if !until.IsZero() {
@@ -245,16 +252,17 @@ func sleep(woken <-chan struct{}, until time.Time) {
 	}
 }
 
-// stir makes the Read in progress look at everything again.
+// stir interrupts the Read in progress, so that it rechecks its state.
 func (a *arrivals) stir(from source) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.again = true
-	_ = a.apply(from) // a closed source needs none
+	// This fails only if the source is closed and needs no deadline.
+	_ = a.apply(from)
 	sched.Signal(a.woken)
 }
 
-// setDeadline is SetReadDeadline of a connection.
+// setDeadline implements SetReadDeadline for a connection.
 func (a *arrivals) setDeadline(from source, t time.Time) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// ending is what follows the data that a stream sends.
+// ending says whether and how a stream is closed after a piece of data.
 type ending int
 
 const (
@@ -19,11 +19,11 @@ const (
 	whole         // Close
 )
 
-// linger is how long a closed stream may take to send what is on its way.
+// linger is how long a closed stream may take to send its queued data.
 const linger = 30 * time.Second
 
-// departures delays what a stream sends. A timer sends the next piece when it is due, so
-// that no goroutine waits.
+// departures delays the data that a stream sends. A timer sends each piece when it is due, so no goroutine
+// has to wait.
 type departures struct {
 	writing sync.Mutex // held by the Write in progress
 
@@ -32,13 +32,15 @@ type departures struct {
 	queue    []piece   // in order
 	size     int       // bytes in queue
 	timer    *time.Timer
-	sending  bool      // send runs
+	// sending is true while send is running.
+	sending  bool
 	deadline time.Time // as the caller set it
 	room     chan struct{}
-	err      error // of the connection, for the next Write
+	// err is the connection's error, which the next Write returns.
+	err error
 }
 
-// idle reports whether nothing is on its way, so that Write needn't queue behind it.
+// idle reports whether nothing is queued, so that Write can send directly.
 func (d *departures) idle() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -154,7 +156,9 @@ func (s *stream) send() {
 		d.mu.Lock()
 		d.size -= len(next.data)
 		if err != nil {
-			d.err, d.queue, d.size = err, nil, 0
+			d.err = err
+			d.queue = nil
+			d.size = 0
 			if s.closed.Load() {
 				d.queue = []piece{{end: whole}}
 			}
@@ -162,12 +166,12 @@ func (s *stream) send() {
 		sched.Signal(d.room)
 	}
 	d.sending = false
-	_ = s.Conn.SetWriteDeadline(d.deadline) // of the caller, whose next Write learns of errors
+	// Restore the caller's deadline. Any error shows in the caller's next Write.
+	_ = s.Conn.SetWriteDeadline(d.deadline)
 	s.plan()
 }
 
-// limitSending sets for how long the connection may take what is due. The caller holds
-// s.out.mu.
+// limitSending sets the write deadline for sending the pieces that are due. The caller holds s.out.mu.
 func (s *stream) limitSending() {
 	var limit time.Time
 	if s.closed.Load() {

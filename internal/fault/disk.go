@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Operation is what a process does with a file.
+// Operation is a kind of file operation.
 type Operation int
 
 // The operations.
@@ -18,12 +18,12 @@ const (
 	Sync
 )
 
-// diskFaults sums up the faults of a disk.
+// diskFaults is the combined effect of all faults on a disk.
 type diskFaults struct {
 	any        bool
 	slow       time.Duration
 	hang, full bool
-	// How many of all operations fail or are damaged: 0 to 1.
+	// The probability, from 0 to 1, that an operation fails or is damaged in each way.
 	readError, torn, lost, flip float64
 
 	mu     *sync.Mutex
@@ -61,16 +61,16 @@ func newDiskFaults(faults []Leased, random *rand.Rand) diskFaults {
 // either returns the probability that one or both of two things happen.
 func either(a, b float64) float64 { return a + b - a*b }
 
-// Outcome is what becomes of an operation.
+// Outcome describes how faults affect one operation.
 type Outcome struct {
-	// Err is what the operation returns instead of being done: ENOSPC or EIO.
+	// Err, if set, is returned instead of performing the operation. It is ENOSPC or EIO.
 	Err    error
 	effect Effect
 	at     uint64
 }
 
-// Disk is asked before each operation on a file. It waits while the disk is slow or
-// hangs, until that fault ends. Then it says what becomes of the operation.
+// Disk is called before each file operation. It blocks while the disk is slow or hung, at most until that
+// fault ends, and then returns the operation's outcome.
 func (s *Set) Disk(op Operation) Outcome {
 	if s == nil {
 		return Outcome{}
@@ -118,8 +118,8 @@ func (s *Set) disk(now *state, op Operation) Outcome {
 	return Outcome{}
 }
 
-// Reaches returns what reaches the disk when p is written: p itself, a part of it,
-// nothing, or a copy with a wrong bit. The writer learns nothing of it.
+// Reaches returns the data that reaches the disk when p is written: p itself, a part of it, nothing, or a
+// copy with a flipped bit. The writer gets no error.
 func (o Outcome) Reaches(p []byte) []byte {
 	if len(p) == 0 {
 		return p

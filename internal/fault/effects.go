@@ -6,13 +6,15 @@ import (
 	"time"
 )
 
-// effects sums up what is wrong with a link in one direction. It is comparable.
+// effects is the combined effect of all faults on one direction of a link. It is comparable.
 type effects struct {
-	cut, blackhole  bool
-	delay, jitter   time.Duration
-	answer          time.Duration // how much longer a backend takes than the link to it
-	rate            int64         // bytes a second; 0: unlimited
-	breakAfter      int64         // bytes of an answer; 0: never
+	cut, blackhole bool
+	delay, jitter  time.Duration
+	// answer is the backend's extra response time, in addition to the link's delay.
+	answer time.Duration
+	rate   int64 // bytes a second; 0: unlimited
+	// breakAfter is the number of response bytes after which the connection is cut. Zero means never.
+	breakAfter      int64
 	loss, duplicate float64
 	reorder         float64
 	corrupt         float64
@@ -57,7 +59,7 @@ func least(a, b int64) int64 {
 	return a
 }
 
-// path is what is wrong between this process and another one.
+// path holds the effects on both directions between this process and another.
 type path struct{ out, in effects }
 
 func (p *path) cut() bool { return p != nil && (p.out.cut || p.in.cut) }
@@ -66,7 +68,7 @@ func (p *path) blackhole() bool { return p != nil && (p.out.blackhole || p.in.bl
 
 var none effects
 
-// sends reports whether something is wrong with what is sent.
+// sends reports whether any fault affects outgoing data.
 func (p *path) sends() bool { return p != nil && p.out != none }
 
 func (p *path) sending() *effects {
@@ -85,10 +87,14 @@ func (p *path) receiving() *effects {
 
 // peer is the other end of a connection.
 type peer struct {
-	name    string   // of a member, or Clients; "" for others
-	dialled string   // the address as the dialler gave it; "" for Clients
-	address string   // the same with numbers alone, once it is known
-	over    []string // the faults for the first requests that don't concern the present one, by ID
+	// name is the name of a member, or Clients. It is empty for any other peer.
+	name    string
+	dialled string // the address as the dialler gave it; "" for Clients
+	// address is the resolved, numeric form of dialled, once it is known.
+	address string
+	// over lists the IDs of faults that apply only to the first N requests and no longer apply to the
+	// current one.
+	over []string
 }
 
 func (p *peer) in(t Targets) bool {
@@ -97,7 +103,7 @@ func (p *peer) in(t Targets) bool {
 	})
 }
 
-// pathTo sums up the faults between a process and a peer, nil if there are none.
+// pathTo combines the faults between a process and a peer. It returns nil if there are none.
 func (s *state) pathTo(self string, other *peer) *path {
 	var p path
 	for _, leased := range s.list() {
@@ -124,32 +130,31 @@ func (s *state) pathTo(self string, other *peer) *path {
 }
 
 const (
-	// retransmission is how long TCP waits at least before it sends lost data again. It
-	// doubles with each loss.
+	// retransmission is TCP's minimum retransmission timeout. It doubles with each loss.
 	retransmission = 200 * time.Millisecond
-	// connecting is the same for the first packet of a connection.
+	// connecting is the retransmission timeout for the first packet of a connection.
 	connecting = time.Second
-	// overtaken is how much later a packet arrives that others shall overtake.
+	// overtaken is the extra delay of a reordered packet.
 	overtaken = 20 * time.Millisecond
-	// pieceSize is the most that is lost, corrupted or delayed as one on a stream.
+	// pieceSize is the largest unit of a stream that is lost, corrupted or delayed together.
 	pieceSize = 16 << 10
-	// slice is how much of its data a slow link delivers at once.
+	// slice is the time's worth of data that a rate-limited link delivers at once.
 	slice = 20 * time.Millisecond
 )
 
-// schedule decides when what is sent arrives. It is for one direction of a connection.
+// schedule computes the arrival times for one direction of a connection.
 type schedule struct {
 	random *rand.Rand
 	free   time.Time // when a link with a limited rate can take more
 	last   time.Time // when the newest data of a stream arrives
 }
 
-// rest tells that nothing is on its way: what follows has nothing to wait for.
+// rest records that nothing is in transit, so that later data need not wait for earlier data.
 func (s *schedule) rest() { s.free, s.last = time.Time{}, time.Time{} }
 
 func (s *schedule) happens(p float64) bool { return p > 0 && s.random.Float64() < p }
 
-// at returns when n bytes arrive that leave now.
+// at returns the arrival time of n bytes that are sent now.
 func (s *schedule) at(e *effects, now time.Time, n int) time.Time {
 	if e.rate > 0 {
 		if s.free.Before(now) {
@@ -169,10 +174,10 @@ func (s *schedule) travel(e *effects) time.Duration {
 	return max(d, 0)
 }
 
-// maxLosses in a row are the most that TCP sees before it gives up.
+// maxLosses is the number of consecutive losses after which TCP gives up.
 const maxLosses = 6
 
-// again returns how long a stream waits for data that was lost, perhaps several times.
+// again returns the delay that a stream suffers from retransmitting data, which may be lost several times.
 func (s *schedule) again(e *effects, first time.Duration) (late time.Duration) {
 	for range maxLosses {
 		if !s.happens(e.loss) {
@@ -184,7 +189,7 @@ func (s *schedule) again(e *effects, first time.Duration) (late time.Duration) {
 	return late
 }
 
-// inOrder is at for a stream, in which nothing is lost or overtakes.
+// inOrder is like at, but for a stream, in which data is never lost or reordered.
 func (s *schedule) inOrder(e *effects, now time.Time, n int) time.Time {
 	at := s.at(e, now, n).Add(s.again(e, retransmission))
 	if at.Before(s.last) {
@@ -194,7 +199,7 @@ func (s *schedule) inOrder(e *effects, now time.Time, n int) time.Time {
 	return at
 }
 
-// maxBacklog is for how long packets may wait for a slow link. Those behind are lost.
+// maxBacklog is how long packets may queue for a rate-limited link. Further packets are dropped.
 const maxBacklog = time.Second
 
 // packet calls deliver for each copy of a packet that arrives.
@@ -215,7 +220,7 @@ func (s *schedule) packet(e *effects, now time.Time, data []byte, deliver func(a
 	}
 }
 
-// corrupted returns data, or a copy with a wrong bit.
+// corrupted returns data, or a copy with one flipped bit.
 func (s *schedule) corrupted(e *effects, data []byte) []byte {
 	if len(data) == 0 || !s.happens(e.corrupt) {
 		return data

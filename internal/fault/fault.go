@@ -10,21 +10,26 @@ type Kind string
 
 // The kinds of faults.
 const (
-	Link        Kind = "link"        // what one process sends to another
-	Disk        Kind = "disk"        // files
-	Process     Kind = "process"     // the process itself
-	Clock       Kind = "clock"       // its wall clock
-	Snapshots   Kind = "snapshots"   // what edges and DNS servers are sent
-	Certificate Kind = "certificate" // with which a process shows who it is
-	Backend     Kind = "backend"     // a server behind the edges
-	DNS         Kind = "dns"         // name servers
-	Endpoints   Kind = "endpoints"   // VPC endpoints that are created while the fault is in force
+	// Link affects the traffic from one process to another.
+	Link Kind = "link"
+	// Disk affects a process's files.
+	Disk    Kind = "disk"
+	Process Kind = "process" // the process itself
+	// Clock affects a process's wall clock.
+	Clock Kind = "clock"
+	// Snapshots affects the snapshots that edges and DNS servers receive.
+	Snapshots Kind = "snapshots"
+	// Certificate affects the certificate that identifies a process.
+	Certificate Kind = "certificate"
+	Backend     Kind = "backend"   // a server behind the edges
+	DNS         Kind = "dns"       // name servers
+	Endpoints   Kind = "endpoints" // VPC endpoints that are created while the fault is in force
 )
 
-// Effect is what happens to it.
+// Effect is how a fault breaks its target.
 type Effect string
 
-// The effects. Which kind has which is listed in forms.
+// The effects. The table forms lists the effects that each kind supports.
 const (
 	Cut          Effect = "cut"
 	Blackhole    Effect = "blackhole"
@@ -62,23 +67,31 @@ const (
 // effect doesn't use are zero.
 type Fault struct {
 	Kind Kind
-	// On is whom the fault concerns. Of a link it is the sender, and To the receiver;
-	// with Both, the link is faulty in both directions.
-	On, To  Targets
-	Both    bool
-	Address string // of a Backend, as HOST:PORT
+	// On is the fault's target. For a link, On is the sender and To the receiver; if Both is set, both
+	// directions are faulty.
+	On, To Targets
+	Both   bool
+	// Address is a Backend's HOST:PORT.
+	Address string
 	Effect  Effect
 
-	Time    time.Duration // of Delay, Slow, Loop, Lag and Late; how far a clock jumps, perhaps back
-	Jitter  time.Duration // of Delay: how much longer or shorter it can be
-	Percent float64       // how much of all is affected
-	Bytes   int64         // of Rate (in a second), Memory, and Cut of a Backend (after so many)
-	Factor  float64       // of a Clock's Rate
-	First   int64         // of a Backend: how many requests of each edge have the fault; 0: all
+	// Time is the duration for Delay, Slow, Loop, Lag and Late, or the size of a clock's jump, which may be
+	// negative.
+	Time time.Duration
+	// Jitter is how much a Delay may vary in either direction.
+	Jitter time.Duration
+	// Percent is the percentage of traffic or operations that is affected.
+	Percent float64
+	// Bytes is the bytes per second for Rate, the size for Memory, or the bytes before a Backend's Cut.
+	Bytes int64
+	// Factor is the speed of a Clock with the effect Rate.
+	Factor float64
+	// First limits a Backend fault to the first so many requests of each edge. Zero means all requests.
+	First int64
 }
 
-// Recorded reports whether the fault is a record of the cluster, which any cluster can have.
-// Others concern processes that somebody has to tell.
+// Recorded reports whether the fault is stored in the cluster's state, which works on any cluster. The
+// other faults must be sent to each affected process by a supervisor.
 func (f Fault) Recorded() bool { return f.Kind == DNS || f.Kind == Endpoints }
 
 // String returns the text of the fault, which Parse reads.

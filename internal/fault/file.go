@@ -10,9 +10,9 @@ type File interface {
 	Close() error
 }
 
-// File returns the file with the faults of the disk. A write that is lost or torn is one
-// that a power failure interrupted: the process ends at once, and finds after its restart
-// what had reached the disk. A nil Set returns the file itself.
+// File wraps f so that it suffers the disk's faults. A lost or torn write simulates a power failure: the
+// process exits immediately, and after its restart finds only the data that reached the disk. A nil Set
+// returns f itself.
 func (s *Set) File(f File) File {
 	if s == nil {
 		return f
@@ -59,7 +59,7 @@ func (f faultyFile) Sync() error {
 	return f.File.Sync()
 }
 
-// PowerOff ends this process without any of its preparations for an end.
+// PowerOff terminates this process immediately, without any cleanup.
 func PowerOff() {
 	if self, err := os.FindProcess(os.Getpid()); err == nil {
 		_ = self.Kill()

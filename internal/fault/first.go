@@ -2,8 +2,8 @@ package fault
 
 import "sync/atomic"
 
-// counted returns the counters of faults that are for the first requests. One that was there
-// before goes on.
+// counted returns the request counters of the faults that apply only to the first N requests. A fault that
+// was already in force keeps its counter.
 func (s *state) counted(faults []Leased) map[string]*atomic.Int64 {
 	var begun map[string]*atomic.Int64
 	for _, f := range faults {
@@ -22,9 +22,8 @@ func (s *state) counted(faults []Leased) map[string]*atomic.Int64 {
 	return begun
 }
 
-// request notes which faults are over for the next request to a peer, because they were for the
-// first ones. A fault that refuses counts connections, when they are dialled, and others count
-// what is asked on them.
+// request counts a request to a peer, and records which first-N faults no longer apply to it. A fault that
+// refuses connections counts dials; the other faults count requests.
 func (s *state) request(to *peer, dialled bool) {
 	to.over = nil
 	for _, f := range s.list() {
@@ -54,8 +53,8 @@ func (n *network) request(w *wire) {
 	n.look(w)
 }
 
-// asks reports whether data begins a request, and not the handshake of TLS, whose records have
-// these types. Only Write calls it.
+// asks reports whether data begins a request rather than a TLS handshake, which is recognized by its record
+// types. Only Write calls it.
 func (s *stream) asks(data []byte) bool {
 	const changeCipherSpec, handshake = 20, 22
 	if len(data) == 0 || data[0] == changeCipherSpec || data[0] == handshake || s.asked && s.answered.Load() == 0 {

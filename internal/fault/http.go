@@ -13,14 +13,14 @@ import (
 	"time"
 )
 
-// order is what a supervisor sends to a process.
+// order is the request that a supervisor sends to a process.
 type order struct {
 	Faults []Leased `json:"faults"`
 	// Addresses are where members listen, by name.
 	Addresses map[string][]string `json:"addresses,omitempty"`
 }
 
-// report is the answer: what is in force.
+// report is the response, which lists the faults in force.
 type report struct {
 	Faults []reported `json:"faults"`
 }
@@ -33,8 +33,8 @@ type reported struct {
 // maxOrder limits the body of a request.
 const maxOrder = 4 << 20
 
-// Handler serves the set: GET returns what is in force, and PUT replaces it before. Who
-// may reach it is decided by others, but callers must know the secret.
+// Handler serves the set over HTTP. GET returns the faults in force; PUT replaces them and then returns
+// them. Callers must know the secret; any other access control is up to the server.
 func (s *Set) Handler(secret string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		given := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
@@ -67,20 +67,21 @@ func (s *Set) Handler(secret string) http.Handler {
 		for _, f := range faults {
 			answer.Faults = append(answer.Faults, reported{f, left.Milliseconds()})
 		}
-		_ = json.NewEncoder(w).Encode(answer) // the caller has gone
+		// An error means that the caller has disconnected.
+		_ = json.NewEncoder(w).Encode(answer)
 	})
 }
 
 // Client changes the faults of another process on this machine.
 type Client struct {
-	// Address is that of its admin listener.
+	// Address is the address of the process's admin listener.
 	Address string
 	Secret  string
-	// HTTP is nil for a client of its own for each call.
+	// HTTP is the client to use. If it is nil, each call uses a new client.
 	HTTP *http.Client
 }
 
-// Put makes these the faults in force in the process, and returns what is in force then.
+// Put replaces the faults in force in the process, and returns the resulting list.
 func (c Client) Put(ctx context.Context, faults []Leased, addresses map[string][]string) ([]Leased, error) {
 	if faults == nil {
 		faults = []Leased{}

@@ -13,16 +13,16 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// Network returns a network whose links have the faults of a set. What it dials leads to
-// the member that listens there, and what it accepts comes from Clients: between two
-// members, the one that dials makes the faults of both directions. A connection is
-// affected by the faults that begin and end while it is open.
+// Network wraps inner so that its connections suffer the faults in set. A dialled connection is attributed
+// to the member that listens at its address, and an accepted connection to Clients. Between two members,
+// the dialling side therefore applies the faults of both directions. Faults that begin or end while a
+// connection is open take effect on it.
 //
-// TCP hides some effects, as on a real link: lost data comes later, and nothing is
-// duplicated or overtaken. Cut breaks connections, which both ends notice, and new ones
-// are refused. Under Blackhole, data waits until the fault ends.
+// As on a real link, TCP hides some effects: lost data arrives late, and nothing is duplicated or
+// reordered. Cut breaks open connections, which both ends notice, and refuses new ones. Under Blackhole,
+// data waits until the fault ends.
 //
-// Without a set, it returns inner.
+// If set is nil, Network returns inner.
 func Network(inner netx.Network, set *Set) netx.Network {
 	if set == nil {
 		return inner
@@ -40,14 +40,15 @@ type network struct {
 	open map[*wire]struct{}
 }
 
-// wire is what stream and packets have in common: the peer, and what is wrong with the
-// way there.
+// wire is the state that stream and packets share: the peer, and the faults on the path to it.
 type wire struct {
 	network *network
 	peer    peer
-	number  uint64               // of its random source
-	path    atomic.Pointer[path] // nil: nothing is wrong
-	closed  atomic.Bool
+	// number identifies the wire's random source.
+	number uint64
+	// path is nil if no fault applies.
+	path   atomic.Pointer[path]
+	closed atomic.Bool
 	// changed is called after the path has changed. It must not block.
 	changed func()
 }
@@ -99,10 +100,10 @@ func (n *network) pathTo(p *peer) *path {
 	return now.pathTo(n.set.name, p)
 }
 
-// connectPatience is how long a system tries to connect.
+// connectPatience is how long an operating system keeps trying to connect.
 const connectPatience = 2 * time.Minute
 
-// connect takes as long as the packets of a handshake, and fails if they don't arrive.
+// connect simulates the delay of a TCP handshake, and fails if its packets don't get through.
 func (n *network) connect(ctx context.Context, to *peer) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, connectPatience, syscall.ETIMEDOUT)
 	defer cancel()
@@ -111,7 +112,8 @@ func (n *network) connect(ctx context.Context, to *peer) error {
 	}
 	for {
 		now := n.set.now.Load()
-		p := n.pathTo(to) // perhaps by a newer state
+		// The faults may have changed in the meantime.
+		p := n.pathTo(to)
 		if now == nil || p == nil {
 			return nil
 		}
@@ -148,7 +150,8 @@ func (n *network) Dial(ctx context.Context, network, address string, opts ...net
 		return nil, err
 	}
 	to.address = inner.RemoteAddr().String()
-	if now := n.set.now.Load(); now != nil && to.address != address { // faults of the address that a name stands for
+	// The host name has been resolved, so check the faults on its numeric address too.
+	if now := n.set.now.Load(); now != nil && to.address != address {
 		number := peer{dialled: to.address}
 		now.request(&number, true)
 		to.over = append(to.over, number.over...)
@@ -159,7 +162,8 @@ func (n *network) Dial(ctx context.Context, network, address string, opts ...net
 	conn := n.stream(inner, to)
 	if conn.path.Load().cut() {
 		conn.Close()
-		return nil, &net.OpError{Op: "dial", Net: network, Addr: hostPort(address), Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
+		refused := os.NewSyscallError("connect", syscall.ECONNREFUSED)
+		return nil, &net.OpError{Op: "dial", Net: network, Addr: hostPort(address), Err: refused}
 	}
 	return conn, nil
 }
@@ -178,7 +182,7 @@ func (n *network) Listen(ctx context.Context, network, address string, opts ...n
 	return &listener{inner, n}, nil
 }
 
-// Listener returns a listener whose connections come from Clients, as those of a Network.
+// Listener wraps inner so that its connections suffer the faults of links to Clients, as with Network.
 func Listener(inner net.Listener, set *Set) net.Listener {
 	if set == nil {
 		return inner

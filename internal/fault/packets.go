@@ -10,16 +10,18 @@ import (
 
 // packets is a UDP socket.
 type packets struct {
-	net.PacketConn // the real one
+	// The embedded PacketConn is the real socket.
+	net.PacketConn
 	wire
 	in arrivals
 
 	write func(b []byte, to net.Addr) (int, error)
 
-	mu       sync.Mutex
-	schedule *schedule // of what is sent; nil before the first fault
-	queue    []piece   // in the order in which they leave
-	size     int       // bytes in queue
+	mu sync.Mutex
+	// schedule applies to outgoing packets. It is nil before the first fault.
+	schedule *schedule
+	queue    []piece // in the order in which they leave
+	size     int     // bytes in queue
 	timer    *time.Timer
 }
 
@@ -87,7 +89,8 @@ func (p *packets) leave() {
 		}
 		p.queue = slices.Delete(p.queue, 0, 1)
 		p.size -= len(next.data)
-		_, _ = p.write(next.data, next.from) // what can't be sent is lost
+		// A packet that can't be sent is lost.
+		_, _ = p.write(next.data, next.from)
 	}
 }
 
@@ -110,8 +113,8 @@ func (p *packets) Close() error {
 	return p.PacketConn.Close()
 }
 
-// dialled is a UDP socket that is connected to one address. It remains a net.PacketConn,
-// by which DNS clients know UDP.
+// dialled is a UDP socket that is connected to one address. It still implements net.PacketConn, which is
+// how DNS clients recognize UDP.
 type dialled struct {
 	*packets
 	conn net.Conn

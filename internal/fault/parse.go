@@ -144,7 +144,15 @@ var nameServer = pattern.Lazy(`^(ns[1-4]|[A-Za-z0-9_*-]+(\.[A-Za-z0-9_-]+)+\.?(@
 var region = pattern.Lazy(`^[a-z]+(-[a-z0-9]+)*-[0-9]+[a-z]?$`)
 
 var examples = map[Kind]string{
-	Link: "n1 n2", Disk: "leader", Process: "n2", Clock: "n1", Snapshots: "edge1", Certificate: "edge1", Backend: "127.0.0.1:9000", DNS: "ns2", Endpoints: "us-west-2a",
+	Link:        "n1 n2",
+	Disk:        "leader",
+	Process:     "n2",
+	Clock:       "n1",
+	Snapshots:   "edge1",
+	Certificate: "edge1",
+	Backend:     "127.0.0.1:9000",
+	DNS:         "ns2",
+	Endpoints:   "us-west-2a",
 }
 
 func checkAddress(address string) error {
@@ -156,7 +164,7 @@ func checkAddress(address string) error {
 	return nil
 }
 
-// oneOf says that a word is missing or unknown.
+// oneOf returns the error for a word that is missing or not among the allowed words.
 func oneOf[T ~string](what, word string, allowed []T) error {
 	words := make([]string, len(allowed))
 	for i, a := range allowed {

@@ -9,8 +9,8 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Words writes a record as `postern fault add` takes it, if that has words for it. It leaves out
-// the end: that of a fault of `postern cluster` moves for as long as somebody wants the
+// Words formats a record in the syntax of `postern fault add`, if that syntax can express it. It omits the
+// end time, because `postern cluster` keeps extending that time for as long as the fault is wanted.
 func Words(r *adminv1.DnsFault) string {
 	if known, ok := Recorded(r); ok {
 		return known.String()
@@ -24,13 +24,14 @@ func Words(r *adminv1.DnsFault) string {
 // eniLate is the kind of record that stands for a fault of endpoints.
 const eniLate = "eni-late"
 
-// Record returns the record of a fault that is one (Fault.Recorded).
+// Record converts a fault to its record. It requires that f.Recorded is true.
 func Record(f Fault) *adminv1.SetDnsFaultRequest {
 	request := &adminv1.SetDnsFaultRequest{Kind: "dns-" + string(f.Effect), LagMs: f.Time.Milliseconds()}
 	target := f.On.String()
 	if f.Kind == Endpoints {
 		request.Kind = eniLate
-		if last := target[len(target)-1]; last >= '0' && last <= '9' { // a region, which a record names by its domain
+		// A target that ends in a digit is a region, which a record identifies by its domain.
+		if last := target[len(target)-1]; last >= '0' && last <= '9' {
 			request.Zone = partition.APIDomain(target) + "."
 		} else if target != "all" {
 			request.Place = target
@@ -77,5 +78,6 @@ func Recorded(r *adminv1.DnsFault) (Fault, bool) {
 		return Fault{}, false
 	}
 	again := Record(f)
-	return f, again.GetKind() == r.GetKind() && again.GetPlace() == r.GetPlace() && again.GetName() == r.GetName() && again.GetZone() == r.GetZone()
+	return f, again.GetKind() == r.GetKind() && again.GetPlace() == r.GetPlace() &&
+		again.GetName() == r.GetName() && again.GetZone() == r.GetZone()
 }

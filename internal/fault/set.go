@@ -12,8 +12,8 @@ import (
 	"github.com/posternhq/postern/internal/clock"
 )
 
-// Lease is how long faults stay in force after Put. Whoever wants them for longer renews
-// them, so they end when it dies.
+// Lease is how long faults stay in force after Put. A supervisor must keep renewing them, so they end if it
+// dies.
 const Lease = 3 * time.Second
 
 // Leased is a fault in force.
@@ -27,22 +27,27 @@ type Set struct {
 	name string
 	now  atomic.Pointer[state] // nil without faults
 
-	mu     sync.Mutex // held while a change is told, so that nobody learns of them in another order
+	// mu is held while observers are notified of a change, so that all of them see changes in the same
+	// order.
+	mu     sync.Mutex
 	until  time.Time
 	expiry *time.Timer
 	tell   []func()
 
 	members atomic.Pointer[map[string]string] // name by address; immutable
 	seed    atomic.Uint64
-	streams atomic.Uint64 // random sources given out
+	// streams counts the random sources that have been handed out.
+	streams atomic.Uint64
 }
 
-// state is immutable.
+// state is an immutable snapshot of the faults in force.
 type state struct {
-	faults  []Leased
-	disk    diskFaults
-	begun   map[string]*atomic.Int64 // requests since a fault for the first ones began, by its ID
-	changed chan struct{}            // closed when it is no longer in force
+	faults []Leased
+	disk   diskFaults
+	// begun counts, by fault ID, the requests since each first-N fault began.
+	begun map[string]*atomic.Int64
+	// changed is closed when this state is replaced.
+	changed chan struct{}
 }
 
 // NewSet returns the empty set of the process with this name.
@@ -54,18 +59,18 @@ func NewSet(name string) *Set {
 	return s
 }
 
-// Seed sets where random decisions begin, such as which packets are lost. By default the
-// name decides.
+// Seed seeds the random decisions, such as which packets are lost. The default seed is derived from the
+// process's name.
 func (s *Set) Seed(n uint64) {
 	s.seed.Store(n)
 	s.streams.Store(0)
 }
 
-// random returns the random source with a number, which is 1 more than s.streams was.
+// random returns the random source with the given number. Callers obtain numbers by incrementing s.streams.
 func (s *Set) random(number uint64) *rand.Rand { return rand.New(rand.NewPCG(s.seed.Load(), number)) }
 
-// Locate says at which addresses ("host:port") each member listens, by name. Links to
-// members need it.
+// Locate sets the addresses ("host:port") at which each named member listens. Faults on links to members
+// need them.
 func (s *Set) Locate(addresses map[string][]string) {
 	members := map[string]string{}
 	for name, list := range addresses {
@@ -88,7 +93,7 @@ func (s *Set) member(address string) string {
 	return ""
 }
 
-// Put makes these the faults in force, for the time of a Lease. All others end.
+// Put replaces the faults in force. The new faults expire after Lease.
 func (s *Set) Put(faults ...Leased) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,13 +105,14 @@ func (s *Set) Put(faults ...Leased) {
 		until := s.until
 		s.expiry = time.AfterFunc(Lease, func() { s.expire(until) })
 	}
-	if !slices.EqualFunc(faults, s.now.Load().list(), func(a, b Leased) bool { return a.ID == b.ID && a.Fault.String() == b.Fault.String() }) {
+	same := func(a, b Leased) bool { return a.ID == b.ID && a.Fault.String() == b.Fault.String() }
+	if !slices.EqualFunc(faults, s.now.Load().list(), same) {
 		s.replace(faults)
 	}
 }
 
-// Hold makes these the faults in force until the next call, for a simulation: its time is
-// not that of leases.
+// Hold replaces the faults in force, without a lease. It is for simulations, whose virtual time does not
+// drive leases.
 func (s *Set) Hold(faults ...Leased) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -172,8 +178,8 @@ func (s *Set) List() ([]Leased, time.Duration) {
 	return slices.Clone(faults), max(0, time.Until(s.until))
 }
 
-// Snapshots returns what is wrong with the snapshots that a process gets, and a channel that
-// is closed when this may have changed. Without a fault, both are zero.
+// Snapshots returns the effect on the snapshots that a process receives, and a channel that is closed when
+// that may have changed. Without a fault, both are zero.
 func (s *Set) Snapshots(process string) (Effect, <-chan struct{}) {
 	if s == nil {
 		return "", nil

@@ -13,13 +13,16 @@ import (
 
 // stream is a TCP connection.
 type stream struct {
-	net.Conn // the real one
+	// The embedded Conn is the real connection.
+	net.Conn
 	wire
-	in       arrivals
-	out      departures
-	broken   atomic.Bool  // by a fault
+	in  arrivals
+	out departures
+	// broken is true if a fault has broken the connection.
+	broken   atomic.Bool
 	answered atomic.Int64 // bytes read since the last Write
-	asked    bool         // something; only for Write
+	// asked is true once a request has been written. Only Write uses it.
+	asked bool
 }
 
 func (n *network) stream(inner net.Conn, p peer) *stream {
@@ -44,7 +47,8 @@ func (s *stream) change() {
 func (s *stream) reset() {
 	s.broken.Store(true)
 	if tcp, ok := s.Conn.(interface{ SetLinger(int) error }); ok {
-		_ = tcp.SetLinger(0) // else the other end sees a normal end
+		// Without this, the other end would see a normal close instead of a reset.
+		_ = tcp.SetLinger(0)
 	}
 	_ = s.Conn.Close()
 }
@@ -79,7 +83,8 @@ func (s *stream) Read(b []byte) (int, error) {
 		return 0, s.cut()
 	}
 	n, _, err := s.in.read(&s.wire, s, b)
-	if !s.answers(n) { // also if the fault has begun while this waited
+	// Check after the read too, because the fault may have begun while it was waiting.
+	if !s.answers(n) {
 		if n = int(s.path.Load().receiving().breakAfter - s.answered.Load()); n <= 0 {
 			return 0, s.cut()
 		}
@@ -88,19 +93,19 @@ func (s *stream) Read(b []byte) (int, error) {
 	return n, s.failed("read", err)
 }
 
-// answers reports whether a backend's answer can have n more bytes.
+// answers reports whether n more bytes of a backend's response may be delivered.
 func (s *stream) answers(n int) bool {
 	limit := s.path.Load().receiving().breakAfter
 	return limit == 0 || s.answered.Load()+int64(n) <= limit
 }
 
-// cut breaks off the answer of a backend.
+// cut aborts a backend's response.
 func (s *stream) cut() error {
 	s.reset()
 	return s.failed("read", net.ErrClosed)
 }
 
-// SyscallConn implements syscall.Conn. What it tells is about the real connection.
+// SyscallConn implements syscall.Conn. It returns the real connection, which faults do not affect.
 func (s *stream) SyscallConn() (syscall.RawConn, error) {
 	if c, ok := s.Conn.(syscall.Conn); ok {
 		return c.SyscallConn()
@@ -108,7 +113,7 @@ func (s *stream) SyscallConn() (syscall.RawConn, error) {
 	return nil, errors.ErrUnsupported
 }
 
-// CloseWrite ends what is sent. The other end learns of it after the data that is on its way.
+// CloseWrite closes the sending side. The other end sees that after the data that is still in transit.
 func (s *stream) CloseWrite() error {
 	if s.follows(half) {
 		return nil
@@ -123,7 +128,7 @@ func (s *stream) closeWrite() error {
 	return s.failed("close", errors.ErrUnsupported)
 }
 
-// Close implements net.Conn. What is on its way still arrives, if that happens soon.
+// Close implements net.Conn. Data in transit is still delivered, if it is due soon.
 func (s *stream) Close() error {
 	if s.closed.Swap(true) {
 		return s.failed("close", net.ErrClosed)
@@ -135,7 +140,7 @@ func (s *stream) Close() error {
 	return s.end()
 }
 
-// follows reports whether an ending has to wait for data on its way, or for a fault.
+// follows reports whether a close must wait for data in transit or for a fault to end.
 func (s *stream) follows(end ending) bool {
 	d := &s.out
 	d.mu.Lock()

@@ -9,8 +9,8 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// Targets are the processes that a fault or a command is for, as a list of selectors:
-// names, roles, or those of the constants that begin with "of". Resolve returns names.
+// Targets lists the processes that a fault or command applies to. Each element is a selector: a name, a
+// role, or a selector whose constant begins with "of". Resolve converts the selectors to names.
 type Targets []string
 
 // The selectors other than names.
@@ -22,12 +22,13 @@ const (
 	leader    = "leader"
 	follower  = "follower" // the first one by name that is not down
 	followers = "followers"
-	majority  = "majority" // as few nodes as are one, with the leader
-	minority  = "minority" // the other nodes
-	edgesOf   = "edges of "
-	inZone    = "az "
+	// majority selects the smallest majority of nodes that includes the leader.
+	majority = "majority"
+	minority = "minority" // the other nodes
+	edgesOf  = "edges of "
+	inZone   = "az "
 
-	// Clients is whoever is not part of the cluster. Only links have it as a target.
+	// Clients stands for every peer outside the cluster. It is a valid target only for links.
 	Clients = "clients"
 )
 
@@ -112,8 +113,8 @@ func (p *parser) selector(link bool) (string, error) {
 	return prefix + word, nil
 }
 
-// Resolve returns the names of the members that the selectors mean now, sorted. It is an
-// error if one means nobody.
+// Resolve returns the sorted names of the members that the selectors currently match. It is an error if a
+// selector matches no member.
 func (t Targets) Resolve(members []Member) ([]string, error) {
 	members = slices.SortedFunc(slices.Values(members), func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
 	var names []string
@@ -150,7 +151,7 @@ func selected(selector string, members []Member) []string {
 	half := len(voters)/2 + 1
 	switch selector {
 	case follower:
-		// One that is down already can't be broken any more.
+		// Prefer a member that is up, because a member that is down can't be broken any further.
 		if up := slices.IndexFunc(found, func(name string) bool { return !down[name] }); up > 0 {
 			found = found[up:]
 		}
@@ -187,7 +188,7 @@ func (m Member) is(selector string) bool {
 	return m.Name == selector
 }
 
-// nobody says why a selector means no member.
+// nobody explains why a selector matches no member.
 func nobody(selector string, members []Member) string {
 	switch {
 	case selector == leader:
@@ -208,7 +209,8 @@ func nobody(selector string, members []Member) string {
 
 // Resolve returns the fault with names in place of roles.
 func (f Fault) Resolve(members []Member) (Fault, error) {
-	if f.Kind == Backend || f.Recorded() { // which name no processes
+	// These faults name no processes.
+	if f.Kind == Backend || f.Recorded() {
 		return f, nil
 	}
 	text := f.String()

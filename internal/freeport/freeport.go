@@ -1,8 +1,7 @@
 // Package freeport finds ports for listeners that open later, often in other processes.
 //
-// All are below the range that systems use for outgoing connections (from 32768 on Linux):
-// the system gives a port of that range away at any moment, also to a client on this machine,
-// and the listener then fails.
+// All its ports are below the ephemeral range (from 32768 on Linux). The system can assign an ephemeral
+// port to an outgoing connection at any moment, and a listener on that port would then fail.
 package freeport
 
 import (
@@ -24,7 +23,7 @@ type Ports struct {
 	held []io.Closer
 }
 
-// Release frees the ports for those who listen there.
+// Release frees the ports, so that the real listeners can bind them.
 func (p *Ports) Release() {
 	for _, c := range p.held {
 		_ = c.Close()

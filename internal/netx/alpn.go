@@ -28,7 +28,7 @@ type ALPNSplitter struct {
 // maxHandshakes bounds the memory that unauthenticated peers can use at once.
 const maxHandshakes = 2048
 
-// maxHandshakeTime bounds how long a peer that sends byte by byte can occupy one of them.
+// maxHandshakeTime limits how long a peer that sends byte by byte can occupy a handshake slot.
 const maxHandshakeTime = 30 * time.Second
 
 var errSilentPeer = errors.New("the peer stopped sending during the handshake")
@@ -102,7 +102,7 @@ func (s *ALPNSplitter) Run(ctx context.Context) error {
 func (s *ALPNSplitter) handshake(ctx context.Context, raw net.Conn) {
 	ctx, cancel := context.WithTimeout(ctx, maxHandshakeTime)
 	defer cancel()
-	// A peer behind a slow link may need long, but sends something all the time.
+	// A peer behind a slow link may take a long time, but keeps sending data.
 	progress := NewProgress(1)
 	ctx, silent := context.WithCancelCause(ctx)
 	defer silent(nil)

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 )
 
-// FromHere returns the address at which programs on this machine reach a listener: that
-// of all addresses is also on loopback.
+// FromHere returns the address at which programs on this machine reach a listener. For a wildcard listener,
+// that is loopback.
 func FromHere(listener string) string {
 	a, err := netip.ParseAddrPort(listener)
 	if err != nil || !a.Addr().IsUnspecified() {
@@ -17,9 +17,9 @@ func FromHere(listener string) string {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), a.Port()).String()
 }
 
-// SharingPorts returns a network whose listeners share ports. The public resolver on all
-// addresses has the same port as the resolvers of VPCs, each on an address of its own, and
-// the system prefers those.
+// SharingPorts returns a network whose listeners share ports. That lets the public resolver bind the
+// wildcard address on the same port as the VPC resolvers. Each of those binds a specific address, which the
+// system prefers.
 func SharingPorts(n Network) Network { return portSharing{n} }
 
 type portSharing struct{ Network }
@@ -30,7 +30,7 @@ func (s portSharing) Listen(ctx context.Context, network, address string, opts .
 
 func (s portSharing) ListenPacket(ctx context.Context, network, address string, opts ...Option) (net.PacketConn, error) {
 	if host, port, err := net.SplitHostPort(address); err == nil && port == "0" {
-		// The system may pick a port that somebody shares already. Pick one that is free.
+		// The system could pick a port that is already shared, so first find one that is free.
 		free, err := s.Network.ListenPacket(ctx, network, address, opts...)
 		if err != nil {
 			return nil, err

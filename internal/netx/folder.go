@@ -19,14 +19,14 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// folder holds the doors of one user's programs. The door of a listener on
-// 127.1.0.4:8443 is a Unix socket in the subfolder tcp-127.1.0.4:8443, which a client
-// finds by that name. Only the user and root can open the folder, so a client at a door
-// is one of the user's own programs, and may say which address it has, as it may where
-// the machine has all of them.
+// folder is the directory that holds the doors of one user's programs. A door is a Unix socket that stands
+// in for a loopback address. The door of a listener on 127.1.0.4:8443 is in the subdirectory
+// tcp-127.1.0.4:8443, where a client finds it by name. Only the user and root can open the directory, so a
+// client at a door is one of the user's own programs. It may therefore claim any source address, as it
+// could on a machine that has all loopback addresses.
 //
-// A socket is named by its kind, its process and a number, and the name is never used
-// again. So whoever finds that nobody listens to it may remove it.
+// A socket's name consists of its kind, its process and a number, and is never reused. So any process that
+// finds a socket without a listener may remove it.
 type folder struct {
 	path  string
 	sweep sync.Once
@@ -36,7 +36,7 @@ const (
 	shared    = "shared-"
 	exclusive = "single-"
 
-	// The ports of doors whose listener wants any, and of their clients.
+	// The port range for doors whose listener asks for any port, and for their clients.
 	firstPort = 32768
 	portCount = 28232
 	portTries = 64
@@ -53,7 +53,7 @@ func init() { ports.Store(rand.Uint32N(portCount)) }
 
 func nextPort() uint16 { return uint16(firstPort + ports.Add(1)%portCount) }
 
-// claim makes the folder, or checks that nobody else can use it.
+// claim creates the directory, or checks that no other user can access the existing one.
 func (f *folder) claim() error {
 	if err := os.Mkdir(f.path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("make the folder for the addresses that this machine lacks: %w", err)
@@ -61,8 +61,8 @@ func (f *folder) claim() error {
 	return f.check()
 }
 
-// check returns an error unless the folder belongs to this user alone. In /tmp, others
-// could have made it before.
+// check returns an error unless the directory belongs to this user alone. In /tmp, another user could have
+// created it first.
 func (f *folder) check() error {
 	info, err := os.Lstat(f.path)
 	if err != nil {
@@ -76,8 +76,8 @@ func (f *folder) check() error {
 
 func (f *folder) of(a netip.AddrPort) string { return filepath.Join(f.path, "tcp-"+a.String()) }
 
-// open makes a door. Port 0 picks one that no other door of the address has. Its error
-// is EADDRINUSE if another listener has the address and not both share it.
+// open creates a door. Port 0 picks a port that no other door of the address uses. The error is EADDRINUSE
+// if another listener has the address, unless both listeners share it.
 func (f *folder) open(a netip.AddrPort, share bool) (*door, netip.AddrPort, error) {
 	f.sweep.Do(f.clean)
 	if a.Port() != 0 {
@@ -108,7 +108,7 @@ type door struct {
 	*net.UnixListener
 }
 
-// hide removes the socket, and the folders around it that are empty then.
+// hide removes the socket, and any parent directories that become empty.
 func (d *door) hide() {
 	path := d.Addr().String()
 	_ = os.Remove(path)
@@ -147,7 +147,7 @@ func (f *folder) openAt(dir string, share bool) (*door, error) {
 		d = &door{ln}
 		break
 	}
-	// Look for others only now: of two that come at the same time, at least one sees
+	// Look for other listeners only after binding, so that of two concurrent listeners at least one sees
 	// the other.
 	for _, other := range names(dir) {
 		if other == name || share && strings.HasPrefix(other, shared) {
@@ -173,9 +173,8 @@ func names(dir string) []string {
 	return list
 }
 
-// alive reports whether a process listens at a socket. A socket refuses clients in the
-// moment between its making and its listening, too, and on some systems while its queue
-// is full.
+// alive reports whether a process listens on a socket. A live socket also refuses clients between bind and
+// listen, and on some systems while its queue is full.
 func alive(path string) bool {
 	for range 5 {
 		conn, err := net.Dial("unix", path)
@@ -191,7 +190,7 @@ func alive(path string) bool {
 	return false
 }
 
-// clean removes the doors of dead processes. It asks at one door of each process.
+// clean removes the doors of dead processes. It probes one door of each process.
 func (f *folder) clean() {
 	dead := map[string]bool{}
 	for _, sub := range names(f.path) {
@@ -209,7 +208,8 @@ func (f *folder) clean() {
 				_ = os.Remove(path)
 			}
 		}
-		_ = os.Remove(dir) // if it is empty
+		// This succeeds only if the directory is empty.
+		_ = os.Remove(dir)
 	}
 }
 
@@ -220,8 +220,8 @@ func anyAddress(a netip.AddrPort) netip.AddrPort {
 // busyPause is the wait before another attempt to reach a listener whose queue is full.
 const busyPause = 5 * time.Millisecond
 
-// dial connects to the door of a listener. If several listeners share the address, it
-// chooses one by chance, as the system does. Its error is ECONNREFUSED if there is none.
+// dial connects to the door of a listener. If several listeners share the address, it chooses one at
+// random, as the system does. The error is ECONNREFUSED if there is no listener.
 func (f *folder) dial(ctx context.Context, from, to netip.AddrPort) (*net.UnixConn, error) {
 	refused := os.NewSyscallError("connect", syscall.ECONNREFUSED)
 	if err := f.check(); errors.Is(err, fs.ErrNotExist) {

@@ -19,18 +19,17 @@ const (
 	// firstCall is how long a client with HTTP/2 may take to send its first request before
 	// its connection goes to the HTTP server.
 	firstCall = 2 * time.Minute
-	// maxFirstFrames bounds what is read for a decision, which takes three frames.
+	// maxFirstFrames limits the frames that are read to classify a connection. Three are normally enough.
 	maxFirstFrames = 16
 )
 
-// SplitGRPC divides the unencrypted connections of one listener between an HTTP server
-// and a gRPC server, because gRPC's own server needs less processor time for a call than a
-// handler of net/http.
+// SplitGRPC divides the unencrypted connections of one listener between an HTTP server and a gRPC server,
+// because gRPC's own server needs less CPU time per call than a net/http handler.
 //
-// A connection goes to the gRPC server if it begins with HTTP/2 and its first request is a
-// call of a gRPC library that came through no proxy: a proxy, or a client of HTTP that also
-// speaks gRPC, may send any other request next. The HTTP server accepts all connections, and
-// sees those of the gRPC server end at once.
+// A connection goes to the gRPC server if it begins with HTTP/2 and its first request comes directly from a
+// gRPC library. A proxy, or an HTTP client that also speaks gRPC, could send any other request next. The
+// HTTP server accepts every connection; to it, the connections that go to the gRPC server appear to close
+// immediately.
 func SplitGRPC(inner net.Listener) (http, grpc net.Listener) {
 	calls := &alpnListener{addr: inner.Addr(), conns: make(chan net.Conn), closed: make(chan struct{}), stop: make(chan struct{})}
 	return &undecided{Listener: inner, calls: calls}, calls
@@ -49,15 +48,16 @@ func (u *undecided) Accept() (net.Conn, error) {
 	return &firstRead{Conn: conn, calls: u.calls}, nil
 }
 
-// firstRead is a connection that decides where it goes when the HTTP server first reads
-// from it. That happens in a goroutine of the connection, so a slow client delays no other.
+// firstRead is a connection that is classified when the HTTP server first reads from it. That happens on
+// the connection's own goroutine, so a slow client delays no other client.
 type firstRead struct {
 	net.Conn
 	calls *alpnListener
 	in    io.Reader // nil before the first read
 
-	mu   sync.Mutex
-	gone bool // the gRPC server has it
+	mu sync.Mutex
+	// gone is true once the gRPC server owns the connection.
+	gone bool
 }
 
 func (c *firstRead) Read(p []byte) (int, error) {
@@ -77,8 +77,8 @@ func (c *firstRead) Close() error {
 	return c.Conn.Close()
 }
 
-// CloseWrite ends one direction only, as relays do with a connection that the HTTP server
-// has handed over (CONNECT).
+// CloseWrite half-closes the connection. Relays need it for a connection that the HTTP server has handed
+// over (CONNECT).
 func (c *firstRead) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
@@ -89,7 +89,7 @@ func (c *firstRead) CloseWrite() error {
 // NetConn returns the connection itself.
 func (c *firstRead) NetConn() net.Conn { return c.Conn }
 
-// decide returns what the HTTP server reads.
+// decide classifies the connection and returns the reader for the HTTP server.
 func (c *firstRead) decide() io.Reader {
 	preface := make([]byte, len(http2.ClientPreface))
 	for n := 0; n < len(preface); {
@@ -108,7 +108,7 @@ func (c *firstRead) decide() io.Reader {
 	if call && c.handOver(io.MultiReader(bytes.NewReader(preface), bytes.NewReader(read), c.Conn)) {
 		return ends{io.EOF}
 	}
-	// The HTTP server does not know of the settings that were sent here.
+	// The HTTP server must not see the acknowledgement of the SETTINGS frame that was sent here.
 	rest := io.Reader(c.Conn)
 	if !acknowledged {
 		rest = &withoutAck{from: c.Conn}
@@ -116,8 +116,8 @@ func (c *firstRead) decide() io.Reader {
 	return io.MultiReader(bytes.NewReader(preface), bytes.NewReader(read), rest)
 }
 
-// handOver gives the connection to the gRPC server. It returns false if that has stopped:
-// the HTTP server can still answer the call, and then ask the client to go elsewhere.
+// handOver gives the connection to the gRPC server. It returns false if that server has stopped; the HTTP
+// server can then still answer the call and tell the client to go elsewhere.
 func (c *firstRead) handOver(in io.Reader) bool {
 	c.setGone(true)
 	select {
@@ -135,9 +135,8 @@ func (c *firstRead) setGone(gone bool) {
 	c.gone = gone
 }
 
-// firstRequest reads frames up to the first request. It returns them without the
-// acknowledgement of the settings that it sends: many clients send nothing before they
-// have the server's settings.
+// firstRequest reads frames up to the first request. It sends a SETTINGS frame, because many clients send
+// nothing until they get one, and omits the client's acknowledgement from the frames that it returns.
 func (c *firstRead) firstRequest() (read []byte, acknowledged, call bool) {
 	var frame bytes.Buffer
 	framer := http2.NewFramer(c.Conn, io.TeeReader(c.Conn, &frame))
@@ -154,7 +153,7 @@ func (c *firstRead) firstRequest() (read []byte, acknowledged, call bool) {
 			continue
 		}
 		if ping, ok := f.(*http2.PingFrame); ok && !ping.IsAck() {
-			// A client that has no call to make yet may look whether somebody is there.
+			// A client without a call to make may ping to check that the server is alive.
 			if framer.WritePing(true, ping.Data) != nil {
 				return read, acknowledged, false
 			}
@@ -171,10 +170,10 @@ func (c *firstRead) firstRequest() (read []byte, acknowledged, call bool) {
 	return read, acknowledged, false
 }
 
-// proxied lists what proxies add to requests.
+// proxied lists the headers that proxies add to requests.
 var proxied = []string{"via", "forwarded", "x-forwarded-for", "x-forwarded-proto", "x-real-ip", "x-request-id", "x-envoy-external-address"}
 
-// libraries lists, as they name themselves, those whose connections carry only gRPC.
+// libraries lists the User-Agent prefixes of the libraries whose connections carry only gRPC.
 var libraries = []string{"grpc-go/", "grpc-c/", "grpc-c++/", "grpc-java-netty/", "grpc-java-okhttp/", "grpc-node-js/"}
 
 func isCall(f *http2.MetaHeadersFrame) bool {
@@ -185,7 +184,8 @@ func isCall(f *http2.MetaHeadersFrame) bool {
 			return false
 		case h.Name == "content-type":
 			call = strings.HasPrefix(h.Value, "application/grpc")
-		case h.Name == "user-agent": // programs put their own names before it
+		case h.Name == "user-agent":
+			// Applications may put their own name before the library's.
 			library = slices.ContainsFunc(libraries, func(name string) bool { return strings.Contains(h.Value, name) })
 		}
 	}
@@ -209,8 +209,10 @@ const frameHeader = 9 // bytes
 // withoutAck removes the first acknowledgement of settings from the frames of a client.
 type withoutAck struct {
 	from io.Reader
-	head []byte // of a frame, not yet delivered
-	left int    // of its payload
+	// head is the part of a frame header that has not been delivered yet.
+	head []byte
+	// left is the number of bytes remaining in the frame's payload.
+	left int
 	done bool
 }
 

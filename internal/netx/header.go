@@ -30,8 +30,8 @@ func proxyHeader(from, to netip.AddrPort) []byte {
 	return binary.BigEndian.AppendUint16(b, to.Port())
 }
 
-// readProxyHeader reads exactly the header. Both addresses must be on loopback: a door
-// stands for no other.
+// readProxyHeader reads exactly the header. Both addresses must be on loopback, because doors represent
+// only loopback addresses.
 func readProxyHeader(r io.Reader) (from, to netip.AddrPort, err error) {
 	var none netip.AddrPort
 	start := make([]byte, proxyStart)
@@ -39,10 +39,12 @@ func readProxyHeader(r io.Reader) (from, to netip.AddrPort, err error) {
 		return none, none, err
 	}
 	size := int(binary.BigEndian.Uint16(start[14:]))
-	if string(start[:12]) != proxySignature || start[12] != proxyCommand || start[13] != proxyStream || size < proxyAddresses || size > proxyMax {
+	if string(start[:12]) != proxySignature || start[12] != proxyCommand || start[13] != proxyStream ||
+		size < proxyAddresses || size > proxyMax {
 		return none, none, errors.New("no PROXY header of version 2 for TCP")
 	}
-	rest := make([]byte, size) // with extensions, which say nothing here
+	// rest includes any extensions, which are ignored.
+	rest := make([]byte, size)
 	if _, err := io.ReadFull(r, rest); err != nil {
 		return none, none, err
 	}

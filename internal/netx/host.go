@@ -13,12 +13,12 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// Host returns the network of this host, in which all addresses of 127/8 exist. Linux
-// and Windows have them. Where the system has 127.0.0.1 alone, as on macOS, the others
-// are doors (folder), which only programs reach that use this Network, too.
+// Host returns the network of this host, in which all addresses of 127/8 exist. Linux and Windows provide
+// them. Where the system has only 127.0.0.1, as on macOS, the other addresses are emulated with Unix
+// sockets called doors (see folder), which only programs that use this Network can reach.
 func Host() Network { return local() }
 
-// odd is an address that nobody adds by itself.
+// odd is a loopback address that nobody would add individually, so it exists only if all of 127/8 does.
 var odd = netip.AddrFrom4([4]byte{127, 173, 94, 211})
 
 var local = sync.OnceValue(func() Network {
@@ -52,10 +52,9 @@ func bindable(a netip.Addr) bool {
 	return true
 }
 
-// doors is the network of a host that lacks loopback addresses. It uses an address of
-// the machine where there is one. Besides, each TCP listener on loopback has a door, a Unix
-// socket in the user's folder, for clients whose own address or whose target the machine
-// lacks. UDP has none: see Dial.
+// doors is the network of a host that lacks loopback addresses. It uses a real address where the machine
+// has it. In addition, each TCP listener on loopback has a door: a Unix socket in the user's directory, for
+// clients whose source or destination address the machine lacks. UDP has no doors; see Dial.
 type doors struct {
 	host
 	folder *folder
@@ -85,7 +84,7 @@ func doorOf(bound net.Addr) (netip.AddrPort, bool) {
 	return loopbackAddress(bound.String())
 }
 
-// noDoor adds to an error of the folder how to do without it.
+// noDoor adds a workaround to an error about the socket directory.
 func noDoor(a netip.AddrPort, err error) error {
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return err
@@ -117,10 +116,11 @@ func (d *doors) Listen(ctx context.Context, network, address string, opts ...Opt
 	if !ok {
 		return real, nil
 	}
-	// The system has decided who may have the address.
+	// The real bind has already checked for address conflicts.
 	door, _, err := d.folder.open(a, true)
 	if err != nil {
-		return real, nil // which lacks no more than clients with addresses that the machine lacks
+		// The real listener still serves every client whose address the machine has.
+		return real, nil
 	}
 	return newStreams(a, door, real), nil
 }
@@ -145,11 +145,11 @@ func (d *doors) ListenPacket(ctx context.Context, network, address string, opts 
 	return p, nil
 }
 
-// addressPause is the pause between two looks for an address.
+// addressPause is the interval between checks for a missing address.
 const addressPause = time.Second
 
-// bindLater calls bind as soon as the machine has the address. So a user who adds it, as the
-// messages say, needs no restart.
+// bindLater calls bind as soon as the machine has the address, so a user who adds the address as the error
+// messages advise need not restart.
 func (d *doors) bindLater(ctx context.Context, a netip.AddrPort, bind func() error) {
 	for sched.Sleep(ctx, addressPause) {
 		if d.has(a.Addr()) && bind() == nil {
@@ -158,8 +158,8 @@ func (d *doors) bindLater(ctx context.Context, a netip.AddrPort, bind func() err
 	}
 }
 
-// Dial may return a stream for UDP: DNS servers, the only ones that Postern's programs call
-// by UDP, answer the same over TCP.
+// Dial may return a stream for UDP. Postern's programs use UDP only for DNS, and DNS servers give the same
+// answers over TCP.
 func (d *doors) Dial(ctx context.Context, network, address string, opts ...Option) (net.Conn, error) {
 	to, ok := loopbackAddress(address)
 	from := options(opts).From.Unmap()
@@ -174,7 +174,8 @@ func (d *doors) Dial(ctx context.Context, network, address string, opts ...Optio
 		}
 	}
 	if !from.IsValid() {
-		from = localhost // what Linux chooses
+		// Linux chooses this source address too.
+		from = localhost
 	}
 	conn, err := dialStream(ctx, d.folder, from, to)
 	if here && !own && errors.Is(err, syscall.ECONNREFUSED) {

@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// AddCommand returns the command that adds a loopback address to this machine: on Linux
-// all of them, elsewhere this one.
+// AddCommand returns the command that adds a loopback address to this machine. On Linux the command adds
+// all of 127/8.
 func AddCommand(address netip.Addr) string {
 	if runtime.GOOS == "linux" {
 		return "sudo ip address add 127.0.0.1/8 dev lo"
@@ -17,9 +17,9 @@ func AddCommand(address netip.Addr) string {
 	return fmt.Sprintf("sudo ifconfig lo0 alias %s", address)
 }
 
-// Missing returns err, or an error that tells what to do if err says that this machine
-// does not have the address on which to listen. instead is the advice for an address of
-// a real network. Host has all addresses of loopback.
+// Missing adds advice to err if err means that this machine lacks the address to listen on, and otherwise
+// returns err unchanged. instead is the advice for a non-loopback address. Host provides every loopback
+// address.
 func Missing(address netip.Addr, err error, instead string) error {
 	if !errors.Is(err, syscall.EADDRNOTAVAIL) {
 		return err

@@ -48,7 +48,8 @@ func options(opts []Option) Options {
 // host is the network that the system offers.
 type host struct{}
 
-var sharedPorts sharing // where !portsShared
+// sharedPorts emulates port sharing on systems where portsShared is false.
+var sharedPorts sharing
 
 func (host) Listen(ctx context.Context, network, address string, opts ...Option) (net.Listener, error) {
 	o := options(opts)
@@ -64,7 +65,7 @@ func (host) ListenPacket(ctx context.Context, network, address string, opts ...O
 	return lc.ListenPacket(ctx, network, address)
 }
 
-// unwrapped returns the listener that the others are wrapped around.
+// unwrapped returns the innermost listener of a chain of wrappers.
 func unwrapped(l net.Listener) net.Listener {
 	for {
 		w, ok := l.(interface{ Unwrap() net.Listener })

@@ -16,8 +16,9 @@ type packets struct {
 	end   context.CancelFunc
 	bound chan struct{} // closed when the machine has the address
 
-	mu   sync.Mutex
-	real net.PacketConn // nil until then
+	mu sync.Mutex
+	// real is nil until the address is bound.
+	real net.PacketConn
 }
 
 func newPackets(a netip.AddrPort) *packets {
@@ -74,7 +75,7 @@ func (p *packets) Close() error {
 	return p.real.Close()
 }
 
-// The deadlines are for the socket once it is bound: nothing arrives before.
+// SetDeadline and its variants apply to the real socket once it is bound. Nothing arrives before that.
 func (p *packets) SetDeadline(t time.Time) error { return p.limit(t, net.PacketConn.SetDeadline) }
 func (p *packets) SetReadDeadline(t time.Time) error {
 	return p.limit(t, net.PacketConn.SetReadDeadline)

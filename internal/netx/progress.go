@@ -10,9 +10,8 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// Progress knows when data last arrived on a connection. It tells a slow transfer
-// from a dead peer: over a slow link, one message can take minutes, but its bytes
-// keep arriving.
+// Progress tracks when data last arrived on a connection. It distinguishes a slow transfer from a dead
+// peer: over a slow link, one message can take minutes, but its bytes keep arriving.
 type Progress struct {
 	least   int64
 	began   time.Time
@@ -20,13 +19,12 @@ type Progress struct {
 	pending atomic.Int64 // bytes since last
 }
 
-// NewProgress returns a Progress that counts from now. Data counts once at least so
-// many bytes have arrived. With 1, every byte does; with more, the small frames with
-// which a protocol answers by itself don't hide that the program behind it hangs.
+// NewProgress returns a Progress that starts now. Data counts as progress once least bytes have arrived.
+// With 1, every byte counts. A larger value ignores a protocol's automatic acknowledgements, which would
+// hide that the program behind them hangs.
 func NewProgress(least int) *Progress { return &Progress{least: int64(least), began: time.Now()} }
 
-// Of returns conn. What is read from it counts as progress, and so does the new
-// connection.
+// Of wraps conn, so that data read from it counts as progress. The new connection itself counts too.
 func (p *Progress) Of(conn net.Conn) net.Conn {
 	p.last.Store(int64(time.Since(p.began)))
 	return progressing{conn, p}
@@ -71,14 +69,16 @@ type Silence struct {
 	heard func() time.Time
 	over  func()
 
-	mu      sync.Mutex
-	stopped func() // the timer
-	turn    int    // counts the calls of Pause and Resume, which make older timers void
+	mu sync.Mutex
+	// stopped stops the current timer.
+	stopped func()
+	// turn counts the calls of Pause and Resume, each of which invalidates older timers.
+	turn    int
 	resumed time.Time
 }
 
-// NewSilence starts to listen. It calls over when limit has passed since the last
-// Resume and since the last data that heard knows of; heard may be nil.
+// NewSilence starts the timer. It calls over when limit has passed since both the last Resume and the time
+// that heard returns. heard may be nil.
 func NewSilence(limit time.Duration, heard func() time.Time, over func()) *Silence {
 	return NewSilenceOn(sched.Goroutines{}, limit, heard, over)
 }
@@ -90,14 +90,14 @@ func NewSilenceOn(on sched.Scheduler, limit time.Duration, heard func() time.Tim
 	return s
 }
 
-// Pause stops listening, such as while this process is busy and doesn't read.
+// Pause stops the timer, for example while this process is busy and not reading.
 func (s *Silence) Pause() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stop()
 }
 
-// Resume listens again, for the whole time. It also counts as hearing something.
+// Resume restarts the timer with the full limit.
 func (s *Silence) Resume() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,7 +113,7 @@ func (s *Silence) stop() {
 	}
 }
 
-// wait looks again after d. The caller holds s.mu.
+// wait schedules the next check after d. The caller holds s.mu.
 func (s *Silence) wait(d time.Duration) {
 	turn := s.turn
 	s.stopped = s.sched.After(d, func() {
@@ -142,8 +142,8 @@ func (s *Silence) isOver(turn int) bool {
 	return true
 }
 
-// WhileHeard returns a context that ends with the cause when nothing was heard for
-// limit. It is a time limit for transfers, however long they take.
+// WhileHeard returns a context that is canceled with cause when nothing has been heard for limit. It is an
+// idle timeout for transfers of any length.
 func WhileHeard(ctx context.Context, limit time.Duration, heard func() time.Time, cause error) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	silence := NewSilence(limit, heard, func() { cancel(cause) })

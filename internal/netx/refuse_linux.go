@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// settleTime is how long no connection may wait to be accepted before a listener is
-	// closed. Handshakes that had begun finish within it on most networks.
+	// settleTime is how long the accept queue must stay empty before a listener is closed. On most
+	// networks, handshakes in progress finish within that time.
 	settleTime = 20 * time.Millisecond
 	// settleLimit bounds the wait for a program that accepts nothing.
 	settleLimit = time.Second
@@ -22,12 +22,12 @@ const (
 	flagSYN  = 0x02
 )
 
-// Refuse stops new connections to a listener, and returns once those that the system had
-// completed were accepted. Closing the listener then breaks none: the system resets
-// connections that wait to be accepted, and their clients can't know whether a request
-// arrived.
+// Refuse stops new connections to a listener, and returns once the accept queue is empty. Closing the
+// listener then breaks no connection. Otherwise the system would reset the queued connections, and their
+// clients couldn't know whether a request arrived.
 //
-// It needs a TCP listener of Host that somebody accepts from; others are left alone.
+// It works only on a TCP listener of Host on which a goroutine is accepting; other listeners are left
+// alone.
 func Refuse(l net.Listener) {
 	l = unwrapped(l)
 	if s, ok := l.(*streams); ok {
@@ -61,10 +61,10 @@ const nowhere = 1<<31 - 1
 // refuse makes the system refuse new connections to a listening socket. Each step can
 // fail, on old kernels or for lack of privileges; then connections go on arriving.
 func refuse(fd int) {
-	// Packets come from other interfaces than this one, and find no listener.
+	// Bind the socket to a nonexistent interface, so that incoming packets find no listener.
 	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BINDTOIFINDEX, nowhere)
-	// Where several sockets share the port, the system chooses one without looking at its
-	// interface. There, a client whose handshake is dropped tries again after a second.
+	// If several sockets share the port, the system chooses one without checking its interface. This filter
+	// drops the handshake in that case, and the client retries after a second.
 	drop := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: tcpFlags},
 		{Code: unix.BPF_JMP | unix.BPF_JSET | unix.BPF_K, K: flagSYN, Jf: 1},
@@ -83,5 +83,6 @@ func waiting(conn syscall.RawConn) bool {
 	}); err != nil || failed != nil {
 		return false
 	}
-	return info.Unacked > 0 // of a listener: the length of its accept queue
+	// For a listener, Unacked is the length of its accept queue.
+	return info.Unacked > 0
 }

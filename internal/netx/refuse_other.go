@@ -14,9 +14,9 @@ const (
 	settleLimit = time.Second
 )
 
-// Refuse stops new connections at the door of a listener, and returns once those that had
-// reached it were accepted. It does nothing for others: only Linux can stop new TCP
-// connections while it keeps those that wait to be accepted.
+// Refuse stops new connections at a listener's door, and returns once the pending connections have been
+// accepted. It does nothing for other listeners, because only Linux can stop new TCP connections while
+// keeping the queued ones.
 func Refuse(l net.Listener) {
 	l = unwrapped(l)
 	if s, ok := l.(*streams); ok {

@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// sharing lets the listeners of one process share an address on systems whose sockets
-// can't. One socket accepts for all of them, and they take turns.
+// sharing lets the listeners of one process share an address on systems without SO_REUSEPORT. One socket
+// accepts for all the listeners, which take turns.
 type sharing struct {
 	mu      sync.Mutex
 	sockets map[string]*sharedSocket
@@ -20,8 +20,8 @@ type sharedSocket struct {
 	users int // guarded by sharing.mu
 }
 
-// listen returns a listener on an address, which bind binds unless a listener of this
-// process has it.
+// listen returns a listener on an address. It calls bind only if no other listener in this process has the
+// address.
 func (s *sharing) listen(address string, bind func() (net.Listener, error)) (net.Listener, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,16 +12,16 @@ import (
 )
 
 const (
-	// headerTime is how long a client at a door may take for its header, which it sends
-	// with the connection.
+	// headerTime is how long a client at a door may take to send its header, which it does as soon as it
+	// connects.
 	headerTime = 10 * time.Second
 	// maxArriving bounds the connections of a door that wait for Accept. More wait in
 	// the system's queue.
 	maxArriving = 128
 )
 
-// streams is a TCP listener with a door. It accepts connections from the door and, if
-// the machine has the address, from there.
+// streams is a TCP listener with a door. It accepts connections from the door and, if the machine has the
+// address, from a real socket.
 type streams struct {
 	addr  *net.TCPAddr
 	door  *door
@@ -50,7 +50,7 @@ func newStreams(a netip.AddrPort, d *door, real net.Listener) *streams {
 	return l
 }
 
-// adopt accepts connections from a listener on the address itself, too.
+// adopt starts accepting connections from a real listener on the address as well.
 func (l *streams) adopt(real net.Listener) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -62,8 +62,8 @@ func (l *streams) adopt(real net.Listener) {
 	go l.acceptFrom(real, func(conn net.Conn) { l.deliver(conn, nil) })
 }
 
-// acceptFrom accepts until the listener is closed or its deadline has passed. An error, such as too many open
-// files, is for the caller of Accept, who pauses before the next attempt.
+// acceptFrom accepts until the listener is closed or its deadline has passed. It passes other errors, such
+// as too many open files, to the caller of Accept, who pauses before retrying.
 func (l *streams) acceptFrom(ln net.Listener, take func(net.Conn)) {
 	for {
 		conn, err := ln.Accept()

@@ -19,8 +19,8 @@ type ListeningSocket struct {
 	Inode string
 }
 
-// ListeningSockets returns those of all programs in this process's network stack. Nobody
-// notices the question, as a connection would be. Only Linux answers it.
+// ListeningSockets returns the listening sockets of all programs in this process's network stack. Unlike a
+// probe connection, this is invisible to those programs. It works only on Linux.
 func ListeningSockets() ([]ListeningSocket, error) {
 	all, err := readTable("/proc/self/net/tcp")
 	if err != nil {
@@ -42,7 +42,7 @@ func readTable(file string) ([]ListeningSocket, error) {
 	return parseTable(f)
 }
 
-// parseTable reads the kernel's table of TCP sockets. Those that listen come first.
+// parseTable parses the kernel's table of TCP sockets, in which listening sockets come first.
 func parseTable(table io.Reader) (all []ListeningSocket, err error) {
 	const listening = "0A"
 	lines := bufio.NewScanner(table)
@@ -59,8 +59,8 @@ func parseTable(table io.Reader) (all []ListeningSocket, err error) {
 	return all, lines.Err()
 }
 
-// kernelAddress parses an address like 0100007F:01BB. Each group of four bytes is a
-// number of this machine, the port is written as people do.
+// kernelAddress parses an address like 0100007F:01BB. Each group of four address bytes is in the machine's
+// byte order, and the port is big-endian.
 func kernelAddress(text string) (netip.AddrPort, bool) {
 	host, port, _ := strings.Cut(text, ":")
 	b, err := hex.DecodeString(host + port)

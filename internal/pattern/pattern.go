@@ -1,5 +1,5 @@
-// Package pattern compiles regular expressions at their first use. If those of all packages
-// were compiled when the program starts, that would take longer than most commands run.
+// Package pattern compiles regular expressions on first use. Compiling the expressions of all packages at
+// startup would take longer than most commands run.
 package pattern
 
 import (
@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// Lazy returns a function that returns the regular expression. It panics if the text is
-// none; a test of package arch compiles all of them.
+// Lazy returns a function that returns the compiled regular expression. That function panics if text is
+// invalid; a test in package arch compiles every such expression.
 func Lazy(text string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(text) })
 }

@@ -39,17 +39,18 @@ const (
 // CA is the cluster's certificate authority, with its private key. Only nodes that
 // sign have one; others have only ca.pem.
 type CA struct {
-	dir   string
-	certs []*x509.Certificate // of ca.pem; more than one while the CA is rotated
-	cert  *x509.Certificate   // the one that belongs to key
+	dir string
+	// certs holds the certificates in ca.pem. There are several while the CA is being rotated.
+	certs []*x509.Certificate
+	cert  *x509.Certificate // the one that belongs to key
 	key   *ecdsa.PrivateKey
 	pem   []byte
 
 	latest atomic.Pointer[CA] // see current
 }
 
-// current returns the CA as it is on disk by now, since it may have been rotated. If the files can't
-// be read, it is the last one that was there.
+// current returns the CA as it is now on disk, since it may have been rotated. If the files can't be read,
+// it returns the last CA that was read.
 func (c *CA) current() *CA {
 	if now, err := LoadCA(c.dir); err == nil {
 		c.latest.Store(now)
@@ -61,10 +62,11 @@ func (c *CA) current() *CA {
 	return c
 }
 
-// wayBack is what to do about a missing or damaged file of the cluster's CA.
+// wayBack is the advice for a missing or damaged file of the cluster's CA.
 const wayBack = "restore it from a backup, or copy it from the data folder of another node"
 
-// advise adds what to do about a file, unless it only belongs to another user.
+// advise appends advice to an error about a file, unless the only problem is that the file belongs to
+// another user.
 func advise(err error, what string) error {
 	if errors.Is(err, fs.ErrPermission) {
 		return err
@@ -72,8 +74,8 @@ func advise(err error, what string) error {
 	return fmt.Errorf("%w: %s", err, what)
 }
 
-// used reports whether the folder has data that needs an existing CA. Roles create
-// their folders after it.
+// used reports whether the directory contains data that depends on an existing CA. Roles create their
+// subdirectories only after the CA exists.
 func used(dir string) bool {
 	for _, data := range []string{"nodes/*/*", "edges/*/*", "dns/*", "pki/*-*.pem"} {
 		if found, _ := filepath.Glob(filepath.Join(dir, data)); len(found) > 0 { // the pattern is valid
@@ -94,7 +96,7 @@ func Missing(dir string) (names []string) {
 	return names
 }
 
-// CopyKeys copies these files from another data folder. Those that are there already stay.
+// CopyKeys copies the files that all nodes share from another data directory. Existing files are kept.
 func CopyKeys(to, from string) error {
 	if missing := Missing(from); len(missing) > 0 {
 		return fmt.Errorf("missing: %s", strings.Join(missing, ", "))
@@ -127,7 +129,8 @@ func CopyKeys(to, from string) error {
 // with the same CA.
 func LoadOrCreateCA(dir string) (*CA, error) {
 	keyFile, certFile := caKeyFile(dir), caFile(dir)
-	if used(dir) { // in this order, because another process may be creating both
+	// The order of these checks matters, because another process may be creating both the CA and the data.
+	if used(dir) {
 		for _, name := range []string{certFile, keyFile} {
 			if absent(name) {
 				return nil, fmt.Errorf("%s is missing, and the data in this folder was made with it: %s", name, wayBack)
@@ -164,7 +167,7 @@ func LoadOrCreateCA(dir string) (*CA, error) {
 	return ca, nil
 }
 
-// LoadCA reads the CA in dir. It returns an error if there is none, or no key of it.
+// LoadCA reads the CA in dir. It returns an error if the CA or its key is missing.
 func LoadCA(dir string) (*CA, error) {
 	keyFile, certFile := caKeyFile(dir), caFile(dir)
 	key, err := readKey(keyFile)
@@ -190,8 +193,9 @@ func LoadCA(dir string) (*CA, error) {
 	return ca, nil
 }
 
-// renew adds a certificate for the same key to ca.pem, because the one there isn't valid: a clock
-// was wrong when it was made. Who has the old one only goes on to trust the CA as far as that is.
+// renew adds a new certificate for the same key to ca.pem, because the existing certificate is not valid: a
+// clock was wrong when it was created. A process that has only the old certificate trusts the CA only while
+// that certificate is valid.
 func (c *CA) renew() error {
 	der, err := selfSigned(c.key, &c.cert.Subject)
 	if err != nil {
@@ -215,7 +219,7 @@ func (c *CA) PEM() []byte { return slices.Clone(c.current().pem) }
 // Pool returns the certificates that a client of this cluster trusts.
 func (c *CA) Pool() *x509.CertPool { return poolOf(c.current().certs) }
 
-// selfSigned makes a certificate of the CA. Without a subject, the CA is a new one.
+// selfSigned creates a certificate for the CA. A nil subject creates a new CA.
 func selfSigned(key *ecdsa.PrivateKey, subject *pkix.Name) ([]byte, error) {
 	serial, err := newSerial()
 	if err != nil {
@@ -292,11 +296,10 @@ func ServingNames(regions []string) []string {
 	return slices.Compact(names)
 }
 
-// SignServing signs an edge's request (PKCS #10, DER) for a serving certificate and
-// returns the chain, leaf first. The request may contain nothing but ServingNames
-// of the given regions, or of any region if regions is nil, and custom domain names, which
-// domain knows; nil: there are none. An edge therefore can't get a certificate to
-// impersonate anything else.
+// SignServing signs an edge's request (PKCS #10, DER) for a serving certificate and returns the chain, leaf
+// first. The request may contain only the ServingNames of the given regions (of any region if regions is
+// nil), and custom domain names for which domain returns true (none if domain is nil). An edge therefore
+// can't get a certificate to impersonate anything else.
 func (c *CA) SignServing(csr []byte, regions []string, domain func(name string) bool) ([][]byte, error) {
 	req, err := x509.ParseCertificateRequest(csr)
 	if err != nil {
@@ -362,7 +365,8 @@ func servingRegion(name string) (string, bool) {
 	}
 	region, rest, _ := strings.Cut(rest, ".")
 	switch strings.TrimPrefix(rest, "vpce.") {
-	case partition.Of(region).DNSSuffix, "amazonaws.com": // the latter in requests of older edges
+	case partition.Of(region).DNSSuffix, "amazonaws.com":
+		// Older edges request names under amazonaws.com in every partition.
 	default:
 		return "", false
 	}

@@ -45,7 +45,8 @@ func replaceFile(name string, data []byte, mode fs.FileMode) error {
 }
 
 func writeTemp(name string, data []byte, mode fs.FileMode) (temp string, err error) {
-	f, err := os.CreateTemp(filepath.Dir(name), ".new-*") // 0600 from the start
+	// CreateTemp uses mode 0600, so the file is never readable by other users.
+	f, err := os.CreateTemp(filepath.Dir(name), ".new-*")
 	if err != nil {
 		return "", fmt.Errorf("write %s: %w", name, err)
 	}

@@ -9,18 +9,19 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// Soon is how long before its end a certificate needs attention. By then, those that renew
-// themselves have done so.
+// Soon is how long before its expiry a certificate needs attention. Certificates that renew automatically
+// have been renewed by then.
 const Soon = 14 * 24 * time.Hour
 
-// Kinds of certificates in the answers of processes.
+// The kinds of certificates that processes report.
 const (
-	KindRole    = "role"
-	KindCA      = "ca"
-	KindServing = "serving" // of an edge, for the names of APIs
+	KindRole = "role"
+	KindCA   = "ca"
+	// KindServing is an edge's certificate for the host names of APIs.
+	KindServing = "serving"
 )
 
-// Describe says what a certificate is, and where.
+// Describe returns a description of a certificate, including its kind and file.
 func Describe(kind, file string, c *x509.Certificate) *syncv1.Certificate {
 	subject := c.Subject.CommonName
 	if kind == KindServing {
@@ -42,7 +43,8 @@ func (i *Identity) Certificates() []*syncv1.Certificate {
 // Issuer returns the name of the CA that signed the role's certificate.
 func (i *Identity) Issuer() string { return i.now.Load().leaf.Issuer.CommonName }
 
-// ending returns an error if the certificate, or that of the CA, ends soon and does not renew itself.
+// ending returns an error if the role's or the CA's certificate expires soon and is not renewed
+// automatically.
 func (i *Identity) ending(now time.Time) error {
 	m := i.now.Load()
 	switch at := now.Add(Soon); {

@@ -22,8 +22,8 @@ import (
 	"github.com/posternhq/postern/internal/file/textfile"
 )
 
-// reloadInterval is how often Run checks the files. When a wrong clock has been corrected, peers
-// may refuse the certificate for as long.
+// reloadInterval is how often Run checks the files. After a wrong clock is corrected, peers may reject the
+// certificate for up to this long.
 const reloadInterval = 10 * time.Second
 
 // Identity is one role's certificate and key, and the CA that it trusts.
@@ -33,8 +33,9 @@ type Identity struct {
 	caFile   string
 	certFile string
 	keyFile  string
-	renew    func() error // nil where the CA's key is elsewhere
-	volatile bool         // see Volatile
+	// renew is nil if this machine does not have the CA's key.
+	renew    func() error
+	volatile bool // see Volatile
 
 	reloading sync.Mutex // one reload at a time
 	now       atomic.Pointer[material]
@@ -44,12 +45,13 @@ type Identity struct {
 type material struct {
 	caText, certText, keyText []byte
 
-	key      *ecdsa.PrivateKey
-	leaf     *x509.Certificate
-	cert     *tls.Certificate
-	pool     *x509.CertPool
-	cas      []*x509.Certificate
-	caEnds   time.Time // the end of the newest certificate of the CA
+	key  *ecdsa.PrivateKey
+	leaf *x509.Certificate
+	cert *tls.Certificate
+	pool *x509.CertPool
+	cas  []*x509.Certificate
+	// caEnds is the expiry of the CA's newest certificate.
+	caEnds   time.Time
 	verifier *Verifier
 }
 
@@ -125,7 +127,7 @@ func (c *CA) Export(dir string, role Role, id string) (*Identity, error) {
 // Files returns where the certificate, its key and the CA's certificates are.
 func (i *Identity) Files() (cert, key, ca string) { return i.certFile, i.keyFile, i.caFile }
 
-// Expires returns the end of the current certificate.
+// Expires returns the expiry of the current certificate.
 func (i *Identity) Expires() time.Time { return i.now.Load().leaf.NotAfter }
 
 // good reports whether a certificate on disk can be kept.
@@ -145,11 +147,11 @@ func (c *CA) good(certFile, keyFile string, hosts []string) bool {
 	return !slices.ContainsFunc(hosts, func(h string) bool { return leaf.VerifyHostname(h) != nil })
 }
 
-// LoadIdentity reads an identity that was created elsewhere, from its certificate,
-// its key, and the certificates of the CA.
+// LoadIdentity reads an identity that was created elsewhere, from its certificate, its key, and the
+// certificates of the CA.
 //
-// Whoever renews the files replaces one after the other. A certificate that does not match the
-// key may thus be half of a renewal, whose end LoadIdentity awaits.
+// A renewal replaces the files one after the other. If the certificate does not match the key, a renewal
+// may be in progress, so LoadIdentity waits for it to finish.
 func LoadIdentity(certFile, keyFile, caFile string) (*Identity, error) {
 	i := &Identity{certFile: certFile, keyFile: keyFile, caFile: caFile}
 	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
@@ -163,8 +165,8 @@ func LoadIdentity(certFile, keyFile, caFile string) (*Identity, error) {
 	}
 }
 
-// renewalPatience is how long the two files of a renewal may be apart: writing them is slow on
-// a busy disk.
+// renewalPatience is how long LoadIdentity waits for the second file of a renewal. Writing is slow on a
+// busy disk.
 const renewalPatience = 2 * time.Second
 
 var errMismatch = errors.New("does not match the key")
@@ -198,7 +200,8 @@ func (i *Identity) reload() error {
 	if err != nil {
 		return fmt.Errorf("read key: %w", err)
 	}
-	if old := i.now.Load(); old != nil && bytes.Equal(old.caText, caText) && bytes.Equal(old.certText, certText) && bytes.Equal(old.keyText, keyText) {
+	if old := i.now.Load(); old != nil && bytes.Equal(old.caText, caText) &&
+		bytes.Equal(old.certText, certText) && bytes.Equal(old.keyText, keyText) {
 		return nil
 	}
 	key, err := parseKey(i.keyFile, keyText)
@@ -238,8 +241,8 @@ func (i *Identity) reload() error {
 	return nil
 }
 
-// Run picks up renewed files, and renews the certificate in time, until ctx ends.
-// It passes errors to report, if given, and tries again. What ends soon it reports daily.
+// Run picks up renewed files, and renews the certificate in time, until ctx is done. It passes errors to
+// report, if that is not nil, and retries. It reports certificates that expire soon once a day.
 func (i *Identity) Run(ctx context.Context, report func(error)) error {
 	every := reloadInterval
 	if i.volatile {

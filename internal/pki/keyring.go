@@ -25,11 +25,11 @@ const (
 // this keyring lacks: its file is not the one with which the secret was sealed.
 var ErrSealed = errors.New("sealed with a key that is not in the file of sealing keys")
 
-// Keyring encrypts secrets that are stored on disk. There are two kinds: that of
-// the control plane (CA.Keyring), and that of each role's cache (Identity.Keyring).
+// Keyring encrypts secrets that are stored on disk. The control plane has one keyring (CA.Keyring), and
+// each role has another for its cache (Identity.Keyring).
 //
-// The first key in the file seals, and all of them open. To rotate, put a new key
-// in front of the old ones.
+// The first key in the file encrypts, and every key can decrypt. To rotate, put a new key in front of the
+// old ones.
 type Keyring struct {
 	file string
 	keys []sealingKey
@@ -48,7 +48,8 @@ func (c *CA) Keyring() (*Keyring, error) {
 	name := sealingKeyFile(c.dir)
 	// A node's log is created after this file, and the secrets in it need the key.
 	logs, _ := filepath.Glob(filepath.Join(c.dir, "nodes", "*", "raft.db"))
-	old, _ := filepath.Glob(filepath.Join(c.dir, "nodes", "*", "log")) // of an earlier version
+	// Earlier releases stored the log under this name.
+	old, _ := filepath.Glob(filepath.Join(c.dir, "nodes", "*", "log"))
 	if len(logs)+len(old) > 0 && absent(name) {
 		return nil, fmt.Errorf("%s is missing, and the secrets in this folder are encrypted with it: %s", name, wayBack)
 	}
@@ -143,7 +144,7 @@ func newSealingKey(key []byte) (sealingKey, error) {
 	return sealingKey{id: hex.EncodeToString(sum[:8]), aead: aead}, nil
 }
 
-// KeyID returns the id of the key that seals.
+// KeyID returns the ID of the key that Seal uses.
 func (k *Keyring) KeyID() string { return k.keys[0].id }
 
 // Seal encrypts a secret. Only Open with the same place can decrypt it. place names

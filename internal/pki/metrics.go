@@ -6,8 +6,8 @@ var expiry = prometheus.NewDesc("postern_pki_certificate_expiry_timestamp_second
 	"When a certificate in use ends, in Unix time: the one of the role, and that of the CA.",
 	[]string{"role", "id", "certificate"}, nil)
 
-// Expiries collects when the certificates of some identities end, those of their
-// CAs included. A process registers one collector for all its identities.
+// Expiries exports the expiry times of some identities' certificates, including those of their CAs. A
+// process registers one collector for all its identities.
 type Expiries []*Identity
 
 // Describe implements prometheus.Collector.

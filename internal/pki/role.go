@@ -10,7 +10,7 @@ import (
 // Role is the role of a certificate's holder in the cluster.
 type Role string
 
-// The roles of a cluster. RoleClient is a person or tool, without a place of its own.
+// The roles of a cluster. RoleClient is a person or tool, which is not a member of the cluster.
 const (
 	RoleServer Role = "server"
 	RoleEdge   Role = "edge"

@@ -11,13 +11,13 @@ import (
 	"slices"
 )
 
-// The CA is rotated in three steps, between which the files are copied to all machines. Every
-// process follows its files, so at each moment all trust whatever CA a certificate is from.
+// The CA is rotated in three steps, and the files are copied to all machines after each step. Every process
+// reloads its files, so at every moment all processes trust the CA of every certificate in use.
 
 func nextKeyFile(dir string) string { return filepath.Join(dir, "pki", "ca-next.key") }
 
-// AddCA creates the CA that is to follow the one in dir, and adds its certificate to ca.pem. The
-// old one goes on signing. A repetition changes nothing. AddCA returns the names of both.
+// AddCA creates the successor of the CA in dir, and adds its certificate to ca.pem. The old CA continues to
+// sign. Calling AddCA again changes nothing. It returns the names of both CAs.
 func AddCA(dir string) (old, next string, err error) {
 	ca, err := LoadCA(dir)
 	if err != nil {
@@ -44,7 +44,7 @@ func AddCA(dir string) (old, next string, err error) {
 	return old, cert.Subject.CommonName, replaceFile(caFile(dir), append(bytes.Clone(ca.pem), encodeCertificates(der)...), 0o644)
 }
 
-// Next returns the name of the CA that AddCA has made, or "" if no other is to follow.
+// Next returns the name of the CA that AddCA created, or "" if there is no successor.
 func Next(dir string) (string, error) {
 	key, err := readKey(nextKeyFile(dir))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -64,8 +64,8 @@ func Next(dir string) (string, error) {
 	return certs[at].Subject.CommonName, nil
 }
 
-// UseNextCA makes the CA that AddCA has made the one that signs. The roles whose certificates come
-// from this folder get new ones within seconds.
+// UseNextCA makes the CA that AddCA created the signing CA. The roles whose certificates come from this
+// directory get new ones within seconds.
 func UseNextCA(dir string) error {
 	if err := os.Rename(nextKeyFile(dir), caKeyFile(dir)); err != nil {
 		return fmt.Errorf("use the next CA: %w", err)

@@ -47,7 +47,8 @@ func (i *Identity) Verify(domain int32, index uint64, setHash, sig, certDER []by
 // Verifier checks the signatures of snapshots.
 type Verifier struct {
 	pool *x509.CertPool
-	last atomic.Pointer[signer] // signers change rarely
+	// last caches the most recently verified signer, since signers rarely change.
+	last atomic.Pointer[signer]
 }
 
 // signer is a certificate that has been verified.
@@ -82,9 +83,11 @@ func (v *Verifier) signerKey(der []byte) (*ecdsa.PublicKey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("parse signer's certificate: %w", err)
 	}
-	// At its beginning there may have been no CA yet: a node's clock was behind.
+	// Also try the end of the validity period. If a node's clock was behind, the certificate may start
+	// before the CA's does.
 	for _, at := range []time.Time{cert.NotBefore, cert.NotAfter} {
-		if _, err = cert.Verify(x509.VerifyOptions{Roots: v.pool, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}); err == nil {
+		options := x509.VerifyOptions{Roots: v.pool, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
+		if _, err = cert.Verify(options); err == nil {
 			break
 		}
 	}

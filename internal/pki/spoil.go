@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Flaw is what is wrong with a certificate that Spoil makes.
+// Flaw is a defect that Spoil gives a certificate.
 type Flaw string
 
 // The flaws.
@@ -15,15 +15,15 @@ const (
 	WrongName Flaw = "wrong-name"
 )
 
-// stranger is whom a certificate with the wrong name names. No process has this id, and a
-// node can't have the role.
+// stranger is the ID in a certificate with the wrong name. No process has this ID, and the certificate's
+// role is not valid for a node.
 const stranger = "stranger"
 
 // volatileInterval is how often a volatile Identity looks at its files.
 const volatileInterval = 250 * time.Millisecond
 
-// Spoil replaces the certificate that Export has made in a folder by one with a flaw, which
-// the cluster refuses. Another Export puts a good one back.
+// Spoil replaces the certificate that Export wrote to dir with a flawed certificate, which the cluster
+// rejects. Calling Export again restores a valid one.
 func (c *CA) Spoil(dir string, role Role, id string, flaw Flaw) error {
 	base := filepath.Join(dir, string(role)+"-"+id)
 	switch flaw {
@@ -35,6 +35,6 @@ func (c *CA) Spoil(dir string, role Role, id string, flaw Flaw) error {
 	return fmt.Errorf("flaw %q: must be %s or %s", flaw, Expired, WrongName)
 }
 
-// Volatile makes Run follow the files at once, whatever they contain: a process under test
-// uses a spoiled certificate. It must be called before Run.
+// Volatile makes Run reload the files promptly and accept any content, so that a process under test uses a
+// flawed certificate. It must be called before Run.
 func (i *Identity) Volatile() { i.volatile = true }

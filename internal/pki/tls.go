@@ -17,7 +17,8 @@ import (
 func (i *Identity) ServerTLS(alpn ...string) *tls.Config {
 	cfg := &tls.Config{
 		Time: clock.Now, MinVersion: tls.VersionTLS13, NextProtos: alpn, ClientAuth: tls.VerifyClientCertIfGiven,
-		// Small records help pages to appear early. Snapshots need few system calls.
+		// Small records only help web pages render early, whereas snapshots benefit from fewer system
+		// calls.
 		DynamicRecordSizingDisabled: true,
 	}
 	fixed := cfg.Clone()
@@ -75,7 +76,13 @@ func verifyPeer(state tls.ConnectionState, pool *x509.CertPool, peers []Role) er
 	for _, c := range state.PeerCertificates[1:] {
 		rest.AddCert(c)
 	}
-	if _, err := leaf.Verify(x509.VerifyOptions{CurrentTime: clock.Now(), Roots: pool, Intermediates: rest, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}); err != nil {
+	options := x509.VerifyOptions{
+		CurrentTime:   clock.Now(),
+		Roots:         pool,
+		Intermediates: rest,
+		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+	}
+	if _, err := leaf.Verify(options); err != nil {
 		if errors.As(err, new(x509.UnknownAuthorityError)) {
 			return fmt.Errorf("verify peer: %w: it has another CA than this process, whose ca.pem must be that of the cluster", err)
 		}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Valid returns an error if clients refuse a certificate because of the time.
+// Valid returns an error if a certificate has expired or is not yet valid.
 func Valid(c *x509.Certificate, now time.Time) error {
 	if now.Before(c.NotBefore) || now.After(c.NotAfter) {
 		return fmt.Errorf("the certificate is valid from %s to %s, and it is %s: is a clock wrong?",
@@ -18,8 +18,8 @@ func Valid(c *x509.Certificate, now time.Time) error {
 // Issued returns when a role's certificate was made.
 func Issued(c *x509.Certificate) time.Time { return c.NotBefore.Add(leafBackdate) }
 
-// Due reports whether a certificate has to be replaced: it is in the last third of its life, or
-// that has yet to begin, because a clock was ahead when it was made.
+// Due reports whether a certificate must be replaced. That is the case in the last third of its lifetime,
+// and if it is not valid yet because a clock was ahead when it was created.
 func Due(c *x509.Certificate, now time.Time) bool {
 	return now.Before(c.NotBefore) || now.After(c.NotAfter.Add(-c.NotAfter.Sub(c.NotBefore)/3))
 }

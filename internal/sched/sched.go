@@ -1,11 +1,10 @@
-// Package sched starts tasks and lets them wait. Components that take a Scheduler run on
-// goroutines and real time, and in a simulation on virtual time, one task at a time, in an
-// order that a seed repeats.
+// Package sched abstracts starting tasks and waiting. A component that takes a Scheduler normally runs on
+// goroutines and real time. In a simulation it runs on virtual time, one task at a time, in an order that a
+// seed determines.
 //
-// A component keeps to four rules, so that it can be simulated. It starts goroutines only
-// by Go, and waits only by Wait, or in a call that it was given, such as one over the
-// network. It holds no lock meanwhile. It measures time by Now. And what it decides at
-// random comes from Below, or from another source in its Config.
+// To be simulated, a component must follow four rules. It starts goroutines only with Go, and blocks only
+// in Wait or in an injected call, such as a network call. It holds no lock while it blocks. It measures
+// time with Now. It takes random numbers from Below, or from another source in its Config.
 package sched
 
 import (
@@ -16,27 +15,27 @@ import (
 
 // Scheduler starts tasks and lets them wait.
 type Scheduler interface {
-	// Now returns the time, to measure how much of it passes. It is not the time of day.
+	// Now returns a time for measuring durations. It is not the time of day.
 	Now() time.Time
 	// Go starts a task.
 	Go(task func())
 	// After calls f in a task of its own when d has passed, unless stop was called.
 	After(d time.Duration, f func()) (stop func())
-	// Wait returns the number of the first channel that receives or is closed, Late when d
-	// has passed, or Ended when ctx has ended. A negative d means forever. There can be three
-	// channels, of which some may be nil.
+	// Wait returns the index of the first channel that receives or is closed, Late when d has passed, or
+	// Ended when ctx is done. A negative d means forever. It accepts up to three channels, any of which may
+	// be nil.
 	Wait(ctx context.Context, d time.Duration, on ...<-chan struct{}) int
 	// Below returns a random number from 0 to n-1.
 	Below(n int64) int64
 }
 
-// What Wait returns if no channel has received.
+// The results of Wait if no channel has received.
 const (
 	Late  = -1
 	Ended = -2
 )
 
-// Forever is for Wait.
+// Forever makes Wait block without a timeout.
 const Forever time.Duration = -1
 
 // Or returns the scheduler, or goroutines on real time if it is nil.
@@ -91,12 +90,12 @@ func (Goroutines) Wait(ctx context.Context, d time.Duration, on ...<-chan struct
 	}
 }
 
-// Sleep waits for d of real time. It returns false if ctx ends before.
+// Sleep waits for d of real time. It returns false if ctx is done first.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	return Goroutines{}.Wait(ctx, max(d, 0)) == Late
 }
 
-// Signal wakes who waits for a channel of capacity 1, now or later.
+// Signal wakes the current or next receiver on a channel of capacity 1. It never blocks.
 func Signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -107,7 +106,7 @@ func Signal(c chan<- struct{}) {
 // Pause waits for d, or until ctx ends.
 func Pause(ctx context.Context, s Scheduler, d time.Duration) { s.Wait(ctx, max(d, 0)) }
 
-// Around returns a random time from half of d to one and a half.
+// Around returns a random duration between 0.5 and 1.5 times d.
 func Around(s Scheduler, d time.Duration) time.Duration {
 	return d/2 + time.Duration(s.Below(int64(max(d, 1))))
 }
@@ -132,7 +131,7 @@ type Group struct {
 	n     int
 }
 
-// NewGroup returns a group for up to so many tasks.
+// NewGroup returns a group for at most the given number of tasks.
 func NewGroup(s Scheduler, most int) *Group { return &Group{s: s, ended: make(chan struct{}, most)} }
 
 // Go starts a task of the group.

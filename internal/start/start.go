@@ -1,12 +1,12 @@
-// Package start lets the program start faster: before a command runs, hardly any garbage is collected.
-// What packages make for themselves is used until the end, and many commands end soon.
+// Package start speeds up startup by suppressing most garbage collection until a command runs. The data
+// that packages allocate during initialization stays live anyway, and many commands exit quickly.
 //
-// It imports next to nothing, so that Go initializes it before most packages.
+// The package has almost no imports, so that Go initializes it before most other packages.
 package start
 
 import "runtime/debug"
 
 var usual = debug.SetGCPercent(400)
 
-// Over ends the start.
+// Over restores normal garbage collection.
 func Over() { debug.SetGCPercent(usual) }

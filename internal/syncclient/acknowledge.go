@@ -8,9 +8,8 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// acks returns the acknowledgements that are due: an Ack or a Nack for the
-// installed version or, with ManualAck, those for what this stream has not
-// acknowledged yet.
+// acks returns the acknowledgements that are due. That is an Ack or a Nack for the installed version or,
+// with ManualAck, for the place versions that this stream has not acknowledged yet.
 func (s *stream) acks() []*syncv1.SubscribeRequest {
 	c := s.c
 	c.mu.Lock()
@@ -37,10 +36,9 @@ func (s *stream) acks() []*syncv1.SubscribeRequest {
 	return []*syncv1.SubscribeRequest{s.ack(versions...)}
 }
 
-// manualAcks returns one Ack for all places and a Nack for each place that lacks
-// something. To a server, an Ack means that nothing is lacking of any version that
-// the place has acknowledged. So a place that lacks part of a version sends no more
-// of them, and until then its Ack precedes its Nack. The caller holds c.mu.
+// manualAcks returns one Ack for all places, and a Nack for each place that has rejections. To a server, an
+// Ack means that the place has every resource of every version up to the acknowledged one. So a place with
+// rejections acknowledges no later version, and its last Ack precedes its Nack. The caller holds c.mu.
 func (s *stream) manualAcks() (list []*syncv1.SubscribeRequest) {
 	var versions []*syncv1.PlaceVersion
 	for _, id := range slices.Sorted(maps.Keys(s.c.shown)) {
@@ -73,7 +71,7 @@ func (c *Client) lacks() []delivery.Rejection {
 	return c.cfg.Lacks()
 }
 
-// ack returns an Ack, a heartbeat if there are no versions.
+// ack returns an Ack. Without versions, it serves as a heartbeat.
 func (s *stream) ack(versions ...*syncv1.PlaceVersion) *syncv1.SubscribeRequest {
 	return &syncv1.SubscribeRequest{Message: &syncv1.SubscribeRequest_Ack{Ack: &syncv1.Ack{
 		Versions: versions, SentAt: uint64(s.c.cfg.Clock()), Degraded: s.c.Degraded(),

@@ -24,7 +24,8 @@ func (c *Client) outgrown() bool {
 	return c.promised > 0 && (c.bound() == 0 || c.bound() > c.promised)
 }
 
-// promise stores a shorter bound before it is registered.
+// promise stores this process's bound, if it is shorter than the stored one, before the bound is
+// registered.
 func (c *Client) promise() error {
 	if bound := c.bound(); bound > 0 && (c.promised == 0 || bound < c.promised) {
 		return c.setPromised(bound)

@@ -62,14 +62,16 @@ var (
 type cache struct {
 	envelope *envelope
 	f        fault.File
-	size     int64 // of the file: magic and all frames written so far
-	base     int64 // size of the full snapshot
+	// size is the size of the file: the magic number and all frames written so far.
+	size int64
+	base int64 // size of the full snapshot
 }
 
 // envelope seals the frames of one carrier's cache.
 type envelope struct {
 	sealer Sealer
-	place  string // frames of other carriers or domains do not decrypt
+	// place is authenticated with each frame, so frames of other carriers or domains fail to decrypt.
+	place string
 }
 
 func (e *envelope) seal(m *syncv1.CachedSnapshot) (*syncv1.SealedFrame, error) {
@@ -193,7 +195,10 @@ func (c *cache) append(durable bool, list ...*syncv1.CachedSnapshot) error {
 }
 
 // replaceCache writes a new file and atomically replaces the old one, which may be nil, with it.
-func replaceCache(files durable.Files, dir string, faults *fault.Set, e *envelope, old *cache, write func(put func(*syncv1.CachedSnapshot) error) error) (_ *cache, err error) {
+func replaceCache(
+	files durable.Files, dir string, faults *fault.Set, e *envelope, old *cache,
+	write func(put func(*syncv1.CachedSnapshot) error) error,
+) (_ *cache, err error) {
 	c := &cache{envelope: e}
 	path := filepath.Join(dir, cacheFile)
 	temp := path + ".new"
@@ -317,7 +322,8 @@ func (c *Client) compact(ch *change) error {
 	for name, hash := range c.set.hashes {
 		wanted.hashes[name] = hash
 	}
-	wanted.commit(&change{update: delivery.Update{Index: ch.update.Index, Changed: ch.update.Changed, Removed: ch.update.Removed}, sum: ch.sum})
+	update := delivery.Update{Index: ch.update.Index, Changed: ch.update.Changed, Removed: ch.update.Removed}
+	wanted.commit(&change{update: update, sum: ch.sum})
 	old := io.NewSectionReader(c.cache.f, 0, c.cache.size)
 	fresh, err := replaceCache(c.cfg.Files, c.cfg.Dir, c.cfg.Faults, c.envelope, c.cache, func(put func(*syncv1.CachedSnapshot) error) error {
 		in, err := readFrames(old, c.cache.size, c.envelope)
@@ -352,7 +358,10 @@ func (c *Client) compact(ch *change) error {
 		if len(wanted.hashes) > 0 {
 			return fmt.Errorf("%d resources are missing", len(wanted.hashes))
 		}
-		part.More, part.SetHash, part.Signature, part.Signer = false, last.GetSetHash(), last.GetSignature(), last.GetSigner()
+		part.More = false
+		part.SetHash = last.GetSetHash()
+		part.Signature = last.GetSignature()
+		part.Signer = last.GetSigner()
 		return put(&syncv1.CachedSnapshot{Domain: c.cfg.Domain, Snapshot: part})
 	})
 	if err != nil {

@@ -38,39 +38,39 @@ type Config struct {
 	Places  []Place
 	// VPCs limits endpoints and security groups to these VPCs; empty means all.
 	VPCs []string
-	// Kinds are the kinds of resources that Install knows besides those of the first
-	// release. The client receives no others.
+	// Kinds lists the kinds of resources that Install supports in addition to those of the first release.
+	// The client receives no other kinds.
 	Kinds []string
 	// Dir is the data folder, created if absent. If it is empty, everything stays in memory.
 	Dir   string
 	Files durable.Files // the file system of Dir; nil: that of this machine
 	// Seal encrypts the cache in Dir. It is required with Dir.
 	Seal Sealer
-	// Faults are those of the disk with Dir; nil: there are none.
+	// Faults injects disk faults into operations on Dir. It may be nil.
 	Faults *fault.Set
 	// Servers lists the addresses of control-plane nodes. The client uses one at a time.
 	Servers []string
-	// Dial connects to one of them. A connection that is an io.Closer is closed after use.
+	// Dial connects to one of the Servers. A connection that is an io.Closer is closed after use.
 	Dial func(address string) (grpc.ClientConnInterface, error)
 	// Verify checks the signature of a set hash.
 	Verify func(domain int32, index uint64, setHash, signature, signer []byte) error
 	// Install applies an update and returns all resources that are not in use in
 	// their newest form, including those of earlier updates.
 	Install func(delivery.Update) []delivery.Rejection
-	// Lacks returns the resources that are installed, but not in force, since something on this
-	// machine prevents it. They are reported as rejected for as long. nil: there are none.
+	// Lacks returns the resources that are installed but not in effect because of a problem on this
+	// machine. They are reported as rejected while that lasts. Lacks may be nil.
 	Lacks func() []delivery.Rejection
 	// ManualAck disables the acknowledgement of installed updates. The owner calls Ack instead.
 	ManualAck bool
-	// Degraded says what else keeps the process from doing all that it should,
-	// although it serves; empty or nil: nothing.
+	// Degraded describes any other function that is unavailable although the process is serving. It may be
+	// nil, and returns "" if the process is healthy.
 	Degraded func() string
 	// Answer answers a question of the control plane. It may block. The question
 	// stays unanswered if Answer is nil or returns nil.
 	Answer func(*syncv1.Query) *syncv1.Answer
-	// Certificates are those of the process.
+	// Certificates returns the process's certificates.
 	Certificates func() []*syncv1.Certificate
-	// Usage is what the process counts, if it does.
+	// Usage supplies the process's usage reports. It may be nil.
 	Usage Usage
 
 	Logger *slog.Logger // nil: discards
@@ -86,8 +86,7 @@ type Config struct {
 	Silence time.Duration
 	// MaxBackoff bounds the pause between attempts. Default 5 s.
 	MaxBackoff time.Duration
-	// Mend is the pause before the first attempt to write a lost cache anew.
-	// Default 5 s.
+	// Mend is the delay before the first attempt to rebuild a lost cache. Default 5 s.
 	Mend time.Duration
 }
 
@@ -115,7 +114,8 @@ type PlaceVersion struct {
 type Client struct {
 	cfg      Config
 	instance string
-	removed  bool // as recorded in the folder
+	// removed is true if the data directory records that the place was removed.
+	removed  bool
 	envelope *envelope
 
 	// Only Run's goroutine uses these four.
@@ -126,14 +126,16 @@ type Client struct {
 
 	degraded atomic.Pointer[string] // nil: not degraded
 
-	index atomic.Uint64 // written under mu, with rejected
-	echo  atomic.Int64  // clock reading at which the data was known to be current; 0 if never
+	// index is written under mu, together with rejected.
+	index atomic.Uint64
+	echo  atomic.Int64 // clock reading at which the data was known to be current; 0 if never
 
 	mu       sync.Mutex
 	places   []Place
 	rejected map[string]string
-	shown    map[string]PlaceVersion // what was passed to Ack, by place
-	stream   *stream                 // the open stream, or nil
+	// shown holds the latest version that was passed to Ack for each place.
+	shown  map[string]PlaceVersion
+	stream *stream // the open stream, or nil
 }
 
 // New returns a Client and opens its data folder. It starts nothing.
@@ -172,7 +174,13 @@ func New(cfg Config) (*Client, error) {
 	cfg.Silence = cmp.Or(cfg.Silence, 5*time.Second)
 	cfg.MaxBackoff = cmp.Or(cfg.MaxBackoff, 5*time.Second)
 	cfg.Mend = cmp.Or(cfg.Mend, 5*time.Second)
-	c := &Client{cfg: cfg, envelope: &envelope{cfg.Seal, fmt.Sprintf("cache of %s, %s", cfg.Carrier, cfg.Domain)}, set: newSet(), places: slices.Clone(cfg.Places), shown: map[string]PlaceVersion{}}
+	c := &Client{
+		cfg:      cfg,
+		envelope: &envelope{cfg.Seal, fmt.Sprintf("cache of %s, %s", cfg.Carrier, cfg.Domain)},
+		set:      newSet(),
+		places:   slices.Clone(cfg.Places),
+		shown:    map[string]PlaceVersion{},
+	}
 	if cfg.Usage != nil {
 		cfg.Usage.Wake(c.wake)
 	}
@@ -270,7 +278,8 @@ func (c *Client) Run(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return nil
 		case errors.Is(err, ErrRemoved):
-			c.closeCache() // Windows removes no open file
+			// Windows cannot remove an open file.
+			c.closeCache()
 			if err := markRemoved(c.cfg.Files, c.cfg.Dir); err != nil {
 				return errors.Join(ErrRemoved, err)
 			}

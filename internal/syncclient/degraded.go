@@ -10,15 +10,15 @@ import (
 	"github.com/posternhq/postern/internal/file/durable"
 )
 
-// A client whose disk fails continues to serve: taking it out of service would
-// turn a full disk into an outage. But after a restart it would have nothing to
-// serve until it reaches the control plane. So it says that it is degraded, on the
-// stream, in its log and in its owner's metrics, and writes the cache anew once the
-// disk allows it. The client does not hold the resources, so it asks for all of them.
+// A client whose disk fails continues to serve, because taking it out of service would turn a full disk
+// into an outage. After a restart, however, it would have nothing to serve until it reaches the control
+// plane. So it reports that it is degraded, on the stream, in its log and in its owner's metrics, and
+// rebuilds the cache once the disk works again. The client does not hold the resources in memory, so it
+// requests all of them again.
 
 const (
-	// mendMost bounds the pause between attempts to write a new cache. It doubles
-	// from Config.Mend on, since each attempt may transfer a full snapshot.
+	// mendMost limits the delay between attempts to rebuild the cache. The delay starts at Config.Mend and
+	// doubles, since each attempt may transfer a full snapshot.
 	mendMost = 5 * time.Minute
 	// probeSize is how much must fit on the disk before all resources are requested.
 	probeSize = 64 << 10
@@ -26,13 +26,14 @@ const (
 
 // mending is the state of a lost cache. The zero value means that none was lost.
 type mending struct {
-	at    time.Time // of the next attempt
+	// at is the time of the next attempt.
+	at    time.Time
 	pause time.Duration
 	ask   bool // the next Hello asks for all resources
 }
 
-// Degraded says what keeps the client from doing all that it should, although it
-// serves. It is empty if nothing does.
+// Degraded describes any function that is unavailable although the client is serving. It is empty if the
+// client is healthy.
 func (c *Client) Degraded() string {
 	var reasons []string
 	if reason := c.degraded.Load(); reason != nil {
@@ -66,7 +67,9 @@ func (c *Client) mended() {
 // new cache.
 func (c *Client) mends() bool {
 	if c.mending.at.IsZero() || c.mending.ask || c.cfg.Sched.Now().Before(c.mending.at) {
-		return false // not lost, already asked for, which can take many messages, or too early
+		// The cache is not lost, the resources were already requested and may still be arriving, or it is
+		// too early.
+		return false
 	}
 	probe := filepath.Join(c.cfg.Dir, cacheFile+".probe")
 	err := c.cfg.Faults.Disk(fault.Write).Err

@@ -15,20 +15,17 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// A server that has lost the contact with the cluster's leader says so (see
-// syncv1.Current). The client then asks the other servers, and moves to the first
-// one that has contact. If none has, it stays: the server still sends what it has,
-// and is as likely as any other to find the leader again.
+// A server reports when it has lost contact with the cluster's leader (see syncv1.Current). The client then
+// asks the other servers, and moves to the first that has contact. If none has, the client stays: its
+// server still sends the data that it has, and is as likely as any other to find the leader again.
 
 const (
 	// askPatience limits how long a server may take to say whether it has contact.
 	askPatience = 2 * time.Second
-	// settling is up to how long a client waits before it moves. When a new leader is
-	// elected, nodes find it within milliseconds of each other, and their clients
-	// should not all run to the first.
+	// settling is the maximum delay before a client moves. After an election, nodes find the new leader
+	// within milliseconds of each other, and their clients should not all move to the first of them.
 	settling = 200 * time.Millisecond
-	// askAgain and askAgainMost are the least and the greatest pause between two
-	// searches without result.
+	// askAgain and askAgainMost are the minimum and maximum delay between unsuccessful searches.
 	askAgain     = 250 * time.Millisecond
 	askAgainMost = 2 * time.Second
 )
@@ -38,7 +35,7 @@ type movedError struct{ to int } // index in Config.Servers
 
 func (movedError) Error() string { return "the server has lost the contact with the cluster's leader" }
 
-// setCutOff records what the server says about its contact.
+// setCutOff records whether the server has lost contact with the leader.
 func (s *stream) setCutOff(cutOff bool) {
 	if s.cutOff.Swap(cutOff) || !cutOff {
 		return
@@ -46,8 +43,8 @@ func (s *stream) setCutOff(cutOff bool) {
 	sched.Signal(s.lost)
 }
 
-// look ends the stream when its server is cut off and another one is not. It
-// returns when ctx ends.
+// look closes the stream if its server is cut off from the leader and another server is not. It returns
+// when ctx is done.
 func (s *stream) look(ctx context.Context) {
 	on := s.c.cfg.Sched
 	for on.Wait(ctx, sched.Forever, s.lost) != sched.Ended {
@@ -70,7 +67,8 @@ func (s *stream) look(ctx context.Context) {
 func (c *Client) inContact(ctx context.Context, except int) (server int, found bool) {
 	ctx, cancel := sched.WithTimeout(ctx, c.cfg.Sched, askPatience, nil)
 	defer cancel()
-	var first atomic.Int64 // the server, plus 1
+	// first is the index of the server plus 1, so that 0 means none.
+	var first atomic.Int64
 	answers := make(chan struct{}, len(c.cfg.Servers))
 	for i := range c.cfg.Servers {
 		c.cfg.Sched.Go(func() {
@@ -98,7 +96,7 @@ func (c *Client) hasContact(ctx context.Context, address string) bool {
 		defer closer.Close()
 	}
 	answer, err := healthv1.NewHealthClient(conn).Check(ctx, &healthv1.HealthCheckRequest{Service: syncv1.EdgeSync_ServiceDesc.ServiceName})
-	// An older node knows only that it runs. That is better than to be cut off.
+	// An older node can't report whether it has contact. It is running, which is better than being cut off.
 	if code := status.Code(err); code == codes.NotFound || code == codes.Unimplemented {
 		return true
 	}

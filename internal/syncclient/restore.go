@@ -195,7 +195,9 @@ func (c *Client) restore() error {
 	c.set = out.set
 	updates := out.updates()
 	if c.cfg.ManualAck && len(updates) > 1 {
-		updates[0].Index = 0 // else a place could acknowledge the version without what the second brings
+		// Give the first update no version, or a place could acknowledge the version before it has the
+		// second update.
+		updates[0].Index = 0
 	}
 	for _, u := range updates {
 		c.use(u)

@@ -62,7 +62,10 @@ func (a *assembly) add(s *syncv1.Snapshot) (whole []*syncv1.Snapshot, err error)
 
 // verify checks a snapshot against the current set, without changing it, and
 // returns the resulting change.
-func (s *set) verify(domain syncv1.Domain, parts []*syncv1.Snapshot, signed func(domain int32, index uint64, setHash, signature, signer []byte) error) (*change, error) {
+func (s *set) verify(
+	domain syncv1.Domain, parts []*syncv1.Snapshot,
+	signed func(domain int32, index uint64, setHash, signature, signer []byte) error,
+) (*change, error) {
 	last := parts[len(parts)-1]
 	ch := &change{parts: parts, update: delivery.Update{Index: last.GetIndex(), Full: last.GetFull()}}
 	if last.GetIndex() == 0 {

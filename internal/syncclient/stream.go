@@ -38,20 +38,26 @@ type stream struct {
 	wake   chan struct{} // capacity 1
 	server int           // index in Config.Servers
 	cutOff atomic.Bool   // the server has lost the contact with the leader
-	lost   chan struct{} // capacity 1: cutOff became true
+	// lost signals that cutOff became true. Its capacity is 1.
+	lost chan struct{}
 
-	asked chan struct{} // capacity 1: there are questions
+	// asked signals that there are questions. Its capacity is 1.
+	asked chan struct{}
 
 	mu      sync.Mutex
 	queries []*syncv1.Query  // pending questions
 	answers []*syncv1.Answer // answers to send
 	due     bool             // an acknowledgement is due
 	refusal *refusal
-	told    map[string]PlaceVersion // with ManualAck, what this stream has acknowledged, by place
+	// told holds the version that this stream has acknowledged for each place. It is used with ManualAck.
+	told map[string]PlaceVersion
 
-	counts   atomic.Bool          // the server takes reports of usage
-	reported *edgev1.Usage        // the last one that was sent; only for send
-	lacks    []delivery.Rejection // those of Config.Lacks that were sent; only for send
+	// counts is true if the server accepts usage reports.
+	counts atomic.Bool
+	// reported is the last usage report that was sent. Only send uses it.
+	reported *edgev1.Usage
+	// lacks is the last result of Config.Lacks that was sent. Only send uses it.
+	lacks []delivery.Rejection
 }
 
 // refusal is the refusal of a whole snapshot.
@@ -89,8 +95,14 @@ func (c *Client) follow(ctx context.Context, at int) (spoke bool, err error) {
 		return false, fmt.Errorf("subscribe at %s: %w", server, err)
 	}
 	s := &stream{
-		c: c, rpc: rpc, cancel: cancel, server: at, wake: make(chan struct{}, 1), lost: make(chan struct{}, 1), told: map[string]PlaceVersion{},
-		asked: make(chan struct{}, 1),
+		c:      c,
+		rpc:    rpc,
+		cancel: cancel,
+		server: at,
+		wake:   make(chan struct{}, 1),
+		lost:   make(chan struct{}, 1),
+		told:   map[string]PlaceVersion{},
+		asked:  make(chan struct{}, 1),
 	}
 	c.mu.Lock()
 	c.stream = s
@@ -130,7 +142,13 @@ func (c *Client) hello() *syncv1.Hello {
 	}
 	for _, p := range c.places {
 		h.Places = append(h.Places, &syncv1.PlaceInfo{
-			Id: p.ID, Kind: p.Kind, Az: p.AZ, Address: p.Address, Instance: c.instance, MaxStalenessMs: p.MaxStaleness.Milliseconds(), VpcPort: uint32(p.VPCPort),
+			Id:             p.ID,
+			Kind:           p.Kind,
+			Az:             p.AZ,
+			Address:        p.Address,
+			Instance:       c.instance,
+			MaxStalenessMs: p.MaxStaleness.Milliseconds(),
+			VpcPort:        uint32(p.VPCPort),
 		})
 	}
 	return h
@@ -256,8 +274,12 @@ func (s *stream) send(ctx context.Context) {
 			heartbeat, beat = true, on.Now().Add(s.c.cfg.Heartbeat)
 		}
 		s.mu.Lock()
-		due, refused, answers := s.due, s.refusal, s.answers
-		s.due, s.refusal, s.answers = false, nil, nil
+		due := s.due
+		refused := s.refusal
+		answers := s.answers
+		s.due = false
+		s.refusal = nil
+		s.answers = nil
 		s.mu.Unlock()
 		var list []*syncv1.SubscribeRequest
 		switch {

@@ -7,15 +7,16 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// Usage is what an edge counts. Reports go with the heartbeats, or at once after a wake.
+// Usage is the source of an edge's usage reports. Reports are sent with the heartbeats, or immediately
+// after the function passed to Wake is called.
 type Usage interface {
-	// Share says how many edges share the limits.
+	// Share sets the number of edges that share the limits.
 	Share(edges int) error
 	// Report returns the report to send at the time now, nil if none is due. It returns
 	// the same one until Recorded is called for it.
 	Report(now time.Time) *edgev1.Usage
 	Recorded(run string, sequence uint64)
-	// Wake sets what to call when a report is due at once.
+	// Wake sets the function to call when a report becomes urgent.
 	Wake(func())
 }
 
@@ -29,7 +30,8 @@ func (c *Client) wake() {
 	}
 }
 
-// share passes on the number of edges. A server that sends it also takes reports.
+// share passes the number of edges to Config.Usage. A server that sends this number also accepts usage
+// reports.
 func (s *stream) share(edges uint32) {
 	if edges == 0 || s.c.cfg.Usage == nil {
 		return

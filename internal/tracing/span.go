@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Parent is the header, and the key in the metadata of a call, that has the span of the caller
-// (W3C Trace Context).
+// Parent is the name of the HTTP header and gRPC metadata key that carries the caller's span (W3C Trace
+// Context).
 const Parent = "traceparent"
 
 var w3c propagation.TraceContext
@@ -25,7 +25,8 @@ var w3c propagation.TraceContext
 // Span is a part of a trace that has not ended. Methods of a nil Span do nothing.
 type Span struct {
 	span trace.Span
-	name string // the method, or HTTP for one that is not known
+	// name is the request's method, or "HTTP" for an unknown method.
+	name string
 }
 
 // Request begins the span of a request to this process, as a part of the client's trace if there is
@@ -42,11 +43,11 @@ func Request(r *http.Request) (*http.Request, *Span) {
 	return r.WithContext(ctx), &Span{span, name}
 }
 
-// Answer is what is known of a request when it is answered.
+// Answer holds the attributes that are known once a request has been answered.
 type Answer struct {
 	Status int
-	// Route is the path of the resource, and API and Stage whose it is; empty if the request has not
-	// come so far.
+	// Route is the resource's path, and API and Stage identify its owner. They are empty if routing did not
+	// get that far.
 	Route, API, Stage string
 	// Decision says why the request was admitted or refused.
 	Decision string
@@ -71,8 +72,8 @@ func (s *Span) Answered(a Answer) {
 	s.span.End()
 }
 
-// Call begins the span of a request to a backend, and tells the backend about it. It does so only
-// within the span of a request to this process.
+// Call starts the span of a request to a backend, and adds the trace header to that request. It does so
+// only within the span of an incoming request.
 func Call(out *http.Request) *Span {
 	t := active.Load()
 	if t == nil || !trace.SpanContextFromContext(out.Context()).IsValid() {
@@ -103,7 +104,7 @@ func (s *Span) Returned(res *http.Response, err error) {
 	s.span.End()
 }
 
-// status sets the status of a response, which is an error from some status on.
+// status records a response's status code, and marks the span as an error if the code is at least failed.
 func (s *Span) status(code, failed int) {
 	s.span.SetAttributes(semconv.HTTPResponseStatusCode(code))
 	if code >= failed {
@@ -120,8 +121,8 @@ func methodOf(r *http.Request) (name string, method attribute.KeyValue) {
 	return "HTTP", semconv.HTTPRequestMethodOther
 }
 
-// Write begins the span of a write of the control plane. parent is that of the caller, and within
-// that of the new span, for those who continue the write.
+// Write starts the span of a control-plane write. parent is the caller's trace context. within is the new
+// span's context, to pass to whatever continues the write.
 func Write(method, parent string) (span *Span, within string) {
 	t := active.Load()
 	if t == nil {
@@ -142,15 +143,17 @@ func (s *Span) Written(err error) {
 	result := code.Code(status.Code(err))
 	s.span.SetAttributes(semconv.RPCResponseStatusCode(result.String()))
 	switch result {
-	case code.Code_UNKNOWN, code.Code_DEADLINE_EXCEEDED, code.Code_UNIMPLEMENTED, code.Code_INTERNAL, code.Code_UNAVAILABLE, code.Code_DATA_LOSS:
+	case code.Code_UNKNOWN, code.Code_DEADLINE_EXCEEDED, code.Code_UNIMPLEMENTED,
+		code.Code_INTERNAL, code.Code_UNAVAILABLE, code.Code_DATA_LOSS:
 		s.span.SetAttributes(semconv.ErrorTypeKey.String(result.String()))
-		s.span.SetStatus(codes.Error, "") // for others the caller is at fault
+		// Only these codes are server errors. The others are the caller's fault.
+		s.span.SetStatus(codes.Error, "")
 	}
 	s.span.End()
 }
 
-// Acknowledged records that an edge has a version, which was published at an instant. parent is the
-// span of a write in it.
+// Acknowledged records that an edge has acknowledged a version that was published at the given time. parent
+// is the span of a write in that version.
 func Acknowledged(parent, edge string, version uint64, published time.Time) {
 	t := active.Load()
 	if t == nil {

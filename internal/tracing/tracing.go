@@ -1,13 +1,12 @@
-// Package tracing sends OpenTelemetry spans of this process to a collector. The standard variables
-// (OTEL_…) configure it. Without one that names a collector, there are no spans, and all functions
-// return at once.
+// Package tracing sends this process's OpenTelemetry spans to a collector. The standard OTEL_* environment
+// variables configure it. If none of them names a collector, no spans are created and all functions return
+// immediately.
 //
-// There are two kinds of traces: of a write of the control plane, up to the edges that have
-// acknowledged its version, and of a request to an edge, with the call of its backend. Names and
-// attributes follow OpenTelemetry's semantic conventions. Query strings, headers and bodies are in
-// none.
+// There are two kinds of traces: a control-plane write, up to the edges that acknowledge its version; and a
+// request to an edge, with the call of its backend. Names and attributes follow OpenTelemetry's semantic
+// conventions. Spans never contain query strings, headers or bodies.
 //
-// Start is called once, before the process serves. All else is safe for concurrent use.
+// Start is called once, before the process serves. Everything else is safe for concurrent use.
 package tracing
 
 import (
@@ -33,7 +32,7 @@ import (
 // protocol is the only one that is supported. It is the default of OpenTelemetry.
 const protocol = "http/protobuf"
 
-// stopPatience limits how long a process that ends waits for the collector.
+// stopPatience limits how long an exiting process waits for the collector.
 const stopPatience = 3 * time.Second
 
 type tracer struct{ trace.Tracer }
@@ -44,8 +43,8 @@ var active atomic.Pointer[tracer]
 // On reports whether this process traces.
 func On() bool { return active.Load() != nil }
 
-// Start begins to trace if the environment names a collector. The process is known by id, unless
-// OTEL_RESOURCE_ATTRIBUTES has another service.instance.id. stop sends what is left.
+// Start enables tracing if the environment names a collector. id becomes the service.instance.id, unless
+// OTEL_RESOURCE_ATTRIBUTES sets one. stop flushes the remaining spans.
 func Start(id string, log *slog.Logger) (stop func(), err error) {
 	log = log.With("component", "tracing")
 	if !wanted(log) {
@@ -58,7 +57,8 @@ func Start(id string, log *slog.Logger) (stop func(), err error) {
 	self, err := resource.New(context.Background(),
 		resource.WithAttributes(semconv.ServiceName("postern"), semconv.ServiceInstanceID(id), semconv.ServiceVersion(buildinfo.Version)),
 		resource.WithTelemetrySDK(),
-		resource.WithFromEnv()) // the last one counts
+		// later options take precedence
+		resource.WithFromEnv())
 	if err != nil {
 		return nil, fmt.Errorf("OTEL_RESOURCE_ATTRIBUTES: %w", err)
 	}

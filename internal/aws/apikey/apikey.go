@@ -13,7 +13,8 @@ const Size = sha256.Size
 // tell whether two accounts use the same value. The result is stored and sent, so it
 // must never change.
 func Hash(account, region, value string) [Size]byte {
-	b := make([]byte, 0, 256) // on the stack
+	// This buffer stays on the stack.
+	b := make([]byte, 0, 256)
 	b = append(append(append(b, account...), '/'), region...)
 	b = append(append(b, '/'), value...)
 	return sha256.Sum256(b)

@@ -1,9 +1,7 @@
-// Package awsmodel knows the services of AWS and their operations, as AWS's service
-// models list them. With it, a client learns that Postern lacks what it asks for,
-// instead of being told that it does not exist.
+// Package awsmodel lists the services of AWS and their operations, as defined by AWS's service models. It
+// lets Postern tell a client that an operation is not implemented, rather than that it does not exist.
 //
-// The list is read when it is first needed, and does not change. All functions
-// are safe for concurrent use.
+// The list is loaded on first use and does not change. All functions are safe for concurrent use.
 package awsmodel
 
 import (
@@ -21,18 +19,19 @@ var list string
 
 // Service is a service of AWS.
 type Service struct {
-	// ID is the service's name in the AWS CLI, such as "apigatewayv2", Name the full one.
+	// ID is the service's name in the AWS CLI, such as "apigatewayv2", and Name is its full name.
 	ID, Name string
 	// SigningName is the service in the credential scope of its requests. Several
 	// services may share it, as API Gateway's two do.
 	SigningName string
-	// EndpointPrefix begins the host names of the service.
+	// EndpointPrefix is the first label of the service's host names.
 	EndpointPrefix string
 	// Protocol is json, query, ec2, rest-json, rest-xml or smithy-rpc-v2-cbor.
 	Protocol string
 
 	target string // prefix of X-Amz-Target
-	// operations are read when they are first needed: those of all services take some megabytes.
+	// operations parses the service's operations on first use, because parsing them for all services takes
+	// several megabytes.
 	operations func() []operation
 }
 
@@ -45,7 +44,8 @@ type operation struct {
 
 var services = sync.OnceValue(func() []*Service {
 	var all []*Service
-	for _, part := range strings.Split(list, "\nservice ")[1:] { // the first has comments
+	// The text before the first service contains only comments.
+	for _, part := range strings.Split(list, "\nservice ")[1:] {
 		service, operations, _ := strings.Cut(part, "\n")
 		words := strings.Fields(service)
 		all = append(all, &Service{
@@ -57,14 +57,16 @@ var services = sync.OnceValue(func() []*Service {
 	return all
 })
 
-// parse reads operations, one a line.
+// parse parses operations, one per line.
 func parse(lines string) (all []operation) {
 	for line := range strings.Lines(lines) {
 		words := strings.Fields(line)
 		op := operation{name: words[0]}
 		if len(words) > 1 {
 			path, query, _ := strings.Cut(words[2], "?")
-			op.method, op.segments, op.required = words[1], split(path), words[3:]
+			op.method = words[1]
+			op.segments = split(path)
+			op.required = words[3:]
 			if query != "" {
 				op.fixed = strings.Split(query, "&")
 			}
@@ -74,8 +76,8 @@ func parse(lines string) (all []operation) {
 	return all
 }
 
-// Signed returns the services with a signing name, first the one that it is the name of:
-// Amazon DocumentDB and Neptune are signed as rds, too.
+// Signed returns the services that use a signing name. The service of that same name comes first: Amazon
+// DocumentDB and Neptune, for example, are also signed as rds.
 func Signed(name string) []*Service {
 	all := filter(func(s *Service) bool { return s.SigningName == name })
 	slices.SortStableFunc(all, func(a, b *Service) int {
@@ -115,8 +117,8 @@ func filter(match func(*Service) bool) []*Service {
 	return out
 }
 
-// Has reports whether the service has an operation. Services whose requests name their
-// operation are listed without operations, except those that Postern serves in part.
+// Has reports whether the service has an operation. Services whose requests name their operation explicitly
+// are listed without operations, unless Postern implements part of them.
 func (s *Service) Has(name string) bool {
 	return slices.ContainsFunc(s.operations(), func(op operation) bool { return op.name == name })
 }
@@ -144,7 +146,8 @@ func (s *Service) Match(r *http.Request) string {
 		if op.method != r.Method || !matches(op.segments, at) || !hasAll(query, op.fixed) {
 			continue
 		}
-		// The most specific one: by its query, its parameters, then its path.
+		// Choose the most specific operation: by its fixed query, then its required parameters, then its
+		// path.
 		score := 1000 * len(op.fixed)
 		for _, p := range op.required {
 			given := r.Header.Get(p) != ""
@@ -204,15 +207,15 @@ func matches(template, at []string) bool {
 	return len(template) == len(at)
 }
 
-// endpointsOnly are names of endpoint services that no service model has.
+// endpointsOnly lists the VPC endpoint services that have no service model.
 var endpointsOnly = map[string]string{
 	"aps-workspaces": "amp", "ec2messages": "ssm", "git-codecommit": "codecommit", "grafana-workspace": "grafana",
 	"guardduty-data": "guardduty", "kinesis-firehose": "firehose", "kinesis-streams": "kinesis", "s3-global": "s3",
 	"s3-outposts": "s3outposts", "ssmmessages": "ssm",
 }
 
-// Endpoint returns the service behind a VPC endpoint by the last part of its name, such
-// as "s3" or "ecr.api", or nil if AWS has none that is known by it.
+// Endpoint returns the service behind a VPC endpoint, given the last part of the endpoint's service name,
+// such as "s3" or "ecr.api". It returns nil if AWS has no such service.
 func Endpoint(name string) *Service {
 	name = strings.TrimSuffix(name, "-fips")
 	first, _, _ := strings.Cut(name, ".")

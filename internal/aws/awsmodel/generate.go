@@ -37,9 +37,10 @@ type model struct {
 }
 
 type shape struct {
-	Required      []string
-	Members       map[string]reference
-	Member, Value reference // of a list, and of a map
+	Required []string
+	Members  map[string]reference
+	// Member is the element of a list, and Value is the value of a map.
+	Member, Value reference
 }
 
 type reference struct{ Shape, Location, LocationName string }
@@ -75,7 +76,8 @@ func (from module) addTo(m *model) {
 		var op operation
 		op.HTTP.RequestURI, op.HTTP.Method = found[2], found[3]
 		if m.Metadata.EndpointPrefix == "s3" {
-			op.HTTP.RequestURI = "/{Bucket}" + op.HTTP.RequestURI // which the SDK puts into the host name
+			// The SDK puts the bucket into the host name, so its path lacks it.
+			op.HTTP.RequestURI = "/{Bucket}" + op.HTTP.RequestURI
 		}
 		lines[found[1]] = op
 	}
@@ -202,9 +204,10 @@ func write(b *strings.Builder, name string, m *model) {
 	for _, op := range slices.Sorted(maps.Keys(m.Operations)) {
 		o := m.Operations[op]
 		if !strings.HasPrefix(meta.Protocol, "rest") {
-			// The request names its operation. Only those of services that Postern serves
-			// must be told from names that AWS does not know.
-			if slices.Contains([]string{"cloudcontrol", "cloudformation", "ec2", "ecr", "iam", "logs", "route53resolver", "ssm", "sts"}, name) {
+			// These requests name their operation explicitly. The operations are needed only for services
+			// that Postern serves, to distinguish them from names that AWS does not know.
+			served := []string{"cloudcontrol", "cloudformation", "ec2", "ecr", "iam", "logs", "route53resolver", "ssm", "sts"}
+			if slices.Contains(served, name) {
 				b.WriteString(op + "\n")
 			}
 			continue

@@ -22,8 +22,8 @@ import (
 const (
 	// refreshAfter is the age at which keys are fetched again, in the background.
 	refreshAfter = 15 * time.Minute
-	// pause is the least time between two attempts to fetch the keys of an issuer,
-	// whatever tokens ask for.
+	// pause is the minimum interval between attempts to fetch an issuer's keys, whichever key IDs tokens
+	// name.
 	pause = 10 * time.Second
 	// fetchTimeout bounds one attempt, for which requests may wait.
 	fetchTimeout = 5 * time.Second
@@ -40,8 +40,9 @@ var ErrNoKeys = errors.New("the issuer's keys are not available")
 type Keys struct {
 	transport http.RoundTripper
 	log       *slog.Logger
-	ctx       context.Context // ends with Close; fetches outlast the request that needs them
-	cancel    context.CancelFunc
+	// ctx is canceled by Close. A fetch outlives the request that started it.
+	ctx    context.Context
+	cancel context.CancelFunc
 
 	mu   sync.Mutex
 	sets map[Issuer]*set
@@ -53,8 +54,10 @@ type set struct {
 	keys    []jose.JSONWebKey
 	fetched time.Time // zero: never
 	tried   time.Time
-	err     error         // of the last attempt
-	done    chan struct{} // closed at the end of the attempt under way; nil: none is
+	// err is the error of the last attempt.
+	err error
+	// done is closed when the current attempt finishes. It is nil if no attempt is running.
+	done chan struct{}
 }
 
 // NewKeys returns Keys without any key.
@@ -67,13 +70,14 @@ func NewKeys(transport http.RoundTripper, logger *slog.Logger) *Keys {
 // Close ends the fetches under way.
 func (k *Keys) Close() {
 	k.mu.Lock()
-	k.cancel() // under the lock, so that none begins after the wait
+	// Cancel under the lock, so that no fetch starts after work.Wait.
+	k.cancel()
 	k.mu.Unlock()
 	k.work.Wait()
 }
 
-// find returns the keys with an id, none if the issuer has no such key. It fetches the
-// issuer's keys if they could have changed, but waits only if it has no key with the id.
+// find returns the issuer's keys with the given ID, which may be none. It starts a fetch if the keys may
+// have changed, but waits for it only if no key with the ID is cached.
 func (k *Keys) find(ctx context.Context, from Issuer, id string, now time.Time) ([]jose.JSONWebKey, error) {
 	k.mu.Lock()
 	s := k.sets[from]
@@ -104,8 +108,8 @@ func (k *Keys) find(ctx context.Context, from Issuer, id string, now time.Time) 
 	return s.named(id), nil
 }
 
-// named returns the keys that a token's kid names. A token without one can only mean the
-// key of an issuer that has a single one.
+// named returns the keys that match a token's kid. A token without a kid matches only if the issuer has
+// exactly one key.
 func (s *set) named(id string) (list []jose.JSONWebKey) {
 	if id == "" && len(s.keys) == 1 {
 		return s.keys
@@ -118,7 +122,7 @@ func (s *set) named(id string) (list []jose.JSONWebKey) {
 	return list
 }
 
-// refresh fetches the keys of an issuer. If that fails, those that it had stay in use.
+// refresh fetches the keys of an issuer. If that fails, the cached keys stay in use.
 func (k *Keys) refresh(from Issuer, s *set, now time.Time) {
 	ctx, cancel := context.WithTimeout(k.ctx, fetchTimeout)
 	defer cancel()
@@ -126,7 +130,8 @@ func (k *Keys) refresh(from Issuer, s *set, now time.Time) {
 	k.mu.Lock()
 	had, level := !s.fetched.IsZero(), slog.LevelWarn
 	if had && s.err != nil {
-		level = slog.LevelDebug // it was said at the beginning of the outage
+		// The outage was already logged when it began.
+		level = slog.LevelDebug
 	}
 	if s.err = err; err == nil {
 		s.keys, s.fetched = keys, now
@@ -135,7 +140,8 @@ func (k *Keys) refresh(from Issuer, s *set, now time.Time) {
 	s.done = nil
 	k.mu.Unlock()
 	if err != nil && k.ctx.Err() == nil {
-		k.log.Log(k.ctx, level, "the keys of an issuer of tokens can't be fetched", "issuer", from.URL, "old_keys_in_use", had, "error", err)
+		k.log.Log(k.ctx, level, "the keys of an issuer of tokens can't be fetched",
+			"issuer", from.URL, "old_keys_in_use", had, "error", err)
 	}
 }
 
@@ -149,7 +155,7 @@ func (k *Keys) fetch(ctx context.Context, from Issuer) ([]jose.JSONWebKey, error
 		if err := k.read(ctx, strings.TrimSuffix(from.URL, "/")+"/.well-known/openid-configuration", &about); err != nil {
 			return nil, err
 		}
-		// OpenID Connect Discovery 1.0 §4.3: else one issuer could speak for another.
+		// Without this check, one issuer could impersonate another (OpenID Connect Discovery 1.0 §4.3).
 		if about.Issuer != from.URL {
 			return nil, fmt.Errorf("the issuer calls itself %q: configure it by that URL, and that of its keys if it can't be reached there", about.Issuer)
 		}
@@ -164,7 +170,8 @@ func (k *Keys) fetch(ctx context.Context, from Issuer) ([]jose.JSONWebKey, error
 	var keys []jose.JSONWebKey
 	for _, text := range list.Keys {
 		var key jose.JSONWebKey
-		if key.UnmarshalJSON(text) == nil && usable(&key) { // others are for other purposes
+		// Skip keys that are meant for other purposes.
+		if key.UnmarshalJSON(text) == nil && usable(&key) {
 			keys = append(keys, key)
 		}
 	}

@@ -17,25 +17,26 @@ import (
 type Issuer struct {
 	// URL is the iss of its tokens.
 	URL string
-	// Keys is the URL of its key set; empty: OpenID discovery tells.
+	// Keys is the URL of its key set. If it is empty, OpenID discovery supplies the URL.
 	Keys string
 }
 
 // Pools finds the issuers of user pools.
 type Pools struct {
 	list []entry // the most specific first
-	// Version changes with every entry.
+	// Version changes whenever an entry changes.
 	Version string
 }
 
 type entry struct {
 	pool string // id, ARN, or a pattern of one
-	to   Issuer // with placeholders
+	// to may contain the placeholders {region} and {pool}.
+	to Issuer
 }
 
-// Parse reads who issues the tokens of the user pools that an id, an ARN or a pattern of one
-// matches: the issuer's URL, and after a space that of its keys if they are elsewhere. In
-// both, {region} and {pool} stand for those of the ARN.
+// Parse parses the issuer for the user pools that match pool, which is an ID, an ARN or a pattern. to is
+// the issuer's URL, optionally followed by a space and the URL of its keys. In both URLs, {region} and
+// {pool} stand for those parts of the user pool's ARN.
 func Parse(pool, to string) (Issuer, error) {
 	if !wildcard.Valid(pool) {
 		return Issuer{}, fmt.Errorf("user pool %q: expected an id, an ARN, or a pattern with * and ?", pool)
@@ -66,8 +67,8 @@ func placeholders(region, pool string) *strings.Replacer {
 	return strings.NewReplacer("{region}", region, "{pool}", pool)
 }
 
-// Compile reads the configured issuers. It leaves out those that can't be parsed: the
-// control plane has refused them, unless it is of another version.
+// Compile parses the configured issuers and skips invalid entries. The control plane rejects such entries,
+// so they occur only if it runs a different release.
 func Compile(issuers map[string]string) *Pools {
 	p := &Pools{}
 	sum := sha256.New()
@@ -82,8 +83,8 @@ func Compile(issuers map[string]string) *Pools {
 	return p
 }
 
-// Find returns who issues the tokens of a user pool, by its ARN. Exact names win over
-// patterns, longer patterns over shorter ones.
+// Find returns the issuer of the user pool with this ARN. Exact names win over patterns, and longer
+// patterns over shorter ones.
 func (p *Pools) Find(arn string) (Issuer, bool) {
 	region, pool := split(arn)
 	for _, e := range p.list {
@@ -103,7 +104,7 @@ func split(arn string) (region, pool string) {
 	return region, arn[strings.LastIndexByte(arn, '/')+1:]
 }
 
-// Of returns the issuers of user pools. It fails if none is known, and says what to do.
+// Of returns the issuers of user pools. If none is known, the error explains how to configure one.
 func (p *Pools) Of(arns []string) ([]Issuer, error) {
 	var known []Issuer
 	for _, arn := range arns {

@@ -17,8 +17,8 @@ import (
 // Leeway is how far the clocks of issuer and edge may differ.
 const Leeway = 10 * time.Second
 
-// algorithms are those with a public key. With a symmetric one, an edge could issue tokens,
-// and a public key could be passed off as the secret.
+// algorithms lists the accepted algorithms, which are all asymmetric. With a symmetric algorithm, an edge
+// could issue tokens, and a public key could be passed off as the secret.
 var algorithms = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 }
@@ -29,7 +29,7 @@ var (
 	ErrExpired = errors.New("the token has expired")
 )
 
-// What a token is for.
+// The values of Token.Use.
 const (
 	Identity = "id"
 	Access   = "access"
@@ -64,7 +64,7 @@ func (k *Keys) Verify(ctx context.Context, text string, from []Issuer, now time.
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	// Which keys verify it depends on who it says has issued it.
+	// The issuer that the token claims determines which keys verify it.
 	var claim struct {
 		Issuer string `json:"iss"`
 	}
@@ -125,9 +125,9 @@ func read(payload []byte, header jose.Header, now time.Time) (*Token, error) {
 	return t, nil
 }
 
-// use returns what a token is for: Cognito has token_use, Keycloak typ, and RFC 9068 a type
-// in the header. Others, such as Dex, don't tell. ok is false for tokens for something else,
-// such as a logout.
+// use returns the purpose of a token. Cognito states it in token_use, Keycloak in typ, and RFC 9068 in the
+// header's type; other issuers, such as Dex, don't state it. ok is false for tokens with another purpose,
+// such as logout tokens.
 func use(claims map[string]any, header jose.Header) (use string, ok bool) {
 	if v, given := claims["token_use"]; given {
 		return fmt.Sprint(v), v == Identity || v == Access
@@ -162,7 +162,7 @@ func instant(v any) (time.Time, bool) {
 	return time.Unix(int64(seconds), 0), true
 }
 
-// words returns a list, or the words of a text.
+// words returns the strings in a list, or the space-separated words of a string.
 func words(v any) (list []string) {
 	switch v := v.(type) {
 	case string:
@@ -199,7 +199,8 @@ func text(name string, v any) string {
 	enc := json.NewEncoder(&out)
 	enc.SetEscapeHTML(false)
 	if enc.Encode(v) != nil {
-		return "" // what was decoded can be encoded
+		// Encoding a decoded JSON value cannot fail.
+		return ""
 	}
 	return strings.TrimSuffix(out.String(), "\n")
 }

@@ -28,8 +28,8 @@ type Call struct {
 	Payload []byte // JSON
 	// Header is sent as it is, in addition to what the Invoke API needs.
 	Header map[string][]string
-	// Credentials sign the call. Without them it is signed with a key that means nothing:
-	// servers that check no signatures still read the service and the region from it.
+	// Credentials sign the call. If they are empty, a dummy key is used, because servers that check no
+	// signatures still read the service and region from the signature.
 	Credentials aws.Credentials
 	Time        time.Time // of the signature
 }
@@ -63,7 +63,11 @@ func (e *Endpoint) Request(ctx context.Context, c Call) (*http.Request, error) {
 	if req.Header.Get("Content-Type") == "" {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	credentials := sigv4.Credentials{KeyID: c.Credentials.AccessKeyID, Secret: c.Credentials.SecretAccessKey, Token: c.Credentials.SessionToken}
+	credentials := sigv4.Credentials{
+		KeyID:  c.Credentials.AccessKeyID,
+		Secret: c.Credentials.SecretAccessKey,
+		Token:  c.Credentials.SessionToken,
+	}
 	if !c.Credentials.HasKeys() {
 		credentials = anyone
 	}
@@ -97,9 +101,9 @@ type Answer struct {
 // ErrTooLarge says that an answer exceeds MaxPayload.
 var ErrTooLarge = errors.New("the function's answer is too large")
 
-// Read reads the answer to a call. It returns an error if the server refused the call, or
-// can't run the function. That an event is no JSON is an answer, as on AWS, so that the
-// author of the template that wrote it learns where the mistake is.
+// Read reads the response to a call. It returns an error if the server refused the call or can't run the
+// function. As on AWS, a complaint that the event is not valid JSON is returned as an Answer, so that the
+// author of the mapping template sees what is wrong.
 func Read(res *http.Response) (Answer, error) {
 	body, err := io.ReadAll(io.LimitReader(res.Body, MaxPayload+1))
 	switch {
@@ -114,7 +118,7 @@ func Read(res *http.Response) (Answer, error) {
 		return a, nil // an asynchronous call
 	}
 	described, message := false, ""
-	// Few answers describe an error, and a large one takes long to parse.
+	// Look for a hint before parsing: few responses describe an error, and parsing a large one is slow.
 	if bytes.Contains(body, []byte("rror")) || bytes.Contains(body, []byte(`\u`)) {
 		described, message = describesError(body)
 	}
@@ -123,9 +127,10 @@ func Read(res *http.Response) (Answer, error) {
 	case res.StatusCode >= 300 && !described:
 		return Answer{}, fmt.Errorf("the function's server answered %d: %s", res.StatusCode, excerpt(res, body))
 	case kind != "" || described:
-		// The emulator in container images passes no header on.
+		// The emulator in container images does not set the error header.
 		a.Failed, a.Message = true, message
-	case bytes.HasPrefix(body, []byte("Task timed out after ")): // the emulator's, too
+	case bytes.HasPrefix(body, []byte("Task timed out after ")):
+		// The emulator reports a timeout as plain text.
 		a.Failed, a.Message = true, string(body)
 	}
 	return a, nil
@@ -133,7 +138,8 @@ func Read(res *http.Response) (Answer, error) {
 
 // describesError reports whether an answer is an error object, and returns its message.
 func describesError(body []byte) (described bool, message string) {
-	members, _ := Members(body) // any JSON is an answer
+	// A response need not be an object, so the error is ignored.
+	members, _ := Members(body)
 	answers := false
 	for _, m := range members {
 		switch text, ok := m.Text(); {
@@ -151,7 +157,8 @@ func describesError(body []byte) (described bool, message string) {
 // excerpt describes an error of the server.
 func excerpt(res *http.Response, body []byte) string {
 	var object struct{ Message string }
-	if json.Unmarshal(body, &object) != nil || object.Message == "" { // "message" is read, too
+	// The field matches both "Message" and "message".
+	if json.Unmarshal(body, &object) != nil || object.Message == "" {
 		object.Message = strings.TrimSpace(string(body[:min(len(body), 200)]))
 	}
 	kind, _, _ := strings.Cut(res.Header.Get("X-Amzn-Errortype"), ":")

@@ -16,11 +16,11 @@ import (
 type Endpoint struct {
 	function string // the name, ARN or pattern that it was configured for
 	base     url.URL
-	// fixed means that base is the whole URL of one function, which has the name that its
-	// server expects.
+	// fixed is true if base is the complete invocation URL of a single function, including the name that
+	// its server expects.
 	fixed bool
-	// turn is taken for each call to a single function: a container image refuses a second
-	// event while it works on one.
+	// turn serializes the calls to a single function, because a container image refuses a second event
+	// while it is processing one.
 	turn chan struct{}
 }
 
@@ -29,12 +29,12 @@ type Endpoints struct {
 	list []Endpoint // the most specific first
 }
 
-// invocations ends the path of an invocation's URL.
+// invocations is the suffix of an invocation URL's path.
 const invocations = "/invocations"
 
-// ParseEndpoint reads the URL of the functions that a name, an ARN or a pattern of one
-// matches. A URL that ends with /invocations is that of a single function, as for a
-// container image; to any other, the path of the Invoke API is added.
+// ParseEndpoint parses the URL for the functions that match function, which is a name, an ARN or a pattern.
+// A URL that ends with /invocations addresses a single function, as for a container image. To any other
+// URL, the path of the Invoke API is appended.
 func ParseEndpoint(function, to string) (Endpoint, error) {
 	if !wildcard.Valid(function) || strings.Contains(function, "/") {
 		return Endpoint{}, fmt.Errorf("function %q: expected a name, an ARN, or a pattern with * and ?", function)
@@ -42,7 +42,8 @@ func ParseEndpoint(function, to string) (Endpoint, error) {
 	u, err := url.Parse(to)
 	switch {
 	case err != nil:
-		return Endpoint{}, fmt.Errorf("URL of function %s: %w", function, errors.Unwrap(err)) // without the URL, which may have a secret
+		// Unwrap the error to omit the URL, which may contain a secret.
+		return Endpoint{}, fmt.Errorf("URL of function %s: %w", function, errors.Unwrap(err))
 	case u.Scheme != "http" && u.Scheme != "https" || u.Host == "":
 		return Endpoint{}, fmt.Errorf("URL of function %s: expected http://HOST:PORT or https://HOST", function)
 	case u.User != nil:
@@ -58,8 +59,8 @@ func ParseEndpoint(function, to string) (Endpoint, error) {
 	return e, nil
 }
 
-// CompileEndpoints reads the configured URLs. It leaves out those that can't be parsed: the
-// control plane has refused them, unless it is of another version.
+// CompileEndpoints parses the configured URLs and skips invalid entries. The control plane rejects such
+// entries, so they occur only if it runs a different release.
 func CompileEndpoints(urls map[string]string) *Endpoints {
 	e := &Endpoints{}
 	for _, function := range slices.Sorted(maps.Keys(urls)) {
@@ -85,7 +86,8 @@ func (e *Endpoints) Find(arn string) (*Endpoint, bool) {
 	return nil, false
 }
 
-// Turn waits until the server takes another call. The caller calls done when it has the answer.
+// Turn waits until the server can accept another call. The caller must call done after it has read the
+// response.
 func (e *Endpoint) Turn(ctx context.Context) (done func(), err error) {
 	if e.turn == nil {
 		return func() {}, nil

@@ -6,14 +6,14 @@ import (
 	"fmt"
 )
 
-// Member is a member of an object that a function answered.
+// Member is a member of a JSON object that a function returned.
 type Member struct {
 	Name  string
 	Value json.RawMessage
 }
 
-// Members reads an object that a function answered, in its order. Names are told apart by
-// capitals and small letters, as on AWS; encoding/json would fill a struct with either.
+// Members parses a JSON object that a function returned, preserving the order of its members. Names are
+// case-sensitive, as on AWS, whereas encoding/json would match struct fields in any case.
 func Members(payload []byte) ([]Member, error) {
 	dec := json.NewDecoder(bytes.NewReader(payload))
 	if t, err := dec.Token(); err != nil {
@@ -27,7 +27,8 @@ func Members(payload []byte) ([]Member, error) {
 		if err != nil {
 			return nil, err
 		}
-		m := Member{Name: name.(string)} // or it would have been an error
+		// The decoder returns an error for a name that is not a string.
+		m := Member{Name: name.(string)}
 		if err := dec.Decode(&m.Value); err != nil {
 			return nil, err
 		}

@@ -1,5 +1,5 @@
-// Package loadbalancer says where the network load balancers are that VPC links lead to.
-// They are no resources of Postern's: a setting gives their addresses.
+// Package loadbalancer locates the network load balancers that VPC links point to. Postern does not
+// implement load balancers; a setting supplies their addresses.
 package loadbalancer
 
 import (
@@ -16,7 +16,8 @@ import (
 // Address is where a load balancer, or a server in its place, accepts connections.
 type Address struct {
 	Host string
-	Port uint16 // 0: that of the URI that is called
+	// Port is 0 if the port of the integration's URI is used.
+	Port uint16
 }
 
 // Balancers finds the addresses of load balancers.
@@ -29,11 +30,11 @@ type entry struct {
 	at       []Address
 }
 
-// maxAddresses is how many addresses a load balancer can have. Those of AWS have one a zone.
+// maxAddresses limits the addresses of a load balancer. On AWS there is one per availability zone.
 const maxAddresses = 20
 
-// Parse reads the addresses of the load balancers that a name, an ARN or a pattern of one
-// matches: HOST:PORT or HOST, with commas between them.
+// Parse parses the addresses for the load balancers that match balancer, which is a name, an ARN or a
+// pattern. to is a comma-separated list of HOST:PORT or HOST.
 func Parse(balancer, to string) ([]Address, error) {
 	if !wildcard.Valid(balancer) {
 		return nil, fmt.Errorf("load balancer %q: expected a name, an ARN, or a pattern with * and ?", balancer)
@@ -69,8 +70,8 @@ func parseAddress(text string) (Address, bool) {
 	return Address{Host: host, Port: uint16(n)}, true
 }
 
-// Compile reads the configured addresses. It leaves out those that can't be parsed: the
-// control plane has refused them, unless it is of another version.
+// Compile parses the configured addresses and skips invalid entries. The control plane rejects such
+// entries, so they occur only if it runs a different release.
 func Compile(addresses map[string]string) *Balancers {
 	b := &Balancers{}
 	for _, balancer := range slices.Sorted(maps.Keys(addresses)) {
@@ -93,7 +94,7 @@ func (b *Balancers) Find(arn string) []Address {
 	return nil
 }
 
-// Of returns where a VPC link leads, by the ARNs of its targets. Its error says what is
+// Of returns the addresses of a VPC link, given the ARNs of its targets. The error names whatever is
 // missing.
 func (b *Balancers) Of(link string, targets []string) ([]Address, error) {
 	if len(targets) == 0 {

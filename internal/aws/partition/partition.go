@@ -87,8 +87,7 @@ func EndpointDomain(region string) string {
 	return "execute-api." + region + ".vpce." + Of(region).DNSSuffix
 }
 
-// Local returns an ARN of the partition "aws" in another one, and any other text as it
-// is.
+// Local converts an ARN of the partition "aws" to partition p. It returns any other string unchanged.
 func (p Partition) Local(arn string) string {
 	if rest, ok := strings.CutPrefix(arn, "arn:aws:"); ok && p.ID != "" && p.ID != "aws" {
 		return "arn:" + p.ID + ":" + rest
@@ -96,7 +95,7 @@ func (p Partition) Local(arn string) string {
 	return arn
 }
 
-// Global is the reverse of Local: it returns an ARN of the partition as one of "aws".
+// Global is the reverse of Local: it converts an ARN of partition p to the partition "aws".
 func (p Partition) Global(arn string) string {
 	if p.ID == "aws" || !strings.HasPrefix(arn, "arn:") {
 		return arn

@@ -10,8 +10,8 @@ import (
 // NoLimit is the value of the setting account-limit for accounts without a limit.
 const NoLimit = "none"
 
-// ParseAccount reads the setting account-limit, RATE:BURST: how many calls the APIs of an
-// account may get in a region, each second and at once. limited is false for NoLimit.
+// ParseAccount parses the setting account-limit, RATE:BURST: the calls per second and the burst that an
+// account's APIs may receive in one region. limited is false for NoLimit.
 func ParseAccount(text string) (rate float64, burst int, limited bool, err error) {
 	if text == NoLimit || text == "" {
 		return 0, 0, false, nil

@@ -1,6 +1,6 @@
-// Package quota holds the rules of a usage plan's quota that edges and the control plane
-// must apply alike: when its periods begin, and what edges learn of its use. It also reads
-// the limit of accounts. It is pure.
+// Package quota holds the rules for usage plan quotas that edges and the control plane must apply
+// identically: when a period begins, and how much edges are told about usage. It also parses the account
+// limit. It is pure.
 //
 // Days are counted from 1970-01-01, UTC.
 package quota
@@ -38,10 +38,10 @@ func FirstDay(period string, offset, day int32) int32 {
 
 func modulo(n, by int32) int32 { return (n%by + by) % by }
 
-// Known returns what edges are told of the calls that are used of those allowed: it
-// changes when no more than a quarter, a sixteenth and so on is left, and at the end. So
-// all edges together get a few messages for a key and period, however many calls there
-// are, and an edge believes in at most four times as many calls as are left.
+// Known rounds a client's usage to the value that edges are told. The value changes only when the remainder
+// falls to a quarter, a sixteenth and so on, and when it reaches zero. Edges therefore get only a few
+// updates per key and period, however many calls there are, and overestimate the remainder by at most a
+// factor of four.
 func Known(allowed, used int64) int64 {
 	left := allowed - used
 	if left <= 0 {
@@ -54,7 +54,7 @@ func Known(allowed, used int64) int64 {
 	return allowed - believed
 }
 
-// Reserve returns how many calls an edge may count before it must report them at once, if
-// it believes that so many are left and knows the number of edges. Together the edges
-// then hold back no more calls than are left, so that they stop in time.
+// Reserve returns how many calls an edge may count before it must report them immediately, given its
+// estimate of the remainder and the number of edges. Together the edges then never have more unreported
+// calls than remain in the quota, so they stop in time.
 func Reserve(left int64, edges int) int64 { return max(1, left/int64(4*max(edges, 1))) }

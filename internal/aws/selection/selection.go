@@ -1,6 +1,6 @@
-// Package selection compiles the selection patterns of integration responses, and what the
-// tokens of authorizers must match. The control plane refuses a pattern that does not compile,
-// and the edges match with the result, so both agree on what a pattern may be.
+// Package selection compiles the selection patterns of integration responses and the token validation
+// patterns of authorizers. The control plane rejects a pattern that does not compile, and the edges match
+// with the compiled result, so both agree on which patterns are valid.
 package selection
 
 import (
@@ -13,17 +13,18 @@ import (
 // Pattern is a compiled pattern. It is safe for concurrent use.
 type Pattern struct {
 	linear *regexp.Regexp
-	// tracking has what Go's syntax lacks. It can take exponential time.
+	// tracking is a backtracking matcher for syntax that Go's regexp lacks. It can take exponential time.
 	tracking *regexp2.Regexp
 }
 
-// maxTime bounds one match of a pattern that isn't linear. One that takes longer does not match.
+// maxTime limits one match by the backtracking matcher. A match that takes longer fails.
 const maxTime = 100 * time.Millisecond
 
 // Compile compiles a pattern that has to match a whole text, as with Java's matches. It
 // supports Java's lookarounds, atomic groups and backreferences, but no possessive quantifiers.
 func Compile(pattern string) (*Pattern, error) {
-	if _, err := regexp.Compile(pattern); err != nil { // without the anchors below, which the user did not write
+	// Compile without the anchors first, so that errors quote only what the user wrote.
+	if _, err := regexp.Compile(pattern); err != nil {
 		if _, other := regexp2.Compile(pattern, regexp2.RE2); other != nil {
 			return nil, err
 		}
@@ -36,7 +37,7 @@ func Compile(pattern string) (*Pattern, error) {
 	}
 	whole, err := regexp.Compile(`\A(?:` + pattern + `)\z`)
 	if err != nil {
-		// The pattern ends within a quotation, which \Q begins.
+		// The pattern ends inside a \Q quotation, so close it with \E.
 		whole, err = regexp.Compile(`\A(?:` + pattern + `\E)\z`)
 	}
 	return &Pattern{linear: whole}, err

@@ -26,7 +26,8 @@ func (v *Verifier) canonical(b []byte, r *http.Request, f form) ([]byte, error) 
 type form struct {
 	normal bool // the path is signed without dot segments and empty segments
 	bare   bool // the token was added to the query after signing
-	absent bool // signed headers that the request lacks count as empty; never to accept a signature
+	// absent treats signed headers that the request lacks as empty. It is never used to accept a signature.
+	absent bool
 }
 
 // appendPath appends a path, escaped once more. If normal is set, it leaves out dot
@@ -197,7 +198,9 @@ func escape(b []byte, s string, slashes bool) []byte {
 }
 
 func escapeByte(b []byte, c byte, slashes bool) []byte {
-	if 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '-' || c == '_' || c == '.' || c == '~' || slashes && c == '/' {
+	if 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' ||
+		c == '-' || c == '_' || c == '.' || c == '~' ||
+		slashes && c == '/' {
 		return append(b, c)
 	}
 	return append(b, '%', upperHex[c>>4], upperHex[c&15])

@@ -22,11 +22,12 @@ const (
 	// Unsigned is the payload hash of a body that the signature does not cover.
 	Unsigned = "UNSIGNED-PAYLOAD"
 
-	terminator  = "aws4_request"
-	dateLayout  = "20060102"
-	timeLayout  = "20060102T150405Z"
-	maxKeyID    = 128
-	maxHeaders  = 100 // signed
+	terminator = "aws4_request"
+	dateLayout = "20060102"
+	timeLayout = "20060102T150405Z"
+	maxKeyID   = 128
+	// maxHeaders limits the number of signed headers.
+	maxHeaders  = 100
 	maxCredNote = 512 // bytes of a header that an error quotes
 )
 
@@ -43,7 +44,8 @@ type Claim struct {
 	Presigned bool
 	Expires   time.Duration
 
-	signed    []byte // header names, as sent
+	// signed is the list of signed header names, as the client sent it.
+	signed    []byte
 	signature [32]byte
 	illegible bool // the signature is not written in 64 lower-case digits, so it matches nothing
 }
@@ -167,7 +169,12 @@ func (v *Verifier) query(c *Claim, raw string) error {
 		text []byte
 		name string
 	}{
-		{algorithm, "Algorithm"}, {credential, "Credential"}, {signature, "Signature"}, {c.signed, "SignedHeaders"}, {date, "Date"}, {expires, "Expires"},
+		{algorithm, "Algorithm"},
+		{credential, "Credential"},
+		{signature, "Signature"},
+		{c.signed, "SignedHeaders"},
+		{date, "Date"},
+		{expires, "Expires"},
 	} {
 		if len(part.text) == 0 {
 			missing += "AWS query-string parameters must include 'X-Amz-" + part.name + "'. "
@@ -181,7 +188,8 @@ func (v *Verifier) query(c *Claim, raw string) error {
 	}
 	n, err := strconv.ParseUint(string(expires), 10, 32)
 	if c.Expires = time.Duration(n) * time.Second; err != nil || n == 0 || c.Expires > MaxExpires {
-		return incomplete("X-Amz-Expires must be a number of seconds from 1 to %d: '%s'.", int(MaxExpires/time.Second), quoted(string(expires)))
+		return incomplete("X-Amz-Expires must be a number of seconds from 1 to %d: '%s'.",
+			int(MaxExpires/time.Second), quoted(string(expires)))
 	}
 	if err := c.credential(credential); err != nil {
 		return err
@@ -209,7 +217,10 @@ func (c *Claim) credential(text []byte) error {
 		}
 		parts[i], text = text[at+1:], text[:at]
 	}
-	c.KeyID, c.Date, c.Region, c.Service = text, parts[3], parts[2], parts[1]
+	c.KeyID = text
+	c.Date = parts[3]
+	c.Region = parts[2]
+	c.Service = parts[1]
 	switch {
 	case bytes.IndexByte(text, '/') >= 0:
 		return incomplete("Credential must have exactly 5 slash-delimited elements, e.g. keyid/date/region/service/term, got '%s'", quoted(string(whole)))
@@ -221,10 +232,10 @@ func (c *Claim) credential(text []byte) error {
 	return nil
 }
 
-// sign reads the signature. An illegible one is no error here: Verify refuses it, and
-// tells what should have been signed.
+// sign parses the signature. A malformed signature is not an error here: Verify rejects it, and its error
+// shows what should have been signed.
 func (c *Claim) sign(signature []byte) {
-	// A longer text must not pass for its first 64 digits.
+	// Check the length, so that a longer string is not accepted for its first 64 digits.
 	if c.illegible = len(signature) != hex.EncodedLen(len(c.signature)); c.illegible {
 		return
 	}
@@ -284,12 +295,17 @@ func basicTime(b []byte) (time.Time, bool) {
 		}
 		return n
 	}
-	year, month, day := number(0, 4), number(4, 6), number(6, 8)
-	hour, minute, second := number(9, 11), number(11, 13), number(13, 15)
+	year := number(0, 4)
+	month := number(4, 6)
+	day := number(6, 8)
+	hour := number(9, 11)
+	minute := number(11, 13)
+	second := number(13, 15)
 	t := time.Date(year, time.Month(month), day, hour, minute, second, 0, time.UTC)
 	// time.Date normalizes fields that are out of range or not numbers, so they
 	// come out different.
-	return t, t.Year() == year && int(t.Month()) == month && t.Day() == day && t.Hour() == hour && t.Minute() == minute && t.Second() == second
+	return t, t.Year() == year && int(t.Month()) == month && t.Day() == day &&
+		t.Hour() == hour && t.Minute() == minute && t.Second() == second
 }
 
 // CheckTime returns an error if the signature has expired, or if its time is in the
@@ -302,9 +318,11 @@ func (c *Claim) CheckTime(now time.Time) error {
 	}
 	switch oldest := now.Add(-life); {
 	case c.Time.Before(oldest):
-		return invalid("Signature expired: %s is now earlier than %s (%s - %s.)", c.Time.Format(timeLayout), oldest.Format(timeLayout), now.Format(timeLayout), minutes(life))
+		return invalid("Signature expired: %s is now earlier than %s (%s - %s.)",
+			c.Time.Format(timeLayout), oldest.Format(timeLayout), now.Format(timeLayout), minutes(life))
 	case c.Time.After(now.Add(maxSkew)):
-		return invalid("Signature not yet current: %s is still later than %s (%s + %s.)", c.Time.Format(timeLayout), now.Add(maxSkew).Format(timeLayout), now.Format(timeLayout), minutes(maxSkew))
+		return invalid("Signature not yet current: %s is still later than %s (%s + %s.)",
+			c.Time.Format(timeLayout), now.Add(maxSkew).Format(timeLayout), now.Format(timeLayout), minutes(maxSkew))
 	}
 	return nil
 }
@@ -340,8 +358,8 @@ func noPair(authorization string) *Error {
 	return incomplete("Value (hashed with SHA-256 and encoded with Base64) not a valid key=value pair (missing equal-sign) in Authorization header: '%s'.", hashed(authorization))
 }
 
-// hashed returns what errors contain in place of an Authorization header. The header
-// can be a token for another service, and errors are logged.
+// hashed returns the hash that errors show in place of an Authorization header. The header can be a token
+// for another service, and errors are logged.
 func hashed(authorization string) string {
 	sum := sha256.Sum256([]byte(strings.Trim(authorization, " \t")))
 	return base64.StdEncoding.EncodeToString(sum[:])

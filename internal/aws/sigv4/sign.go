@@ -74,7 +74,11 @@ func (s *Signer) Sign(r *http.Request, with Credentials, region string, body Pay
 	v.buf = v.toSign()
 	signature := mac(d.key[:], v.buf)
 	b = append(v.buf[:0], Algorithm...)
-	for _, part := range [...]string{" Credential=", with.KeyID, "/", date, "/", region, "/", s.service, "/", terminator, ", SignedHeaders=", names, ", Signature="} {
+	for _, part := range [...]string{
+		" Credential=", with.KeyID, "/", date, "/", region, "/", s.service, "/", terminator,
+		", SignedHeaders=", names,
+		", Signature=",
+	} {
 		b = append(b, part...)
 	}
 	v.buf = hex.AppendEncode(b, signature[:])

@@ -22,13 +22,14 @@ type Verifier struct {
 	// must then be signed as it was sent. A signature over a path without its dot
 	// segments and empty segments would also be valid for another route.
 	Routed bool
-	// Stored is set for Amazon S3, where a path is signed as it was sent, without another
-	// escaping, and with the payload hash that the request states. Who reads the body must compare
-	// it with that.
+	// Stored is set for Amazon S3, which signs the path as it was sent, without escaping it again, and uses
+	// the payload hash that the request states. The code that reads the body must verify it against that
+	// hash.
 	Stored bool
 
-	claim  Claim
-	text   []byte // of the claim
+	claim Claim
+	// text backs the slices of the Claim.
+	text   []byte
 	buf    []byte // canonical request
 	arena  []byte // escaped parameters
 	sorted []param
@@ -63,17 +64,18 @@ func (v *Verifier) Verify(r *http.Request, key *Key, body Payload) error {
 			return nil
 		}
 		if err != nil {
-			break // no other form has these headers or this body
+			// The other forms would fail on the same headers or body.
+			break
 		}
 	}
 	return v.explain(r, &body)
 }
 
-// explain returns the refusal of a signature with the texts that should have been signed,
-// by which people find their mistake. They have nothing that the request does not have.
+// explain returns the error for a signature mismatch, including the strings that should have been signed,
+// which help users find their error. They reveal nothing that is not in the request.
 //
-// They are made of the request as it arrived: a signed header that was lost on the way
-// is empty, and the payload hash is that of the body, whatever the client states.
+// The strings are built from the request as it arrived: a signed header that was lost in transit is empty,
+// and the payload hash is the body's actual hash, whatever the client states.
 func (v *Verifier) explain(r *http.Request, body *Payload) error {
 	names := strings.Split(strings.ToLower(string(v.claim.signed)), ";")
 	slices.Sort(names)

@@ -1,5 +1,5 @@
-// Package wildcard finds what is configured for a name, such as that of a function: for the
-// name itself, or for a pattern with * and ?.
+// Package wildcard matches names, such as those of functions, against configured entries. An entry is an
+// exact name or a pattern with * and ?.
 package wildcard
 
 import (
@@ -15,7 +15,7 @@ func Valid(pattern string) bool {
 	return err == nil && pattern != "" && !strings.ContainsAny(pattern, " \t\r\n")
 }
 
-// Match reports whether a name or a pattern covers one of the forms of a name.
+// Match reports whether pattern matches any of the given forms of a name.
 func Match(pattern string, forms ...string) bool {
 	// In path.Match, * stops at a slash; the resource of an ARN may have one.
 	pattern = strings.ReplaceAll(pattern, "/", ":")

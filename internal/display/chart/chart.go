@@ -24,7 +24,8 @@ const (
 	Ink    Style = "ink"    // axes
 	Grid   Style = "grid"   // grid lines behind the data
 	Dashed Style = "dashed" // combined with another: Series(1) + " " + Dashed
-	Key    Style = "key"    // likewise, for a line in a legend: as thick as a curve
+	// Key is also combined with another style. It draws a legend's line as thick as a curve.
+	Key Style = "key"
 )
 
 // colors are the colors of the series, distinguishable on light and dark pages.

@@ -1,5 +1,5 @@
-// Package dnswords puts the explanations of DNS answers into words, for the commands and the
-// web pages. Names and texts are user input, which the messages have in the escaped form of DNS.
+// Package dnswords formats the explanations of DNS answers as text, for the commands and the web pages.
+// Names and record values are user input; the messages carry them in DNS's escaped form.
 package dnswords
 
 import (
@@ -68,7 +68,8 @@ func Link(e *dnsv1.Explanation, p *dnsv1.PlaceAnswer, o *dnsv1.Outcome, link *dn
 		} else {
 			say("%s, expires in %s", what, Ago(left))
 		}
-		say("cached %s ago, when %s asked for %s; the answer came from %s of %s", Ago(now.Sub(time.Unix(0, c.GetPlantedAt()))), c.GetPlantedBy(), c.GetType(), link.GetAuthority(), zone)
+		say("cached %s ago, when %s asked for %s; the answer came from %s of %s",
+			Ago(now.Sub(time.Unix(0, c.GetPlantedAt()))), c.GetPlantedBy(), c.GetType(), link.GetAuthority(), zone)
 	case dnsv1.Source_SOURCE_FAILURE:
 		say("cached failure: all name servers failed for %s, next attempt in %s at the earliest", link.GetName(), Ago(time.Unix(0, link.GetFailedUntil()).Sub(now)))
 	case dnsv1.Source_SOURCE_NONE:
@@ -104,7 +105,8 @@ func Link(e *dnsv1.Explanation, p *dnsv1.PlaceAnswer, o *dnsv1.Outcome, link *dn
 		case w.GetOvertaken():
 			say("overtaken: change %s, version %d, after which an older change took effect (dns-reorder)", w.GetChange(), w.GetIndex())
 		default:
-			say("pending: change %s, version %d, visible here in %s%s", w.GetChange(), w.GetIndex(), Ago(time.Unix(0, w.GetShownAt()).Sub(now)), lag)
+			say("pending: change %s, version %d, visible here in %s%s",
+				w.GetChange(), w.GetIndex(), Ago(time.Unix(0, w.GetShownAt()).Sub(now)), lag)
 		}
 	}
 	for _, f := range link.GetFaults() {
@@ -136,7 +138,7 @@ func Change(e *dnsv1.Explanation, p *dnsv1.PlaceAnswer) string {
 	return when + ": " + Result(p.GetThen())
 }
 
-// ago formats a duration for people.
+// Ago formats a duration for display.
 func Ago(d time.Duration) string {
 	if d < time.Minute {
 		return fmt.Sprintf("%.1fs", d.Seconds())

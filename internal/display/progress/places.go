@@ -1,6 +1,5 @@
-// Package progress says in words how far the places of a cluster are: edges, name servers and
-// the caches of resolvers, with all versions or with one change of DNS. It only reads answers of
-// the admin service.
+// Package progress describes in words how far versions and DNS changes have propagated to the places of a
+// cluster: edges, name servers and resolver caches. It only reads responses of the admin service.
 package progress
 
 import (
@@ -12,17 +11,18 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Remark is something to be said about places.
+// Remark is a status message that applies to one or more places.
 type Remark struct {
-	Text    string
-	Serious bool     // it does not end by itself
+	Text string
+	// Serious is true if the problem will not resolve by itself.
+	Serious bool
 	Places  []string // by id
 }
 
-// Who names the places, or the first of many.
+// Who lists the remark's places, abbreviating a long list.
 func (r Remark) Who() string { return Names(r.Places, 12) }
 
-// Names lists names, or the first of many.
+// Names lists names, abbreviating a list that is longer than most.
 func Names(all []string, most int) string {
 	if len(all) <= most {
 		return strings.Join(all, ", ")
@@ -30,8 +30,8 @@ func Names(all []string, most int) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(all[:most], ", "), len(all)-most)
 }
 
-// Remarks says what places can't do, and what keeps them from showing a version: the most serious
-// first, and each once for all that it is true of.
+// Remarks describes the problems of places, including whatever keeps them from showing a version. The most
+// serious remarks come first, and each remark lists all the places that it applies to.
 func Remarks(places []*adminv1.Place, version uint64) []Remark {
 	var out []Remark
 	note := func(p *adminv1.Place, serious bool, format string, args ...any) {
@@ -48,7 +48,8 @@ func Remarks(places []*adminv1.Place, version uint64) []Remark {
 		}
 		switch {
 		case p.GetState() == "unreachable" && p.GetLastContactMs() == 0:
-			note(p, true, "%s", p.GetReason()) // such as that nobody knows without a leader
+			// One such reason is that the state is unknown without a leader.
+			note(p, true, "%s", p.GetReason())
 		case p.GetState() == "unreachable":
 			note(p, true, "can't be reached")
 		case p.GetState() == "degraded":
@@ -74,8 +75,7 @@ func Remarks(places []*adminv1.Place, version uint64) []Remark {
 	return out
 }
 
-// Unheard counts the places that have not reported since the leader was elected. They may show
-// every version.
+// Unheard counts the places that have not reported since the leader was elected. Their version is unknown.
 func Unheard(places []*adminv1.Place) int {
 	n := 0
 	for _, p := range places {
@@ -86,7 +86,7 @@ func Unheard(places []*adminv1.Place) int {
 	return n
 }
 
-// Shows counts the places that show a version, without what they could not use.
+// Shows counts the places that show a version, apart from any resources that they rejected.
 func Shows(places []*adminv1.Place, version uint64) int {
 	n := 0
 	for _, p := range places {

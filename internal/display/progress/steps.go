@@ -10,26 +10,28 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Step is how far one place is with one change.
+// Step is the state of one change at one place.
 type Step struct {
 	Change *adminv1.DnsChangeStatus
 	Place  string
-	Kind   string // authority or resolver; server if that does not have the change yet; vpc for private DNS
-	State  string
-	// Until and UntilWall are when the state ends by itself, on the DNS clock and on that of
-	// everybody else; zero if it does not, and UntilWall also while the DNS clock is frozen.
+	// Kind is "authority" or "resolver". It is "server" if the DNS server has not received the change yet,
+	// and "vpc" for private DNS.
+	Kind  string
+	State string
+	// Until and UntilWall are when the state ends by itself, on the DNS clock and the wall clock. Both are
+	// zero if it never does, and UntilWall is also zero while the DNS clock is frozen.
 	Until, UntilWall time.Time
 	Now              time.Time // on the DNS clock
 }
 
-// The states in which a step stays. Others are those of postern.dns.v1.ProgressState.
+// The final states of a step. The other states are those of postern.dns.v1.ProgressState.
 const (
 	Done = "done"
 	// Rejected means that the DNS server could not apply the change, and will not.
 	Rejected = "rejected"
 )
 
-// Over reports whether nothing more happens.
+// Over reports whether the step has reached a final state.
 func (s Step) Over() bool { return s.State == Done || s.State == Rejected }
 
 // Steps returns the steps of all places that were reached, by change and place.
@@ -54,7 +56,10 @@ func Steps(answer *adminv1.FollowDnsChangesResponse) []Step {
 			}
 			for _, place := range progress.GetPlaces() {
 				state := strings.ToLower(strings.TrimPrefix(place.GetState().String(), "PROGRESS_STATE_"))
-				out = append(out, Step{change, place.GetPlace(), place.GetKind(), state, instant(place.GetUntil()), instant(place.GetUntilWall()), time.Unix(0, p.GetNow())})
+				out = append(out, Step{
+					change, place.GetPlace(), place.GetKind(), state,
+					instant(place.GetUntil()), instant(place.GetUntilWall()), time.Unix(0, p.GetNow()),
+				})
 			}
 		}
 	}
@@ -101,7 +106,7 @@ func (s Step) Words() string {
 	return text + ", for " + For(time.Until(s.UntilWall))
 }
 
-// For writes how long something lasts.
+// For formats a duration for display.
 func For(d time.Duration) string {
 	if d = max(d, 0); d >= time.Minute {
 		return d.Round(time.Second).String()
@@ -109,7 +114,7 @@ func For(d time.Duration) string {
 	return fmt.Sprintf("%.1fs", d.Seconds())
 }
 
-// Share returns how much of the way from the commit to the end of the state has passed, of 1.
+// Share returns the elapsed fraction, from 0 to 1, of the time from the commit to the end of the state.
 func (s Step) Share() float64 {
 	committed := time.Unix(0, s.Change.GetSubmittedAtUnixNano())
 	switch {
