@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// alone puts a process into a group of its own, and kills the whole group when it has to end.
+// alone puts a process into its own process group, and kills the whole group when the command is canceled.
 func alone(cmd *exec.Cmd) {
 	cmd.SysProcAttr = bound()
 	cmd.SysProcAttr.Setpgid = true

@@ -2,5 +2,5 @@ package function
 
 import "syscall"
 
-// bound makes the system end a process even if this one is killed.
+// bound makes the kernel kill the child process if this process dies.
 func bound() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }

@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 )
 
-// event is a call on its way through a process.
+// event is an invocation that is queued or being handled by a process.
 type event struct {
 	Call
 	id       string
@@ -23,10 +23,10 @@ func newEvent(c Call) *event {
 	return &event{Call: c, id: uuid.NewString(), result: make(chan Result, 1)}
 }
 
-// end gives the caller its answer. Only the first one counts.
+// end delivers the result to the caller. Only the first result counts.
 func (e *event) end(r Result) { e.once.Do(func() { e.result <- r }) }
 
-// failed returns an error object as Lambda has it.
+// failed returns an error object in Lambda's format.
 func failed(kind, text string) []byte {
 	b, _ := json.Marshal(struct { // strings can always be marshalled
 		Type    string `json:"errorType"`

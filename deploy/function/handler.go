@@ -17,7 +17,7 @@ var (
 	pythonLoop string
 )
 
-// languages lists by which file a handler's language is known, and how it is run.
+// languages maps the extension of a handler's file to the way that it is run.
 var languages = []struct {
 	extensions []string
 	command    func() []string
@@ -26,8 +26,8 @@ var languages = []struct {
 	{[]string{".py"}, func() []string { return []string{python(), "-c", pythonLoop} }},
 }
 
-// Command returns the command that runs a handler such as index.handler, whose module is a
-// file of Node.js or Python in dir.
+// Command returns the command that runs a handler such as index.handler, whose module is a Node.js or
+// Python file in dir.
 func Command(dir, handler string) ([]string, error) {
 	dot := strings.LastIndexByte(handler, '.')
 	if dot <= 0 || dot == len(handler)-1 {

@@ -18,13 +18,13 @@ type Config struct {
 	Name string
 	// Command starts a process that speaks the Runtime API.
 	Command []string
-	// Dir is the folder in which it starts; empty: the current one.
+	// Dir is the working directory of the process. Empty means the current directory.
 	Dir string
 	// Handler is the value of _HANDLER, such as index.handler.
 	Handler string
 	// Version is the function's version; empty: $LATEST.
 	Version string
-	// Env has variables beside those that each process gets, as KEY=VALUE. They win.
+	// Env holds additional variables, as KEY=VALUE. They override the variables that every process gets.
 	Env []string
 	// BaseEnv returns the environment that each new process starts from, including its credentials. If it
 	// is nil, processes inherit the environment of this one.
@@ -32,17 +32,16 @@ type Config struct {
 	// Connections, if set, decides where the connections of the processes lead, on systems that can
 	// intercept them.
 	Connections *intercept.Config
-	// MemorySize is that in reports, in MB; 0 means 128. Nothing limits the memory.
+	// MemorySize is the size shown in reports, in MB; 0 means 128. Memory use is not actually limited.
 	MemorySize int32
 	// Timeout of one event; 0 means DefaultTimeout.
 	Timeout time.Duration
-	// Concurrency limits the processes, and so the events at the same time; 0 means
-	// DefaultConcurrency. More events wait.
+	// Concurrency limits the number of processes, and so of concurrent events; further events wait. Zero
+	// means DefaultConcurrency.
 	Concurrency int
 	// Output gets what the processes print, in whole lines. It must be safe for concurrent use.
 	Output io.Writer
-	// Done is called after each event, and for each process that failed to start; nil:
-	// nobody is told.
+	// Done, if not nil, is called after each event, and for each process that failed to start.
 	Done func(Report)
 }
 
@@ -52,21 +51,21 @@ const (
 	DefaultTimeout = 30 * time.Second
 	// DefaultConcurrency is enough for tests with parallel calls, and bounds the memory.
 	DefaultConcurrency = 10
-	// startTime is how long a process may take to ask for its first event. AWS allows
-	// 10 s on machines that do nothing else.
+	// startTime is how long a process may take to ask for its first event. AWS allows 10 s, but on
+	// dedicated machines.
 	startTime = 30 * time.Second
-	// idleTime is how long a process stays unused before it ends, unless it is the last.
+	// idleTime is how long a process may stay idle before it is stopped, unless it is the last one.
 	idleTime = time.Minute
 )
 
 // Call is an event for the function.
 type Call struct {
 	Payload []byte
-	// ARN is the function's as the caller wrote it, with its qualifier.
+	// ARN is the function's ARN as the caller wrote it, including any qualifier.
 	ARN           string
 	TraceID       string
 	ClientContext string // base64
-	// Tail asks for the end of what the function prints meanwhile.
+	// Tail requests the last part of the function's output during this call.
 	Tail bool
 }
 
@@ -75,7 +74,7 @@ type Result struct {
 	Payload []byte
 	// Failed means that Payload describes an error.
 	Failed bool
-	// Log is the end of what the function has printed, with its report, if the call asks for it.
+	// Log is the last part of the function's output, including the report. It is set only if Call.Tail is.
 	Log []byte
 }
 
@@ -84,15 +83,17 @@ var ErrClosed = errors.New("the function is being stopped")
 
 // Host runs the processes of a function.
 type Host struct {
-	cfg   Config
-	ended sync.WaitGroup // the processes
+	cfg Config
+	// ended waits for the processes to exit.
+	ended sync.WaitGroup
 	// unintercepted logs once that Config.Connections has no effect.
 	unintercepted sync.Once
 
-	mu      sync.Mutex
-	queue   []*event // events that no process has taken, in order
-	idle    []*process
-	running map[*process]struct{} // those that may get events, idle ones included
+	mu    sync.Mutex
+	queue []*event // events that no process has taken, in order
+	idle  []*process
+	// running holds the processes that may get events, including idle ones.
+	running map[*process]struct{}
 	closed  bool
 }
 
@@ -114,8 +115,8 @@ func New(cfg Config) *Host {
 	return &Host{cfg: cfg, running: map[*process]struct{}{}}
 }
 
-// Invoke gives an event to a process and returns its answer. If ctx ends before a process
-// has taken the event, the function never sees it; afterwards it runs on, as on AWS.
+// Invoke passes an event to a process and returns the result. If ctx is done before a process takes the
+// event, the function never sees it; after that, the function keeps running, as on AWS.
 func (h *Host) Invoke(ctx context.Context, c Call) (Result, error) {
 	e := newEvent(c)
 	if err := h.enqueue(e); err != nil {
@@ -139,7 +140,8 @@ func (h *Host) enqueue(e *event) error {
 	if h.closed {
 		return ErrClosed
 	}
-	if last := len(h.idle) - 1; last >= 0 { // the others may become surplus
+	// Take the most recently used process, so that the others can time out.
+	if last := len(h.idle) - 1; last >= 0 {
 		p := h.idle[last]
 		h.idle = h.idle[:last]
 		p.given <- e
@@ -184,8 +186,8 @@ func (h *Host) take(gone <-chan struct{}, p *process) *event {
 	}
 }
 
-// withdraw takes an idle process out of the list; with surplus only if it is not the last.
-// It returns false if the process stays, or was given an event meanwhile.
+// withdraw removes a process from the idle list. If surplus is set, it does so only if the process is not
+// the last one. It returns false if the process stays, or was given an event in the meantime.
 func (h *Host) withdraw(p *process, surplus bool) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -198,7 +200,7 @@ func (h *Host) withdraw(p *process, surplus bool) bool {
 	return true
 }
 
-// Start starts a process before the first event needs it, so that its mistakes show at once.
+// Start starts a process before the first event needs it, so that startup errors show immediately.
 func (h *Host) Start() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -207,14 +209,15 @@ func (h *Host) Start() {
 	}
 }
 
-// Restart replaces all processes, because their program has changed. Those that work on an
-// event finish it first.
+// Restart replaces all processes, because their program has changed. A process that is handling an event
+// finishes it first.
 func (h *Host) Restart() {
 	h.mu.Lock()
 	for p := range h.running {
 		p.old = true
 		if !p.asked {
-			p.kill() // its start may hang
+			// Kill it, because it may hang during startup.
+			p.kill()
 		}
 	}
 	for _, p := range h.idle {
@@ -252,8 +255,8 @@ func (h *Host) start() {
 	})
 }
 
-// gone notes the end of a process. It reports whether the process failed by itself before
-// it asked for an event; then the event that it was started for learns why.
+// gone records that a process has exited. It reports whether the process failed before it asked for an
+// event; in that case the event that it was started for gets the failure.
 func (h *Host) gone(p *process, failure []byte) (unexpected bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -38,7 +38,12 @@ func (h *Host) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		Complain(w, http.StatusBadRequest, "InvalidRequestContentException", mistake)
 		return
 	}
-	call := Call{Payload: payload, ARN: arn(name), TraceID: r.Header.Get("X-Amzn-Trace-Id"), ClientContext: r.Header.Get("X-Amz-Client-Context")}
+	call := Call{
+		Payload:       payload,
+		ARN:           arn(name),
+		TraceID:       r.Header.Get("X-Amzn-Trace-Id"),
+		ClientContext: r.Header.Get("X-Amz-Client-Context"),
+	}
 	call.Tail = r.Header.Get("X-Amz-Log-Type") == "Tail"
 	switch r.Header.Get("X-Amz-Invocation-Type") {
 	case "DryRun":
@@ -99,8 +104,8 @@ func arn(function string) string {
 	return "arn:aws:lambda:us-west-2:123456789012:function:" + nameOf(function)
 }
 
-// Complain writes an error of the Invoke API. Most kinds have their text in a member that
-// begins with a small letter.
+// Complain writes an error of the Invoke API. For most kinds, the member that holds the text has a
+// lower-case name.
 func Complain(w http.ResponseWriter, status int, kind, text string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("X-Amzn-Errortype", kind)

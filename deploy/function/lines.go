@@ -8,11 +8,14 @@ import (
 	"time"
 )
 
-// lines writes whole lines, so that those of several processes don't mix.
+// lines forwards output in whole lines, so that the output of several processes doesn't interleave within a
+// line.
 type lines struct {
-	to   io.Writer
-	pipe *os.File      // into which the process prints
-	read chan struct{} // has a value when all before a mark was read
+	to io.Writer
+	// pipe is the write end of the pipe to which the process prints.
+	pipe *os.File
+	// read signals that everything before a mark has been read.
+	read chan struct{}
 
 	mu   sync.Mutex
 	rest []byte // the beginning of a line
@@ -20,15 +23,16 @@ type lines struct {
 }
 
 const (
-	// longestLine is written even without a line end.
+	// longestLine is the length at which a line is written even without a line break.
 	longestLine = 64 << 10
-	// longestTail is as long as on AWS.
+	// longestTail is the size of the log tail, as on AWS.
 	longestTail = 4 << 10
-	// mark is written behind what a process has printed, to learn when that has come through the pipe.
+	// mark is written to the pipe after a process's output, to detect when all of that output has been
+	// read.
 	mark = "\x00end of output\n"
 )
 
-// newLines reads what is printed into its pipe, until close.
+// newLines creates a pipe and forwards everything that is written to it, until closeLines is called.
 func newLines(to io.Writer) (l *lines, closeLines func(), err error) {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -38,7 +42,8 @@ func newLines(to io.Writer) (l *lines, closeLines func(), err error) {
 	go func() { _, _ = io.Copy(l, r) }()
 	return l, func() {
 		l.flush()
-		_, _ = w.Close(), r.Close() // a process that was left behind may hold the pipe
+		// Close both ends, because a leftover child process may still hold the pipe open.
+		_, _ = w.Close(), r.Close()
 	}, nil
 }
 
@@ -53,10 +58,12 @@ func (l *lines) Write(p []byte) (int, error) {
 	for text := l.rest[:end]; len(text) > 0; {
 		before, after, marked := bytes.Cut(text, []byte(mark))
 		if marked && len(before) > 0 && !bytes.HasSuffix(before, []byte("\n")) {
-			before = append(before, '\n') // in the place of the mark
+			// Replace the mark with a line break.
+			before = append(before, '\n')
 		}
 		if len(before) > 0 {
-			_, _ = l.to.Write(before) // the process must not notice
+			// A failing destination must not affect the process.
+			_, _ = l.to.Write(before)
 			l.tail = last(append(l.tail, last(before)...))
 		}
 		if text = after; marked && len(l.read) == 0 {
@@ -69,7 +76,7 @@ func (l *lines) Write(p []byte) (int, error) {
 
 func last(text []byte) []byte { return text[max(0, len(text)-longestTail):] }
 
-// flush waits until all is written that the process has printed, also a last line without an end.
+// flush waits until all of the process's output has been written, including an unterminated last line.
 func (l *lines) flush() {
 	if _, err := io.WriteString(l.pipe, mark); err == nil {
 		select {

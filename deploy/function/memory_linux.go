@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// memory returns the most bytes that a process has used.
+// memory returns the peak memory use of a process, in bytes.
 func memory(pid int) int64 {
 	status, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/status")
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// expectations has what Lambda says in place of encoding/json's text after "invalid
-// character 'x' ". The character takes the place of the verb.
+// expectations maps the part of encoding/json's error after "invalid character 'x' " to Lambda's wording.
+// The character replaces the formatting verb.
 var expectations = []struct{ ours, lambdas string }{
 	{"in string escape code", "Unrecognized character escape %s"},
 	{"in \\u hexadecimal character escape", "Unexpected character (%s): expected a hex-digit for character escape sequence"},
@@ -22,15 +22,16 @@ var expectations = []struct{ ours, lambdas string }{
 	{"looking for beginning of value", "Unexpected character (%s): expected a valid value (JSON String, Number, Array, Object or token 'null', 'true' or 'false')"},
 }
 
-// mistakeIn says in Lambda's words what is wrong with an event that is no JSON, and where;
-// "" if nothing is. The authors of mapping templates need it.
+// mistakeIn describes, in Lambda's wording, where and why an event is not valid JSON. It returns "" for
+// valid JSON. Authors of mapping templates need this message.
 func mistakeIn(payload []byte) string {
 	var syntax *json.SyntaxError
 	var any json.RawMessage
 	if !errors.As(json.Unmarshal(payload, &any), &syntax) {
 		return ""
 	}
-	at := int(syntax.Offset) - 1 // of the character that is wrong
+	// at is the offset of the invalid character.
+	at := int(syntax.Offset) - 1
 	why := "Unexpected end-of-input"
 	if strings.HasPrefix(syntax.Error(), "invalid character") {
 		why = syntax.Error()

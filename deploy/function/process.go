@@ -15,23 +15,27 @@ import (
 	"github.com/posternhq/postern/internal/httpguard"
 )
 
-// process is one process of a function, with a Runtime API of its own: the requests of a
-// process can't be told apart otherwise.
+// process is one process of a function. Each has its own Runtime API listener, because the requests of
+// different processes can't be told apart otherwise.
 type process struct {
-	h     *Host
-	out   *lines
-	given chan *event // an event for this process while it is idle; nil: it should end
+	h   *Host
+	out *lines
+	// given delivers an event to this process while it is idle. A nil event tells it to exit.
+	given chan *event
 
 	// Guarded by h.mu.
-	asked bool // it has asked for an event, so it has started well
+	// asked is true once the process has asked for an event, which means that it started successfully.
+	asked bool
 	old   bool // its program was replaced
 
-	mu      sync.Mutex
-	cmd     *exec.Cmd
-	killed  bool
-	now     *event // under way
-	ended   bool
-	failure []byte // what the runtime said of its failed start
+	mu     sync.Mutex
+	cmd    *exec.Cmd
+	killed bool
+	// now is the event that is being handled.
+	now   *event
+	ended bool
+	// failure is the initialization error that the runtime reported.
+	failure []byte
 }
 
 func newProcess(h *Host) *process { return &process{h: h, given: make(chan *event, 1)} }
@@ -141,7 +145,7 @@ func userEnvironment() []string {
 	return env
 }
 
-// kill ends the process and all that it has started.
+// kill kills the process and all its child processes.
 func (p *process) kill() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -151,14 +155,15 @@ func (p *process) kill() {
 	}
 }
 
-// begin makes an event the one under way. It ends the process if the event takes too long.
+// begin makes e the current event, and kills the process if the event exceeds the timeout.
 func (p *process) begin(e *event) {
 	timeout := p.h.cfg.Timeout
 	e.began = time.Now()
 	e.deadline = e.began.Add(timeout)
 	e.timer = time.AfterFunc(timeout, func() {
 		if p.complete(e.id) != nil {
-			text := fmt.Sprintf("%s %s Task timed out after %.2f seconds", time.Now().UTC().Format("2006-01-02T15:04:05.000Z"), e.id, timeout.Seconds())
+			stamp := time.Now().UTC().Format("2006-01-02T15:04:05.000Z")
+			text := fmt.Sprintf("%s %s Task timed out after %.2f seconds", stamp, e.id, timeout.Seconds())
 			p.finish(e, Result{Payload: failed("Sandbox.Timedout", text), Failed: true})
 			p.kill()
 		}
@@ -169,17 +174,18 @@ func (p *process) begin(e *event) {
 		p.now = e
 	}
 	p.mu.Unlock()
-	if gone { // between its request and this event
+	// The process exited after it asked for an event.
+	if gone {
 		p.lose(e, "Runtime exited before the event")
 	}
 }
 
-// lose ends an event whose process is gone.
+// lose fails an event whose process has exited.
 func (p *process) lose(e *event, exit string) {
 	p.finish(e, Result{Payload: failed("Runtime.ExitError", "RequestId: "+e.id+" Error: "+exit), Failed: true})
 }
 
-// complete returns the event under way if it has this id, and nil from then on.
+// complete removes and returns the current event if it has this ID. Otherwise it returns nil.
 func (p *process) complete(id string) *event {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -2,4 +2,5 @@
 
 package function
 
-func python() string { return "python" } // python3 may be a link to a shop
+// On Windows, python3 may be only a link to the Microsoft Store.
+func python() string { return "python" }

@@ -11,19 +11,20 @@ import (
 type Report struct {
 	RequestID string
 	Duration  time.Duration
-	// Memory is what the process uses, in bytes, 0 if nobody knows.
+	// Memory is the process's memory use in bytes, or 0 if it is unknown.
 	Memory int64
-	// MemorySize is that of the Config.
+	// MemorySize is Config.MemorySize.
 	MemorySize int32
 	// Failure is the error object of a failed event, nil if the function answered.
 	Failure []byte
 }
 
-// String returns the lines of a log, in the form that tools take apart.
+// String returns the report as log lines, in the format that tools parse.
 func (r Report) String() (text string) {
 	if r.Failure != nil {
 		var failure struct{ ErrorType, ErrorMessage string }
-		_ = json.Unmarshal(r.Failure, &failure) // anything may be said of a failure
+		// The failure need not be JSON, so the error is ignored.
+		_ = json.Unmarshal(r.Failure, &failure)
 		text = fmt.Sprintf("[ERROR] %s: %s\n", failure.ErrorType, failure.ErrorMessage)
 	}
 	if r.RequestID != "" {

@@ -14,7 +14,9 @@ import (
 func (p *process) runtimeAPI() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /2018-06-01/runtime/invocation/next", p.next)
-	mux.HandleFunc("POST /2018-06-01/runtime/invocation/{id}/response", func(w http.ResponseWriter, r *http.Request) { p.answer(w, r, false) })
+	mux.HandleFunc("POST /2018-06-01/runtime/invocation/{id}/response", func(w http.ResponseWriter, r *http.Request) {
+		p.answer(w, r, false)
+	})
 	mux.HandleFunc("POST /2018-06-01/runtime/invocation/{id}/error", func(w http.ResponseWriter, r *http.Request) { p.answer(w, r, true) })
 	mux.HandleFunc("POST /2018-06-01/runtime/init/error", p.initError)
 	return mux
@@ -43,10 +45,11 @@ func (p *process) next(w http.ResponseWriter, r *http.Request) {
 	if e.ClientContext != "" {
 		header.Set("Lambda-Runtime-Client-Context", e.ClientContext)
 	}
-	_, _ = w.Write(e.Payload) // a process that is gone is noticed by its end
+	// If the process is gone, its exit is noticed elsewhere.
+	_, _ = w.Write(e.Payload)
 }
 
-// answer takes the result of the event under way.
+// answer receives the result of the current event.
 func (p *process) answer(w http.ResponseWriter, r *http.Request, isError bool) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, lambda.MaxPayload+1))
 	e := p.complete(r.PathValue("id"))

@@ -14,12 +14,12 @@ const (
 	// lookEvery is how often the files of a function are compared. Polling works on every
 	// file system, also on those that containers share with their host.
 	lookEvery = 500 * time.Millisecond
-	// mostFiles bounds the time that a look takes.
+	// mostFiles limits the files that one scan examines, to bound its time.
 	mostFiles = 10_000
 )
 
-// sources are the endings of files that a handler consists of. Others, such as logs, may
-// be what it writes.
+// sources lists the extensions of a handler's source files. Other files, such as logs, may be the handler's
+// own output.
 var sources = []string{".js", ".mjs", ".cjs", ".ts", ".json", ".py", ".rb", ".sh", ".yaml", ".yml"}
 
 // Watch calls changed when a source file of the folder, or the program itself, was added,
@@ -42,12 +42,14 @@ func Watch(ctx context.Context, dir, program string, changed func()) {
 	}
 }
 
-// state sums up the files of a folder.
+// state is a fingerprint of the files in a directory.
 type state struct {
 	files  int
 	size   int64
 	newest time.Time
-	names  int // the sum of the names' lengths; a renamed file has a new time on no system
+	// names is the total length of the file names. It detects renames, which don't change a file's
+	// modification time.
+	names int
 }
 
 func look(dir, program string) (s state) {

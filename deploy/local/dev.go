@@ -82,9 +82,9 @@ type Config struct {
 	MaxStaleness time.Duration
 	// TrustedProxies may set the source address of a connection with PROXY v2.
 	TrustedProxies []netip.Prefix
-	// APILog gets the logs of APIs from all edges; nil: nobody does.
+	// APILog receives the logs of APIs from all edges. It may be nil.
 	APILog io.Writer
-	// OtherServices are the servers of what the nodes do not serve.
+	// OtherServices are the servers to which the nodes forward requests for services that Postern lacks.
 	OtherServices forward.Targets
 	Logger        *slog.Logger
 }
@@ -94,13 +94,14 @@ type Addresses = setup.Addresses
 
 // Cluster is a cluster in one process.
 type Cluster struct {
-	cfg        Config
-	addresses  Addresses
-	temporary  bool
-	unlock     func() error
-	ca         *pki.CA
-	registry   *prometheus.Registry
-	identities pki.Expiries // of all roles
+	cfg       Config
+	addresses Addresses
+	temporary bool
+	unlock    func() error
+	ca        *pki.CA
+	registry  *prometheus.Registry
+	// identities holds the identities of all roles.
+	identities pki.Expiries
 
 	nodes     []*controlplane.Server
 	edges     []*dataplane.Node
@@ -144,7 +145,10 @@ func New(cfg Config) (_ *Cluster, err error) {
 		return nil, err
 	}
 	c.addresses.CA = filepath.Join(c.addresses.Data, "ca.pem")
-	for _, assemble := range []func(*listeners) error{c.assembleNodes, c.assembleEdges, c.assembleDNS, c.assembleProxy, c.assembleFunctions, c.assembleAdmin} {
+	steps := []func(*listeners) error{
+		c.assembleNodes, c.assembleEdges, c.assembleDNS, c.assembleProxy, c.assembleFunctions, c.assembleAdmin,
+	}
+	for _, assemble := range steps {
 		if err := assemble(&open); err != nil {
 			return nil, err
 		}
@@ -262,8 +266,12 @@ func (c *Cluster) assembleEdges(open *listeners) error {
 		peers := dialer(identity)
 		open.add(peers)
 		node, err := dataplane.New(dataplane.Config{
-			ID: edgeID(i), Dir: filepath.Join(c.addresses.Data, "edges", edgeID(i)), Identity: identity, Seal: seal, Servers: c.addresses.GRPC,
-			Dial: peers.Conn, Port: port, Public: c.addresses.Public, Network: netx.Host(),
+			ID:       edgeID(i),
+			Dir:      filepath.Join(c.addresses.Data, "edges", edgeID(i)),
+			Identity: identity,
+			Seal:     seal,
+			Servers:  c.addresses.GRPC,
+			Dial:     peers.Conn, Port: port, Public: c.addresses.Public, Network: netx.Host(),
 			Credentials:  lambda.Environment(),
 			MaxStaleness: c.cfg.MaxStaleness, TrustedProxies: c.cfg.TrustedProxies, APILog: c.cfg.APILog, Lab: lab,
 			Logger: c.cfg.Logger, Registerer: c.registerer("edge", edgeID(i)),
@@ -285,7 +293,15 @@ func (c *Cluster) assembleDNS(open *listeners) error {
 	if err != nil {
 		return err
 	}
-	cfg := dnsprop.Config{ID: dnsID, Resolver: c.cfg.DNS, Notify: c.cfg.Notify, Transfer: c.cfg.Transfer, Resolvers: c.cfg.Resolvers, Logger: c.cfg.Logger, Registerer: c.registerer("server", dnsID)}
+	cfg := dnsprop.Config{
+		ID:         dnsID,
+		Resolver:   c.cfg.DNS,
+		Notify:     c.cfg.Notify,
+		Transfer:   c.cfg.Transfer,
+		Resolvers:  c.cfg.Resolvers,
+		Logger:     c.cfg.Logger,
+		Registerer: c.registerer("server", dnsID),
+	}
 	cfg.Resolver = cmp.Or(cfg.Resolver, "127.0.0.1:0")
 	cfg.Authorities = dnsprop.LoopbackAuthorities(c.cfg.AuthorityPort)
 	if c.cfg.Open {
@@ -305,7 +321,11 @@ func (c *Cluster) assembleDNS(open *listeners) error {
 	open.add(peers)
 	c.dnsSupply, err = dnsreceive.New(dnsreceive.Config{
 		ID: dnsID, Server: c.dns, Dir: filepath.Join(c.addresses.Data, "dns"), Seal: seal, Servers: c.addresses.GRPC,
-		Dial: peers.Conn, Verify: identity.Verify, Certificates: identity.Certificates, Logger: c.cfg.Logger.With("component", "dns"), Registerer: cfg.Registerer,
+		Dial:         peers.Conn,
+		Verify:       identity.Verify,
+		Certificates: identity.Certificates,
+		Logger:       c.cfg.Logger.With("component", "dns"),
+		Registerer:   cfg.Registerer,
 	})
 	return err
 }
@@ -331,8 +351,8 @@ func (c *Cluster) assembleProxy(open *listeners) error {
 	return err
 }
 
-// assembleFunctions prepares what runs deployed functions. Whoever reaches the API can deploy some, so
-// they run only if that is this machine alone.
+// assembleFunctions prepares the runner for deployed functions. Anyone who can reach the API can deploy a
+// function, so functions run only if the API is reachable from this machine alone.
 func (c *Cluster) assembleFunctions(open *listeners) error {
 	if c.cfg.Open {
 		return nil
@@ -346,7 +366,12 @@ func (c *Cluster) assembleFunctions(open *listeners) error {
 	if err != nil {
 		return err
 	}
-	c.functions = deployed.New(deployed.Config{Conn: conn, Endpoint: "http://" + c.addresses.API, Listener: ln, Logger: c.cfg.Logger.With("component", "functions")})
+	c.functions = deployed.New(deployed.Config{
+		Conn:     conn,
+		Endpoint: "http://" + c.addresses.API,
+		Listener: ln,
+		Logger:   c.cfg.Logger.With("component", "functions"),
+	})
 	return nil
 }
 
@@ -363,8 +388,8 @@ func (c *Cluster) assembleAdmin(open *listeners) error {
 	return nil
 }
 
-// readiness is for /readyz. Between the readiness of all roles and that of the
-// cluster, settings and accounts are still being made, and answers would lack them.
+// readiness implements /readyz. It waits for the whole cluster, not only its roles: settings and accounts
+// are created after the roles are ready, and responses would lack them until then.
 func (c *Cluster) readiness() error {
 	if err := c.notReady(); err != nil {
 		return err
@@ -472,9 +497,9 @@ func (c *Cluster) start(ctx context.Context, functions string) error {
 	return nil
 }
 
-// dropStalePlaces removes places of earlier runs that this one does not start, which would
-// block every barrier; and those of the cluster from which the data was restored, whose names
-// the new ones can't have before.
+// dropStalePlaces removes the places of earlier runs that this run does not start, because they would block
+// every barrier. It also removes the places of the cluster from which the data was restored, so that the
+// new places can take their names.
 func (c *Cluster) dropStalePlaces(ctx context.Context, client adminv1.AdminClient) error {
 	known, err := c.nodes[0].Node().ReadView(ctx)
 	if err != nil {
@@ -490,7 +515,8 @@ func (c *Cluster) dropStalePlaces(ctx context.Context, client adminv1.AdminClien
 	for r := range known.All(statev1.Type_TYPE_PLACE) {
 		if p := r.GetPlace(); started[p.GetId()] != p.GetInstance() {
 			// NotFound is fine: a process that registers its places removes its former ones itself.
-			if _, err := client.RemovePlace(ctx, &adminv1.RemovePlaceRequest{Id: p.GetId(), Force: true}); err != nil && status.Code(err) != codes.NotFound {
+			request := &adminv1.RemovePlaceRequest{Id: p.GetId(), Force: true}
+			if _, err := client.RemovePlace(ctx, request); err != nil && status.Code(err) != codes.NotFound {
 				return fmt.Errorf("remove place %s of an earlier run: %w", p.GetId(), err)
 			}
 		}

@@ -56,7 +56,8 @@ func tarball(files fs.FS) ([]byte, error) {
 // compressed returns data in the format of gzip.
 func compressed(data []byte) []byte {
 	var small bytes.Buffer
-	w := gzip.NewWriter(&small) // a buffer takes all
+	// Writing to memory cannot fail.
+	w := gzip.NewWriter(&small)
 	_, _ = w.Write(data)
 	_ = w.Close()
 	return small.Bytes()

@@ -1,8 +1,8 @@
-// Command packages makes what a release offers, in bin/packages: for each platform an archive and
-// a list of the parts (an SBOM in CycloneDX's format), for Linux also packages for Debian and Red
-// Hat and a container image, and the checksums of all.
+// Command packages builds the artifacts of a release in bin/packages. For each platform it builds an
+// archive and an SBOM in CycloneDX format; for Linux, also Debian and Red Hat packages and a container
+// image. It then writes the checksums of all files.
 //
-// It needs Go alone, on any system. From one commit it makes the same bytes everywhere.
+// It needs only Go, on any system, and produces the same bytes everywhere from the same commit.
 package main
 
 import (
@@ -35,7 +35,7 @@ func main() {
 }
 
 func run(platforms []string) error {
-	// Everything has the time of the commit, by the convention of reproducible-builds.org.
+	// All files get the commit's timestamp, following the convention of reproducible-builds.org.
 	seconds, err := strconv.ParseInt(os.Getenv("SOURCE_DATE_EPOCH"), 10, 64)
 	if err != nil {
 		return fmt.Errorf("SOURCE_DATE_EPOCH: expected the seconds since 1970, as make packages sets them: %w", err)
@@ -59,7 +59,7 @@ func run(platforms []string) error {
 	return sums()
 }
 
-// pack makes everything for a platform.
+// pack builds all artifacts for one platform.
 func pack(system, arch string, made time.Time) error {
 	dir, err := os.MkdirTemp("", "postern-packages-")
 	if err != nil {
@@ -86,13 +86,15 @@ func pack(system, arch string, made time.Time) error {
 	if err := archive(name, binary, made); err != nil {
 		return err
 	}
-	err = command(filepath.Join(tools, "cyclonedx-gomod"), "bin", "-json", "-std", "-noserial", "-notimestamp", "-version", "v"+buildinfo.Version,
+	err = command(filepath.Join(tools, "cyclonedx-gomod"), "bin", "-json", "-std", "-noserial", "-notimestamp",
+		"-version", "v"+buildinfo.Version,
 		"-output", name+".cdx.json", binary)
 	if err != nil || system != "linux" {
 		return err
 	}
 	for _, format := range []string{"deb", "rpm"} {
-		if err := command(filepath.Join(tools, "nfpm"), "package", "--config", "deploy/packages/nfpm.yaml", "--packager", format, "--target", out); err != nil {
+		nfpm := filepath.Join(tools, "nfpm")
+		if err := command(nfpm, "package", "--config", "deploy/packages/nfpm.yaml", "--packager", format, "--target", out); err != nil {
 			return err
 		}
 	}

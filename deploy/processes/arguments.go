@@ -11,8 +11,8 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// binary returns the path of what a member runs. `go run` removes its binary, which Linux
-// keeps for this process.
+// binary returns the path of the binary that a member runs. `go run` deletes its binary, but Linux keeps it
+// accessible through this process.
 func (s *Supervisor) binary(m *Member) string {
 	const own = "/proc/self/exe"
 	if _, err := os.Stat(m.Binary); errors.Is(err, fs.ErrNotExist) && m.Binary == s.own {
@@ -38,7 +38,8 @@ func (s *Supervisor) arguments(m *Member) []string {
 		}
 	}
 	base := filepath.Join(m.identity(s.cfg.Dir), string(pkiRole(m.Role))+"-"+m.Name)
-	common := []string{"--id", m.Name, "--data", m.data(s.cfg.Dir), "--listen-admin", m.Admin, "--log-level", "info", "--supervised", "--faults", s.path(secretName),
+	common := []string{"--id", m.Name, "--data", m.data(s.cfg.Dir), "--listen-admin", m.Admin,
+		"--log-level", "info", "--supervised", "--faults", s.path(secretName),
 		"--cert", base + ".pem", "--key", base + ".key", "--ca", filepath.Join(m.identity(s.cfg.Dir), "ca.pem")}
 	switch m.Role {
 	case fault.Node:
@@ -67,14 +68,14 @@ func (s *Supervisor) arguments(m *Member) []string {
 	}
 }
 
-// identity is the folder with the certificate of a member. Each has files of its own, so
-// that one can get a bad certificate.
+// identity returns the directory with a member's certificate. Each member has its own files, so that a
+// fault can give one member a bad certificate.
 func (m *Member) identity(dir string) string {
 	return filepath.Join(dir, dataName, "identities", m.Name)
 }
 
-// dataOf is the data folder of a member. All share one, but DNS servers after the first: a
-// data folder has room for one.
+// data returns the data directory of a member. All members share one, except that DNS servers after the
+// first get their own, because a data directory holds only one DNS server.
 func (m *Member) data(dir string) string {
 	if m.Role == fault.DNSServer && m.Name != "dns1" {
 		return filepath.Join(dir, dataName, m.Name)
@@ -82,7 +83,7 @@ func (m *Member) data(dir string) string {
 	return filepath.Join(dir, dataName)
 }
 
-// folder is where a member keeps what is its own, and which it locks.
+// folder returns the member's private directory, which the member locks.
 func (m *Member) folder(dir string) string {
 	switch m.Role {
 	case fault.Node:

@@ -17,9 +17,9 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// order is what a supervisor in the background reads from its standard input. After it, the
-// input stays open until the cluster is ready. If it ends without detached, whoever wanted
-// the cluster is gone.
+// order is the configuration that a background supervisor reads from its standard input. The input then
+// stays open until the cluster is ready. If it closes without the message detached, the launching command
+// has died.
 type order struct {
 	Binary   string          `json:"binary"`
 	Dir      string          `json:"dir"`
@@ -29,9 +29,9 @@ type order struct {
 
 const detached = "detached"
 
-// Launch starts a supervisor in the background, and returns when the cluster is ready.
-// command are the arguments with which the binary calls Supervise. The supervisor outlives
-// this process, but only once the cluster is ready.
+// Launch starts a supervisor in the background, and returns when the cluster is ready. command holds the
+// arguments that make the binary call Supervise. The supervisor outlives this process, but only once the
+// cluster is ready.
 func Launch(ctx context.Context, cfg SupervisorConfig, command []string, report func(Progress)) error {
 	settings, err := protojson.Marshal(cfg.Layout.Settings)
 	if err != nil {
@@ -50,7 +50,8 @@ func Launch(ctx context.Context, cfg SupervisorConfig, command []string, report 
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start the supervisor: %w", err)
 	}
-	defer context.AfterFunc(ctx, func() { _ = in.Close() })() // it then stops everything, and ends
+	// Closing its input makes the supervisor stop everything and exit.
+	defer context.AfterFunc(ctx, func() { _ = in.Close() })()
 	to := json.NewEncoder(in)
 	if err := to.Encode(order{cfg.Binary, cfg.Dir, cfg.Layout, settings}); err != nil {
 		return errors.Join(fmt.Errorf("start the supervisor: %w", err), cmd.Wait())
@@ -66,7 +67,7 @@ func Launch(ctx context.Context, cfg SupervisorConfig, command []string, report 
 			return failure
 		}
 		if p.Addresses != nil {
-			// First of all: this process may die from a closed pipe while it reports.
+			// Detach first, because this process may die from a closed pipe while it reports.
 			err := errors.Join(to.Encode(detached), in.Close(), cmd.Process.Release())
 			report(p)
 			return err
@@ -89,7 +90,8 @@ func Supervise(ctx context.Context, in io.Reader, out io.Writer) error {
 	if err := protojson.Unmarshal(o.Settings, o.Layout.Settings); err != nil {
 		return err
 	}
-	// Writing to whoever is gone is an error, not the end.
+	// Catch SIGPIPE, so that writing to a launcher that has exited returns an error instead of killing this
+	// process.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()

@@ -15,7 +15,7 @@ import (
 
 // Client sends commands to the supervisor of a cluster.
 type Client struct {
-	// Dir is the folder of the cluster, and State what its state file said.
+	// Dir is the cluster's directory, and State is the content of its state file.
 	Dir   string
 	State *State
 }
@@ -51,7 +51,7 @@ func Load(dir string) (string, *State, error) {
 	return dir, state, err
 }
 
-// DirFlag returns the flag that a command needs for a folder.
+// DirFlag returns the flag that a command needs in order to find the cluster in dir.
 func DirFlag(dir string) string {
 	if usual, err := DefaultDir(); err == nil && usual == dir {
 		return ""
@@ -85,7 +85,8 @@ func (c *Client) Follow(ctx context.Context, method, path string, in any, read f
 		return err
 	}
 	req.Header.Set("Authorization", "Bearer "+c.State.Control.Secret)
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // without a proxy: it is on this machine
+	// The supervisor is on this machine, so no proxy is used.
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	resp, err := client.Do(req)
 	if err != nil {
 		if ctx.Err() != nil {
@@ -112,8 +113,8 @@ func refusalOf(resp *http.Response) error {
 	return fmt.Errorf("the supervisor answered %s: %s", resp.Status, bytes.TrimSpace(text))
 }
 
-// Down stops the cluster in a folder, with whatever a supervisor that died has left. It
-// returns the folder, and reports whether there was something to stop.
+// Down stops the cluster in a directory, including any processes that a dead supervisor left behind. It
+// returns the directory, and reports whether there was anything to stop.
 func Down(ctx context.Context, dir string) (folder string, ran bool, err error) {
 	dir, state, err := Load(dir)
 	if err != nil {
@@ -130,7 +131,7 @@ func Down(ctx context.Context, dir string) (folder string, ran bool, err error) 
 	return dir, ran, endSurvivors(ctx, dir, state)
 }
 
-// ended waits until nobody uses a folder any more.
+// ended waits until no process uses the directory any more.
 func ended(ctx context.Context, dir string) error {
 	for inUse(dir) {
 		if !sched.Sleep(ctx, pollEvery) {

@@ -12,7 +12,7 @@ import (
 	"github.com/posternhq/postern/internal/httpguard"
 )
 
-// ControlError is an answer of the supervisor to a command that it refuses or can't carry out.
+// ControlError is the supervisor's response to a command that it refuses or can't carry out.
 type ControlError struct {
 	Kind    string `json:"kind"` // Usage or CouldNot
 	Message string `json:"message"`
@@ -30,19 +30,23 @@ func misuse(format string, args ...any) error {
 	return &ControlError{Usage, fmt.Errorf(format, args...).Error()}
 }
 
-// maxCommand limits the body of a command. The page of an experiment is the longest.
+// maxCommand limits the body of a command. The largest body is the HTML page of an experiment.
 const maxCommand = 8 << 20
 
-// control serves the commands. Only who can read the state file knows the secret.
+// control serves the commands. Callers need the secret, which only readers of the state file know.
 func (s *Supervisor) control(secret string) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /status", answering(func(r *http.Request, _ struct{}) (any, error) { return s.Status(r.Context()), nil }))
 	for path, do := range map[string]func(context.Context, *member) error{
 		"POST /kill": s.kill, "POST /pause": s.pause, "POST /resume": s.resume,
 	} {
-		mux.HandleFunc(path, answering(func(r *http.Request, c Selection) (any, error) { return s.eachRunning(r.Context(), c.Targets, do) }))
+		mux.HandleFunc(path, answering(func(r *http.Request, c Selection) (any, error) {
+			return s.eachRunning(r.Context(), c.Targets, do)
+		}))
 	}
-	mux.HandleFunc("POST /restart", answering(func(r *http.Request, c Selection) (any, error) { return s.each(r.Context(), c.Targets, s.restart) }))
+	mux.HandleFunc("POST /restart", answering(func(r *http.Request, c Selection) (any, error) {
+		return s.each(r.Context(), c.Targets, s.restart)
+	}))
 	mux.HandleFunc("POST /remove", answering(func(r *http.Request, c Selection) (any, error) { return s.remove(r.Context(), c) }))
 	mux.HandleFunc("POST /resolve", answering(func(r *http.Request, c Selection) (any, error) {
 		return s.each(r.Context(), c.Targets, func(context.Context, *member) error { return nil })
@@ -52,9 +56,13 @@ func (s *Supervisor) control(secret string) http.Handler {
 	mux.HandleFunc("POST /partition", answering(func(r *http.Request, p Partition) (any, error) { return s.partition(r.Context(), p) }))
 	mux.HandleFunc("POST /heal", answering(func(r *http.Request, _ struct{}) (any, error) { return s.heal(r.Context()) }))
 	mux.HandleFunc("POST /logs", answering(func(r *http.Request, q Logged) (any, error) { return s.logged(r.Context(), q) }))
-	mux.HandleFunc("PUT /experiment", answering(func(r *http.Request, e Experiment) (any, error) { return s.experiments.tell(r.Context(), e) }))
+	mux.HandleFunc("PUT /experiment", answering(func(r *http.Request, e Experiment) (any, error) {
+		return s.experiments.tell(r.Context(), e)
+	}))
 	mux.HandleFunc("GET /experiment", answering(func(*http.Request, struct{}) (any, error) { return s.experiments.show() }))
-	mux.HandleFunc("POST /experiment/stop", answering(func(_ *http.Request, e Experiment) (any, error) { return s.experiments.stop(e.StoppedBy) }))
+	mux.HandleFunc("POST /experiment/stop", answering(func(_ *http.Request, e Experiment) (any, error) {
+		return s.experiments.stop(e.StoppedBy)
+	}))
 	mux.HandleFunc("POST /upgrade", s.serveUpgrade)
 	mux.HandleFunc("POST /down", answering(func(*http.Request, struct{}) (any, error) { s.stop(); return struct{}{}, nil }))
 	if s.faults != nil {
@@ -71,7 +79,8 @@ func (s *Supervisor) control(secret string) http.Handler {
 	})
 }
 
-// answering decodes the body of a command, if it has one, and encodes the answer.
+// answering adapts do to an HTTP handler. It decodes the command's body, if there is one, and encodes the
+// result.
 func answering[In any](do func(*http.Request, In) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var in In
@@ -84,7 +93,7 @@ func answering[In any](do func(*http.Request, In) (any, error)) http.HandlerFunc
 	}
 }
 
-// respond answers with a value as JSON or, if err is set, with it as a ControlError.
+// respond writes value as JSON or, if err is set, writes err as a ControlError.
 func respond(w http.ResponseWriter, value any, err error) {
 	w.Header().Set("Content-Type", "application/json")
 	if err != nil {
@@ -96,7 +105,8 @@ func respond(w http.ResponseWriter, value any, err error) {
 		}
 		value = map[string]any{"error": refusal}
 	}
-	_ = json.NewEncoder(w).Encode(value) // the command may be gone
+	// An error means that the command has disconnected.
+	_ = json.NewEncoder(w).Encode(value)
 }
 
 func asControlError(err error) *ControlError {

@@ -7,34 +7,38 @@ import (
 	"time"
 )
 
-// Experiment is one that runs on the cluster, as its run tells of it every second.
+// Experiment is the state of a chaos experiment on the cluster. The command that runs it reports this state
+// every second.
 type Experiment struct {
 	Title string `json:"title"`
-	// Began tells experiments apart. While one runs, the page of another is not taken.
+	// Began identifies the experiment. While one experiment runs, reports of another are rejected.
 	Began time.Time `json:"began"`
-	// Running is false once the page has the outcome, and Died is set if there will be none.
+	// Running becomes false when the page shows the outcome. Died is set if the run ended without an
+	// outcome.
 	Running bool `json:"running"`
 	Died    bool `json:"died,omitempty"`
-	// Page is HTML. If a run sends none, its last one stays.
+	// Page is the experiment's HTML page. If a report omits it, the previous page is kept.
 	Page []byte `json:"page,omitempty"`
-	// StoppedBy says who wants it to end, and Watched whether somebody reads the page.
+	// StoppedBy names who asked the experiment to stop, and Watched is true while someone is viewing the
+	// page.
 	StoppedBy string `json:"stopped_by,omitempty"`
 	Watched   bool   `json:"watched,omitempty"`
 }
 
 const (
-	// silentFor is after which time an experiment without news has died.
+	// silentFor is how long an experiment may go without a report before it counts as dead.
 	silentFor = 30 * time.Second
-	// readEvery is longer than readers of the page rest.
+	// readEvery exceeds the interval at which viewers poll the page.
 	readEvery = 5 * time.Second
 )
 
-// experiments has the last experiment.
+// experiments holds the latest experiment.
 type experiments struct {
 	mu              sync.Mutex
 	last            Experiment
 	updatedAt, read time.Time
-	next            chan struct{} // closed by the next reader; nil if nobody waits for one
+	// next is closed when the page is next read. It is nil if nothing waits for that.
+	next chan struct{}
 }
 
 // current returns the last experiment; e.mu is held.
@@ -46,7 +50,7 @@ func (e *experiments) current() Experiment {
 	return out
 }
 
-// running returns the title of the experiment that runs, "" if there is none.
+// running returns the title of the running experiment, or "" if there is none.
 func (e *experiments) running() string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -56,8 +60,9 @@ func (e *experiments) running() string {
 	return ""
 }
 
-// tell takes news of an experiment, and answers whether it is to end. If somebody watches it, the
-// outcome waits a moment to be read: the cluster may end with the run.
+// tell records a report from an experiment, and responds with whether it should stop. If someone is viewing
+// the page, the final report waits briefly until it has been read, because the cluster may stop when the
+// run ends.
 func (e *experiments) tell(ctx context.Context, in Experiment) (any, error) {
 	e.mu.Lock()
 	now := e.current()
@@ -102,7 +107,7 @@ func (e *experiments) show() (any, error) {
 	return e.current(), nil
 }
 
-// stop asks the experiment to end. Its run rolls back.
+// stop asks the experiment to stop. The command that runs it then rolls back.
 func (e *experiments) stop(by string) (any, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

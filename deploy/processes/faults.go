@@ -19,16 +19,17 @@ import (
 
 // FaultsConfig configures Faults.
 type FaultsConfig struct {
-	// Members returns the members as they are now, also those that don't run.
+	// Members returns the current members, including those that are not running.
 	Members func(ctx context.Context) []fault.Member
 	// Addresses returns where each member listens.
 	Addresses func() map[string][]string
-	// Endpoint returns the admin listener of a member and its secret; running is false while it has ended.
+	// Endpoint returns the address and secret of a member's admin listener. running is false if the member
+	// has exited.
 	Endpoint func(name string) (admin, secret string, running bool)
-	// Admin returns a client of the cluster, and what closes it.
+	// Admin returns a client for the cluster, and a function that closes it.
 	Admin func() (adminv1.AdminClient, func(), error)
-	// Impose begins a fault of processes or certificates. The returned function ends it. With an
-	// error, it ends what has begun; it is nil if nothing has.
+	// Impose starts a process or certificate fault, and returns a function that ends it. After an error,
+	// that function undoes whatever was started; it is nil if nothing was.
 	Impose func(ctx context.Context, f fault.Fault) (end func() error, err error)
 	Logger *slog.Logger
 }
@@ -64,18 +65,20 @@ func (h *Held) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-// Faults keeps the faults of a cluster. Each is a lease, which whoever asked for it renews.
-// The processes concerned get them as leases, too, so that none outlives the supervisor.
+// Faults manages the faults of a cluster. Each fault is a lease, which the command that requested it
+// renews. The affected processes also get their faults as leases, so that no fault outlives the supervisor.
 type Faults struct {
 	cfg  FaultsConfig
 	mux  *http.ServeMux
 	wake chan struct{}
 
-	mu     sync.Mutex
-	held   []*lease
-	made   int
-	faulty map[string]bool // members that have faults, as far as is known
-	// turns are held while a member is told, so that an older order never arrives last.
+	mu   sync.Mutex
+	held []*lease
+	made int
+	// faulty lists the members that are believed to have faults.
+	faulty map[string]bool
+	// turns holds one lock per member. It is held while the member is sent its faults, so that an older
+	// list never arrives last.
 	turns map[string]*sync.Mutex
 
 	records records
@@ -86,16 +89,17 @@ type lease struct {
 	id    string
 	fault fault.Fault
 	until time.Time // zero: no end; guarded by Faults.mu
-	// renewed is set if nobody said how long the fault lasts.
+	// renewed is true if the request gave no duration.
 	renewed bool
 	tried   bool // Run is ending it; guarded by Faults.mu
 
 	ending sync.Mutex
 	ended  bool
-	end    func() error // nil for a fault that processes have by themselves
+	// end is nil for a fault that the processes apply themselves.
+	end func() error
 }
 
-// NewFaults returns Faults without any.
+// NewFaults returns a Faults with no faults in force.
 func NewFaults(cfg FaultsConfig) *Faults {
 	f := &Faults{cfg: cfg, mux: http.NewServeMux(), wake: make(chan struct{}, 1), faulty: map[string]bool{}, turns: map[string]*sync.Mutex{}}
 	f.mux.HandleFunc("GET /faults", answering(func(*http.Request, struct{}) (any, error) { return map[string]any{"faults": f.List()}, nil }))
@@ -108,14 +112,14 @@ func NewFaults(cfg FaultsConfig) *Faults {
 // ServeHTTP serves the commands below /faults.
 func (f *Faults) ServeHTTP(w http.ResponseWriter, r *http.Request) { f.mux.ServeHTTP(w, r) }
 
-// Wanted asks for a fault, or for more time.
+// Wanted is a request to add a fault or to extend it.
 type Wanted struct {
 	Fault fault.Fault `json:"fault,omitzero"`
 	// ForMS is how long the fault lasts unless it is renewed; 0 means fault.Lease.
 	ForMS int64 `json:"for_ms,omitempty"`
 }
 
-// Unwanted asks for the end of faults: of all if there are no ids.
+// Unwanted is a request to end faults. Without IDs, it ends all faults.
 type Unwanted struct {
 	IDs []string `json:"ids,omitempty"`
 }
@@ -130,23 +134,24 @@ func (w Wanted) lasting() time.Duration {
 	return time.Duration(min(w.ForMS, maxLasting.Milliseconds())) * time.Millisecond
 }
 
-// Added answers the addition of a fault.
+// Added is the response to adding a fault.
 type Added struct {
 	Fault Held `json:"fault"`
 	// Silent are the processes that have not confirmed the fault, with the reason.
 	Silent map[string]string `json:"silent,omitempty"`
 }
 
-// Cleared answers the end of faults.
+// Cleared is the response to ending faults.
 type Cleared struct {
 	Cleared []Held `json:"cleared"`
-	// Clean are the processes that have confirmed what is in force in them now: after the end of all
-	// faults, nothing. Silent have not, with the reason; their faults end by themselves within fault.Lease.
+	// Clean lists the processes that have confirmed their new set of faults, which is empty if all faults
+	// were ended. Silent lists the processes that have not, with the reason; their faults expire within
+	// fault.Lease.
 	Clean  []string          `json:"clean"`
 	Silent map[string]string `json:"silent,omitempty"`
 }
 
-// Add puts a fault in force that has no end, and returns it with names in place of roles.
+// Add puts a fault in force indefinitely, and returns it with roles resolved to names.
 func (f *Faults) Add(ctx context.Context, wanted fault.Fault) (Held, error) {
 	added, err := f.add(ctx, wanted, nil)
 	return added.Fault, err
@@ -176,7 +181,8 @@ func (f *Faults) add(ctx context.Context, wanted fault.Fault, w *Wanted) (Added,
 	l.id = strconv.Itoa(f.made)
 	switch {
 	case err != nil:
-		l.until = time.Now() // a part of it may have begun, which Run ends
+		// Part of the fault may have started. Expire the lease, so that Run undoes that part.
+		l.until = time.Now()
 	case w != nil:
 		l.until = time.Now().Add(w.lasting())
 	}
@@ -190,7 +196,8 @@ func (f *Faults) add(ctx context.Context, wanted fault.Fault, w *Wanted) (Added,
 	if l.end == nil {
 		_, out.Silent = f.tell(ctx, func(name string) bool { return concerns(resolved, name) })
 	}
-	f.Push() // Run learns when the lease ends
+	// Wake Run, so that it learns when the lease expires.
+	f.Push()
 	return out, nil
 }
 
@@ -284,10 +291,10 @@ func (f *Faults) finish(l *lease) error {
 	return nil
 }
 
-// Push tells the processes at once, such as one that has just started.
+// Push sends the faults to the processes immediately, for example after one has started.
 func (f *Faults) Push() { sched.Signal(f.wake) }
 
-// End ends all faults before the cluster stops. What it can't end, ends by itself.
+// End ends all faults before the cluster stops. Any fault that it can't end expires by itself.
 func (f *Faults) End() {
 	if len(f.List()) == 0 {
 		return
@@ -297,8 +304,7 @@ func (f *Faults) End() {
 	}
 }
 
-// Run renews the faults in the processes, and ends those that nobody wants any more, until
-// ctx ends.
+// Run renews the faults in the processes, and ends the faults whose leases have expired, until ctx is done.
 func (f *Faults) Run(ctx context.Context) error {
 	var ending sync.WaitGroup
 	defer ending.Wait()
@@ -322,12 +328,12 @@ func (f *Faults) Run(ctx context.Context) error {
 	}
 }
 
-// askAgain is how soon a process is told again that did not answer. It may be starting, and has
-// no faults until it is told.
+// askAgain is the retry interval for a process that did not respond. It may be starting, and has no faults
+// until it receives them.
 const askAgain = 50 * time.Millisecond
 
-// expire ends the faults that nobody has renewed, and returns when to look again: 0 if
-// there is nothing to renew.
+// expire ends the faults whose leases have expired. It returns the time until the next check, or 0 if there
+// is nothing to renew.
 func (f *Faults) expire(ending *sync.WaitGroup) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -344,7 +350,8 @@ func (f *Faults) expire(ending *sync.WaitGroup) time.Duration {
 			next = min(next, left)
 			continue
 		}
-		if l.tried { // attempts can take longer than the time between two looks
+		// An attempt to end the fault is still running.
+		if l.tried {
 			continue
 		}
 		l.tried = true
@@ -363,7 +370,7 @@ func (f *Faults) expire(ending *sync.WaitGroup) time.Duration {
 	return next
 }
 
-// concerns reports whether a process has to know of a fault to have it.
+// concerns reports whether a fault must be sent to the named process.
 func concerns(f fault.Fault, name string) bool {
 	switch f.Kind {
 	case fault.Link:
@@ -382,12 +389,12 @@ func (f *Faults) has(name string) bool {
 	return f.faulty[name] || slices.ContainsFunc(f.held, func(l *lease) bool { return concerns(l.fault, name) })
 }
 
-// tellPatience limits how long a process may take to answer. A paused one must not keep the
-// others from being renewed.
+// tellPatience limits how long a process may take to respond, so that a paused process does not delay the
+// renewals of the others.
 const tellPatience = fault.Renew
 
-// tell gives running processes the faults that concern them. It returns who has confirmed
-// exactly these, and why others have not.
+// tell sends each running process the faults that concern it. It returns the processes that confirmed
+// exactly those faults, and the reason for each process that did not.
 func (f *Faults) tell(ctx context.Context, who func(name string) bool) (confirmed []string, silent map[string]string) {
 	ctx, cancel := context.WithTimeout(ctx, tellPatience)
 	defer cancel()

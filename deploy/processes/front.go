@@ -18,19 +18,21 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// front is the one address of the API that clients know. It passes each connection to a
-// node that has contact with the leader, so that clients need not know which nodes work.
+// front is the single API address that clients use. It passes each connection to a node that has contact
+// with the leader, so that clients need not know which nodes are healthy.
 //
-// It moves bytes, whatever their protocol. A connection whose node stops working is closed,
-// and its client connects again.
+// It copies bytes, whatever their protocol. If a node becomes unhealthy, its connections are closed and
+// their clients reconnect.
 type front struct {
 	// nodes lists the nodes that may be asked, in order of preference.
 	nodes func() []*member
-	proxy string // serves CONNECT
+	// proxy is the address that serves CONNECT requests.
+	proxy string
 	log   *slog.Logger
 
-	mu    sync.Mutex
-	bad   map[*member]int                   // consecutive failures of a node's health
+	mu sync.Mutex
+	// bad counts each node's consecutive failed health checks.
+	bad   map[*member]int
 	conns map[*member]map[net.Conn]struct{} // the connections to each node
 }
 
@@ -39,9 +41,9 @@ const (
 	// leader; healthPatience is how long they may take.
 	healthEvery    = time.Second
 	healthPatience = time.Second
-	// givenUp is after how many failures a node's connections are closed.
+	// givenUp is the number of failed health checks after which a node's connections are closed.
 	givenUp = 2
-	// firstWords is how long a client may take until it says what it wants.
+	// firstWords is how long a client may take to send its first bytes.
 	firstWords = 2 * time.Minute
 	// frontPatience is how long a client waits for a node that can be reached.
 	frontPatience = 5 * time.Second
@@ -108,9 +110,9 @@ func dialFront(ctx context.Context, address string) (net.Conn, error) {
 	return (&net.Dialer{Timeout: 2 * time.Second}).DialContext(ctx, "tcp", address)
 }
 
-// connect connects to the first node that works or, if none does, to the first that can be
-// reached: it tells its status without a leader, too. While no node runs, it waits a little,
-// since one may just restart.
+// connect connects to the first healthy node or, if there is none, to the first reachable node, which can
+// still report its status without a leader. If no node is running, connect waits briefly, since a node may
+// be restarting.
 func (f *front) connect(ctx context.Context) (net.Conn, *member, error) {
 	ctx, cancel := context.WithTimeout(ctx, frontPatience)
 	defer cancel()
@@ -185,7 +187,8 @@ func (f *front) watch(ctx context.Context) {
 				continue
 			}
 			if conn != nil {
-				_ = conn.Close() // it would wait before it connects again
+				// Discard the connection, because gRPC would back off before reconnecting.
+				_ = conn.Close()
 			}
 			conn, err := n.Conn()
 			if err != nil {
@@ -218,7 +221,7 @@ func (f *front) note(n *member, ok bool) {
 	}
 }
 
-// leave closes the connections to nodes that no longer work, if others do.
+// leave closes the connections to unhealthy nodes, provided that some other node is healthy.
 func (f *front) leave() {
 	var lost []*member
 	works := false

@@ -14,8 +14,8 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// impose begins a fault of processes or certificates, and returns what ends it. Afterwards
-// the members run, with their own certificates.
+// impose starts a process or certificate fault, and returns a function that ends it. After that function
+// returns, the members are running with their normal certificates.
 func (s *Supervisor) impose(ctx context.Context, f fault.Fault) (end func() error, err error) {
 	var members []*member
 	for _, m := range s.list() {
@@ -29,7 +29,8 @@ func (s *Supervisor) impose(ctx context.Context, f fault.Fault) (end func() erro
 	}
 	if f.Effect == fault.Kill || f.Effect == fault.Pause {
 		for _, m := range members {
-			if !m.Running() { // known before any other is stopped
+			// Check all members before stopping any.
+			if !m.Running() {
 				return nil, fmt.Errorf("%s does not run", m.ID)
 			}
 		}
@@ -41,7 +42,8 @@ func (s *Supervisor) impose(ctx context.Context, f fault.Fault) (end func() erro
 		end = func() error {
 			return all(members, func(m *member) error {
 				if !m.Running() {
-					return nil // somebody has killed it meanwhile
+					// The member was killed in the meantime.
+					return nil
 				}
 				return s.resume(ctx, m)
 			})
@@ -62,7 +64,8 @@ func (s *Supervisor) impose(ctx context.Context, f fault.Fault) (end func() erro
 		return s.repeat(members, memoryEvery, func(m *member) error {
 			used, err := m.memory(context.Background())
 			if err != nil || used <= f.Bytes {
-				return nil // it may just start
+				// The member may be starting.
+				return nil
 			}
 			s.log.Info("killed, because it uses too much memory", "member", m.ID, "bytes", used, "limit", f.Bytes)
 			return m.Kill()
@@ -81,8 +84,8 @@ func all(members []*member, do func(*member) error) error {
 	return errors.Join(errs...)
 }
 
-// repeat does something to members again and again, and starts those that have ended, as an
-// orchestrator does, until the returned function is called.
+// repeat applies do to the members at an interval, until the returned function is called. Like an
+// orchestrator, it restarts the members that have exited.
 func (s *Supervisor) repeat(members []*member, every time.Duration, do func(*member) error) (end func() error) {
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -107,8 +110,7 @@ func (s *Supervisor) repeat(members []*member, every time.Duration, do func(*mem
 	}
 }
 
-// revived starts members that have ended, and returns when they can tell that they have no
-// faults.
+// revived starts the members that have exited, and returns once they can confirm that they have no faults.
 func (s *Supervisor) revived(members []*member) error {
 	if err := s.launch(members...); err != nil {
 		return err
@@ -125,7 +127,8 @@ func (s *Supervisor) revived(members []*member) error {
 				return fmt.Errorf("%s does not answer: %w", m.ID, err)
 			}
 		}
-		return nil // it was removed, or can't run for reasons of its own
+		// The member was removed, or fails for an unrelated reason.
+		return nil
 	})
 }
 
@@ -148,15 +151,16 @@ func (m *member) memory(ctx context.Context) (int64, error) {
 	return 0, fmt.Errorf("%s: this system doesn't tell how much memory a process uses", m.ID)
 }
 
-// flaw gives members certificates with a flaw, or good ones. They use them for their next
-// connections, also after a restart.
+// flaw gives members flawed certificates, or valid ones if flaw is empty. The members use them for new
+// connections, including after a restart.
 func (s *Supervisor) flaw(members []*member, flaw pki.Flaw) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var errs []error
 	for _, m := range members {
 		m.flaw = flaw
-		if slices.Contains(s.members, m) { // else it was removed
+		// Skip a member that has been removed.
+		if slices.Contains(s.members, m) {
 			errs = append(errs, s.certify(m))
 		}
 	}

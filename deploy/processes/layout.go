@@ -17,13 +17,13 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Layout is what a start asks for. A cluster that continues keeps what it has: fields that
-// are zero ask for nothing, and a new cluster has a default for each.
+// Layout is the cluster configuration that a start requests. For a zero field, an existing cluster keeps
+// its current value, and a new cluster uses a default.
 type Layout struct {
 	Nodes, Edges, DNS int
 	// AZs are the availability zones among which the members are distributed.
 	AZs []string
-	// MaxStaleness are the staleness bounds of the first edges, in their order; 0 is none.
+	// MaxStaleness lists the staleness bounds of the first edges, in order. Zero means no bound.
 	MaxStaleness []time.Duration
 	// FreePorts gives all addresses that are not set here free ports.
 	FreePorts bool
@@ -41,7 +41,8 @@ type Layout struct {
 	// Settings and Accounts are committed once there is a leader; see setup.Config.
 	Settings *adminv1.Settings `json:"-"`
 	Accounts int
-	// ReadyFile, if set, gets the addresses when the cluster is ready, and goes when it stops.
+	// ReadyFile, if set, is written with the addresses when the cluster is ready, and removed when it
+	// stops.
 	ReadyFile string
 }
 
@@ -52,7 +53,7 @@ var defaults = Layout{
 	AuthorityPort: 4754, EdgePort: 8443,
 }
 
-// Agrees returns an error if the layout asks for another cluster than the one in the folder.
+// Agrees returns an error if the layout conflicts with the existing cluster in the directory.
 func (l *Layout) Agrees(s *State) error {
 	for _, c := range []struct {
 		flag   string
@@ -69,8 +70,7 @@ func (l *Layout) Agrees(s *State) error {
 	return nil
 }
 
-// Differs returns an error if the layout asks for something that a cluster can't change while
-// it runs: a restart of the cluster would.
+// Differs returns an error if the layout asks for a change that needs a restart of the running cluster.
 func (l *Layout) Differs(s *State) error {
 	var differences []string
 	is := func(flag, wanted, has string) {
@@ -90,7 +90,9 @@ func (l *Layout) Differs(s *State) error {
 			is(flag, strconv.Itoa(wanted), strconv.Itoa(has))
 		}
 	}
-	a, node, server := s.Addresses, s.first(fault.Node), s.first(fault.DNSServer)
+	a := s.Addresses
+	node := s.first(fault.Node)
+	server := s.first(fault.DNSServer)
 	if host, _, _ := net.SplitHostPort(s.bound(a.API)); l.API == "" {
 		is("--host", l.Host, host)
 	}
@@ -111,7 +113,7 @@ func (l *Layout) Differs(s *State) error {
 	return misuse("the cluster runs already, with %s: to change that, run `postern cluster down`, then this command again", strings.Join(differences, ", "))
 }
 
-// lay makes the members of a new cluster, and gives all members addresses that are free.
+// lay creates the members of a new cluster, and assigns free addresses to all members.
 func (l *Layout) lay(s *State, binary, data string) error {
 	fresh := len(s.Members) == 0
 	if fresh {
@@ -121,7 +123,8 @@ func (l *Layout) lay(s *State, binary, data string) error {
 			wanted, otherwise int
 		}{{fault.Node, l.Nodes, defaults.Nodes}, {fault.Edge, l.Edges, defaults.Edges}, {fault.DNSServer, l.DNS, defaults.DNS}} {
 			for range cmp.Or(role.wanted, role.otherwise) {
-				s.add(role.Role).Joined = true // the first nodes know each other
+				// The initial nodes are configured with each other, so they need not join.
+				s.add(role.Role).Joined = true
 			}
 		}
 		bounds := l.MaxStaleness
@@ -136,7 +139,9 @@ func (l *Layout) lay(s *State, binary, data string) error {
 	}
 	s.OtherServices = cmp.Or(l.OtherServices, s.OtherServices)
 	a := &s.Addresses
-	a.Data, a.CA, a.Accounts = data, filepath.Join(data, "ca.pem"), nil
+	a.Data = data
+	a.CA = filepath.Join(data, "ca.pem")
+	a.Accounts = nil
 	node, server := s.first(fault.Node), s.first(fault.DNSServer)
 	open := []*string{&a.API, &a.Proxy, &server.DNS}
 	for _, address := range open {
@@ -148,11 +153,21 @@ func (l *Layout) lay(s *State, binary, data string) error {
 		*a = setup.Addresses{Data: a.Data, CA: a.CA}
 		for i := range s.Members {
 			m := &s.Members[i]
-			m.Admin, m.API, m.GRPC, m.Public, m.DNS, m.Authorities = "", "", "", "", "", 0
+			m.Admin = ""
+			m.API = ""
+			m.GRPC = ""
+			m.Public = ""
+			m.DNS = ""
+			m.Authorities = 0
 		}
 	case fresh:
-		a.API, a.Admin, a.Proxy, a.EdgePort = defaults.API, defaults.Admin, defaults.Proxy, defaults.EdgePort
-		node.GRPC, server.DNS, server.Authorities = defaults.GRPC, defaults.Resolver, defaults.AuthorityPort
+		a.API = defaults.API
+		a.Admin = defaults.Admin
+		a.Proxy = defaults.Proxy
+		a.EdgePort = defaults.EdgePort
+		node.GRPC = defaults.GRPC
+		server.DNS = defaults.Resolver
+		server.Authorities = defaults.AuthorityPort
 	}
 	if l.Host != "" {
 		for _, address := range open {
@@ -160,8 +175,13 @@ func (l *Layout) lay(s *State, binary, data string) error {
 			*address = net.JoinHostPort(l.Host, cmp.Or(port, "0"))
 		}
 	}
-	a.API, a.Admin, a.Proxy, a.EdgePort = cmp.Or(l.API, a.API), cmp.Or(l.Admin, a.Admin), cmp.Or(l.Proxy, a.Proxy), cmp.Or(l.EdgePort, a.EdgePort)
-	node.GRPC, server.DNS, server.Authorities = cmp.Or(l.GRPC, node.GRPC), cmp.Or(l.Resolver, server.DNS), cmp.Or(l.AuthorityPort, server.Authorities)
+	a.API = cmp.Or(l.API, a.API)
+	a.Admin = cmp.Or(l.Admin, a.Admin)
+	a.Proxy = cmp.Or(l.Proxy, a.Proxy)
+	a.EdgePort = cmp.Or(l.EdgePort, a.EdgePort)
+	node.GRPC = cmp.Or(l.GRPC, node.GRPC)
+	server.DNS = cmp.Or(l.Resolver, server.DNS)
+	server.Authorities = cmp.Or(l.AuthorityPort, server.Authorities)
 	for i := range s.Members {
 		s.Members[i].Binary = binary
 	}
@@ -173,7 +193,7 @@ func (s *State) first(role fault.Role) *Member {
 	return &s.Members[i] // there is one of each role
 }
 
-// add adds a member, without addresses. It is in the zone whose turn it is.
+// add adds a member, without addresses. Availability zones are assigned round-robin.
 func (s *State) add(role fault.Role) *Member {
 	m := Member{Role: role}
 	if len(s.AZs) > 0 {
@@ -184,11 +204,12 @@ func (s *State) add(role fault.Role) *Member {
 	return &s.Members[len(s.Members)-1]
 }
 
-// assign gives the cluster and its members addresses where they lack them, and checks that
-// the others can be used. None may run.
+// assign fills in the missing addresses of the cluster and its members, and checks that the existing
+// addresses are free. No member may be running.
 func (s *State) assign() (err error) {
 	var held freeport.Ports
-	defer held.Release() // the members bind them
+	// Release the ports, so that the members can bind them.
+	defer held.Release()
 	a := &s.Addresses
 	for _, c := range []struct {
 		flag    string
@@ -220,7 +241,7 @@ func (s *State) assign() (err error) {
 	return nil
 }
 
-// summarize sets the addresses of the cluster that follow from others.
+// summarize sets the cluster's addresses that are derived from the members' addresses.
 func (s *State) summarize() {
 	s.Addresses.Console = setup.ConsoleAt(s.Addresses.API)
 	s.Addresses.GRPC = nil
@@ -232,8 +253,8 @@ func (s *State) summarize() {
 	s.Addresses.DNS = s.first(fault.DNSServer).DNS
 }
 
-// assign does so for one member. The addresses of the first one of each role are known to
-// clients, so they stay.
+// assign fills in the addresses of one member. The first member of each role keeps its addresses, because
+// clients know them.
 func (m *Member) assign(held *freeport.Ports, first bool) (err error) {
 	flag := func(name string) string {
 		if first {
@@ -279,9 +300,9 @@ func portOf(address string) int {
 	return port
 }
 
-// claim holds an address and returns it. If it is empty or has port 0, that is a free
-// one. flag is what sets the address. If nothing does, another one does as well when somebody
-// has taken it since the last start.
+// claim reserves an address and returns it. If address is empty or has port 0, claim picks a free port.
+// flag names the flag that sets the address. An address without a flag is replaced by a free one if another
+// program has taken it since the last start.
 func claim(held *freeport.Ports, flag, address string) (string, error) {
 	host, port, err := net.SplitHostPort(address)
 	if address != "" && err != nil {
@@ -301,7 +322,7 @@ func claim(held *freeport.Ports, flag, address string) (string, error) {
 	return address, nil
 }
 
-// unusable says what to do about an address that can't be used.
+// unusable adds advice to the error for an address that can't be used.
 func unusable(flag string, err error) error {
 	return fmt.Errorf("%w (%s sets another address, and --ports auto picks free ports for all)", err, flag)
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// startMark begins the line that a log has before each run.
+// startMark is the prefix of the line that is written to a log before each run.
 const startMark = "──"
 
 // LogLine is a line that a process has logged.
@@ -34,8 +34,8 @@ type LogLine struct {
 	Attributes [][2]string `json:"attributes,omitempty"`
 }
 
-// ParseLine reads a line. What is no JSON of a logger is a message: the end of a process that
-// failed, or a panic. It has no time of its own, and gets that of the line before.
+// ParseLine parses a log line. A line that is not the logger's JSON, such as a fatal error or a panic,
+// becomes a plain message. It has no timestamp, so it gets the time of the previous line.
 func ParseLine(process string, text []byte, before time.Time) LogLine {
 	line := LogLine{Time: before, Process: process, Level: "INFO"}
 	if mark, ok := strings.CutPrefix(string(text), startMark+" "); ok {
@@ -86,13 +86,14 @@ type logReader struct {
 	name    string
 	file    *os.File
 	in      *bufio.Reader
-	at      int64  // how much of the file was read
-	part    []byte // of a line that is not complete yet
-	last    time.Time
+	at      int64 // how much of the file was read
+	// part holds an incomplete last line.
+	part []byte
+	last time.Time
 }
 
-// next returns the lines that are there. The first call returns about the last ones, or all if
-// last is negative.
+// next returns the lines that are available. The first call returns approximately the given number of last
+// lines, or all lines if last is negative.
 func (l *logReader) next(last int) (lines []LogLine, err error) {
 	if l.file == nil {
 		f, err := os.Open(l.name)
@@ -119,7 +120,8 @@ func (l *logReader) next(last int) (lines []LogLine, err error) {
 			return nil, err
 		}
 	}
-	if info, err := l.file.Stat(); err == nil && info.Size() < l.at { // the log was turned over
+	// The log was rotated.
+	if info, err := l.file.Stat(); err == nil && info.Size() < l.at {
 		if lines, err = l.earlier(func(*os.File) (int64, error) { return l.at, nil }); err != nil {
 			return nil, err
 		}
@@ -138,8 +140,7 @@ func (l *logReader) seek(to int64) error {
 	return err
 }
 
-// earlier returns the lines of the earlier part of the log, if there is one, from where start
-// says.
+// earlier returns the lines of the rotated log file, if there is one, from the offset that start returns.
 func (l *logReader) earlier(start func(*os.File) (int64, error)) ([]LogLine, error) {
 	f, err := os.Open(l.name + earlierLog)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -186,8 +187,8 @@ func (l *logReader) close() {
 	}
 }
 
-// tail returns where the last lines of a file begin, and how many there are: fewer if the file
-// has no more. If lines is negative, that is the beginning.
+// tail returns the offset at which a file's last lines begin, and their number, which is smaller than
+// requested if the file is short. If lines is negative, the offset is the start of the file.
 func tail(f *os.File, lines int) (start int64, found int, err error) {
 	if lines < 0 {
 		return 0, 0, nil
@@ -204,7 +205,8 @@ func tail(f *os.File, lines int) (start int64, found int, err error) {
 			if block[i] != '\n' {
 				continue
 			}
-			if found++; found > lines { // this one ends the line before them
+			// This line break ends the line before the requested lines.
+			if found++; found > lines {
 				return start + i + 1, lines, nil
 			}
 		}
@@ -216,9 +218,9 @@ func tail(f *os.File, lines int) (start int64, found int, err error) {
 // wrote within that time are sorted.
 const followEvery = 200 * time.Millisecond
 
-// Logs passes on the lines of some processes, or of all if none is named, by time: the last
-// ones, or all if last is negative. If follow is set, it goes on with new ones until ctx ends,
-// also with those of processes that are added later.
+// Logs calls take for the log lines of the named processes, or of all processes if none is named, in time
+// order. It starts with the given number of last lines, or all lines if last is negative. If follow is set,
+// it continues with new lines until ctx is done, including those of processes that are added later.
 func Logs(ctx context.Context, dir string, processes []string, last int, follow bool, take func(LogLine)) error {
 	readers := map[string]*logReader{}
 	defer func() {
@@ -242,7 +244,8 @@ func Logs(ctx context.Context, dir string, processes []string, last int, follow 
 			}
 			from := last
 			if !first {
-				from = -1 // a process that was added
+				// Read the whole log of a process that was added later.
+				from = -1
 			}
 			more, err := readers[name].next(from)
 			if err != nil {
@@ -266,11 +269,10 @@ func Logs(ctx context.Context, dir string, processes []string, last int, follow 
 	}
 }
 
-// lastWordsSize is how much of the end of a log is searched for the reason of an end.
+// lastWordsSize is how many bytes at the end of a log are searched for the reason why a process exited.
 const lastWordsSize = 16 << 10
 
-// lastWords returns the message with which the last run of a process has ended, empty if it
-// left none.
+// lastWords returns the final message of a process's last run, or "" if it left none.
 func lastWords(name string) string {
 	f, err := os.Open(name)
 	if err != nil {
@@ -293,18 +295,21 @@ func lastWords(name string) string {
 	return words
 }
 
-// Logged asks for the last lines of the logs.
+// Logged is a request for the last lines of the logs.
 type Logged struct {
-	Process string     `json:"process,omitempty"` // all if it is empty
-	Level   slog.Level `json:"level"`             // the lowest
-	Last    int        `json:"last"`
+	Process string `json:"process,omitempty"` // all if it is empty
+	// Level is the lowest level to include.
+	Level slog.Level `json:"level"`
+	Last  int        `json:"last"`
 }
 
-// searchedLines is how many lines are searched for those of a level.
+// searchedLines is how many lines are searched when filtering by level.
 const searchedLines = 5000
 
 func (s *Supervisor) logged(ctx context.Context, q Logged) (any, error) {
-	searched, names, lines := q.Last, []string(nil), []LogLine{}
+	searched := q.Last
+	var names []string
+	lines := []LogLine{}
 	if q.Level > slog.LevelInfo {
 		searched = max(q.Last, searchedLines)
 	}

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// A log has two parts: the file to which its process writes, and what was in that file
-// before, with the suffix earlierLog.
+// A log consists of two files: the one that its process writes to, and the previous content of that file,
+// under the suffix earlierLog.
 const (
 	maxLogPart = 16 << 20
 	earlierLog = ".1"
@@ -40,9 +40,8 @@ func (s *Supervisor) limitLogs(ctx context.Context) error {
 	}
 }
 
-// turnOver moves what a log has to its earlier part if that is more than limit. The process
-// goes on with the same file, so it is copied and emptied: what is written in the instant
-// between is lost.
+// turnOver rotates a log that is larger than limit. The process keeps the same file open, so the file is
+// copied and then truncated; anything written between the two steps is lost.
 func turnOver(name string, limit int64) (err error) {
 	log, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
@@ -52,7 +51,7 @@ func turnOver(name string, limit int64) (err error) {
 	if info, err := log.Stat(); err != nil || info.Size() <= limit {
 		return err
 	}
-	// The old part goes first. Its room may be the last on the disk.
+	// Truncate the old file first, because the disk may have no other free space.
 	earlier, err := os.OpenFile(name+earlierLog, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err

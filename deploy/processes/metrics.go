@@ -15,8 +15,8 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// gatherer collects the metrics of all members that run. A label says whose each is; it has
-// the names that `postern dev` uses.
+// gatherer collects the metrics of all running members. A label identifies each member, by the same names
+// that `postern dev` uses.
 type gatherer struct{ *Supervisor }
 
 func labelOf(r fault.Role) string {

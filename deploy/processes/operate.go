@@ -19,7 +19,7 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Changed is the answer to a command: the members that it concerned.
+// Changed is the response to a command. It lists the affected members.
 type Changed struct {
 	Members []string `json:"members"`
 }
@@ -31,7 +31,7 @@ type Selection struct {
 	Force bool `json:"force,omitempty"`
 }
 
-// selected returns the members that selectors mean now.
+// selected returns the members that the selectors currently match.
 func (s *Supervisor) selected(ctx context.Context, selectors []string) ([]*member, error) {
 	parsed, err := fault.ParseTargets(strings.Join(selectors, ","))
 	if err != nil {
@@ -50,7 +50,7 @@ func (s *Supervisor) selected(ctx context.Context, selectors []string) ([]*membe
 	return out, nil
 }
 
-// each does something with all members that selectors mean, at the same time.
+// each calls do concurrently for all members that the selectors match.
 func (s *Supervisor) each(ctx context.Context, selectors []string, do func(context.Context, *member) error) (any, error) {
 	members, err := s.selected(ctx, selectors)
 	if err != nil {
@@ -65,14 +65,15 @@ func (s *Supervisor) each(ctx context.Context, selectors []string, do func(conte
 	doing.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.record(); err != nil { // the disk may be full, and what was asked for is done
+	// The command has succeeded even if the state can't be saved, for example on a full disk.
+	if err := s.record(); err != nil {
 		s.log.Warn("state not recorded", "error", err)
 	}
 	return out, errors.Join(errs...)
 }
 
-// eachRunning is each for what only a running process can do. Those that have ended are left
-// out, unless all have.
+// eachRunning is like each, for operations that need a running process. It skips members that have exited,
+// unless all of them have.
 func (s *Supervisor) eachRunning(ctx context.Context, selectors []string, do func(context.Context, *member) error) (any, error) {
 	members, err := s.selected(ctx, selectors)
 	if err != nil {
@@ -119,7 +120,8 @@ func (s *Supervisor) resume(_ context.Context, m *member) error {
 
 // restart stops a process gracefully, if it runs, starts it, and waits until it is ready.
 func (s *Supervisor) restart(ctx context.Context, m *member) error {
-	defer m.mark(false, false) // also if it doesn't start
+	// Clear the marks even if the start fails.
+	defer m.mark(false, false)
 	stopping, cancel := context.WithTimeout(ctx, stopPatience)
 	defer cancel()
 	if err := m.quit(stopping); err != nil {
@@ -145,8 +147,8 @@ func (s *Supervisor) revive(ctx context.Context) (any, error) {
 	return out, errors.Join(errs...)
 }
 
-// readyPatience is how long a member may take to be ready after a restart. It may never be,
-// such as a node without a majority; then it runs on all the same.
+// readyPatience is how long to wait for a member to become ready after a restart. It may never be ready,
+// like a node without a majority; it then keeps running anyway.
 const readyPatience = 15 * time.Second
 
 func (s *Supervisor) startAgain(ctx context.Context, m *member) error {
@@ -169,11 +171,11 @@ func (s *Supervisor) awaitReady(ctx context.Context, m *member) error {
 	return nil
 }
 
-// Addition asks for new members.
+// Addition is a request for new members.
 type Addition struct {
 	Role  fault.Role `json:"role"`
 	Count int        `json:"count"`
-	// AZs are the zones that the new members are in. By default they get the one whose turn it is.
+	// AZs are the availability zones of the new members. By default, zones are assigned round-robin.
 	AZs []string `json:"azs"`
 }
 
@@ -191,7 +193,8 @@ func (s *Supervisor) add(ctx context.Context, a Addition) (any, error) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	out := Changed{}
-	for range a.Count { // one by one: nodes join while the others agree
+	// Add members one at a time, so that the existing nodes keep their majority while a node joins.
+	for range a.Count {
 		m, err := s.enrol(a)
 		if err != nil {
 			return nil, err
@@ -232,8 +235,8 @@ func (s *Supervisor) enrol(a Addition) (*member, error) {
 	return m, s.record()
 }
 
-// remove takes members out of the cluster and ends them, with their data: all that are
-// selected, or none if the cluster needs one of them.
+// remove takes the selected members out of the cluster, stops them and deletes their data. It removes none
+// of them if the cluster needs any one.
 func (s *Supervisor) remove(ctx context.Context, selection Selection) (any, error) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
@@ -314,7 +317,7 @@ func removePeer(ctx context.Context, client adminv1.AdminClient, id string, forc
 	}
 }
 
-// removePlaces tells the cluster that nobody is to wait for the places of a member.
+// removePlaces deregisters the places of a member, so that barriers no longer wait for them.
 func removePlaces(ctx context.Context, client adminv1.AdminClient, name string) error {
 	cluster, err := client.Status(ctx, &adminv1.StatusRequest{})
 	if err != nil {
@@ -324,7 +327,8 @@ func removePlaces(ctx context.Context, client adminv1.AdminClient, name string) 
 		if ownerOf(p.GetId()) != name {
 			continue
 		}
-		if _, err := client.RemovePlace(ctx, &adminv1.RemovePlaceRequest{Id: p.GetId(), Force: true}); err != nil && status.Code(err) != codes.NotFound {
+		request := &adminv1.RemovePlaceRequest{Id: p.GetId(), Force: true}
+		if _, err := client.RemovePlace(ctx, request); err != nil && status.Code(err) != codes.NotFound {
 			return fmt.Errorf("remove place %s: %w", p.GetId(), err)
 		}
 	}

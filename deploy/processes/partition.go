@@ -8,18 +8,18 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// Partition asks for groups of members that can't reach each other. A single group is cut off
-// from all others.
+// Partition is a request to split the members into groups that can't reach each other. A single group is
+// cut off from all other members.
 type Partition struct {
 	Groups [][]string `json:"groups"` // selectors
 }
 
-// Parted says which groups can't reach each other, by names.
+// Parted is the response to a Partition. It lists the groups by member name.
 type Parted struct {
 	Groups [][]string `json:"groups"`
 }
 
-// partition parts groups until heal. What they send to each other is lost, without notice.
+// partition separates the groups until heal is called. Traffic between them is dropped silently.
 func (s *Supervisor) partition(ctx context.Context, p Partition) (any, error) {
 	if len(p.Groups) == 0 {
 		return nil, misuse("a partition needs a group of processes, such as: leader")
@@ -78,7 +78,8 @@ func (s *Supervisor) parted(a, b []string) bool {
 	a, b = slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b))
 	return slices.ContainsFunc(s.faults.List(), func(h Held) bool {
 		on, to := h.Fault.On, h.Fault.To // sorted
-		return slices.Contains(partitions, h.ID) && (slices.Equal(on, a) && slices.Equal(to, b) || slices.Equal(on, b) && slices.Equal(to, a))
+		return slices.Contains(partitions, h.ID) &&
+			(slices.Equal(on, a) && slices.Equal(to, b) || slices.Equal(on, b) && slices.Equal(to, a))
 	})
 }
 
@@ -89,7 +90,8 @@ func (s *Supervisor) heal(ctx context.Context) (any, error) {
 	s.partitions = nil
 	s.mu.Unlock()
 	var ids []string
-	for _, held := range s.faults.List() { // without those that were cleared by other means
+	// The list omits faults that were already cleared by other means.
+	for _, held := range s.faults.List() {
 		if slices.Contains(parted, held.ID) {
 			ids = append(ids, held.ID)
 		}

@@ -43,20 +43,21 @@ type Process struct {
 
 	binary string
 	args   []string
-	// home is the folder of the cluster whose supervisor this process is; "" if it is none. Then
-	// the processes end when it does, on any system: they notice the end of their standard input.
+	// home is the cluster's directory if the current process is its supervisor, and otherwise "".
+	// Supervised processes exit with the supervisor on any system, because their standard input closes.
 	home string
 
-	mu       sync.Mutex
-	cmd      *exec.Cmd
-	ended    chan struct{}
-	exit     int
-	stopping bool // its end was asked for
-	// crashes are the ends that nobody had asked for.
+	mu    sync.Mutex
+	cmd   *exec.Cmd
+	ended chan struct{}
+	exit  int
+	// stopping is true if the process has been asked to exit.
+	stopping bool
+	// crashes lists the unexpected exits.
 	crashes []Crash
 }
 
-// Crash is the end of a process that nobody had asked for.
+// Crash is an unexpected exit of a process.
 type Crash struct {
 	Time time.Time `json:"time"`
 	Why  string    `json:"why"`
@@ -91,7 +92,9 @@ func (p *Process) Start(more ...string) error {
 		return fmt.Errorf("start %s: %w", p.ID, err)
 	}
 	ended := make(chan struct{})
-	p.cmd, p.ended, p.stopping = cmd, ended, false
+	p.cmd = cmd
+	p.ended = ended
+	p.stopping = false
 	go func() {
 		err := cmd.Wait()
 		code := 0
@@ -111,16 +114,17 @@ func (p *Process) Start(more ...string) error {
 	return nil
 }
 
-// DirVariable names the folder of a cluster: to commands, and to the members of the cluster.
+// DirVariable is the environment variable that names a cluster's directory, for commands and for the
+// cluster's members.
 const DirVariable = "POSTERN_CLUSTER_DIR"
 
-// withoutSettings removes the variables that set flags: they are for the command that starts
-// the cluster, which passes on what concerns its members.
+// withoutSettings removes the environment variables that set flags. They are meant for the command that
+// starts the cluster, which passes the relevant settings to its members explicitly.
 func withoutSettings(environment []string) []string {
 	return slices.DeleteFunc(environment, func(v string) bool { return strings.HasPrefix(v, "POSTERN_") })
 }
 
-// Arrange sets what the next Start runs.
+// Arrange sets the binary and arguments for the next Start.
 func (p *Process) Arrange(binary string, args []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -163,7 +167,7 @@ func (p *Process) Running() bool {
 	return ended != nil && !closed(ended)
 }
 
-// PID is the process's number, 0 if it was never started.
+// PID returns the process ID, or 0 if the process was never started.
 func (p *Process) PID() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -173,7 +177,7 @@ func (p *Process) PID() int {
 	return p.cmd.Process.Pid
 }
 
-// end sends a signal after which the process is to end.
+// end sends a signal that should make the process exit.
 func (p *Process) end(send func(*os.Process) error) error {
 	p.mu.Lock()
 	p.stopping = true
@@ -181,7 +185,7 @@ func (p *Process) end(send func(*os.Process) error) error {
 	return p.signal(send)
 }
 
-// Crashes are the ends of all runs that nobody had asked for.
+// Crashes returns the unexpected exits of all runs.
 func (p *Process) Crashes() []Crash {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -14,26 +14,26 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// recordPatience limits how long the cluster may take to commit a change of a fault that is one
-// of its records. The record has no end of its own: that would be on the DNS clock, which people
-// advance while the fault is in force. If the supervisor is killed, `postern fault clear` ends it.
+// recordPatience limits how long the cluster may take to commit a change to a recorded fault. The record
+// has no expiry, because that would be measured on the DNS clock, which users advance while the fault is in
+// force. If the supervisor is killed, `postern fault clear` removes the record.
 const recordPatience = 5 * time.Second
 
-// records are the faults that this supervisor has recorded. The cluster keeps
-// one for each kind and target, so several leases can have a record in common. It then says
-// what the newest of them wants, and goes with the last.
+// records tracks the faults that this supervisor has recorded in the cluster. The cluster stores one record
+// per kind and target, so several leases can share a record. The record then reflects the newest lease, and
+// is removed with the last lease.
 type records struct {
 	mu     sync.Mutex // held during a change, so that none is undone by an older one
 	wanted []*recorded
 }
 
-// recorded is what one lease wants recorded.
+// recorded is the record that one lease asks for.
 type recorded struct {
 	target  target
 	request *adminv1.SetDnsFaultRequest
 }
 
-// target is what the cluster knows a record by.
+// target is the key that identifies a record in the cluster.
 type target struct{ kind, place, name, zone string }
 
 func targetOf(r interface {
@@ -45,7 +45,7 @@ func targetOf(r interface {
 	return target{r.GetKind(), r.GetPlace(), r.GetName(), r.GetZone()}
 }
 
-// newest returns the newest of those that have a record, or nil.
+// newest returns the newest lease's record for a target, or nil.
 func (r *records) newest(t target) *recorded {
 	for _, w := range slices.Backward(r.wanted) {
 		if w.target == t {
@@ -84,14 +84,16 @@ func (w *recorded) clear(ctx context.Context, client adminv1.AdminClient) error 
 		if w.target != targetOf(f) {
 			continue
 		}
-		if _, err := client.ClearDnsFaults(ctx, &adminv1.ClearDnsFaultsRequest{Ids: []string{f.GetId()}}); status.Code(err) != codes.NotFound { // else somebody has cleared it
+		// NotFound means that the record has been cleared by other means.
+		request := &adminv1.ClearDnsFaultsRequest{Ids: []string{f.GetId()}}
+		if _, err := client.ClearDnsFaults(ctx, request); status.Code(err) != codes.NotFound {
 			return err
 		}
 	}
 	return nil
 }
 
-// set records what w wants.
+// set writes w's record to the cluster.
 func (f *Faults) set(ctx context.Context, w *recorded) error {
 	return f.record(ctx, func(ctx context.Context, client adminv1.AdminClient) error {
 		_, err := client.SetDnsFault(ctx, w.request)

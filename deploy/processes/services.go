@@ -23,7 +23,7 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// serve starts what the members have in common, and the control API.
+// serve starts the services that the members share, and the control API.
 func (s *Supervisor) serve(ctx context.Context, services *errgroup.Group) (err error) {
 	var open []net.Listener
 	defer func() {
@@ -40,7 +40,8 @@ func (s *Supervisor) serve(ctx context.Context, services *errgroup.Group) (err e
 		}
 		return ln, err
 	}
-	a := s.state.Addresses // nobody else has the state yet
+	// No other goroutine has access to the state yet.
+	a := s.state.Addresses
 	api, err := listen(s.state.bound(a.API))
 	if err != nil {
 		return err
@@ -58,7 +59,8 @@ func (s *Supervisor) serve(ctx context.Context, services *errgroup.Group) (err e
 	if err != nil {
 		return err
 	}
-	if !s.state.Open() { // whoever reaches the API can deploy functions, so only this machine may
+	// Anyone who can reach the API can deploy functions, so they run only if the API is local.
+	if !s.state.Open() {
 		calls, err := listen("127.0.0.1:0")
 		if err != nil {
 			return err
@@ -94,11 +96,11 @@ func (s *Supervisor) serve(ctx context.Context, services *errgroup.Group) (err e
 	return nil
 }
 
-// findableEvery is how often the supervisor looks whether commands can find it.
+// findableEvery is how often the supervisor checks that its state file still exists.
 const findableEvery = time.Second
 
-// stayFindable ends the cluster when its state file is gone, such as with the whole folder: no
-// command could stop it any more.
+// stayFindable stops the cluster if its state file is deleted, for example with the whole directory,
+// because no command could stop it after that.
 func (s *Supervisor) stayFindable(ctx context.Context) error {
 	tick := time.NewTicker(findableEvery)
 	defer tick.Stop()
@@ -115,14 +117,20 @@ func (s *Supervisor) stayFindable(ctx context.Context) error {
 	}
 }
 
-// proxy returns the proxy into VPCs, which listens.
+// proxy returns the proxy into VPCs, already listening.
 func (s *Supervisor) proxy(ctx context.Context, address string) (*vpcclient.Proxy, func(), error) {
 	client, closeConn, err := s.client()
 	if err != nil {
 		return nil, nil, err
 	}
 	placer := &vpcclient.Placer{Admin: client}
-	proxy, err := vpcclient.New(vpcclient.Config{Network: netx.Host(), Addr: address, Guests: s.state.Open(), Resolve: placer.Place, Logger: s.log})
+	proxy, err := vpcclient.New(vpcclient.Config{
+		Network: netx.Host(),
+		Addr:    address,
+		Guests:  s.state.Open(),
+		Resolve: placer.Place,
+		Logger:  s.log,
+	})
 	if err == nil {
 		_, err = proxy.Listen(ctx)
 	}
@@ -133,13 +141,19 @@ func (s *Supervisor) proxy(ctx context.Context, address string) (*vpcclient.Prox
 	return proxy, closeConn, nil
 }
 
-// runner returns what runs deployed functions.
+// runner returns the runner for deployed functions.
 func (s *Supervisor) runner(calls net.Listener) (*deployed.Runner, error) {
-	conn, err := s.conn() // as long as the process
-	return deployed.New(deployed.Config{Conn: conn, Endpoint: "http://" + s.state.Addresses.API, Listener: calls, Logger: s.log.With("component", "functions")}), err
+	// The connection stays open until the process exits.
+	conn, err := s.conn()
+	return deployed.New(deployed.Config{
+		Conn:     conn,
+		Endpoint: "http://" + s.state.Addresses.API,
+		Listener: calls,
+		Logger:   s.log.With("component", "functions"),
+	}), err
 }
 
-// conn returns a connection to the cluster, whichever nodes work.
+// conn returns a connection to the cluster that uses whichever nodes are healthy.
 func (s *Supervisor) conn() (*grpc.ClientConn, error) {
 	return channel.ToCluster("passthrough:///"+s.state.Addresses.API, insecure.NewCredentials())
 }

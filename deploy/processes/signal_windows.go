@@ -14,8 +14,8 @@ func bound() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{CreationFlags: windows.CREATE_NEW_PROCESS_GROUP}
 }
 
-// apart makes a process independent of this one and its console. It gets an invisible one, which
-// the processes that it starts share: without any, each would open a window, and terminate fail.
+// apart detaches a process from this process and its console. The process gets a hidden console, which its
+// children share. Without a console, each child would open a window, and terminate would fail.
 func apart() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{CreationFlags: windows.CREATE_NEW_PROCESS_GROUP | windows.CREATE_NO_WINDOW}
 }

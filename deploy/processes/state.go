@@ -23,20 +23,20 @@ const stateFormat = 1
 
 const stateName = "cluster.json"
 
-// State is the content of cluster.json, from which commands find a cluster, and a later
-// start its layout, ports and data.
+// State is the content of cluster.json. Commands use it to find a cluster, and a later start reads the
+// layout, ports and data from it.
 type State struct {
 	Format int `json:"format"`
-	// PID is the supervisor. It and Control are missing while none runs.
+	// PID is the supervisor's process ID. PID and Control are unset while no supervisor runs.
 	PID       int             `json:"pid,omitempty"`
 	Control   *Control        `json:"control,omitempty"`
 	Addresses setup.Addresses `json:"addresses"`
-	// Bound maps the addresses by which clients on this machine reach what listens on all
-	// addresses to those that it has bound, such as 0.0.0.0:4780.
+	// Bound maps the local client address of each wildcard listener to the address that it binds, such as
+	// 0.0.0.0:4780.
 	Bound   map[string]string `json:"bound,omitempty"`
 	Members []Member          `json:"members"`
-	// Made counts the members of each role that there ever were, because a name is never
-	// used again: the cluster may still wait for its former owner.
+	// Made counts the members of each role that were ever created. A name is never reused, because the
+	// cluster may still be waiting for its former owner.
 	Made map[fault.Role]int `json:"made"`
 	AZs  []string           `json:"azs,omitempty"`
 	// DNSArgs are further arguments of the DNS servers.
@@ -56,12 +56,12 @@ type Member struct {
 	Name string     `json:"name"`
 	Role fault.Role `json:"role"`
 	AZs  []string   `json:"azs,omitempty"`
-	// PID is the process, 0 if it has ended.
+	// PID is the process ID, or 0 if the process has exited.
 	PID    int    `json:"pid,omitempty"`
 	Binary string `json:"binary"`
 	Admin  string `json:"admin"`
-	// API and GRPC are set for nodes. Public is that of one edge alone, besides the address that
-	// all share. DNS and Authorities are set for DNS servers; the latter is the first of four
+	// API and GRPC are set for nodes. Public is an edge's individual address, in addition to the address
+	// that all edges share. DNS and Authorities are set for DNS servers; Authorities is the first of four
 	// consecutive ports.
 	API         string `json:"api,omitempty"`
 	GRPC        string `json:"grpc,omitempty"`
@@ -75,7 +75,7 @@ type Member struct {
 	Joined bool `json:"joined,omitempty"`
 }
 
-// bound returns what must be bound for clients to reach an address.
+// bound returns the address to bind so that clients can reach the given address.
 func (s *State) bound(address string) string { return cmp.Or(s.Bound[address], address) }
 
 // Open reports whether other machines or containers can reach the API, the proxy or the
@@ -87,7 +87,7 @@ func (s *State) Open() bool {
 	})
 }
 
-// DefaultDir is the folder of the cluster that commands mean if they name none.
+// DefaultDir returns the cluster directory that commands use if none is given.
 func DefaultDir() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {

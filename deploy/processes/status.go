@@ -15,7 +15,8 @@ import (
 // Status is what the supervisor knows of the cluster.
 type Status struct {
 	Dir string `json:"dir"`
-	// DirFlag is what commands need to find the cluster; "" if it is in the default folder.
+	// DirFlag is the flag that commands need in order to find the cluster. It is empty for the default
+	// directory.
 	DirFlag string `json:"dir_flag,omitempty"`
 	// Version is the newest version that a node knows, and Leader the node that leads.
 	Version   uint64          `json:"version"`
@@ -23,25 +24,24 @@ type Status struct {
 	Members   []MemberStatus  `json:"members"`
 	Faults    []Held          `json:"faults"`
 	Addresses setup.Addresses `json:"addresses"`
-	// Experiment is the title of the one that runs.
+	// Experiment is the title of the running experiment.
 	Experiment string `json:"experiment,omitempty"`
 }
 
 // MemberStatus is a member as it is now.
 type MemberStatus struct {
 	Member
-	// State is running, paused, restarting or ended. A member that runs is Ready, or Reason
-	// tells why not.
+	// State is running, paused, restarting or ended. If a running member is not Ready, Reason says why.
 	State  string `json:"state"`
 	Ready  bool   `json:"ready"`
 	Reason string `json:"reason,omitempty"`
 	Leader bool   `json:"leader"`
 	// Server is the node from which an edge or a DNS server gets its configuration.
 	Server string `json:"server,omitempty"`
-	// Version is what the member shows, and Lag by how many versions it is behind.
+	// Version is the version that the member shows, and Lag is how many versions it is behind.
 	Version uint64 `json:"version"`
 	Lag     uint64 `json:"lag"`
-	// Crashes are its ends that nobody had asked for, since the supervisor started.
+	// Crashes lists the member's unexpected exits since the supervisor started.
 	Crashes []Crash `json:"crashes,omitempty"`
 }
 
@@ -53,15 +53,15 @@ const (
 	Ended      = "ended"
 )
 
-// rank is the place of a role in lists.
+// rank returns the sort order of a role in lists.
 func rank(r fault.Role) int {
 	return slices.Index([]fault.Role{fault.Node, fault.Edge, fault.DNSServer}, r)
 }
 
-// askPatience limits how long a member may take to tell about itself.
+// askPatience limits how long a member may take to report its status.
 const askPatience = time.Second
 
-// Status asks all members how they are.
+// Status collects the status of all members.
 func (s *Supervisor) Status(ctx context.Context) Status {
 	ctx, cancel := context.WithTimeout(ctx, 2*askPatience)
 	defer cancel()
@@ -69,7 +69,14 @@ func (s *Supervisor) Status(ctx context.Context) Status {
 	var cluster *adminv1.StatusResponse
 	asking.Go(func() { cluster = s.ask(ctx) })
 	s.mu.Lock()
-	out := Status{Dir: s.cfg.Dir, DirFlag: DirFlag(s.cfg.Dir), Addresses: s.state.Addresses, Members: make([]MemberStatus, len(s.members)), Faults: []Held{}, Experiment: s.experiments.running()}
+	out := Status{
+		Dir:        s.cfg.Dir,
+		DirFlag:    DirFlag(s.cfg.Dir),
+		Addresses:  s.state.Addresses,
+		Members:    make([]MemberStatus, len(s.members)),
+		Faults:     []Held{},
+		Experiment: s.experiments.running(),
+	}
 	members := slices.Clone(s.members)
 	slices.SortStableFunc(members, func(a, b *member) int { return rank(a.role) - rank(b.role) })
 	for i, m := range members {
@@ -90,8 +97,8 @@ func (s *Supervisor) Status(ctx context.Context) Status {
 	return out
 }
 
-// ask returns the status of the cluster by the node that knows most: one that names a leader
-// which works or, without any, the first that answers. It is nil if none does.
+// ask returns the cluster's status from the best-informed node: a node that names a working leader, or else
+// the first node that responds. It returns nil if no node responds.
 func (s *Supervisor) ask(ctx context.Context) *adminv1.StatusResponse {
 	ctx, cancel := context.WithTimeout(ctx, askPatience)
 	defer cancel()
@@ -105,7 +112,8 @@ func (s *Supervisor) ask(ctx context.Context) *adminv1.StatusResponse {
 	answers := make(chan *adminv1.StatusResponse, len(nodes))
 	for _, n := range nodes {
 		go func() {
-			answer, _ := n.ClusterStatus(ctx) // the next may know
+			// After an error, try the next node.
+			answer, _ := n.ClusterStatus(ctx)
 			answers <- answer
 		}()
 	}
@@ -113,7 +121,8 @@ func (s *Supervisor) ask(ctx context.Context) *adminv1.StatusResponse {
 	for range nodes {
 		answer := <-answers
 		if answer != nil && !working[answer.GetLeader()] {
-			answer.Leader = "" // it died a moment ago
+			// The leader that this node names has just died.
+			answer.Leader = ""
 		}
 		if answer.GetLeader() != "" {
 			return answer
@@ -191,7 +200,7 @@ func ownerOf(place string) string {
 	return name
 }
 
-// known returns the members as targets see them.
+// known returns the members in the form that fault selectors match against.
 func (s *Supervisor) known(ctx context.Context) []fault.Member {
 	cluster := s.ask(ctx)
 	down := map[string]bool{}
@@ -205,7 +214,14 @@ func (s *Supervisor) known(ctx context.Context) []fault.Member {
 	for _, m := range s.state.Members {
 		status := MemberStatus{Member: m}
 		status.place(cluster)
-		out = append(out, fault.Member{Name: m.Name, Role: m.Role, AZs: m.AZs, Leader: status.Leader, Server: status.Server, Down: down[m.Name]})
+		out = append(out, fault.Member{
+			Name:   m.Name,
+			Role:   m.Role,
+			AZs:    m.AZs,
+			Leader: status.Leader,
+			Server: status.Server,
+			Down:   down[m.Name],
+		})
 	}
 	return out
 }

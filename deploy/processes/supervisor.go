@@ -35,29 +35,30 @@ type SupervisorConfig struct {
 	Layout Layout
 }
 
-// Supervisor runs the members of one cluster as processes, and changes them as commands
-// ask. It serves what the members have in common: the address of the API, which leads to a
-// node that works, the proxy into VPCs, and the metrics of all.
+// Supervisor runs the members of one cluster as processes, and changes them on command. It also provides
+// the shared services: the API address, which leads to a healthy node, the proxy into VPCs, and the
+// combined metrics.
 type Supervisor struct {
-	cfg     SupervisorConfig
-	own     string // the binary of this process; cfg.Binary changes by an upgrade
+	cfg SupervisorConfig
+	// own is the binary of this process. Unlike cfg.Binary, it is not changed by an upgrade.
+	own     string
 	log     *slog.Logger
 	logFile *os.File
 	fresh   bool // the cluster is new
-	// restored are the nodes of a new cluster that have data already: that of a backup.
+	// restored lists the nodes of a new cluster that already have data from a backup.
 	restored []string
 	unlock   func() error
 	front    *front
 	faults   *Faults
-	// functions is the URL of who runs deployed functions; empty: nobody does.
+	// functions is the URL of the runner for deployed functions, or empty if there is none.
 	functions string
 	// experiments has the experiment that runs on the cluster.
 	experiments experiments
 	stop        context.CancelFunc // ends Run
-	// announced is what the start told; only Run uses it.
+	// announced holds the addresses that were reported at startup. Only Run uses it.
 	announced setup.Addresses
 
-	// changing is held by what changes who is a member or restarts them in turn.
+	// changing is held during membership changes and rolling restarts.
 	changing sync.Mutex
 
 	mu      sync.Mutex
@@ -72,7 +73,8 @@ type Supervisor struct {
 type member struct {
 	*Process
 	role fault.Role
-	flaw pki.Flaw // of its certificate; Supervisor.mu guards it
+	// flaw is the flaw of the member's certificate. Supervisor.mu guards it.
+	flaw pki.Flaw
 
 	mu sync.Mutex
 	// paused is set while the process is suspended, leaving while it is asked to stop.
@@ -101,8 +103,8 @@ const (
 	supervisorName = "supervisor"
 )
 
-// NewSupervisor opens the folder and chooses the addresses. After an error, nothing stays
-// open, and a folder that was empty is so again. Run must be called.
+// NewSupervisor opens the directory and chooses the addresses. After an error, nothing stays open, and a
+// directory that was empty is empty again. The caller must call Run.
 func NewSupervisor(cfg SupervisorConfig) (_ *Supervisor, err error) {
 	s := &Supervisor{cfg: cfg, own: cfg.Binary}
 	s.cfg.Dir, err = filepath.Abs(cfg.Dir)
@@ -112,7 +114,8 @@ func NewSupervisor(cfg SupervisorConfig) (_ *Supervisor, err error) {
 	if err := os.MkdirAll(s.cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("make the cluster's folder: %w", err)
 	}
-	if err := onlyOurs(s.cfg.Dir); err != nil { // before anything is made there, or removed
+	// Check this before anything in the directory is created or removed.
+	if err := onlyOurs(s.cfg.Dir); err != nil {
 		return nil, err
 	}
 	if s.unlock, err = lock(s.cfg.Dir); err != nil {
@@ -161,7 +164,7 @@ func (s *Supervisor) open() error {
 		return err
 	}
 	s.state.Control = &Control{Secret: rand.Text()}
-	// First of all: onlyOurs knows by it that the rest is ours, too.
+	// Write the secret first, because onlyOurs takes it as proof that the other files are ours.
 	if err := durable.WriteFile(durable.Host{}, s.path(secretName), []byte(s.state.Control.Secret+"\n")); err != nil {
 		return err
 	}
@@ -170,7 +173,8 @@ func (s *Supervisor) open() error {
 			return fmt.Errorf("make folder: %w", err)
 		}
 	}
-	if s.logFile, err = os.OpenFile(s.path(filepath.Join(logsName, supervisorName+".log")), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600); err != nil {
+	logPath := s.path(filepath.Join(logsName, supervisorName+".log"))
+	if s.logFile, err = os.OpenFile(logPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600); err != nil {
 		return err
 	}
 	s.log = slog.New(slog.NewJSONHandler(s.logFile, nil)).With("component", supervisorName)
@@ -180,8 +184,9 @@ func (s *Supervisor) open() error {
 	return nil
 }
 
-// onlyOurs returns an error if a folder has neither a cluster nor only what a start that was
-// killed has left there. Without our secret, even a folder "data" is somebody else's.
+// onlyOurs returns an error unless a directory contains a cluster, or only the leftovers of a start that
+// was killed. Without our secret file, even a subdirectory named "data" is assumed to belong to someone
+// else.
 func onlyOurs(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -194,7 +199,8 @@ func onlyOurs(dir string) error {
 	if exists(stateName) {
 		return nil
 	}
-	ours := []string{lockName, stateName + ".new", secretName + ".new"} // the last two are of an interrupted write
+	// The last two names are left by an interrupted write.
+	ours := []string{lockName, stateName + ".new", secretName + ".new"}
 	if exists(secretName) && exists(lockName) {
 		ours = append(ours, dataName, logsName, secretName)
 	} else if nodes, err := nodesIn(filepath.Join(dir, dataName)); err == nil && len(nodes) > 0 {
@@ -211,8 +217,8 @@ func onlyOurs(dir string) error {
 func (s *Supervisor) path(name string) string { return filepath.Join(s.cfg.Dir, name) }
 func (s *Supervisor) data() string            { return s.path(dataName) }
 
-// release gives up the folder, and removes what a new cluster that never became ready has
-// put there.
+// release unlocks the directory. For a new cluster that never became ready, it also removes the cluster's
+// files.
 func (s *Supervisor) release() error {
 	var errs []error
 	if s.logFile != nil {
@@ -228,10 +234,12 @@ func (s *Supervisor) release() error {
 	for _, name := range made {
 		errs = append(errs, os.RemoveAll(s.path(name)))
 	}
-	_ = os.Remove(s.path(lockName)) // while nobody else has it, where the system allows this
+	// Remove the lock file while it is still held, on systems that allow that.
+	_ = os.Remove(s.path(lockName))
 	errs = append(errs, s.unlock())
 	_ = os.Remove(s.path(lockName))
-	_ = os.Remove(s.cfg.Dir) // if it is empty
+	// This succeeds only if the directory is empty.
+	_ = os.Remove(s.cfg.Dir)
 	return errors.Join(errs...)
 }
 
@@ -250,14 +258,15 @@ func (s *Supervisor) member(m Member) *member {
 
 // Progress is a step of a start, an upgrade or a stop.
 type Progress struct {
-	// Member is who made the step; empty for the whole cluster.
+	// Member is the member that the step concerns. It is empty for the whole cluster.
 	Member string `json:"member,omitempty"`
 	State  string `json:"state"` // starting, ready, stopping, stopped, failed
 	Error  string `json:"error,omitempty"`
-	Kind   string `json:"kind,omitempty"` // of the error, as in ControlError
+	// Kind is the kind of error, as in ControlError.
+	Kind string `json:"kind,omitempty"`
 	// Addresses are set when the whole cluster is ready.
 	Addresses *setup.Addresses `json:"addresses,omitempty"`
-	// Open is set if others can reach them, too.
+	// Open is true if other machines can reach the addresses too.
 	Open   bool  `json:"open,omitempty"`
 	TookMS int64 `json:"took_ms,omitempty"`
 }
@@ -277,7 +286,7 @@ func (s *Supervisor) Run(ctx context.Context, report func(Progress)) (err error)
 	defer func() { err = errors.Join(err, s.release()) }()
 	ctx, s.stop = context.WithCancel(ctx)
 	defer s.stop()
-	// What serves the members outlives them, for their last calls.
+	// The shared services outlive the members, so that the members' last calls succeed.
 	inner, stopInner := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopInner()
 	services, inner := errgroup.WithContext(inner)
@@ -313,12 +322,13 @@ func (s *Supervisor) record() error {
 		}
 	}
 	if !s.ready && s.fresh && s.state.PID == 0 {
-		return nil // nothing is left of it
+		// The cluster's files have been removed.
+		return nil
 	}
 	return s.state.write(s.cfg.Dir)
 }
 
-// start starts all members, and returns when the cluster can be used and has told so.
+// start starts all members, and returns once the cluster is usable and that has been reported.
 func (s *Supervisor) start(ctx context.Context, report func(Progress)) error {
 	began := time.Now()
 	members := s.list()
@@ -335,7 +345,8 @@ func (s *Supervisor) start(ctx context.Context, report func(Progress)) error {
 	s.mu.Lock()
 	s.announced = s.state.Addresses
 	s.mu.Unlock()
-	s.announced.Accounts = accounts // their secrets are told once, and not recorded
+	// The accounts' secrets are reported once and never stored.
+	s.announced.Accounts = accounts
 	if err := setup.WriteReadyFile(s.cfg.Layout.ReadyFile, s.announced); err != nil {
 		return err
 	}
@@ -354,12 +365,12 @@ func (s *Supervisor) start(ctx context.Context, report func(Progress)) error {
 	return nil
 }
 
-// restartPatience is how long a cluster that goes on may take until it can be used.
+// restartPatience is how long an existing cluster may take to become usable after a restart.
 const restartPatience = time.Minute
 
-// await waits until all members are ready and the cluster can be used. A cluster that goes on
-// may do so without some of its members, such as a node whose data is damaged: only while the
-// others run can it be replaced.
+// await waits until all members are ready and the cluster is usable. An existing cluster may start without
+// some of its members, such as a node with damaged data, because such a member can be replaced only while
+// the others run.
 func (s *Supervisor) await(ctx context.Context, members []*member, report func(Progress)) (accounts []setup.Account, err error) {
 	group, waiting := errgroup.WithContext(ctx)
 	usable, giveUp := context.WithCancelCause(waiting)
@@ -368,7 +379,8 @@ func (s *Supervisor) await(ctx context.Context, members []*member, report func(P
 		timer := time.AfterFunc(restartPatience, func() { giveUp(fmt.Errorf("not ready after %s", restartPatience)) })
 		defer timer.Stop()
 	}
-	var lost atomic.Int32 // nodes
+	// lost counts the nodes that failed to start.
+	var lost atomic.Int32
 	enough := func(m *member) bool { return m.role != fault.Node || 2*int(lost.Add(1)) < len(s.nodes()) }
 	for _, m := range members {
 		group.Go(func() error {
@@ -400,7 +412,8 @@ func (s *Supervisor) launch(members ...*member) error {
 	defer s.mu.Unlock()
 	var errs []error
 	for _, m := range members {
-		if m.Running() || !slices.Contains(s.members, m) { // it was removed
+		// Skip a member that is running or has been removed.
+		if m.Running() || !slices.Contains(s.members, m) {
 			continue
 		}
 		if err := s.certify(m); err != nil {
@@ -415,27 +428,32 @@ func (s *Supervisor) launch(members ...*member) error {
 	return errors.Join(errs...)
 }
 
-// of returns what the state says of a member; s.mu is held.
+// of returns a member's entry in the state. s.mu is held.
 func (s *Supervisor) of(m *member) *Member {
 	i := slices.IndexFunc(s.state.Members, func(r Member) bool { return r.Name == m.ID })
 	return &s.state.Members[i]
 }
 
-// changed tells who depends on the processes and their addresses.
+// changed notifies the components that depend on the processes and their addresses.
 func (s *Supervisor) changed() {
 	if s.faults != nil {
 		s.faults.Push()
 	}
 }
 
-// prepare commits what the start asked for, and waits until everyone knows everyone.
+// prepare commits the requested settings and accounts, and waits until all members are registered.
 func (s *Supervisor) prepare(ctx context.Context) ([]setup.Account, error) {
 	client, closeConn, err := s.client()
 	if err != nil {
 		return nil, err
 	}
 	defer closeConn()
-	cfg := setup.Config{Settings: s.cfg.Layout.Settings, DefaultProfile: "fast", Accounts: s.cfg.Layout.Accounts, DeployedFunctions: &s.functions}
+	cfg := setup.Config{
+		Settings:          s.cfg.Layout.Settings,
+		DefaultProfile:    "fast",
+		Accounts:          s.cfg.Layout.Accounts,
+		DeployedFunctions: &s.functions,
+	}
 	accounts, err := setup.Commit(ctx, client, cfg)
 	if err != nil {
 		return nil, err
@@ -451,7 +469,8 @@ func (s *Supervisor) awaitPlaces(ctx context.Context, client adminv1.AdminClient
 		if err == nil {
 			missing := ""
 			for _, m := range s.list() {
-				if m.role != fault.Node && !slices.ContainsFunc(status.GetPlaces(), func(p *adminv1.Place) bool { return ownerOf(p.GetId()) == m.ID }) {
+				owned := func(p *adminv1.Place) bool { return ownerOf(p.GetId()) == m.ID }
+				if m.role != fault.Node && !slices.ContainsFunc(status.GetPlaces(), owned) {
 					missing = m.ID
 				}
 			}
@@ -491,7 +510,7 @@ func (s *Supervisor) list() []*member {
 // stopPatience is how long a process may take to stop before it is killed.
 const stopPatience = 20 * time.Second
 
-// stopAll stops all members: first those that need the nodes.
+// stopAll stops all members, starting with those that depend on the nodes.
 func (s *Supervisor) stopAll() error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopPatience)
 	defer cancel()
@@ -515,7 +534,8 @@ func (m *member) quit(ctx context.Context) error {
 		return nil
 	}
 	if paused, _ := m.marks(); paused {
-		return m.Kill() // it could not hear anything else
+		// A paused process can't react to any other signal.
+		return m.Kill()
 	}
 	m.mark(false, true)
 	if _, err := m.Stop(ctx); err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// lock makes this process the only one that uses a folder. Whoever only looks whether it is
-// in use has it for a moment, too.
+// lock makes this process the only user of a directory. Other processes also take the lock briefly, just to
+// check whether the directory is in use.
 func lock(dir string) (unlock func() error, err error) {
 	for range 20 {
 		if unlock, err = lockfile.Lock(filepath.Join(dir, lockName)); !errors.Is(err, lockfile.ErrLocked) {
@@ -36,11 +36,11 @@ func inUse(dir string) bool {
 	return errors.Is(err, lockfile.ErrLocked)
 }
 
-// survivors returns the members that run although their supervisor has died. On Linux, none
-// does. On other systems, a process that was paused can't notice the death.
+// survivors returns the members that are still running although their supervisor has died. That never
+// happens on Linux, but on other systems a paused process can't notice the supervisor's death.
 //
-// The number of a process alone doesn't tell whose it is: another may have got it since.
-// But while somebody uses the member's folder, it is the member.
+// A PID alone is not proof, because it may have been reused. It is trusted only while the member's
+// directory is locked.
 func survivors(dir string, state *State) []string {
 	var names []string
 	for _, m := range state.Members {
@@ -51,7 +51,7 @@ func survivors(dir string, state *State) []string {
 	return names
 }
 
-// endSurvivors kills them, and returns when they have ended.
+// endSurvivors kills the survivors, and returns when they have exited.
 func endSurvivors(ctx context.Context, dir string, state *State) error {
 	ctx, cancel := context.WithTimeout(ctx, stopPatience)
 	defer cancel()

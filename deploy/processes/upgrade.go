@@ -16,7 +16,7 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Upgrade asks for another binary.
+// Upgrade is a request to switch the cluster to another binary.
 type Upgrade struct {
 	Binary string `json:"binary"`
 }
@@ -37,7 +37,7 @@ func (s *Supervisor) serveUpgrade(w http.ResponseWriter, r *http.Request) {
 		_ = out.Encode(p) // the command may be gone; the upgrade goes on
 		_ = http.NewResponseController(w).Flush()
 	}
-	// Half an upgrade is worse than a whole one that nobody watches.
+	// Finish the upgrade even if the client disconnects, because half an upgrade is worse.
 	if err := s.upgrade(context.WithoutCancel(r.Context()), in.Binary, report); err != nil {
 		report(Progress{State: stateFailed, Error: err.Error()})
 	}
@@ -61,7 +61,7 @@ func (s *Supervisor) upgrade(ctx context.Context, binary string, report func(Pro
 	for len(members) > 0 {
 		m := members[0]
 		if m.role == fault.Node {
-			// Asked each time, because an election may happen meanwhile.
+			// Ask for the leader each time, because an election may happen during the upgrade.
 			if leader := s.ask(ctx).GetLeader(); leader == m.ID && len(members) > 1 {
 				members = append(members[1:], m)
 				m = members[0]
@@ -76,13 +76,14 @@ func (s *Supervisor) upgrade(ctx context.Context, binary string, report func(Pro
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.cfg.Binary = binary // for members that are added
+	// Members that are added later use the new binary.
+	s.cfg.Binary = binary
 	report(Progress{State: stateReady, TookMS: time.Since(began).Milliseconds()})
 	return nil
 }
 
-// replace restarts a member with another binary. If that one can't run, the former does
-// again.
+// replace restarts a member with another binary. If that fails, it restarts the member with its previous
+// binary.
 func (s *Supervisor) replace(ctx context.Context, m *member, binary string) error {
 	s.mu.Lock()
 	former := s.of(m).Binary
@@ -123,7 +124,7 @@ func (s *Supervisor) caughtUp(ctx context.Context, m *member) error {
 	}
 }
 
-// shows reports whether a member has a version, and can be relied on by the next that stops.
+// shows reports whether a member has reached a version and is healthy enough for the next member to stop.
 func shows(cluster *adminv1.StatusResponse, m *member, version uint64) bool {
 	if m.role == fault.Node {
 		return slices.ContainsFunc(cluster.GetNodes(), func(n *adminv1.Node) bool {

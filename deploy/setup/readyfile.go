@@ -9,8 +9,8 @@ import (
 	"github.com/posternhq/postern/internal/file/durable"
 )
 
-// WriteReadyFile writes what is ready, such as Addresses, to a file of that name. Readers never see
-// a partial one. Without a name it does nothing.
+// WriteReadyFile atomically writes ready, such as an Addresses value, to the named file. It does nothing if
+// name is empty.
 func WriteReadyFile(name string, ready any) error {
 	if name == "" {
 		return nil
@@ -25,8 +25,8 @@ func WriteReadyFile(name string, ready any) error {
 	return nil
 }
 
-// RemoveReadyFile removes the ready file of what has stopped, so that the next one's users don't
-// take it for theirs. If another process has replaced the file, it stays.
+// RemoveReadyFile removes the ready file of a process that has stopped, so that users of the next run don't
+// mistake it for a current one. It leaves the file if another process has replaced it.
 func RemoveReadyFile(name string, ready any) {
 	own, err := json.Marshal(ready)
 	if err != nil || name == "" {

@@ -41,7 +41,7 @@ type Addresses struct {
 // ConsoleAt returns the URL of the web pages at the address of an API.
 func ConsoleAt(api string) string { return "http://" + api + "/console/" }
 
-// Config is what a start asks for.
+// Config holds the settings and accounts that a start requests.
 type Config struct {
 	// Settings are committed; nil leaves what is recorded.
 	Settings *adminv1.Settings
@@ -51,7 +51,8 @@ type Config struct {
 	// Accounts is the number of accounts to create, each with an access key. It is
 	// at most MaxAccounts.
 	Accounts int
-	// DeployedFunctions is the URL of who runs them, "" if nobody does; nil leaves what is recorded.
+	// DeployedFunctions is the URL of the runner for deployed functions, or "" for none. Nil keeps the
+	// recorded value.
 	DeployedFunctions *string
 }
 

@@ -57,7 +57,7 @@ func Start(id string, log *slog.Logger) (stop func(), err error) {
 	self, err := resource.New(context.Background(),
 		resource.WithAttributes(semconv.ServiceName("postern"), semconv.ServiceInstanceID(id), semconv.ServiceVersion(buildinfo.Version)),
 		resource.WithTelemetrySDK(),
-		// later options take precedence
+		// Later options take precedence, so the environment comes last.
 		resource.WithFromEnv())
 	if err != nil {
 		return nil, fmt.Errorf("OTEL_RESOURCE_ATTRIBUTES: %w", err)

@@ -65,8 +65,8 @@ func searchPath(name, first, last string) string {
 	return name + "=" + strings.Join(paths, string(filepath.ListSeparator))
 }
 
-// globalModules is where npm install -g puts modules, "" without Node.js. On AWS, functions find the
-// SDK without having it in their archive; here they find one that is installed there.
+// globalModules returns the directory where "npm install -g" puts modules, or "" without Node.js. On AWS,
+// functions can use the SDK without bundling it; here they find an SDK that is installed in that directory.
 func globalModules() string {
 	node, err := exec.LookPath("node")
 	if err != nil {

@@ -71,5 +71,6 @@ func (n *network) variables() []string {
 // leave releases the network after the function's processes have exited.
 func (n *network) leave() {
 	n.stop()
-	_ = n.trust.Remove() // what stays is in a temporary folder
+	// Any leftovers are in a temporary directory.
+	_ = n.trust.Remove()
 }

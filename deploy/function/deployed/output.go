@@ -17,8 +17,8 @@ import (
 	logsv1 "github.com/posternhq/postern/proto/postern/logs/v1"
 )
 
-// stream is where a function's output goes, in CloudWatch Logs of the cluster. It is an io.Writer that
-// never waits for the cluster.
+// stream sends a function's output to the cluster's CloudWatch Logs. It is an io.Writer that never waits
+// for the cluster.
 type stream struct {
 	runner      *Runner
 	arn         string // of the function
@@ -30,9 +30,9 @@ type stream struct {
 }
 
 const (
-	// maxWaiting is how many lines a function can be ahead of the cluster. More are lost.
+	// maxWaiting limits the lines that are queued for the cluster. Further lines are dropped.
 	maxWaiting = 10_000
-	// maxBatch is how much AWS takes at a time.
+	// maxBatch is AWS's limit on the size of one batch, in bytes.
 	maxBatch     = 1 << 20
 	sendPatience = 10 * time.Second
 )
@@ -68,7 +68,7 @@ func (s *stream) Write(lines []byte) (int, error) {
 	return len(lines), nil
 }
 
-// send sends what waits, until nothing does.
+// send sends the queued lines until the queue is empty.
 func (s *stream) send() {
 	for {
 		s.mu.Lock()
@@ -90,8 +90,8 @@ func (s *stream) send() {
 	}
 }
 
-// put stores events. Group and stream are made with the first ones, and again if somebody has deleted
-// them.
+// put stores log events. It creates the log group and stream with the first events, and again if they have
+// been deleted.
 func (s *stream) put(events []*logsv1.InputLogEvent) error {
 	ctx, cancel := context.WithTimeout(asOwner(context.Background(), s.arn), sendPatience)
 	defer cancel()
@@ -101,15 +101,17 @@ func (s *stream) put(events []*logsv1.InputLogEvent) error {
 	if status.Code(err) != codes.NotFound {
 		return err
 	}
-	if _, err := logs.CreateLogGroup(ctx, &logsv1.CreateLogGroupRequest{LogGroupName: &s.group}); err != nil && status.Code(err) != codes.AlreadyExists {
+	group := &logsv1.CreateLogGroupRequest{LogGroupName: &s.group}
+	if _, err := logs.CreateLogGroup(ctx, group); err != nil && status.Code(err) != codes.AlreadyExists {
 		return err
 	}
-	if _, err := logs.CreateLogStream(ctx, &logsv1.CreateLogStreamRequest{LogGroupName: &s.group, LogStreamName: &s.name}); err != nil && status.Code(err) != codes.AlreadyExists {
+	logStream := &logsv1.CreateLogStreamRequest{LogGroupName: &s.group, LogStreamName: &s.name}
+	if _, err := logs.CreateLogStream(ctx, logStream); err != nil && status.Code(err) != codes.AlreadyExists {
 		return err
 	}
 	_, err = logs.PutLogEvents(ctx, req)
 	return err
 }
 
-// done writes how an event ended.
+// done writes the report of a finished event.
 func (s *stream) done(r function.Report) { _, _ = io.WriteString(s, r.String()) }

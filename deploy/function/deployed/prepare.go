@@ -18,7 +18,7 @@ import (
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 )
 
-// prepare unpacks the code of a function and returns how it runs.
+// prepare unpacks the code of a function and returns the configuration to run it.
 func (r *Runner) prepare(ctx context.Context, f *lambdav1.GetFunctionResponse, out *stream) (function.Config, error) {
 	cfg := f.GetConfiguration()
 	name := cfg.GetFunctionName()
@@ -50,7 +50,8 @@ func (r *Runner) prepare(ctx context.Context, f *lambdav1.GetFunctionResponse, o
 		return r.program(ctx, cfg, task)
 	}()
 	if err != nil {
-		_ = os.RemoveAll(dir) // what stays is in a temporary folder
+		// Any leftovers are in a temporary directory.
+		_ = os.RemoveAll(dir)
 		return function.Config{}, err
 	}
 	return function.Config{
@@ -68,7 +69,7 @@ func (r *Runner) prepare(ctx context.Context, f *lambdav1.GetFunctionResponse, o
 	}, nil
 }
 
-// unpack adds the files of an archive to a folder. Those of later layers win.
+// unpack extracts an archive into a directory. Files of later layers overwrite earlier ones.
 func unpack(archive []byte, dir string) error {
 	files, err := zip.NewReader(bytes.NewReader(archive), int64(len(archive)))
 	if err != nil {
@@ -77,7 +78,8 @@ func unpack(archive []byte, dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	root, err := os.OpenRoot(dir) // no name leads out of it
+	// OpenRoot keeps the archive's names from escaping the directory.
+	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
 	}
@@ -120,7 +122,8 @@ func extract(f *zip.File, into *os.Root) error {
 }
 
 func instead(name string) string {
-	return "run it in a container, and tell where by postern function set " + name + " http://127.0.0.1:9000/2015-03-31/functions/function/invocations"
+	return "run it in a container, and tell where by postern function set " + name +
+		" http://127.0.0.1:9000/2015-03-31/functions/function/invocations"
 }
 
 // program is the command that runs a handler, with the variables that its interpreter needs.
@@ -135,14 +138,16 @@ func (r *Runner) program(ctx context.Context, cfg *lambdav1.FunctionConfiguratio
 		return &program{command: []string{filepath.Join(dir, "bootstrap")}}, nil
 	}
 	if !strings.HasPrefix(runtime, "nodejs") && !strings.HasPrefix(runtime, "python") {
-		return nil, fmt.Errorf("%s has the runtime %s, which does not run here: %s", cfg.GetFunctionName(), runtime, instead(cfg.GetFunctionName()))
+		return nil, fmt.Errorf("%s has the runtime %s, which does not run here: %s",
+			cfg.GetFunctionName(), runtime, instead(cfg.GetFunctionName()))
 	}
 	command, err := function.Command(dir, cfg.GetHandler())
 	if err != nil {
 		return nil, err
 	}
 	if _, err := exec.LookPath(command[0]); err != nil {
-		return nil, fmt.Errorf("%s has the runtime %s, and this machine has no %s: install it, or %s", cfg.GetFunctionName(), runtime, command[0], instead(cfg.GetFunctionName()))
+		return nil, fmt.Errorf("%s has the runtime %s, and this machine has no %s: install it, or %s",
+			cfg.GetFunctionName(), runtime, command[0], instead(cfg.GetFunctionName()))
 	}
 	found, err := r.findInterpreter(ctx, command[0])
 	if err != nil {

@@ -32,7 +32,8 @@ type services struct {
 	server    *http.Server
 	transport *http.Transport
 	ca        *x509.Certificate
-	key       *ecdsa.PrivateKey // of the CA and of all its certificates
+	// key is shared by the CA and all its certificates.
+	key *ecdsa.PrivateKey
 }
 
 // clusterHost stands for the cluster in URLs. Config.Connect determines where connections lead.

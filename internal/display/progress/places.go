@@ -86,7 +86,7 @@ func Unheard(places []*adminv1.Place) int {
 	return n
 }
 
-// Shows counts the places that show a version, apart from any resources that they rejected.
+// Shows counts the places that show a version and have rejected no resources.
 func Shows(places []*adminv1.Place, version uint64) int {
 	n := 0
 	for _, p := range places {

@@ -1,6 +1,5 @@
-// Package browser finds an installed browser, and returns the options with which it
-// does everything through a proxy: Chromium, and the browsers that are made from it.
+// Package browser finds an installed Chromium-based browser, and returns the options that make it send all
+// its traffic through a proxy.
 //
-// Its functions are pure but for the lookups that their caller passes. Package main
-// starts the browser.
+// Its functions are pure, apart from the lookups that the caller supplies. The caller starts the browser.
 package browser

@@ -25,7 +25,7 @@ var commands = []string{
 // applications are the names of the browsers on macOS.
 var applications = []string{"Google Chrome", "Chromium", "Microsoft Edge", "Brave Browser", "Vivaldi"}
 
-// programs are the places of the browsers on Windows, below the folders of programs.
+// programs lists the paths of the browsers on Windows, relative to the program directories.
 var programs = []string{
 	`Google\Chrome\Application\chrome.exe`, `Chromium\Application\chrome.exe`, `Microsoft\Edge\Application\msedge.exe`,
 	`BraveSoftware\Brave-Browser\Application\brave.exe`, `Vivaldi\Application\vivaldi.exe`,

@@ -11,14 +11,14 @@ import (
 
 // Session configures a run of a browser.
 type Session struct {
-	// Profile is the folder of its profile. A browser with a profile of its own is
-	// another process than the one that the user has open.
+	// Profile is the browser's profile directory. With its own profile, the browser runs as a separate
+	// process from the one that the user has open.
 	Profile string
 	// Proxy is the host:port of a SOCKS5 proxy, which also resolves names.
 	Proxy string
 	// CA is a PEM file's content. Certificates that it signed are accepted.
 	CA []byte
-	// Root is set for the system's administrator, for whom Chromium has no sandbox.
+	// Root is true when running as root, for whom Chromium can't use its sandbox.
 	Root bool
 	// More are further options and the URL.
 	More []string
@@ -33,11 +33,11 @@ func (s Session) Options() ([]string, error) {
 	options := []string{
 		"--user-data-dir=" + s.Profile,
 		"--proxy-server=socks5://" + s.Proxy,
-		// Nothing is resolved on this machine, not even to open connections in advance. What
-		// listens on this machine stays in reach.
+		// Resolve no names on this machine, not even for speculative connections. Servers on this machine
+		// stay reachable.
 		"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1, EXCLUDE ::1",
-		// The hosts of the browser's maker. A VPC has no way to them, so by the rule above they
-		// don't exist, and the proxy need not report them.
+		// These are the hosts of the browsers' vendors, which a VPC can't reach. They bypass the proxy, so
+		// the rule above makes them fail without the proxy reporting each attempt.
 		"--proxy-bypass-list=*.google.com;*.googleapis.com;*.gstatic.com;*.gvt1.com;*.microsoft.com;*.msn.com;*.bing.com;*.brave.com",
 		// Neither of these uses the proxy.
 		"--disable-quic",

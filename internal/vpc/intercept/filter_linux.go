@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// architectures has the kernel's names of those that this package supports. A program
-// of another one, such as a 32-bit program, has other numbers for the same calls.
+// architectures maps the supported architectures to the kernel's identifiers. A program for another
+// architecture, such as a 32-bit program, uses different system call numbers.
 var architectures = map[string]uint32{
 	"amd64": unix.AUDIT_ARCH_X86_64,
 	"arm64": unix.AUDIT_ARCH_AARCH64,
@@ -74,8 +74,7 @@ func install() (listener int, err error) {
 		listener, err = load(flags, program)
 	}
 	if errors.Is(err, unix.EACCES) {
-		// Without CAP_SYS_ADMIN, a filter needs the promise that no process under it gains
-		// privileges.
+		// Without CAP_SYS_ADMIN, installing a filter requires no_new_privs.
 		if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 			return -1, fmt.Errorf("give up new privileges: %w", err)
 		}

@@ -9,14 +9,13 @@ import (
 // Config configures a Supervisor. Its functions are called from several goroutines at
 // once, and the program's call waits for them.
 type Config struct {
-	// Route returns where a connection to an address leads. The network is "tcp" or "udp".
-	// Without ok, the connection is left alone. On an error, the program is told that the
-	// host can't be reached.
+	// Route returns where a connection to an address leads. The network is "tcp" or "udp". If ok is false,
+	// the connection is left alone. On an error, the program is told that the host can't be reached.
 	Route func(network string, to netip.AddrPort) (r Route, ok bool, err error)
 	// MaySend reports whether the program may send to an address without connecting first, as with a
 	// UDP datagram. If not, the program is told that the host can't be reached. Nil allows every address.
 	MaySend func(to netip.AddrPort) bool
-	// Hidden reports whether a Unix socket must not exist for the program.
+	// Hidden reports whether the Unix socket at path should appear not to exist.
 	Hidden func(path string) bool
 	// Failed, if set, is called when a connection with a Route failed at once.
 	Failed func(to netip.AddrPort, err error)
@@ -40,6 +39,5 @@ type Unavailable struct{ Err error }
 func (u *Unavailable) Error() string { return u.Err.Error() }
 func (u *Unavailable) Unwrap() error { return u.Err }
 
-// ErrNested is the reason if this process is itself under a Supervisor: the kernel
-// allows only one.
+// ErrNested means that this process is itself under a Supervisor. The kernel allows only one.
 var ErrNested = errors.New("the connections of this process are intercepted already")

@@ -10,8 +10,9 @@ import (
 
 // notification is the kernel's struct seccomp_notif.
 type notification struct {
-	id    uint64
-	pid   uint32 // of the thread
+	id uint64
+	// pid is the ID of the calling thread.
+	pid   uint32
 	flags uint32
 	call  int32
 	arch  uint32
@@ -73,8 +74,8 @@ func (l listener) control(request uintptr, argument unsafe.Pointer) error {
 	}
 }
 
-// next waits for a call. It returns false when no process is left that could make one, or
-// when wake can be read, unless that is -1.
+// next waits for a call. It returns false when no process under the filter is left, or when the descriptor
+// wake becomes readable. wake may be -1.
 func (l listener) next(n *notification, wake int) (bool, error) {
 	for {
 		ready := []unix.PollFd{{Fd: int32(l), Events: unix.POLLIN}, {Fd: int32(wake), Events: unix.POLLIN}}
@@ -95,8 +96,7 @@ func (l listener) next(n *notification, wake int) (bool, error) {
 	}
 }
 
-// abandoned reports whether no process is left that could make a call, or if the last one
-// ends within some time.
+// abandoned reports whether all processes under the filter have exited, waiting up to within for that.
 func (l listener) abandoned(within time.Duration) bool {
 	for end := time.Now().Add(within); ; {
 		left := time.Until(end)
@@ -111,8 +111,8 @@ func (l listener) abandoned(within time.Duration) bool {
 	}
 }
 
-// alive reports whether the caller still waits. Only then was what its process id led to
-// its own, and not that of a later process.
+// alive reports whether the caller is still waiting. Only then is it certain that the notification's PID
+// still referred to the caller and had not been reused.
 func (l listener) alive(id uint64) bool {
 	return l.control(unix.SECCOMP_IOCTL_NOTIF_ID_VALID, unsafe.Pointer(&id)) == nil
 }
@@ -132,7 +132,7 @@ func (l listener) send(r response) error {
 	return l.control(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&r))
 }
 
-// replace puts a descriptor of this process in the place of one of the caller's.
+// replace substitutes this process's descriptor ours for the caller's descriptor theirs.
 func (l listener) replace(id uint64, theirs, ours int, closeOnExec bool) error {
 	r := replacement{id: id, flags: unix.SECCOMP_ADDFD_FLAG_SETFD, ours: uint32(ours), theirs: uint32(theirs)}
 	if closeOnExec {

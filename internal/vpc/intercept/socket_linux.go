@@ -28,14 +28,15 @@ func protocol(thread, descriptor int) string {
 	return ""
 }
 
-// socket is a descriptor of this process for a socket of the program. Both share all
-// options, and the connection.
+// socket is this process's descriptor for one of the program's sockets. Both descriptors share all options
+// and the connection.
 type socket int
 
 // take returns the socket of a descriptor in the process of a thread.
 func take(thread, descriptor int) (socket, error) {
 	process, err := unix.PidfdOpen(thread, 0)
-	if err != nil { // not the first thread of its process
+	// The thread is not the first thread of its process.
+	if err != nil {
 		var id int
 		if id, err = processOf(thread); err == nil {
 			process, err = unix.PidfdOpen(id, 0)
@@ -62,9 +63,9 @@ func processOf(thread int) (int, error) {
 	return strconv.Atoi(string(bytes.TrimSpace(id)))
 }
 
-// imitate returns a new socket like that of a descriptor, to replace it. Docker's default
-// seccomp profile has no call that would take the program's own. Options and the port that
-// the program has set are lost, so the new one has the option that matters most for speed.
+// imitate returns a new socket to replace one of the program's. It is needed where the program's own socket
+// can't be obtained, as under Docker's default seccomp profile. The options and port that the program has
+// set are lost, so the new socket gets the option that matters most for speed.
 func imitate(thread, descriptor int, network string, six bool) (s socket, closeOnExec bool, err error) {
 	info, err := os.ReadFile(fmt.Sprintf("/proc/%d/fdinfo/%d", thread, descriptor))
 	if err != nil {
@@ -113,8 +114,8 @@ func (s socket) local() netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-// keepsFrom reports whether the program has bound the socket, which can be done once, so
-// that it can't connect from another address.
+// keepsFrom reports whether the program has already bound the socket. A socket can be bound only once, so
+// it then can't connect from another address.
 func (s socket) keepsFrom(from netip.Addr) bool {
 	local := s.local()
 	return from.IsValid() && local.Port() != 0 && local.Addr() != from && !s.connected()
@@ -137,8 +138,8 @@ func (s socket) connect(r Route) error {
 		_ = unix.SetsockoptInt(int(s), unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 0) // an error shows below
 	}
 	if r.From.IsValid() {
-		// The port is chosen by connect, when the other end is known: two connections to
-		// different addresses can have the same.
+		// Let connect choose the port once the destination is known, so that connections to different
+		// addresses can share a port.
 		_ = unix.SetsockoptInt(int(s), unix.SOL_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1)
 		if err := unix.Bind(int(s), native(netip.AddrPortFrom(r.From, 0), six)); err != nil && s.local().Addr() != r.From {
 			return fmt.Errorf("bind %s: %w", r.From, err)
@@ -152,8 +153,8 @@ func (s socket) connect(r Route) error {
 	return err
 }
 
-// failed reports whether a connection that connect left in progress has failed already.
-// It leaves the error to the program, which reads it from the socket once.
+// failed reports whether a connection that connect left in progress has already failed. It does not read
+// the socket's error, because that can be read only once and the program needs it.
 func (s socket) failed() bool {
 	state := []unix.PollFd{{Fd: int32(s), Events: unix.POLLOUT}}
 	_, err := unix.Poll(state, 0)

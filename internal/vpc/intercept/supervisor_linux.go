@@ -23,8 +23,8 @@ type Supervisor struct {
 	release func()
 
 	mu sync.Mutex
-	// unheard has the cookies of sockets whose caller has not learned the result yet. If
-	// a signal interrupts the caller, it repeats the call; Linux 5.19 and later wait.
+	// unheard holds the cookies of sockets whose caller has not received the result yet. If a signal
+	// interrupts the caller, it repeats the call; on Linux 5.19 and later it keeps waiting instead.
 	unheard map[uint64]bool
 	// waiting has the ids of the calls that goroutines are working on.
 	waiting map[uint64]bool
@@ -84,9 +84,9 @@ func onThread(f func()) {
 	<-locked
 }
 
-// Run serves the program's calls until the context ends, or until no process under the
-// filter is left. Calls that wait for a connection when the context ends fail. After an error,
-// all calls of the program fail, instead of waiting for an answer; Close must not follow.
+// Run serves the program's calls until ctx is done or no process under the filter is left. Calls that are
+// still waiting for a connection then fail. If Run returns an error, all further calls of the program fail
+// instead of blocking, and Close must not be called.
 func (s *Supervisor) Run(ctx context.Context) (err error) {
 	defer s.release()
 	defer func() {
@@ -128,9 +128,9 @@ func (s *Supervisor) Run(ctx context.Context) (err error) {
 	return nil
 }
 
-// Close ends the Supervisor after Run. If processes are left that the program has started,
-// they could not connect any more, since no one would answer. Then keep is called, which
-// must pass the file to Pass in another process.
+// Close shuts down the Supervisor after Run. If the program has left processes behind, their connect calls
+// would go unanswered. In that case Close calls keep, which must hand the file to another process that
+// calls Pass.
 func (s *Supervisor) Close(keep func(*os.File) error) error {
 	file := os.NewFile(uintptr(s.listener), "calls of the program")
 	defer file.Close()
@@ -157,7 +157,7 @@ func Pass(calls *os.File) error {
 	}
 }
 
-// serve decides what needs no waiting, and leaves the rest to a goroutine.
+// serve handles a call immediately if it can do so without blocking, and otherwise hands it to a goroutine.
 func (s *Supervisor) serve(n *notification) {
 	if !n.isRouted() {
 		s.screen(n)
@@ -165,7 +165,7 @@ func (s *Supervisor) serve(n *notification) {
 	}
 	address, err := read(n)
 	if err != nil {
-		// A process can be protected from being read, such as one that holds keys.
+		// A process can protect its memory from being read, for example if it holds keys.
 		s.cfg.Logger.Debug("call is not intercepted", "pid", n.pid, "error", err)
 	}
 	switch to := parseSockaddr(address); {
@@ -187,7 +187,7 @@ func (s *Supervisor) serve(n *notification) {
 	}
 }
 
-// wait notes whether a goroutine works on a call.
+// wait records whether a goroutine is working on a call.
 func (s *Supervisor) wait(id uint64, works bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -198,7 +198,7 @@ func (s *Supervisor) wait(id uint64, works bool) {
 	}
 }
 
-// redirect makes a call lead to its route. After an error, the call is still to be answered.
+// redirect sends a call to its route. After an error, the call still has to be answered.
 func (s *Supervisor) redirect(n *notification, address []byte, to netip.AddrPort) error {
 	network := protocol(int(n.pid), n.socket())
 	if network == "" {
@@ -216,8 +216,8 @@ func (s *Supervisor) redirect(n *notification, address []byte, to netip.AddrPort
 	case n.call == unix.SYS_CONNECT:
 		return s.connect(n, network, to, route)
 	}
-	// musl compares the source of an answer with the very address that it passed. So the
-	// call continues with another one.
+	// musl checks the source of a response against the address buffer that it passed. So rewrite that
+	// buffer, and let the call continue.
 	if !replaceIP(address, route.To) {
 		return fmt.Errorf("an IPv4 socket can't send to %s", route.To)
 	}
@@ -230,7 +230,7 @@ func (s *Supervisor) redirect(n *notification, address []byte, to netip.AddrPort
 	return nil
 }
 
-// taking is take, but for tests.
+// taking is a variable, so that tests can replace take.
 var taking = take
 
 // connect connects the program's socket to a route, and answers the call.
@@ -249,7 +249,8 @@ func (s *Supervisor) connect(n *notification, network string, to netip.AddrPort,
 	}
 	defer own.close()
 	if !s.listener.alive(n.id) {
-		return nil // what was taken may belong to another process
+		// The caller is gone, so the socket may have come from another process.
+		return nil
 	}
 	cookie := own.cookie()
 	repeated := s.expect(cookie)
@@ -275,8 +276,8 @@ func (s *Supervisor) connect(n *notification, network string, to netip.AddrPort,
 	return nil
 }
 
-// expect notes that a caller waits for the result of a connection, and reports whether it
-// did so before.
+// expect records that a caller is waiting for the result of a connection, and reports whether this is a
+// repeated call.
 func (s *Supervisor) expect(cookie uint64) (repeated bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -285,7 +286,7 @@ func (s *Supervisor) expect(cookie uint64) (repeated bool) {
 	return repeated
 }
 
-// first returns what the first of two equal calls returned, or would have.
+// first converts the result of a repeated connect call to the result of the original call.
 func first(second error) error {
 	switch {
 	case errors.Is(second, unix.EISCONN):
@@ -303,6 +304,7 @@ func (s *Supervisor) report(own socket, to netip.AddrPort, outcome error) {
 	case !errors.Is(outcome, unix.EINPROGRESS):
 		s.cfg.Failed(to, outcome)
 	case own.failed():
-		s.cfg.Failed(to, unix.ECONNREFUSED) // other reasons take time, or come from connect
+		// Any other cause would take longer, or would be returned by connect itself.
+		s.cfg.Failed(to, unix.ECONNREFUSED)
 	}
 }

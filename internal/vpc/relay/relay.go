@@ -9,10 +9,9 @@ import (
 	"time"
 )
 
-// Both copies in both directions until both sides have finished, or nothing came from
-// either for the idle time; 0 means that they may be idle forever. in reads from the
-// client, and may have read ahead. When one side has finished sending, the other one can
-// still answer. Both connections remain to be closed.
+// Both copies data in both directions until both sides have finished, or until neither has sent anything
+// for the idle time; 0 means no idle timeout. in reads from the client, and may have buffered data. When
+// one side has finished sending, the other can still respond. The caller must close both connections.
 func Both(client net.Conn, in io.Reader, server net.Conn, idle time.Duration) {
 	var both sync.WaitGroup
 	both.Go(func() { pump(server, client, in, idle) })

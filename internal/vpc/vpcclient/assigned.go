@@ -58,9 +58,10 @@ func keptInside(to netip.AddrPort, where Where) error {
 	return fail(failUnreachable, "connect to %s from %s: %w", to, where, netx.ErrAssigned)
 }
 
-// leadsOutside reports whether a connection to a target, as returned by Placement.target, would take
-// an assigned address to a stranger. That is a host of the real network if the address was not
-// translated. If it was, the stranger is a program that listens on all addresses of this machine.
+// leadsOutside reports whether connecting to target, as returned by Placement.target, would send traffic
+// for an assigned address to an unrelated server. For an untranslated address, that would be a host on the
+// real network. For a translated address, it would be a program that listens on all addresses of this
+// machine.
 func (p *Placement) leadsOutside(target netip.AddrPort) bool {
 	if p.Assigned.Contains(target.Addr()) {
 		return true

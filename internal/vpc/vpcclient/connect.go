@@ -85,7 +85,7 @@ func basicUser(value string) (string, error) {
 	if !strings.EqualFold(scheme, "Basic") || err != nil {
 		return "", fail(failUser, "proxy authorization is not Basic")
 	}
-	// A name may have a colon, where the user has no password.
+	// If there is no password, the user name may itself contain a colon.
 	if user, ok := strings.CutSuffix(string(plain), ":"); ok {
 		return user, nil
 	}

@@ -57,8 +57,8 @@ type failureKey struct {
 	kind failureKind
 }
 
-// report calls Config.Failed for a failure that it was not called for yet. It ignores
-// clients that closed their connection, and the end of the proxy.
+// report calls Config.Failed once for each distinct failure. It ignores failures caused by the client
+// disconnecting or the proxy shutting down.
 func (p *Proxy) report(ctx context.Context, d demand, err error) {
 	if p.cfg.Failed == nil || ctx.Err() != nil || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return
@@ -141,7 +141,8 @@ func (p *Proxy) network(place Placement) netx.Network {
 func dialKind(err error) failureKind {
 	var timeout net.Error
 	switch {
-	case kindOf(err) != failGeneral: // that of the proxy before this one
+	case kindOf(err) != failGeneral:
+		// The error comes from the upstream proxy and already has a kind.
 		return kindOf(err)
 	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &timeout) && timeout.Timeout():
 		return failTimeout
@@ -166,9 +167,11 @@ func (p *Proxy) place(ctx context.Context, w Where, since time.Time) (Placement,
 			return p.resolve(ctx, w)
 		})
 		select {
-		case r := <-result: // may have started before since
+		case r := <-result:
+			// This lookup may have started before since.
 			if status.Code(r.Err) == codes.Unavailable && !known.at.IsZero() {
-				return known.Placement, nil // it stays where it is, as a host in a VPC does
+				// Keep the last placement, just as a real host keeps its address without a control plane.
+				return known.Placement, nil
 			}
 			if r.Err != nil {
 				return Placement{}, r.Err
@@ -216,7 +219,8 @@ func (p *Proxy) lookup(ctx context.Context, place Placement, host string) ([]net
 	if err != nil {
 		if dns, ok := errors.AsType[*net.DNSError](err); ok && !dns.IsNotFound {
 			reason := dns.Err
-			if reason == "server misbehaving" { // package net's words for every other response code
+			// This is package net's message for every other response code.
+			if reason == "server misbehaving" {
 				reason = "the resolver refused the query or failed"
 			}
 			return nil, fail(failUnreachable, "resolve %s by %s: %s", host, place.Resolver, reason)

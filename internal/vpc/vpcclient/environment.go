@@ -14,7 +14,7 @@ var (
 	replacingVariables = []string{"SSL_CERT_FILE", "CURL_CA_BUNDLE", "AWS_CA_BUNDLE", "REQUESTS_CA_BUNDLE", "GIT_SSL_CAINFO"}
 	// addingVariables name a file with certificates that a program trusts as well: Node and Bun, and Deno.
 	addingVariables = []string{"NODE_EXTRA_CA_CERTS", "DENO_CERT"}
-	// proxyVariables are those of this machine. They don't apply to a client in another network.
+	// proxyVariables hold this machine's proxy settings, which don't apply to a client in another network.
 	proxyVariables = []string{"HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY"}
 )
 
@@ -34,13 +34,13 @@ func (t *Trust) Environment(base []string, proxy string) []string {
 		vars.set(name, t.file(extraFile))
 	}
 	vars.set("WGETRC", t.file(wgetFile))
-	// An empty folder in the list stands for the one that PHP was built with.
+	// An empty element in the list stands for PHP's built-in directory.
 	vars.set("PHP_INI_SCAN_DIR", value(base, "PHP_INI_SCAN_DIR")+string(os.PathListSeparator)+t.file(phpFolder))
 	java := []string{"-Djavax.net.ssl.trustStore=" + t.file(javaFile), "-Djavax.net.ssl.trustStoreType=PKCS12"}
 	if proxy != "" {
 		java = append(java, vars.useProxy(proxy)...)
-		// Node obeys the variable from versions 22.21 and 24.5 on, but not in agents that the program makes, as the
-		// AWS SDK does. The file is for those and for older versions.
+		// Node honors this variable from versions 22.21 and 24.5 on, but not in agents that the program
+		// creates, as the AWS SDK does. The preloaded file covers those agents and older versions.
 		vars.set("NODE_USE_ENV_PROXY", "1")
 		vars.set("NODE_OPTIONS", joined(value(base, "NODE_OPTIONS"), "--require="+quoted(t.file(nodeFile), `\`)))
 	}
@@ -56,7 +56,7 @@ func (t *Trust) Environment(base []string, proxy string) []string {
 	return append(env, vars...)
 }
 
-// variables is an environment, a NAME=VALUE each.
+// variables is an environment, as NAME=VALUE strings.
 type variables []string
 
 func (v *variables) set(name, value string) { *v = append(*v, name+"="+value) }
@@ -75,7 +75,8 @@ func (v *variables) useProxy(proxy string) (java []string) {
 	socks := (&url.URL{Scheme: "socks5h", Host: proxy}).String()
 	for _, setting := range [][2]string{{"HTTPS_PROXY", http}, {"ALL_PROXY", socks}, {"NO_PROXY", ownHost}} {
 		v.set(setting[0], setting[1])
-		if runtime.GOOS != "windows" { // where both names are the same variable
+		// On Windows, variable names are case-insensitive.
+		if runtime.GOOS != "windows" {
 			v.set(strings.ToLower(setting[0]), setting[1])
 		}
 	}
@@ -105,8 +106,8 @@ func joined(options string, more ...string) string {
 	return strings.TrimSpace(options + " " + strings.Join(more, " "))
 }
 
-// quoted returns an option in double quotes if it contains a space. escape precedes characters that would end
-// or change the quoted text, if the reader knows such a character.
+// quoted returns an option in double quotes if it contains a space. escape is the escape character for
+// special characters inside the quotes, or empty if the program that reads the option has none.
 func quoted(option, escape string) string {
 	if !strings.ContainsAny(option, " \t") {
 		return option

@@ -19,9 +19,9 @@ const (
 	dnsTime    = 10 * time.Second
 )
 
-// The resolver of a VPC is never away, but ours is for a moment when its process restarts.
-// So a query whose connection is refused or breaks is repeated for resolverPatience. A DNS
-// server that is silent for resolverTurn is given up if there is another one.
+// A VPC's resolver on AWS is always available, but Postern's is down briefly when its process restarts. So
+// a query whose connection is refused or broken is retried for resolverPatience. If a DNS server is silent
+// for resolverTurn, the next server is tried, if there is one.
 const (
 	resolverPatience = 2 * time.Second
 	resolverPause    = 20 * time.Millisecond
@@ -138,8 +138,8 @@ func (c *askingConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// asking returns a connection that behaves like a resolver over TCP, and on which ask
-// answers by way of the network.
+// asking returns an in-memory connection that behaves like a resolver over TCP. ask answers its queries,
+// using the given network.
 func (p *Proxy) asking(ctx context.Context, network string, place Placement) net.Conn {
 	pipe, server := net.Pipe()
 	client := &askingConn{Conn: pipe}

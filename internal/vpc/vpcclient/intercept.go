@@ -10,16 +10,16 @@ import (
 	"github.com/posternhq/postern/internal/vpc/intercept"
 )
 
-// portHTTPS and portDNS are the ports that have others on a single host.
+// portHTTPS and portDNS are the standard ports, which are mapped to other ports on a single host.
 const (
 	portHTTPS = 443
 	portDNS   = 53
 )
 
-// Intercept returns how the connections of a program lead to where they would from a
-// place in the network: those to addresses of VPCs, and its DNS queries. Connections
-// and datagrams to an assigned address where nothing accepts them fail. All others are left
-// alone. The context bounds the DNS servers that this starts. Run is not needed.
+// Intercept returns the configuration that routes a program's connections as if it ran at a place in the
+// network. It redirects connections to VPC addresses, and DNS queries. Connections and datagrams to an
+// assigned address where nothing listens fail, and all other traffic is left alone. The DNS relays that
+// Intercept starts run until ctx is done. Run is not needed.
 func (p *Proxy) Intercept(ctx context.Context, where Where) intercept.Config {
 	names := &nameservers{proxy: p, ctx: ctx, where: where, relays: map[netip.AddrPort]*relays{}}
 	others := &standIns{proxy: p, ctx: ctx, where: where, known: map[netip.AddrPort]netip.AddrPort{}}
@@ -27,7 +27,8 @@ func (p *Proxy) Intercept(ctx context.Context, where Where) intercept.Config {
 		Logger: p.log,
 		Hidden: func(path string) bool { return slices.Contains(nameServices, path) },
 		Failed: func(to netip.AddrPort, err error) {
-			p.report(ctx, demand{host: to.Addr().String(), port: to.Port()}, fail(dialKind(err), "connect to %s from %s: %w", to, where, err))
+			failed := fail(dialKind(err), "connect to %s from %s: %w", to, where, err)
+			p.report(ctx, demand{host: to.Addr().String(), port: to.Port()}, failed)
 		},
 		MaySend: func(to netip.AddrPort) bool {
 			to = unmapped(to)
@@ -60,16 +61,16 @@ func (p *Proxy) Intercept(ctx context.Context, where Where) intercept.Config {
 
 func unmapped(a netip.AddrPort) netip.AddrPort { return netip.AddrPortFrom(a.Addr().Unmap(), a.Port()) }
 
-// nameServices are the sockets of programs that resolve names for all others on this
-// machine. They don't know where in the network the asking program is. Without them, the
-// C library asks the name servers itself.
+// nameServices lists the sockets of the daemons that resolve names for other programs on this machine. They
+// don't know the asking program's place in the network, so they are hidden, and the C library then queries
+// the name servers itself.
 var nameServices = []string{
 	"/run/nscd/socket", "/var/run/nscd/socket",
 	"/run/systemd/resolve/io.systemd.Resolve", "/var/run/systemd/resolve/io.systemd.Resolve",
 }
 
-// route returns where a TCP connection leads. Without ok and without an error, it is left to the
-// machine's own network, which never gets a connection to an assigned address.
+// route returns where a TCP connection leads. If ok is false and there is no error, the connection goes to
+// the machine's own network; that never happens for an assigned address.
 func (p *Proxy) route(ctx context.Context, where Where, to netip.AddrPort, others *standIns) (r intercept.Route, ok bool, err error) {
 	address := to.Addr()
 	if p.cfg.Services != nil && address == servicesAddress {
@@ -121,8 +122,9 @@ func (p *Proxy) placeFor(ctx context.Context, where Where, to netip.AddrPort) (P
 	return place, nil
 }
 
-// simulates reports whether a connection leads into the simulated network. People give VPCs the same
-// ranges as their own networks. So for ports other than 443, the VPC must have a server there.
+// simulates reports whether a connection leads into the simulated network. Users often give VPCs the same
+// ranges as their real networks, so for ports other than 443 that is the case only if the VPC has a server
+// at the address.
 func (p *Proxy) simulates(ctx context.Context, place Placement, to netip.AddrPort) bool {
 	address := to.Addr()
 	switch {
@@ -140,8 +142,8 @@ func (p *Proxy) simulates(ctx context.Context, place Placement, to netip.AddrPor
 	return listens(target, true)
 }
 
-// accepts reports whether a server accepts connections to an address that this machine
-// does not have. The server notices one without data.
+// accepts probes whether a server accepts connections at an address that this machine does not have. The
+// server sees a connection without data.
 func (p *Proxy) accepts(ctx context.Context, place Placement, to netip.AddrPort) bool {
 	ctx, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()

@@ -7,9 +7,8 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// listens reports whether a program on this machine accepts TCP connections to an
-// address. With exactly, one that accepts them to all addresses does not count. On
-// systems other than Linux, it returns false.
+// listens reports whether a program on this machine accepts TCP connections to an address. If exactly is
+// set, a wildcard listener does not count. On systems other than Linux, it returns false.
 func listens(at netip.AddrPort, exactly bool) bool {
 	sockets, _ := netx.ListeningSockets() // none on other systems
 	return slices.ContainsFunc(sockets, func(s netx.ListeningSocket) bool {

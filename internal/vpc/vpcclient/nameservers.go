@@ -19,19 +19,20 @@ import (
 	"github.com/posternhq/postern/internal/vpc/intercept"
 )
 
-// nameservers answers the DNS queries of an intercepted program from its place in the
-// network. Names that the place's resolver does not serve are those of this machine's
-// own network, and the name server that the program meant answers them.
+// nameservers answers the DNS queries of an intercepted program from its place in the network. Names that
+// the place's resolver does not serve are forwarded to the name server that the program originally
+// addressed.
 type nameservers struct {
 	proxy *Proxy
 	ctx   context.Context
 	where Where
 
-	mu     sync.Mutex
-	relays map[netip.AddrPort]*relays // by the address that the program meant
+	mu sync.Mutex
+	// relays is keyed by the name server's original address.
+	relays map[netip.AddrPort]*relays
 }
 
-// relays are the addresses on which one name server is represented.
+// relays holds the local addresses that stand in for one name server.
 type relays struct{ tcp, udp netip.AddrPort }
 
 // maxQueries bounds the DNS exchanges in flight for one name server, and the
@@ -84,7 +85,8 @@ func isSystemNameserver(a netip.Addr) bool {
 // systemNameservers returns the addresses in a resolv.conf(5).
 func systemNameservers(file string) []netip.Addr {
 	var all []netip.Addr
-	text, _ := os.ReadFile(file) // without the file, the default below holds
+	// If the file is missing, the default below applies.
+	text, _ := os.ReadFile(file)
 	for line := range strings.Lines(string(text)) {
 		words := strings.Fields(line)
 		if len(words) < 2 || words[0] != "nameserver" {
@@ -100,7 +102,7 @@ func systemNameservers(file string) []netip.Addr {
 	return all
 }
 
-// listen starts to represent a name server.
+// listen starts the relays for a name server.
 func (n *nameservers) listen(meant netip.AddrPort) (*relays, error) {
 	const free = "127.0.0.1:0"
 	network := n.proxy.cfg.Network
@@ -152,7 +154,8 @@ func (n *nameservers) servePackets(conn net.PacketConn, meant netip.AddrPort) {
 			if n.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return
 			}
-			continue // an earlier answer reached nobody
+			// The error means that an earlier answer could not be delivered.
+			continue
 		}
 		query := append([]byte(nil), buffer[:size]...)
 		select {
@@ -167,7 +170,7 @@ func (n *nameservers) servePackets(conn net.PacketConn, meant netip.AddrPort) {
 	}
 }
 
-// answer returns the answer to a query, which says SERVFAIL if there is none.
+// answer returns the response to a query, or SERVFAIL if no server responds.
 func (n *nameservers) answer(network string, meant netip.AddrPort, query []byte) []byte {
 	response, err := n.ask(network, meant, query)
 	if err != nil {
@@ -226,7 +229,7 @@ func (n *nameservers) askResolver(network string, place Placement, query []byte)
 	return response, nil
 }
 
-// askMachine sends a query to the name server that the program meant.
+// askMachine sends a query to the name server that the program originally addressed.
 func (n *nameservers) askMachine(network string, meant netip.AddrPort, query []byte) []byte {
 	response, err := exchange(n.ctx, query, func(ctx context.Context) (net.Conn, error) {
 		return n.proxy.cfg.Network.Dial(ctx, network, meant.String())
@@ -254,15 +257,16 @@ func isForeign(response []byte) bool {
 	return m.Unpack(response) == nil && m.RCode == dnsmessage.RCodeRefused && m.RecursionAvailable
 }
 
-// smallMessage is what every client accepts over UDP; one that sends EDNS accepts
+// smallMessage is the size that every client accepts over UDP. A client that sends EDNS accepts
 // usualMessage (RFC 6891, 6.2.5).
 const (
 	smallMessage = 512
 	usualMessage = 1232
 )
 
-// fitting returns the response, or one that makes the client ask again over TCP if the
-// response is longer than it accepts over UDP. The client-side cache may have it from TCP.
+// fitting returns the response or, if it is too long for the client to accept over UDP, a truncated
+// response that makes the client retry over TCP. A long response can come from the client-side cache, which
+// may have received it over TCP.
 func fitting(query, response []byte) []byte {
 	var asked dnsmessage.Message
 	limit := smallMessage
@@ -285,6 +289,7 @@ func withoutRecords(query []byte, rcode dnsmessage.RCode, truncated bool) []byte
 		ID: asked.ID, OpCode: asked.OpCode, RecursionDesired: asked.RecursionDesired,
 		Response: true, RecursionAvailable: true, RCode: rcode, Truncated: truncated,
 	}}
-	text, _ := out.Pack() // of a question that was unpacked
+	// A question that was unpacked can always be packed.
+	text, _ := out.Pack()
 	return text
 }

@@ -25,11 +25,11 @@ type Placer struct {
 	// DNSPort and EdgePort override the ports of the resolvers and of the edges, which
 	// the control plane returns. 0 means no override.
 	DNSPort, EdgePort uint16
-	// Elsewhere returns the network of a cluster that is on another machine or in
-	// another container, for a client at a place. Without it the cluster must be here.
+	// Elsewhere returns the network through which a client at a place reaches a cluster on another machine
+	// or in another container. If it is nil, the cluster must be local.
 	Elsewhere func(Where) netx.Network
-	// Local, if valid, is the address of clients in the VPC LocalVPC: that of the program
-	// which is a server there, too.
+	// Local, if valid, is the address to use for clients in the VPC LocalVPC. It is the address of a
+	// program that is also a server in that VPC.
 	Local    netip.Addr
 	LocalVPC string
 	// AllowIncomplete accepts a cluster without edges or DNS servers. The missing port is then 0.
@@ -46,9 +46,12 @@ func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 	answer, err := p.Admin.EnsureClient(ctx, wanted)
 	known := false
 	if status.Code(err) == codes.Unavailable {
-		// Without a leader there are no new clients, but nodes and edges know the old ones.
+		// Without a leader, no new client can be registered, but nodes and edges still know the existing
+		// clients.
 		if old, staleErr := p.Admin.EnsureClient(Stale(ctx), wanted); staleErr == nil {
-			answer, err, known = old, nil, true
+			answer = old
+			err = nil
+			known = true
 		}
 	}
 	if err != nil {
@@ -117,7 +120,7 @@ func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 	return place, err
 }
 
-// Stale returns a context for calls that a node answers from what it knows, without a leader.
+// Stale returns a context for calls that a node answers from its local state, without a leader.
 func Stale(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, "x-postern-consistency", "stale")
 }

@@ -58,8 +58,8 @@ const (
 	idleTime = 15 * time.Minute
 	// placementLife is how long a placement is cached.
 	placementLife = 2 * time.Second
-	// placementKept is how long after its last use a client stays where it is if there is no
-	// control plane: edges and resolvers answer it as before.
+	// placementKept is how long after its last use a placement stays usable without a control plane. Edges
+	// and resolvers continue to serve the client meanwhile.
 	placementKept = time.Hour
 )
 
@@ -71,8 +71,10 @@ type Proxy struct {
 	flight   singleflight.Group
 	answers  answers
 	used     atomic.Bool
-	patience time.Duration // with a resolver that can't be reached
-	slots    chan struct{} // of connections
+	// patience is how long to retry an unreachable resolver.
+	patience time.Duration
+	// slots limits the number of connections.
+	slots chan struct{}
 
 	mu     sync.Mutex
 	ended  bool
@@ -83,7 +85,8 @@ type Proxy struct {
 
 type placed struct {
 	Placement
-	at time.Time // when it was asked for
+	// at is when the placement was requested.
+	at time.Time
 }
 
 // New returns a Proxy that does not listen yet.
@@ -177,7 +180,7 @@ func (p *Proxy) Run(ctx context.Context) error {
 	}
 }
 
-// hold makes Run close the connection when it ends.
+// hold registers a connection for Run to close at shutdown.
 func (p *Proxy) hold(c net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -21,7 +21,7 @@ func systemCertificates() []byte {
 	var certs [][]byte
 	var cert *windows.CertContext
 	for {
-		// Each call frees the certificate of the one before.
+		// Each call frees the certificate that the previous call returned.
 		if cert, err = windows.CertEnumCertificatesInStore(store, cert); err != nil || cert == nil {
 			return encode(certs)
 		}

@@ -50,8 +50,8 @@ func (p *Placement) hasServer(address netip.Addr) bool {
 	return ok
 }
 
-// mayLack reports whether an address could be that of a server, or of a port of one,
-// that is newer than the placement. Endpoints have port 443 only.
+// mayLack reports whether an address could belong to a server, or a server's port, that is newer than the
+// placement. Endpoints have only port 443.
 func (p *Placement) mayLack(to netip.AddrPort) bool {
 	_, known := p.Servers[to]
 	return !known && to.Port() != 443 && to.Addr().IsPrivate()

@@ -12,17 +12,18 @@ import (
 	"github.com/posternhq/postern/internal/vpc/relay"
 )
 
-// standIns are listeners on 127.0.0.1, each for one address of a VPC. Intercepted
-// programs are connected to them where their own sockets can't reach the address: the
-// cluster is on another machine, or this one lacks the loopback addresses of VPCs. Such a
-// program is connected before the target has answered.
+// standIns holds listeners on 127.0.0.1, each of which relays to one VPC address. An intercepted program is
+// connected to a stand-in when its own socket can't reach the address, because the cluster is on another
+// machine or this machine lacks the loopback addresses of VPCs. The program's connect then succeeds before
+// the target has responded.
 type standIns struct {
 	proxy *Proxy
 	ctx   context.Context
 	where Where
 
-	mu    sync.Mutex
-	known map[netip.AddrPort]netip.AddrPort // by the address that the program meant
+	mu sync.Mutex
+	// known maps each VPC address to its stand-in.
+	known map[netip.AddrPort]netip.AddrPort
 }
 
 // needsStandIn reports whether a program's sockets can't reach the addresses of a placement.

@@ -15,9 +15,9 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// Through returns the network in which a cluster on another machine, or in another
-// container, has its addresses. Connections go through the proxy that server opens a
-// connection to, and come from the client's address there, which the place determines.
+// Through returns the network that contains the addresses of a cluster on another machine or in another
+// container. server opens a connection to that cluster's proxy. Connections go through the proxy, and
+// originate from the client's address at the place where.
 func Through(server func(context.Context) (net.Conn, error), where Where) netx.Network {
 	return through{server, where}
 }
@@ -87,7 +87,7 @@ func (t through) refused(resp *http.Response, address, reason string) error {
 		return fail(failUnreachable, "the cluster is on another machine or in another container, and has no proxy, unlike `postern dev`: "+
 			"run this command beside it")
 	}
-	// Callers say where the connection should lead.
+	// Remove the destination from the message, because callers add it.
 	host, _, _ := net.SplitHostPort(address)
 	reason = strings.TrimPrefix(reason, fmt.Sprintf("connect to %s from %s: ", host, t.where))
 	switch resp.StatusCode {
@@ -107,7 +107,7 @@ type buffered struct {
 
 func (b *buffered) Read(p []byte) (int, error) { return b.in.Read(p) }
 
-// CloseWrite ends one direction only, as relays do.
+// CloseWrite half-closes the connection, which relays need.
 func (b *buffered) CloseWrite() error {
 	if half, ok := b.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()

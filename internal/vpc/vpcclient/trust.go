@@ -20,19 +20,20 @@ import (
 	"github.com/posternhq/postern/internal/file/ownfolder"
 )
 
-// Trust has the files that make programs trust a cluster's CA. Some settings replace the certificates that a
-// program trusts, so their file also has those of the system; without them, the program could call no other
-// https host.
+// Trust holds the files that make programs trust a cluster's CA. Some settings replace all the certificates
+// that a program trusts, so their file also includes the system's certificates; otherwise the program could
+// reach no other HTTPS host.
 type Trust struct{ folder *ownfolder.Folder }
 
 const (
-	bundleFile = "certificates.pem"      // everything that the program may trust
-	extraFile  = "more-certificates.pem" // what it trusts beside its own certificates
-	javaFile   = "java.p12"
-	wgetFile   = "wgetrc"
-	phpFolder  = "php"
-	phpFile    = phpFolder + "/postern.ini"
-	nodeFile   = "node-proxy.cjs"
+	bundleFile = "certificates.pem" // everything that the program may trust
+	// extraFile holds the certificates to trust in addition to the program's own.
+	extraFile = "more-certificates.pem"
+	javaFile  = "java.p12"
+	wgetFile  = "wgetrc"
+	phpFolder = "php"
+	phpFile   = phpFolder + "/postern.ini"
+	nodeFile  = "node-proxy.cjs"
 )
 
 //go:embed files/node-proxy.cjs
@@ -88,13 +89,15 @@ func (t *Trust) Remove() error { return t.folder.Remove() }
 
 func (t *Trust) file(name string) string { return filepath.Join(t.folder.Path, name) }
 
-// named returns the contents of the files that variables name, often the same one.
+// named returns the contents of the files that the variables name. Several variables often name the same
+// file.
 func named(env, variables []string) (texts [][]byte) {
 	var files []string
 	for _, name := range variables {
 		if file := value(env, name); file != "" && !slices.Contains(files, file) {
 			files = append(files, file)
-			text, _ := os.ReadFile(file) // else the program could not use it either
+			// The program could not use an unreadable file either.
+			text, _ := os.ReadFile(file)
 			texts = append(texts, text)
 		}
 	}
@@ -136,8 +139,9 @@ func encode(certs [][]byte) []byte {
 	return b
 }
 
-// javaTrustStore has no password: Java then reads it with any password and with none, and needs no time to
-// derive a key. It leaves out certificates that don't parse, with which Java would refuse the whole store.
+// javaTrustStore builds a Java trust store. It has no password, so Java reads it with any password or none,
+// and spends no time deriving a key. Certificates that don't parse are omitted, because Java would reject
+// the whole store.
 func javaTrustStore(certs [][]byte) ([]byte, error) {
 	var entries []pkcs12.TrustStoreEntry
 	for i, der := range certs {
@@ -152,8 +156,8 @@ func javaTrustStore(certs [][]byte) ([]byte, error) {
 	return store, nil
 }
 
-// ownWgetSettings returns the settings of the user, which most have none of. Wget reads only one file, so they
-// must be in ours.
+// ownWgetSettings returns the user's wget settings, if there are any. Wget reads only one file, so they
+// must be copied into ours.
 func ownWgetSettings(env []string) []byte {
 	name := value(env, "WGETRC")
 	if name == "" {
@@ -168,7 +172,8 @@ func ownWgetSettings(env []string) []byte {
 	for line := range strings.Lines(string(own)) {
 		setting, _, _ := strings.Cut(line, "=")
 		switch strings.ToLower(strings.NewReplacer("_", "", "-", "").Replace(strings.TrimSpace(setting))) {
-		case "httpproxy", "httpsproxy", "useproxy", "noproxy", "cacertificate": // of the network outside the VPC
+		case "httpproxy", "httpsproxy", "useproxy", "noproxy", "cacertificate":
+			// These settings are for the network outside the VPC.
 		default:
 			b.WriteString(strings.TrimRight(line, "\r\n") + "\n")
 		}

@@ -212,9 +212,9 @@ func (p *Placement) covers(to netip.AddrPort) bool {
 	return false
 }
 
-// serves reports whether the network has a server at an address that the placement
-// covers. What listens on all addresses of this host, such as a database, accepts
-// connections at those of VPCs, too, but is not in them.
+// serves reports whether the network has a server at an address that the placement covers. A wildcard
+// listener on this host, such as a database, also accepts connections at the addresses of VPCs, but is not
+// part of them.
 func (p *Placement) serves(to netip.AddrPort) bool {
 	return !to.Addr().IsLoopback() || to.Port() == p.EdgePort || p.isResolver(to) || p.Servers.at(to) || listens(to, true)
 }

@@ -1,15 +1,14 @@
-// Package vpcserver makes a program of this host a server in a VPC. It keeps the
-// server's record in the control plane, accepts connections at the address that stands
-// for the VPC's on this host, and passes them on to the program, which listens where it
-// always does.
+// Package vpcserver makes a program on this host a server in a VPC. It maintains the server's record in the
+// control plane, accepts connections at the local address that represents the server's VPC address, and
+// relays them to the program, which listens where it always does.
 //
-// A port of the server is accepted at another port of its address: a program that
-// listens on all addresses of this host, as most do, occupies its port at the server's
-// address, too. Clients learn the port from the record.
+// Each port of the server is accepted on a different local port. A program that listens on all addresses of
+// this host, as most do, already occupies its own port at the server's address. Clients learn the port from
+// the record.
 //
-// Security groups are applied here. The source of a connection is its address, never
-// its content. A client that no group admits gets no answer, and Config.Tell says so.
+// Security groups are applied here, based on a connection's source address and never on its content. A
+// client that no group admits gets no response, which is reported through Config.Tell.
 //
-// A Server is for one program. New starts nothing; Start registers the server, and Run
-// serves until its context ends, then removes it.
+// A Server is for one program. New starts nothing; Start registers the server, and Run serves until its
+// context is done and then removes the server.
 package vpcserver

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// rulesLife is how old the rules may be that admit a connection. Those that refuse
-	// one are always new.
+	// rulesLife is how long cached rules may be used to admit a connection. A connection is refused only by
+	// freshly fetched rules.
 	rulesLife = time.Second
 	// silence is how long a client that is not admitted waits for an answer. Linux gives
 	// up after about this time if the packets are dropped.
@@ -88,11 +88,12 @@ func (r *entrance) dial(ctx context.Context, source netip.Addr) (conn net.Conn, 
 
 func reset(conn net.Conn) {
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // else the client gets an empty answer
+		// Without this, the client would see an empty response instead of a reset.
+		_ = tcp.SetLinger(0)
 	}
 }
 
-// ignore keeps a connection without an answer, as if its packets were dropped.
+// ignore holds a connection open without responding, as if its packets were dropped.
 func (s *Server) ignore(ctx context.Context) {
 	select {
 	case s.silent <- struct{}{}:
@@ -123,14 +124,16 @@ func (s *Server) admits(ctx context.Context, source netip.Addr, port uint16) boo
 	client, ok := clientOf(known, source)
 	switch {
 	case !ok:
-		s.tellOnce(fmt.Sprint(source), fmt.Sprintf("a connection to port %d was dropped: its source %s is not in %s", port, source, known.GetServer().GetVpcId()))
+		s.tellOnce(fmt.Sprint(source), fmt.Sprintf("a connection to port %d was dropped: its source %s is not in %s",
+			port, source, known.GetServer().GetVpcId()))
 		return false
 	case allowed(known, client, port):
 		return true
 	}
 	groups := known.GetSecurityGroups()
 	if len(groups) == 0 {
-		return false // the server has just been removed, such as by a reset; Run makes another
+		// The server has just been removed, for example by a reset. Run registers a new one.
+		return false
 	}
 	s.tellOnce(fmt.Sprint(client, port), fmt.Sprintf("a connection from %s to port %d was dropped: no security group of the server (%s) allows it. "+
 		"To allow it, run: aws ec2 authorize-security-group-ingress --group-id %s --protocol tcp --port %d --cidr %s/32",

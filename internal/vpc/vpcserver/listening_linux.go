@@ -10,17 +10,17 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// maxLooks is how often a new socket is looked for in the programs. It may belong to
-// one that was being started.
+// maxLooks is how many times the owner of a new socket is searched for. The owner may be a process that was
+// still starting.
 const maxLooks = 10
 
 const proc = "/proc"
 
-// Descendants returns a function for Config.Programs. It finds the ports on which the
-// descendants of this process listen, also those whose parents have ended since.
+// Descendants returns a function for Config.Programs. It finds the ports on which the descendants of this
+// process listen, including descendants whose parents have exited.
 //
-// The list of listening sockets is short, so it is read each time. Only when it has a
-// new one are the processes searched for its owner.
+// The list of listening sockets is short, so it is read on each call. The processes are searched only when
+// the list contains a new socket.
 func Descendants() (func() (Listening, error), error) {
 	d := &descendants{root: os.Getpid(), sockets: map[string]*owned{}, seen: map[int]string{}}
 	_, err := d.listening()
@@ -74,7 +74,7 @@ func (d *descendants) search() {
 	for _, s := range d.sockets {
 		s.looks++
 	}
-	// Until a new process executes its program, it has this command's own sockets, too.
+	// Between fork and exec, a new process still has this command's own sockets.
 	own := socketsOf(d.root)
 	for pid := range d.processes() {
 		for inode := range socketsOf(pid) {

@@ -29,11 +29,10 @@ type Config struct {
 	SecurityGroups []string
 	// Name is the private name, such as orders.
 	Name string
-	// Ports are the server's ports. If there are none, they are those on which Programs
-	// returns that the program listens.
+	// Ports are the server's ports. If there are none, the server uses the ports that Programs reports.
 	Ports    []Port
 	Programs func() (Listening, error)
-	// Tell is called with what the person who started the program should know.
+	// Tell is called with messages for the user who started the program.
 	Tell func(string)
 }
 
@@ -73,16 +72,19 @@ const (
 type Server struct {
 	cfg       Config
 	entrances map[uint16]*entrance
-	news      bool // the entrances have changed since the control plane was told
-	conns     sync.WaitGroup
-	silent    chan struct{} // one place for each connection that gets no answer
+	// news is true if the entrances have changed since they were last reported to the control plane.
+	news  bool
+	conns sync.WaitGroup
+	// silent limits the number of connections that are held without a response.
+	silent chan struct{}
 
 	keeping sync.Mutex // held during a call of KeepServer
 	mu      sync.Mutex
 	known   *adminv1.KeepServerResponse // the last answer
-	at      time.Time                   // when it was asked for
-	ports   []*statev1.ServerPort
-	told    map[string]bool
+	// at is when known was requested.
+	at    time.Time
+	ports []*statev1.ServerPort
+	told  map[string]bool
 }
 
 // New returns a Server that is not registered.
@@ -90,8 +92,7 @@ func New(cfg Config) *Server {
 	return &Server{cfg: cfg, entrances: map[uint16]*entrance{}, silent: make(chan struct{}, maxSilent), told: map[string]bool{}}
 }
 
-// Start registers the server. It returns the address that represents the server's on
-// this host.
+// Start registers the server. It returns the local address that represents the server's VPC address.
 func (s *Server) Start(ctx context.Context) (netip.Addr, error) {
 	known, err := s.keep(ctx, time.Now())
 	if err != nil {
@@ -100,8 +101,8 @@ func (s *Server) Start(ctx context.Context) (netip.Addr, error) {
 	return netip.ParseAddr(known.GetBindAddress())
 }
 
-// Run serves until ctx ends. Errors of the control plane don't end it: the program goes
-// on, and its server returns with the control plane.
+// Run serves until ctx is done. It survives errors of the control plane: the program keeps running, and its
+// server is registered again when the control plane returns.
 func (s *Server) Run(ctx context.Context) {
 	defer s.leave(ctx)
 	defer s.conns.Wait()
@@ -125,7 +126,7 @@ func (s *Server) Run(ctx context.Context) {
 	}
 }
 
-// update follows the program's ports, and keeps the server.
+// update tracks the program's ports and renews the server's record.
 func (s *Server) update(ctx context.Context) error {
 	want, err := s.wanted()
 	if err != nil {
@@ -189,7 +190,8 @@ func targets(port uint16, at []netip.Addr) (to []netip.AddrPort) {
 			add(a.Unmap())
 		case a.Is4():
 			add(loopback4)
-		default: // usually for both families
+		default:
+			// A wildcard listener usually accepts both address families.
 			add(loopback4)
 			add(netip.IPv6Loopback())
 		}
@@ -246,12 +248,14 @@ func (s *Server) closeAll() {
 	}
 }
 
-// keep calls the control plane, unless another call has done so since.
+// keep calls KeepServer, unless another call was made after since.
 func (s *Server) keep(ctx context.Context, since time.Time) (*adminv1.KeepServerResponse, error) {
 	s.keeping.Lock()
 	defer s.keeping.Unlock()
 	s.mu.Lock()
-	known, at, ports := s.known, s.at, s.ports
+	known := s.known
+	at := s.at
+	ports := s.ports
 	s.mu.Unlock()
 	if known != nil && at.After(since) {
 		return known, nil
@@ -272,7 +276,7 @@ func (s *Server) keep(ctx context.Context, since time.Time) (*adminv1.KeepServer
 	return answer, nil
 }
 
-// announce tells where the program can be reached, once it can.
+// announce tells the user where the program can be reached, as soon as it is reachable.
 func (s *Server) announce(ctx context.Context, known *adminv1.KeepServerResponse) {
 	stream, err := s.cfg.Admin.Wait(ctx, &adminv1.WaitRequest{Index: known.GetIndex(), TimeoutMs: time.Hour.Milliseconds()})
 	for err == nil {
@@ -282,11 +286,13 @@ func (s *Server) announce(ctx context.Context, known *adminv1.KeepServerResponse
 		}
 	}
 	if err != nil {
-		return // the end of the program, or of the cluster, which update reports
+		// The program has exited or the cluster has stopped, which update reports.
+		return
 	}
 	for _, p := range known.GetServer().GetPorts() {
 		at := net.JoinHostPort(known.GetServer().GetName(), strconv.Itoa(int(p.GetPort())))
-		s.tellOnce(at, fmt.Sprintf("%s is ready for clients in %s, with the address %s", at, known.GetServer().GetVpcId(), known.GetServer().GetAddress()))
+		s.tellOnce(at, fmt.Sprintf("%s is ready for clients in %s, with the address %s",
+			at, known.GetServer().GetVpcId(), known.GetServer().GetAddress()))
 	}
 }
 
@@ -300,14 +306,15 @@ func (s *Server) tellOnce(key, text string) {
 	}
 }
 
-// leave removes the server. Otherwise the control plane does, a little later.
+// leave removes the server. If that fails, the control plane removes it a little later.
 func (s *Server) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTime)
 	defer cancel()
 	s.mu.Lock()
 	id := s.known.GetServer().GetNetworkInterfaceId()
 	s.mu.Unlock()
-	if _, err := s.cfg.Admin.RemoveServer(ctx, &adminv1.RemoveServerRequest{Vpc: s.cfg.VPC, NetworkInterfaceId: id}); err != nil && !errors.Is(err, context.Canceled) {
+	request := &adminv1.RemoveServerRequest{Vpc: s.cfg.VPC, NetworkInterfaceId: id}
+	if _, err := s.cfg.Admin.RemoveServer(ctx, request); err != nil && !errors.Is(err, context.Canceled) {
 		s.cfg.Tell("the server's name and address remain for some seconds: " + err.Error())
 	}
 }
