@@ -193,7 +193,7 @@ func (s *Supervisor) add(ctx context.Context, a Addition) (any, error) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	out := Changed{}
-	// Add members one at a time, so that the existing nodes keep their majority while a node joins.
+	// Add members one at a time, because the existing nodes must agree to each node that joins.
 	for range a.Count {
 		m, err := s.enrol(a)
 		if err != nil {

@@ -322,7 +322,7 @@ func (s *Supervisor) record() error {
 		}
 	}
 	if !s.ready && s.fresh && s.state.PID == 0 {
-		// The cluster's files have been removed.
+		// A new cluster that never became ready leaves no state file.
 		return nil
 	}
 	return s.state.write(s.cfg.Dir)

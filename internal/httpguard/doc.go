@@ -9,7 +9,7 @@
 //
 // A listener gets its server from NewServer, and a test in test/arch enforces that. There are two
 // exceptions. The control plane's listener serves pages, signed requests and the URLs of functions, so
-// its gateway applies the checks per route. Edges serve users' APIs, and answer browsers as AWS does.
+// package awshttp applies the checks per route. Edges serve users' APIs, and answer browsers as AWS does.
 //
 // Everything in the package is safe for concurrent use.
 package httpguard
