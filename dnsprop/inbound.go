@@ -42,7 +42,7 @@ func (s *Server) openInbound(ctx context.Context, id string, addresses []string,
 		sock, err := open(ctx, s.cfg.Network, at.String(), s.resolverHandler(s.vpcID(id), v.resolver), s.cfg.Logger.With("vpc_id", id))
 		if err != nil {
 			cause := netx.Missing(at.Addr(), err, "give it the address")
-			failed = append(failed, fmt.Errorf("an inbound endpoint can't have its address: %w", cause))
+			failed = append(failed, fmt.Errorf("can't bind the address of an inbound endpoint: %w", cause))
 			continue
 		}
 		if v.inbound == nil {
@@ -107,7 +107,7 @@ func (s *Server) forwardTo(ctx context.Context, targets []message.Target, q *dns
 func (s *Server) askVPC(ctx context.Context, t message.Target, q *dns.Msg) (*dns.Msg, error) {
 	hops, _ := ctx.Value(hopsKey{}).(int)
 	if hops == maxHops {
-		return nil, errors.New("the rules of VPCs lead in a circle")
+		return nil, errors.New("the forwarding rules of VPCs form a loop")
 	}
 	all := s.inbound.Load()
 	if all == nil || (*all)[t.VPC] == nil {

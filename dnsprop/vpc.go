@@ -137,7 +137,7 @@ func (s *Server) openVPC(ctx context.Context, id string, rules resolver.VPC, add
 		opened.socket, err = open(ctx, s.cfg.Network, address.String(), handler, s.cfg.Logger.With("vpc_id", id))
 		if err != nil {
 			cause := netx.Missing(address.Addr(), err, "give it the address")
-			return unbound{fmt.Errorf("the resolver of the VPC can't have its address: %w", cause)}
+			return unbound{fmt.Errorf("can't bind the address of the VPC's resolver: %w", cause)}
 		}
 	}
 	if v := s.vpcs[id]; v != nil {

@@ -97,7 +97,7 @@ func (a *Answer) readContext(object []byte) error {
 		case ok:
 			a.Context[m.Name] = text
 		case m.Kind() != "null":
-			return fmt.Errorf("the authorizer's context: %q is neither a string nor a number nor a boolean", m.Name)
+			return fmt.Errorf("the authorizer's context: %q must be a string, a number or a boolean", m.Name)
 		}
 	}
 	return nil

@@ -74,7 +74,7 @@ func (p *Plan) compile(a *apigatewayv1.Authorizer) (err error) {
 		}
 		var ok bool
 		if p.Function, ok = lambda.ARNOf(uri); !ok {
-			return fmt.Errorf("authorizerUri %q is not that of a Lambda function", uri)
+			return fmt.Errorf("authorizerUri %q does not name a Lambda function", uri)
 		}
 	default:
 		return fmt.Errorf("authorizers of type %s are not available", a.GetType())

@@ -85,7 +85,7 @@ func importedCertificate(m *edgev1.Domain) (*tls.Certificate, error) {
 	c, err := tls.X509KeyPair(chain, []byte(m.GetPrivateKey()))
 	if err != nil {
 		// The original error is dropped, because the key's content must not reach a log.
-		return nil, errors.New("the certificate does not fit its key")
+		return nil, errors.New("the certificate does not match its key")
 	}
 	return &c, nil
 }

@@ -2,7 +2,7 @@ package edge
 
 // advice suggests a fix for each refusal that is not caused by a policy.
 var advice = [firstFault]string{
-	unready: "Wait until the edge has received its first snapshot. postern status shows how far it is.",
+	unready: "Wait until the edge has received its first snapshot. postern status shows its progress.",
 	stale:   "Restore the edge's connection to the control plane, or start it with a larger --max-staleness.",
 	unknownAPI: "Check the API's id in the host name. Through an endpoint's own name, the id must be in the header x-apigw-api-id. " +
 		"A new API is known once postern wait --latest returns.",

@@ -32,7 +32,7 @@ func (q *request) identified(r *http.Request) (in mapping.Input, identity []stri
 	in.Spelling = q
 	identity, ok := plan.Identify(&in)
 	if !ok {
-		q.reason = "the request lacks what the authorizer needs"
+		q.reason = "the request lacks an identity source that the authorizer needs"
 		return in, nil, unauthorized
 	}
 	return in, identity, allowed

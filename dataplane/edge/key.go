@@ -10,7 +10,7 @@ func checkKey(_ *Edge, q *request, r *http.Request) verdict {
 	}
 	value, missing := r.Header.Get("X-Api-Key"), "the request has no x-api-key"
 	if q.stage.KeysFromAuthorizers {
-		value, missing = "", "the API takes keys from authorizers, and none has given a usageIdentifierKey"
+		value, missing = "", "the API takes its API keys from an authorizer, but no authorizer returned a usageIdentifierKey"
 		if q.authorization != nil {
 			value = q.authorization.UsageIdentifier
 		}

@@ -67,7 +67,7 @@ func WriteRequest(out *bufio.Writer, r *http.Request) error {
 		err = closed
 	}
 	if err == nil && n != r.ContentLength {
-		err = errors.New("the request's body has another length than was announced")
+		err = errors.New("the length of the request body differs from its Content-Length")
 	}
 	return err
 }

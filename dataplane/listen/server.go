@@ -141,7 +141,7 @@ func (s *Server) register(reg prometheus.Registerer) error {
 	s.interfaces, s.missing = interfaces.WithLabelValues("bound"), interfaces.WithLabelValues("failed")
 	ends := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "postern_edge_certificate_expiry_timestamp_seconds",
-		Help: "When the certificate that clients see ends, in Unix time; 0 if there is none.",
+		Help: "Expiry of the serving certificate, in Unix time; 0 if there is none.",
 	}, func() float64 { return float64(s.cfg.Keeper.ends()) })
 	silent := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "postern_edge_silent_connections_count",

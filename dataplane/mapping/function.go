@@ -33,7 +33,7 @@ func (i *Integration) compileFunction(in *apigatewayv1.Integration, api API) err
 	arn, ok := lambda.ARNOf(uri)
 	switch {
 	case !ok:
-		return fmt.Errorf("uri %q is not that of a Lambda function; other services are not available", uri)
+		return fmt.Errorf("uri %q does not name a Lambda function; other services are not available", uri)
 	case i.method != "POST":
 		return fmt.Errorf("functions are invoked by POST, and the integration's method is %q", i.method)
 	}

@@ -27,7 +27,7 @@ const (
 
 // ErrMediaType means that no template matches the request's content type. Every other error from this
 // package means that the integration can't run as configured.
-var ErrMediaType = errors.New("no request template fits the content type")
+var ErrMediaType = errors.New("no request template matches the content type")
 
 // API holds the settings of the API and stage that mappings depend on.
 type API struct {

@@ -72,7 +72,7 @@ func fixOf(mistake *jsonschema.ValidationError) string {
 	switch k := mistake.ErrorKind.(type) {
 	case *kind.MinItems:
 		if last == "required" {
-			return ": leave required out if nothing is"
+			return ": omit required if no property is required"
 		}
 	case *kind.Type:
 		switch last {

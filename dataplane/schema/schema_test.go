@@ -70,7 +70,7 @@ func TestModelsThatDoNotCompile(t *testing.T) {
 		{"no JSON", `{`, "", "the schema is not JSON: unexpected EOF", false},
 		{"no object", `[]`, "", "the schema is not a JSON object", false},
 		{"unknown type", `{"properties": {"a/b": {"type": "text"}}}`, "/properties/a~1b/type", "", false},
-		{"nothing is required", `{"required": []}`, "/required", "leave required out if nothing is", false},
+		{"nothing is required", `{"required": []}`, "/required", "omit required if no property is required", false},
 		{"required as in draft 3", `{"properties": {"a": {"required": true}}}`, "/properties/a/required", "draft 4 lists the names", false},
 		{"exclusive as in draft 6", `{"$schema": "http://json-schema.org/draft-07/schema#", "minimum": 1, "exclusiveMinimum": 1}`, "/exclusiveMinimum", "in draft 4 it is true or false", false},
 		{"the same value twice", `{"enum": ["A", "A"]}`, "/enum", "", false},

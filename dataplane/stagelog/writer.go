@@ -88,7 +88,7 @@ func (w *Writer) Run(ctx context.Context) error {
 	select {
 	case <-done:
 	case <-time.After(lastChance):
-		w.log.Warn("the logs of APIs are incomplete: their destination did not take the rest")
+		w.log.Warn("the API logs are incomplete: their destination did not accept the remaining lines in time")
 	}
 	return nil
 }

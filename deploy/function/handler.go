@@ -43,6 +43,6 @@ func Command(dir, handler string) ([]string, error) {
 			known = append(known, extension)
 		}
 	}
-	return nil, fmt.Errorf("handler %s: there is no %s with one of the endings %s; for other languages, give the command that runs the handler",
+	return nil, fmt.Errorf("handler %s: there is no %s with one of the extensions %s; for other languages, give the command that runs the handler",
 		handler, module, strings.Join(known, " "))
 }

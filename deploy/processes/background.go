@@ -84,7 +84,7 @@ func Supervise(ctx context.Context, in io.Reader, out io.Writer) error {
 	from := json.NewDecoder(in)
 	var o order
 	if err := from.Decode(&o); err != nil {
-		return fmt.Errorf("read what to start: %w (`postern cluster up` starts a cluster)", err)
+		return fmt.Errorf("read the cluster's configuration: %w (`postern cluster up` starts a cluster)", err)
 	}
 	o.Layout.Settings = &adminv1.Settings{}
 	if err := protojson.Unmarshal(o.Settings, o.Layout.Settings); err != nil {

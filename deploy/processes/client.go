@@ -92,7 +92,7 @@ func (c *Client) Follow(ctx context.Context, method, path string, in any, read f
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		return fmt.Errorf("the supervisor of the cluster in %s does not answer: %w: `postern cluster down%[3]s` ends what is left, and `postern cluster up%[3]s` goes on with the data", c.Dir, err, DirFlag(c.Dir))
+		return fmt.Errorf("the supervisor of the cluster in %s does not answer: %w: `postern cluster down%[3]s` stops the remaining processes, and `postern cluster up%[3]s` restarts the cluster with its data", c.Dir, err, DirFlag(c.Dir))
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {

@@ -148,7 +148,7 @@ func (m *member) memory(ctx context.Context) (int64, error) {
 			return int64(family.GetMetric()[0].GetGauge().GetValue()), nil
 		}
 	}
-	return 0, fmt.Errorf("%s: this system doesn't tell how much memory a process uses", m.ID)
+	return 0, fmt.Errorf("%s: this system does not report how much memory a process uses", m.ID)
 }
 
 // flaw gives members flawed certificates, or valid ones if flaw is empty. The members use them for new

@@ -110,7 +110,7 @@ func (l *Layout) Differs(s *State) error {
 	if len(differences) == 0 {
 		return nil
 	}
-	return misuse("the cluster runs already, with %s: to change that, run `postern cluster down`, then this command again", strings.Join(differences, ", "))
+	return misuse("the cluster is already running with %s: to change that, run `postern cluster down`, then this command again", strings.Join(differences, ", "))
 }
 
 // lay creates the members of a new cluster, and assigns free addresses to all members.

@@ -257,7 +257,7 @@ func (s *Supervisor) remove(ctx context.Context, selection Selection) (any, erro
 			}
 		}
 		if removed > 0 && left == 0 {
-			return nil, misuse("a cluster needs one member with the role %s: name fewer, or stop the cluster by `postern cluster down`", role)
+			return nil, misuse("a cluster needs one member with the role %s: remove fewer members, or stop the cluster with `postern cluster down`", role)
 		}
 	}
 	out := Changed{}

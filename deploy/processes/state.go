@@ -111,7 +111,7 @@ func readState(dir string) (*State, error) {
 	}
 	var s State
 	if err := json.Unmarshal(text, &s); err != nil {
-		return nil, fmt.Errorf("%s is damaged: %w; to start anew, remove the folder %s", name, err, dir)
+		return nil, fmt.Errorf("%s is damaged: %w; to start over, remove the folder %s", name, err, dir)
 	}
 	if s.Format < 1 || s.Format > stateFormat {
 		return nil, fmt.Errorf("%s has format %d, and this version of postern knows up to %d: use the version that wrote it, or another --dir", name, s.Format, stateFormat)

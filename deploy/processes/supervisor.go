@@ -120,7 +120,7 @@ func NewSupervisor(cfg SupervisorConfig) (_ *Supervisor, err error) {
 	}
 	if s.unlock, err = lock(s.cfg.Dir); err != nil {
 		if errors.Is(err, lockfile.ErrLocked) {
-			return nil, fmt.Errorf("a cluster runs or starts in %s: see `postern cluster status%s`", s.cfg.Dir, DirFlag(s.cfg.Dir))
+			return nil, fmt.Errorf("a cluster is running or starting in %s: see `postern cluster status%s`", s.cfg.Dir, DirFlag(s.cfg.Dir))
 		}
 		return nil, fmt.Errorf("lock the cluster's folder: %w", err)
 	}
@@ -208,7 +208,7 @@ func onlyOurs(dir string) error {
 	}
 	for _, e := range entries {
 		if !slices.Contains(ours, e.Name()) {
-			return fmt.Errorf("%s has other files, such as %s: --dir must name a new or an empty folder, or that of a cluster", dir, e.Name())
+			return fmt.Errorf("%s has other files, such as %s: --dir must name a new folder, an empty folder, or a cluster's folder", dir, e.Name())
 		}
 	}
 	return nil

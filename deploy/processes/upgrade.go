@@ -100,9 +100,9 @@ func (s *Supervisor) replace(ctx context.Context, m *member, binary string) erro
 	s.of(m).Binary = former
 	s.mu.Unlock()
 	if back := s.restart(ctx, m); back != nil {
-		return errors.Join(err, fmt.Errorf("and it does not run with the former binary, either: %w", back))
+		return errors.Join(err, fmt.Errorf("and it does not start with the former binary either: %w", back))
 	}
-	return fmt.Errorf("%w (it runs with the former binary again)", err)
+	return fmt.Errorf("%w (it is running the former binary again)", err)
 }
 
 // caughtUp waits until a member shows the version that was the newest when it was called.

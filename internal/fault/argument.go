@@ -135,7 +135,7 @@ const maxFactor = 1000
 func readFactor(f *Fault, word string) error {
 	r, err := strconv.ParseFloat(word, 64)
 	if err != nil || !(r >= 0 && r <= maxFactor) {
-		return fmt.Errorf("must be a number from 0, a clock that stands still, to %d; 1.05 is 5%% too fast", maxFactor)
+		return fmt.Errorf("must be a number from 0 (a stopped clock) to %d; 1.05 is 5%% too fast", maxFactor)
 	}
 	// Abs turns -0 into 0.
 	f.Factor = math.Abs(r)
@@ -145,7 +145,7 @@ func readFactor(f *Fault, word string) error {
 func readFirst(f *Fault, word string) error {
 	n, err := strconv.ParseInt(word, 10, 64)
 	if err != nil || n < 1 {
-		return errors.New("must be how many requests have the fault, 1 or more")
+		return errors.New("must be the number of requests to affect, 1 or more")
 	}
 	f.First = n
 	return nil

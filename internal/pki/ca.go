@@ -144,7 +144,7 @@ func LoadOrCreateCA(dir string) (*CA, error) {
 		// Another process may be creating the CA. It writes the key first, so the
 		// key must exist by now.
 		if absent(keyFile) {
-			return nil, fmt.Errorf("%s exists without its key %s: %s. A process that is no control-plane node needs no key: see postern admin certificate --help", certFile, keyFile, wayBack)
+			return nil, fmt.Errorf("%s exists without its key %s: %s. Only control-plane nodes need this key: see postern admin certificate --help", certFile, keyFile, wayBack)
 		}
 	}
 	key, err := LoadOrCreateKey(keyFile)

@@ -221,7 +221,7 @@ func (i *Identity) reload() error {
 		return fmt.Errorf("certificate %s has no role", i.certFile)
 	}
 	if i.role != "" && !i.volatile && (role != i.role || id != i.id) {
-		return fmt.Errorf("certificate %s is that of %s/%s, not %s/%s", i.certFile, role, id, i.role, i.id)
+		return fmt.Errorf("certificate %s belongs to %s/%s, not %s/%s", i.certFile, role, id, i.role, i.id)
 	}
 	if i.role == "" { // the first reload, before anyone else has the Identity
 		i.role, i.id = role, id

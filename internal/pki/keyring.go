@@ -75,7 +75,7 @@ func (k *Keyring) KeyIDs() (ids []string) {
 func (i *Identity) Keyring() (*Keyring, error) {
 	k, err := LoadOrCreateKeyring(strings.TrimSuffix(i.keyFile, ".key") + ".seal")
 	if err != nil {
-		return nil, advise(err, "restore the file from a backup; or delete it, and the process creates another key and gets its snapshot anew from the cluster")
+		return nil, advise(err, "restore the file from a backup; or delete it, and the process creates another key and fetches its snapshot from the cluster again")
 	}
 	return k, nil
 }

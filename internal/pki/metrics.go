@@ -3,7 +3,7 @@ package pki
 import "github.com/prometheus/client_golang/prometheus"
 
 var expiry = prometheus.NewDesc("postern_pki_certificate_expiry_timestamp_seconds",
-	"When a certificate in use ends, in Unix time: the one of the role, and that of the CA.",
+	"Expiry of the role's certificate and of the CA's certificate, in Unix time.",
 	[]string{"role", "id", "certificate"}, nil)
 
 // Expiries exports the expiry times of some identities' certificates, including those of their CAs. A

@@ -84,7 +84,7 @@ func verifyPeer(state tls.ConnectionState, pool *x509.CertPool, peers []Role) er
 	}
 	if _, err := leaf.Verify(options); err != nil {
 		if errors.As(err, new(x509.UnknownAuthorityError)) {
-			return fmt.Errorf("verify peer: %w: it has another CA than this process, whose ca.pem must be that of the cluster", err)
+			return fmt.Errorf("verify peer: %w: the peer is from another CA; this process needs the cluster's ca.pem", err)
 		}
 		return fmt.Errorf("verify peer: %w", err)
 	}

@@ -33,7 +33,7 @@ const (
 // movedError ends a stream because another server is better.
 type movedError struct{ to int } // index in Config.Servers
 
-func (movedError) Error() string { return "the server has lost the contact with the cluster's leader" }
+func (movedError) Error() string { return "the server has lost contact with the cluster's leader" }
 
 // setCutOff records whether the server has lost contact with the leader.
 func (s *stream) setCutOff(cutOff bool) {

@@ -40,7 +40,7 @@ func (s *stream) share(edges uint32) {
 		s.poke()
 	}
 	if err := s.c.cfg.Usage.Share(int(edges)); err != nil {
-		s.c.cfg.Logger.Warn("can't save the number of edges, by which limits are shared", "error", err)
+		s.c.cfg.Logger.Warn("can't save the number of edges that share the rate limits", "error", err)
 	}
 }
 

@@ -104,7 +104,7 @@ func TestRead(t *testing.T) {
 func TestCompileMistakes(t *testing.T) {
 	for path, want := range map[string]string{
 		"": "empty", "$s": `unexpected "s"`, "$.a b": `unexpected " b"`, "$.": "a name is missing", "$..": "a name is missing", "$..[": "missing",
-		"$.a[": "a ] is missing", "$.a[b]": "[b] is no index", "$.a['b]": "closing quote", "$.a[1:2:3]": "is no index", "$.a[?(@.b <)]": "must be a path",
+		"$.a[": "a ] is missing", "$.a[b]": "[b] is not an index", "$.a['b]": "closing quote", "$.a[1:2:3]": "is not an index", "$.a[?(@.b <)]": "must be a path",
 		"$.a[?(@.b]": "a ) is missing", "$.a[?(5)]": "needs an operator", "$.a.b(1)": "takes no argument", "$.a.nope()": "no function nope",
 		"$.a[?(@.b =~ 'x')]": "written as /pattern/", "$.a[?(@.b =~ /(/)]": "missing closing", strings.Repeat("a", 5000): "longer than",
 		"$[?" + strings.Repeat("(", 100): "nested deeper",

@@ -376,7 +376,7 @@ func (p *parser) hex(digits int) (rune, error) {
 	}
 	n, err := strconv.ParseUint(p.text[p.at:p.at+digits], 16, 32)
 	if err != nil {
-		return 0, fmt.Errorf("%q at byte %d is no hexadecimal number", p.text[p.at:p.at+digits], p.at)
+		return 0, fmt.Errorf("%q at byte %d is not a hexadecimal number", p.text[p.at:p.at+digits], p.at)
 	}
 	p.at += digits
 	return rune(n), nil

@@ -241,7 +241,7 @@ func (c *compiler) indexes() (step, error) {
 		}
 		n, err := strconv.ParseInt(text, 10, 32)
 		if err != nil {
-			return 0, fmt.Errorf("[%s] is no index, name in quotes, * or ?()", text)
+			return 0, fmt.Errorf("[%s] is not an index, a name in quotes, * or ?()", text)
 		}
 		return int(n), nil
 	}

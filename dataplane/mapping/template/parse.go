@@ -234,7 +234,7 @@ func (p *parser) hash(o *output) (ending, error) {
 	case strings.HasPrefix(rest, "#[["):
 		end := strings.Index(rest[3:], "]]#")
 		if end < 0 {
-			return ending{}, p.errorAt(start, "the text after #[[ has no end: write ]]# behind it")
+			return ending{}, p.errorAt(start, "the text after #[[ has no end: write ]]# after it")
 		}
 		o.text = append(o.text, rest[3:3+end]...)
 		p.at += end + 6

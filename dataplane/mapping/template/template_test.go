@@ -166,7 +166,7 @@ func TestMistakes(t *testing.T) {
 		{"$input.path('$.a' + 'b')", "#set a variable before"},
 		{"price$a[USD]", "write ${name}["},
 		{"${context.stage", "a } is missing after ${context"},
-		{"#[[ x", "write ]]# behind it"},
+		{"#[[ x", "write ]]# after it"},
 		{"#parse('x.vm')", "#parse isn't available"},
 		{`#set($s = "#if(true)x")`, "column 12: #if has no #end"},
 		{strings.Repeat("#if(true)", 200), "nested deeper than 100 levels"},

@@ -85,7 +85,7 @@ func (s *stream) send() {
 			return
 		}
 		if err := s.put(batch); err != nil {
-			s.runner.cfg.Logger.Warn("what a function has printed is lost", "function", s.arn, "lines", n, "error", err)
+			s.runner.cfg.Logger.Warn("a function's log output was lost", "function", s.arn, "lines", n, "error", err)
 		}
 	}
 }

@@ -122,7 +122,7 @@ func extract(f *zip.File, into *os.Root) error {
 }
 
 func instead(name string) string {
-	return "run it in a container, and tell where by postern function set " + name +
+	return "run it in a container, and register its URL with postern function set " + name +
 		" http://127.0.0.1:9000/2015-03-31/functions/function/invocations"
 }
 

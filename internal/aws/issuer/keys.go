@@ -140,7 +140,7 @@ func (k *Keys) refresh(from Issuer, s *set, now time.Time) {
 	s.done = nil
 	k.mu.Unlock()
 	if err != nil && k.ctx.Err() == nil {
-		k.log.Log(k.ctx, level, "the keys of an issuer of tokens can't be fetched",
+		k.log.Log(k.ctx, level, "can't fetch the keys of a token issuer",
 			"issuer", from.URL, "old_keys_in_use", had, "error", err)
 	}
 }
@@ -157,7 +157,7 @@ func (k *Keys) fetch(ctx context.Context, from Issuer) ([]jose.JSONWebKey, error
 		}
 		// Without this check, one issuer could impersonate another (OpenID Connect Discovery 1.0 §4.3).
 		if about.Issuer != from.URL {
-			return nil, fmt.Errorf("the issuer calls itself %q: configure it by that URL, and that of its keys if it can't be reached there", about.Issuer)
+			return nil, fmt.Errorf("the issuer calls itself %q: configure it with that URL, and add the URL of its keys if it can't be reached there", about.Issuer)
 		}
 		at = about.Keys
 	}
@@ -223,7 +223,7 @@ func (k *Keys) read(ctx context.Context, from string, into any) error {
 		return fmt.Errorf("%s has more than %d bytes", from, maxDocument)
 	}
 	if err := json.Unmarshal(text, into); err != nil {
-		return fmt.Errorf("%s is no JSON as expected: %w", from, err)
+		return fmt.Errorf("%s did not return the expected JSON: %w", from, err)
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ func Parse(pool, to string) (Issuer, error) {
 	}
 	words := strings.Fields(to)
 	if len(words) == 0 || len(words) > 2 {
-		return Issuer{}, fmt.Errorf("issuer of %s: expected a URL, and maybe that of its keys", pool)
+		return Issuer{}, fmt.Errorf("issuer of %s: expected a URL, optionally followed by the URL of its keys", pool)
 	}
 	for _, text := range words {
 		u, err := url.Parse(placeholders("region", "pool").Replace(text))
@@ -113,7 +113,7 @@ func (p *Pools) Of(arns []string) ([]Issuer, error) {
 		}
 	}
 	if len(known) == 0 {
-		return nil, fmt.Errorf("nobody has said who issues the tokens of %s: name the issuer with postern issuer set", strings.Join(arns, " and "))
+		return nil, fmt.Errorf("no token issuer is configured for %s: name the issuer with postern issuer set", strings.Join(arns, " and "))
 	}
 	return known, nil
 }

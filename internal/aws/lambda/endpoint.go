@@ -47,7 +47,7 @@ func ParseEndpoint(function, to string) (Endpoint, error) {
 	case u.Scheme != "http" && u.Scheme != "https" || u.Host == "":
 		return Endpoint{}, fmt.Errorf("URL of function %s: expected http://HOST:PORT or https://HOST", function)
 	case u.User != nil:
-		return Endpoint{}, fmt.Errorf("URL of function %s: it can't have credentials; edges sign with those of their environment", function)
+		return Endpoint{}, fmt.Errorf("URL of function %s: it can't have credentials; edges sign with the credentials in their environment", function)
 	case u.RawQuery != "" || u.Fragment != "":
 		return Endpoint{}, fmt.Errorf("URL of function %s: it can't have a query or a fragment", function)
 	}

@@ -48,7 +48,7 @@ func Parse(balancer, to string) ([]Address, error) {
 		all = append(all, a)
 	}
 	if len(all) > maxAddresses {
-		return nil, fmt.Errorf("load balancer %s: it can have %d addresses", balancer, maxAddresses)
+		return nil, fmt.Errorf("load balancer %s: at most %d addresses are allowed", balancer, maxAddresses)
 	}
 	return all, nil
 }

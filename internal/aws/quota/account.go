@@ -20,7 +20,7 @@ func ParseAccount(text string) (rate float64, burst int, limited bool, err error
 	rate, wrong := strconv.ParseFloat(first, 64)
 	size, wrongToo := strconv.ParseInt(second, 10, 32)
 	if wrong != nil || wrongToo != nil || !(rate > 0) || math.IsInf(rate, 0) || size < 1 {
-		return 0, 0, false, fmt.Errorf("%q must be RATE:BURST, calls a second and at once, such as 10000:5000, or %s", text, NoLimit)
+		return 0, 0, false, fmt.Errorf("%q must be RATE:BURST (calls per second and burst size), such as 10000:5000, or %s", text, NoLimit)
 	}
 	return rate, int(size), true, nil
 }

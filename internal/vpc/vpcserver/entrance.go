@@ -176,4 +176,4 @@ func allowed(known *adminv1.KeepServerResponse, client netip.Addr, port uint16) 
 
 // ErrPorts is returned by Programs on systems that don't tell on which ports a program
 // listens.
-var ErrPorts = errors.New("this system does not tell on which ports a program listens: give them with --port")
+var ErrPorts = errors.New("this system does not report which ports a program listens on: specify them with --port")

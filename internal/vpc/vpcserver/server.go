@@ -47,7 +47,7 @@ func ParsePort(text string) (p Port, err error) {
 	for field := range strings.SplitSeq(text, ":") {
 		port, err := strconv.ParseUint(field, 10, 16)
 		if err != nil || port == 0 || n == 2 {
-			return p, fmt.Errorf("port %q: must be a port from 1 to 65535, such as 8080, or two, such as 80:8080: the server's, and the one on which the program listens", text)
+			return p, fmt.Errorf("port %q: must be a port from 1 to 65535, such as 8080, or two, such as 80:8080: the server's port and the port on which the program listens", text)
 		}
 		parts[n] = uint16(port)
 		n++
