@@ -160,7 +160,8 @@ func (r *jsonReader) object(depth int) ([]member, *Error) {
 	}
 	base := len(r.members)
 	defer func() { r.members = r.members[:base] }()
-	var seen map[string]bool // of a large object
+	// seen is used only for large objects.
+	var seen map[string]bool
 	for {
 		if r.peek() != '"' {
 			return nil, r.fail("not JSON: a member name in double quotes is expected here")

@@ -29,7 +29,8 @@ const (
 const (
 	MaxResourcePolicy = 8192
 	MaxEndpointPolicy = 20480
-	MaxIdentityPolicy = 6144 // of a managed policy
+	// MaxIdentityPolicy applies to a managed policy.
+	MaxIdentityPolicy = 6144
 )
 
 // MaxSize returns the maximum size of a policy of this kind when saved, in
@@ -211,8 +212,8 @@ func (v *validator) principal(s *statement) {
 	}
 }
 
-// spared warns about entries of a NotPrincipal with Deny that have no effect: a
-// caller is exempt only if every level is listed, its account, its role and itself.
+// spared warns about the entries of a Deny's NotPrincipal that have no effect. A caller is exempt only if
+// its account, its role and the caller itself are all listed.
 func (v *validator) spared(path string, p *principals) {
 	set := &p.compiled
 	named := make(map[string]bool)    // accounts with a listed caller
@@ -340,8 +341,8 @@ func (v *validator) resource(s *statement) {
 
 const oddCharacters = "white space or characters other than ASCII"
 
-// unseen reports whether text contains characters outside variables that no ARN,
-// action or path of a request to an API has: a space at its end is easily overlooked.
+// unseen reports whether text contains, outside variables, characters that never occur in the ARN, action
+// or path of an API request, such as an easily overlooked trailing space.
 func unseen(text string) bool {
 	for text != "" {
 		var literal string
@@ -446,8 +447,8 @@ func (v *validator) key(path string, b *block, kv *keyValues) {
 	}
 }
 
-// margins warns about white space around a value that requests never have so: ids
-// contain none, and it is not a part of a header's value.
+// margins warns about white space around a value, for keys whose values never have any: IDs contain no
+// white space, and header values are trimmed.
 func (v *validator) margins(path string, b *block, kv *keyValues, e entry) {
 	switch b.op.family {
 	case familyString, familyStringFold, familyStringLike, familyARN:
@@ -464,7 +465,8 @@ func (v *validator) margins(path string, b *block, kv *keyValues, e entry) {
 func suggestKey(name string) string {
 	best, bestCost := "", 3
 	for _, known := range keyNames {
-		if cost := editDistance(name, strings.ToLower(known)); cost < bestCost || cost == bestCost && best != "" && len(known) == len(name) {
+		cost := editDistance(name, strings.ToLower(known))
+		if cost < bestCost || cost == bestCost && best != "" && len(known) == len(name) {
 			best, bestCost = known, cost
 		}
 	}

@@ -101,7 +101,13 @@ type lease struct {
 
 // NewFaults returns a Faults with no faults in force.
 func NewFaults(cfg FaultsConfig) *Faults {
-	f := &Faults{cfg: cfg, mux: http.NewServeMux(), wake: make(chan struct{}, 1), faulty: map[string]bool{}, turns: map[string]*sync.Mutex{}}
+	f := &Faults{
+		cfg:    cfg,
+		mux:    http.NewServeMux(),
+		wake:   make(chan struct{}, 1),
+		faulty: map[string]bool{},
+		turns:  map[string]*sync.Mutex{},
+	}
 	f.mux.HandleFunc("GET /faults", answering(func(*http.Request, struct{}) (any, error) { return map[string]any{"faults": f.List()}, nil }))
 	f.mux.HandleFunc("POST /faults", answering(func(r *http.Request, w Wanted) (any, error) { return f.add(r.Context(), w.Fault, &w) }))
 	f.mux.HandleFunc("PUT /faults/{id}", answering(func(r *http.Request, w Wanted) (any, error) { return f.renew(r.PathValue("id"), w.lasting()) }))

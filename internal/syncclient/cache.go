@@ -194,10 +194,13 @@ func (c *cache) append(durable bool, list ...*syncv1.CachedSnapshot) error {
 	return nil
 }
 
+// putFrame writes one frame to a new cache file.
+type putFrame func(*syncv1.CachedSnapshot) error
+
 // replaceCache writes a new file and atomically replaces the old one, which may be nil, with it.
 func replaceCache(
 	files durable.Files, dir string, faults *fault.Set, e *envelope, old *cache,
-	write func(put func(*syncv1.CachedSnapshot) error) error,
+	write func(put putFrame) error,
 ) (_ *cache, err error) {
 	c := &cache{envelope: e}
 	path := filepath.Join(dir, cacheFile)
@@ -293,7 +296,7 @@ func (c *Client) write(ch *change) error {
 		}
 		return c.compact(ch)
 	}
-	fresh, err := replaceCache(c.cfg.Files, c.cfg.Dir, c.cfg.Faults, c.envelope, c.cache, func(put func(*syncv1.CachedSnapshot) error) error {
+	fresh, err := replaceCache(c.cfg.Files, c.cfg.Dir, c.cfg.Faults, c.envelope, c.cache, func(put putFrame) error {
 		for _, m := range list {
 			if err := put(m); err != nil {
 				return err
@@ -325,7 +328,7 @@ func (c *Client) compact(ch *change) error {
 	update := delivery.Update{Index: ch.update.Index, Changed: ch.update.Changed, Removed: ch.update.Removed}
 	wanted.commit(&change{update: update, sum: ch.sum})
 	old := io.NewSectionReader(c.cache.f, 0, c.cache.size)
-	fresh, err := replaceCache(c.cfg.Files, c.cfg.Dir, c.cfg.Faults, c.envelope, c.cache, func(put func(*syncv1.CachedSnapshot) error) error {
+	fresh, err := replaceCache(c.cfg.Files, c.cfg.Dir, c.cfg.Faults, c.envelope, c.cache, func(put putFrame) error {
 		in, err := readFrames(old, c.cache.size, c.envelope)
 		if err != nil {
 			return err

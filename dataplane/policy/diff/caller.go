@@ -12,8 +12,8 @@ import (
 // these is a projection of the encoding. The first space is the anonymous
 // caller, which has no texts.
 
-// callerKind is a kind of caller: the shapes of its encoding, and what follows
-// from it.
+// callerKind describes a kind of caller: the shapes of its encoding, and the facts that are derived from
+// the encoding.
 type callerKind struct {
 	name         string
 	edge, stated []string
@@ -90,7 +90,7 @@ var callerKinds = []callerKind{
 	{name: "identity provider", stated: []string{"{u+}"}, facts: map[string]string{"arn": "Federated:{0}"}, external: true},
 }
 
-// callerKeys follow from the caller.
+// callerKeys lists the condition keys that are derived from the caller.
 var callerKeys = []string{"aws:principalarn", "aws:principalaccount", "aws:principaltype", "aws:username", "aws:userid"}
 
 // newCallers returns the dimension of callers. Unless ids is set, it leaves out
@@ -99,7 +99,12 @@ func newCallers(ids bool, shape func(...string) language) *dimension {
 	d := &dimension{name: "principal", memo: map[string]*value{}}
 	d.spaces = append(d.spaces, &space{name: "anonymous", in: [numModes]bool{true, true, true}})
 	for _, k := range callerKinds {
-		s := &space{name: k.name, texts: true, in: [numModes]bool{k.edges, k.edges, true}, stated: &base{languages: []language{shape(k.stated...)}}}
+		s := &space{
+			name:   k.name,
+			texts:  true,
+			in:     [numModes]bool{k.edges, k.edges, true},
+			stated: &base{languages: []language{shape(k.stated...)}},
+		}
 		if strings.HasSuffix(k.name, " id") && !ids {
 			s.in = [numModes]bool{}
 		}

@@ -10,16 +10,18 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// given is what is known of all requests that are compared.
+// given holds the facts that are fixed for all requests in a comparison.
 type given struct {
 	query     policy.Query
 	under     string
 	anonymous bool
 	attached  bool // the policies belong to the caller, who is never anonymous
 	scope     scope
-	kind      int // of the caller, if one is given
-	caller    string
-	context   map[string][]string // by lower-cased key; an empty list is absence
+	// kind is the kind of the given caller, if there is one.
+	kind   int
+	caller string
+	// context is keyed by lower-case condition key. An empty list means that the key is absent.
+	context map[string][]string
 	// languages caches the languages of shapes and globs by name, so that the
 	// problems of one comparison share their automata.
 	languages map[string]language
@@ -187,8 +189,7 @@ func (g *given) admits(action, resource string) bool {
 // signed reports whether all callers are authenticated.
 func (g *given) signed() bool { return g.attached || g.scope == roleAssumptions }
 
-// exampleRest is the resource part of the ARN in witnesses for which it does
-// not matter.
+// exampleRest is the resource part of the ARN for witnesses in which the resource does not matter.
 const exampleRest = "abcde12345/prod/GET/pets"
 
 func (g *given) resources() *dimension {
@@ -205,7 +206,10 @@ func (g *given) resources() *dimension {
 		}
 	}
 	s := &space{
-		edge:   &base{languages: []language{g.shape(forms...)}, first: []string{"arn:aws:execute-api:us-east-1:" + exampleAccount + ":" + exampleRest}},
+		edge: &base{
+			languages: []language{g.shape(forms...)},
+			first:     []string{"arn:aws:execute-api:us-east-1:" + exampleAccount + ":" + exampleRest},
+		},
 		stated: &base{languages: []language{g.shape(apiARN)}},
 	}
 	if g.scope == allServices {

@@ -74,8 +74,8 @@ func (o *Options) onlyAPIs() bool {
 // apiARN is the shape of the resource in a call of an API.
 const apiARN = "arn:{n+}:execute-api:{n*}:{n+}:{t*}"
 
-// apiCallsStayApart returns the formula that the actions of execute-api occur with its resources,
-// and with no others.
+// apiCallsStayApart returns a formula that is true if execute-api actions occur only together with
+// execute-api resources.
 func (p *problem) apiCallsStayApart() *formula {
 	has := func(dim int, form string) *formula {
 		return p.text(dim, meaning{name: "shape " + form, language: func() language { return p.given.shape(form) }})

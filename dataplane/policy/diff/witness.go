@@ -68,7 +68,8 @@ func (c *comparison) witness(p *problem, m mode, values []*value, d *direction) 
 		s.resource(q)
 	}
 	s.context(q)
-	// What an edge can receive says nothing about the requests of other services.
+	// Hypothetical applies only to API calls, because the limits of an edge say nothing about other
+	// services.
 	w := &Witness{Request: *q, Hypothetical: m == loose && (c.given.scope == apiCalls || isAPIAction(q.Action))}
 	var ok bool
 	if w.Old, w.New, ok = c.judge.shows(q, d); !ok {
@@ -79,7 +80,12 @@ func (c *comparison) witness(p *problem, m mode, values []*value, d *direction) 
 
 // query returns the request with these values.
 func (c *comparison) query(p *problem, values []*value) *policy.Query {
-	q := &policy.Query{Action: values[dimAction].texts[0], Resource: values[dimResource].texts[0], Account: c.given.query.Account, Context: map[string]policy.Values{}}
+	q := &policy.Query{
+		Action:   values[dimAction].texts[0],
+		Resource: values[dimResource].texts[0],
+		Account:  c.given.query.Account,
+		Context:  map[string]policy.Values{},
+	}
 	for _, known := range []string{policy.DefaultAction, "execute-api:InvalidateCache", "execute-api:ManageConnections"} {
 		if strings.EqualFold(q.Action, known) {
 			q.Action = known
@@ -134,7 +140,8 @@ func (s *shortening) caller(q *policy.Query) {
 	if _, id := q.Context["aws:userid"]; id || q.Principal == "" || s.given.query.Principal != "" || s.given.signed() {
 		return
 	}
-	if s.mode != loose && slices.ContainsFunc(slices.Collect(maps.Keys(q.Context)), func(k string) bool { return shapeOf(strings.ToLower(k)).authenticated }) {
+	needsCaller := func(k string) bool { return shapeOf(strings.ToLower(k)).authenticated }
+	if s.mode != loose && slices.ContainsFunc(slices.Collect(maps.Keys(q.Context)), needsCaller) {
 		return
 	}
 	other := *q
@@ -157,7 +164,7 @@ func (s *shortening) partition(q *policy.Query) {
 	}
 }
 
-// resource replaces parts of the resource by those of the example if possible.
+// resource replaces parts of the resource with the corresponding parts of the example, where possible.
 func (s *shortening) resource(q *policy.Query) {
 	if s.given.query.Resource != "" {
 		return
@@ -186,12 +193,11 @@ func (s *shortening) resource(q *policy.Query) {
 	}
 }
 
-// through are keys that calls through an endpoint have, and which are dropped
-// together.
+// through lists the keys that calls through an endpoint have. They are dropped together.
 var through = []policy.Key{policy.KeySourceVpc, policy.KeySourceVpce, policy.KeyVpcSourceIP, policy.KeySourceIP}
 
-// otherValues has other values for keys that every call at an edge has. The
-// witness does not need such a key only if it works with all these values.
+// otherValues lists alternative values for the keys that every call at an edge has. Such a key is
+// irrelevant to a witness only if the witness works with all of these values.
 var otherValues = map[string][]string{
 	"aws:CurrentTime":     {"2000-01-01T00:00:00Z", "2030-06-15T12:34:56Z", "2099-12-31T23:59:59Z"},
 	"aws:SecureTransport": {"true", "false"},
@@ -247,8 +253,7 @@ func (s *shortening) context(q *policy.Query) {
 	}
 }
 
-// matters reports whether the value of a key that every such call has makes a
-// difference.
+// matters reports whether the witness depends on the value of a key that is always present.
 func (s *shortening) matters(q *policy.Query, key string) bool {
 	other := *q
 	other.Context = maps.Clone(q.Context)

@@ -1,15 +1,16 @@
-// Package deployed runs the functions that are deployed to a cluster, on this machine and with the
-// interpreters that it has.
+// Package deployed runs the functions that are deployed to a cluster, on this machine and with its
+// installed interpreters.
 //
-// A Runner answers Lambda's Invoke API for all of them. It asks the cluster about a function at each
-// call, so that the answer to a change is enough to know that the next call gets it. If no answer
-// comes, the function runs as it was: edges work without the control plane, and so do functions.
+// A Runner serves Lambda's Invoke API for all these functions. It asks the cluster for a function's current
+// revision at each call, so once an update has succeeded, the next call uses it. If the cluster does not
+// respond, the function keeps running its last known revision: like edges, functions work without the
+// control plane.
 //
-// Functions are kept away from real AWS accounts. A function gets none of the user's variables but those
-// that its interpreter needs (environment.go), and credentials that the cluster issues for its role
-// (session.go). Where connections can be intercepted, it is a client in the simulated network
-// (network.go), and the host names of AWS's services lead to the cluster (services.go). This prevents
-// accidents; it is not a sandbox.
+// Functions are kept away from real AWS accounts. A function gets only those of the user's variables that
+// its interpreter needs (environment.go), and credentials that the cluster issues for its role
+// (session.go). Where connections can be intercepted, it is a client in the simulated network (network.go),
+// and the host names of AWS's services lead to the cluster (services.go). This prevents accidents; it is
+// not a sandbox.
 //
 // A Runner is safe for concurrent use.
 package deployed
@@ -39,7 +40,7 @@ import (
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 )
 
-// Config of a Runner.
+// Config configures a Runner.
 type Config struct {
 	// Conn reaches the cluster.
 	Conn grpc.ClientConnInterface
@@ -74,14 +75,15 @@ type Runner struct {
 	closed  bool
 }
 
-// running is a function as it was deployed at some time. It is guarded by Runner.mu.
+// running is one revision of a deployed function. It is guarded by Runner.mu.
 type running struct {
 	*function.Host
 	session  *session
 	network  *network
 	dir      string
 	revision string
-	used     time.Time // by the last call
+	// used is the time of the last call.
+	used     time.Time
 	patience time.Duration
 	idle     *time.Timer
 }
@@ -145,7 +147,8 @@ func (r *Runner) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 }
 
 const (
-	// askPatience limits how long a call waits for news of a function that runs already.
+	// askPatience limits how long a call waits for the cluster to report the revision of a function that is
+	// already running.
 	askPatience = time.Second
 	// loadPatience limits the wait for a function's credentials and network when it is loaded.
 	loadPatience = 10 * time.Second
@@ -162,7 +165,7 @@ func (r *Runner) find(ctx context.Context, called string) (*running, error) {
 	now, err := r.cluster.GetFunctionConfiguration(ask, &lambdav1.GetFunctionConfigurationRequest{FunctionName: &called})
 	if err == nil || unreachable(err) {
 		if known := r.use(called, now.GetRevisionId()); known != nil {
-			// A process can't be given other variables, so new credentials need new processes.
+			// The environment of a running process can't be changed, so new credentials need new processes.
 			if err == nil && known.session.renew(ctx, askPatience) {
 				known.Restart()
 			}
@@ -172,15 +175,17 @@ func (r *Runner) find(ctx context.Context, called string) (*running, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The first call loads it for all that wait, so its end must not be theirs.
-	loaded, err, _ := r.loading.Do(called+" "+now.GetRevisionId(), func() (any, error) { return r.load(context.WithoutCancel(ctx), called) })
+	// The first call loads the function for all waiting calls, so its cancellation must not affect them.
+	loaded, err, _ := r.loading.Do(called+" "+now.GetRevisionId(), func() (any, error) {
+		return r.load(context.WithoutCancel(ctx), called)
+	})
 	if err != nil {
 		return nil, err
 	}
 	return loaded.(*running), nil
 }
 
-// use returns the host of a function for a call, nil if none has the revision. Any has "".
+// use returns the running function with the given revision, or nil. An empty revision matches any.
 func (r *Runner) use(called, revision string) *running {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -196,7 +201,7 @@ func unreachable(err error) bool {
 	return status.Code(err) == codes.Unavailable || status.Code(err) == codes.DeadlineExceeded
 }
 
-// asOwner makes a call of the cluster in the account and region of a function's ARN.
+// asOwner returns a context for calling the cluster in the account and region of a function's ARN.
 func asOwner(ctx context.Context, arn string) context.Context {
 	if parts := strings.SplitN(arn, ":", 6); len(parts) == 6 {
 		return metadata.AppendToOutgoingContext(ctx, "x-postern-account", parts[4], "x-postern-region", parts[3])
@@ -204,7 +209,7 @@ func asOwner(ctx context.Context, arn string) context.Context {
 	return ctx
 }
 
-// load starts a function as it is deployed, in place of what ran before.
+// load starts the currently deployed revision of a function, replacing the previous one.
 func (r *Runner) load(ctx context.Context, called string) (*running, error) {
 	f, err := r.cluster.GetFunction(ctx, &lambdav1.GetFunctionRequest{FunctionName: &called, WithCode: true})
 	if err != nil {
@@ -249,13 +254,14 @@ func (r *Runner) load(ctx context.Context, called string) (*running, error) {
 		return nil, function.ErrClosed
 	}
 	one.idle = time.AfterFunc(one.patience, func() { r.endIdle(called, one) })
-	r.all[one] = struct{}{} // what ran before answers the calls that it has, and ends when it is idle
+	// The previous revision finishes its calls, and is stopped when it is idle.
+	r.all[one] = struct{}{}
 	r.running[called] = one
 	return one, nil
 }
 
-// idleTime is how long a function keeps its processes without a call, beside the time that the last
-// one may take.
+// idleTime is how long a function keeps its processes without a call, in addition to the time that the last
+// call may take.
 const idleTime = 5 * time.Minute
 
 func (r *Runner) endIdle(called string, one *running) {
@@ -282,7 +288,8 @@ func (one *running) end() {
 func (one *running) release() {
 	one.Host.Close()
 	one.network.leave()
-	_ = os.RemoveAll(one.dir) // what stays is in a temporary folder
+	// Any leftovers are in a temporary directory.
+	_ = os.RemoveAll(one.dir)
 }
 
 // end stops all functions.
