@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/status"
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/template"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
@@ -31,7 +32,7 @@ func (s *Server) detect(ctx context.Context, name, role string, ids []string) (i
 	if current := status.OfStack(stack); current.InProgress() || current == status.ReviewInProgress {
 		return "", nil, invalid("Stack [%s] is in %s state. Detect its drift after the operation has finished.", stack.GetStackName(), stack.GetStackStatus())
 	}
-	t, err := templateOf(cmp.Or(r.GetStack().GetCurrent(), r.GetStack().GetNext()))
+	t, err := deployedTemplate(r.GetStack())
 	if err != nil {
 		return "", nil, err
 	}
@@ -80,6 +81,11 @@ func (s *Server) detect(ctx context.Context, name, role string, ids []string) (i
 		return txn, nil
 	})
 	return id, found, err
+}
+
+// deployedTemplate returns the template that drift detection compares a stack's resources with.
+func deployedTemplate(stack *statev1.Stack) (*template.Template, error) {
+	return templateOf(cmp.Or(stack.GetCurrent(), stack.GetNext()))
 }
 
 func drifted(resources map[string]*statev1.StackResource) (n int32) {
@@ -137,7 +143,15 @@ func (s *Server) DetectStackResourceDrift(
 	if err != nil {
 		return nil, err
 	}
-	return &cfnv1.DetectStackResourceDriftResponse{StackResourceDrift: found[0]}, nil
+	_, r, err := s.stackOf(ctx, req.GetStackName(), 0, existing)
+	if err != nil {
+		return nil, err
+	}
+	t, err := deployedTemplate(r.GetStack())
+	if err != nil {
+		return nil, err
+	}
+	return &cfnv1.DetectStackResourceDriftResponse{StackResourceDrift: withoutSecrets(found[0], t)}, nil
 }
 
 // DescribeStackDriftDetectionStatus implements the service.
@@ -181,6 +195,17 @@ func (s *Server) DescribeStackResourceDrifts(
 			(len(filters) == 0 && status != "NOT_CHECKED" || slices.Contains(filters, status)) {
 			answer.StackResourceDrifts = append(answer.StackResourceDrifts, r.GetDrift())
 		}
+	}
+	// A stack that awaits its first change set has neither drifts nor a template.
+	if len(answer.GetStackResourceDrifts()) == 0 {
+		return answer, nil
+	}
+	t, err := deployedTemplate(r.GetStack())
+	if err != nil {
+		return nil, err
+	}
+	for i, drift := range answer.GetStackResourceDrifts() {
+		answer.StackResourceDrifts[i] = withoutSecrets(drift, t)
 	}
 	return answer, nil
 }

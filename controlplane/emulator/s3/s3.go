@@ -2,7 +2,7 @@
 // The package objects stores the content of objects and serves AWS's protocol.
 //
 // Only identities of a bucket's own account can use the bucket. Its settings are stored and returned, but
-// have no effect. The server is safe for concurrent use.
+// only the grants in its policy have an effect (see package auth). The server is safe for concurrent use.
 package s3
 
 import (
