@@ -21,18 +21,17 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// bareEnv, when set, makes this binary a server that an edge is compared with or calls.
-// It is one of these, or the URL to which the server forwards all requests.
+// bareEnv, when set, turns this binary into a server that an edge is compared with or that an edge calls. Its value is
+// one of the following constants, or a URL to which the server forwards all requests.
 const (
 	bareEnv    = "POSTERN_BENCH_BARE"
 	barePeer   = "peer"
 	bareBehind = "behind"
 )
 
-// serveBare runs a server on net/http. The peer of an edge has the same response body, the
-// TLS settings of an endpoint, and the same kind of key. A server behind the edge has no
-// TLS, and answers calls of a function, too. It prints its address, and serves until its
-// standard input ends.
+// serveBare runs a net/http server. As the peer of an edge, the server has the same response body, an endpoint's TLS
+// settings, and the same kind of key. As a backend behind the edge, it has no TLS and also responds to function
+// invocations. The server prints its address and serves until its standard input closes.
 func serveBare(kind string) error {
 	handler := http.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -47,7 +46,7 @@ func serveBare(kind string) error {
 		if err != nil {
 			return err
 		}
-		// The default keeps two connections, and would open one for most requests.
+		// The default transport keeps only two idle connections, and would open a new connection for most requests.
 		handler = &httputil.ReverseProxy{
 			Rewrite:   func(r *httputil.ProxyRequest) { r.SetURL(to); r.SetXForwarded() },
 			Transport: &http.Transport{MaxIdleConnsPerHost: 100, DisableCompression: true},

@@ -16,8 +16,8 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// clientEnv, when set, makes this binary a client that keeps one connection. Its value has
-// the name of the API, the address to connect to and, if needed, the source address.
+// clientEnv, when set, turns this binary into a client that keeps one connection open. Its value contains the name of
+// the API, the address to connect to and, if needed, the source address.
 const clientEnv = "POSTERN_BENCH_CLIENT"
 
 // beClient prints its process id, and makes a round of requests for each line of its input.
@@ -53,7 +53,7 @@ func beClient() error {
 
 // program is a client in its own process.
 type program struct {
-	pids []int // of all processes that could work for its requests
+	pids []int // all processes that could do work for the program's requests
 	in   io.Writer
 	out  *bufio.Reader
 	used time.Duration
@@ -112,9 +112,9 @@ func (p *program) round(b *testing.B) {
 	p.used += p.processor(b) - used
 }
 
-// BenchmarkEdgeClient compares the requests of a program under vpc exec with those of the
-// same program outside, which connects to the address that stands for the endpoint. The
-// processor time includes that of the command. Target: 1.10 × that outside.
+// BenchmarkEdgeClient compares the requests of a program under vpc exec with the requests of the same program run
+// directly, which connects to the address that stands for the endpoint. The CPU time includes the vpc exec command. The
+// target is 1.10 times the direct run.
 func BenchmarkEdgeClient(b *testing.B) {
 	c, t, api := clientCluster(b)
 	inside := startClient(b, t.Name+" "+t.Name+":443", build(b), "vpc", "exec", "--api", api, t.VPC, "--")
@@ -132,8 +132,8 @@ func BenchmarkEdgeClient(b *testing.B) {
 	b.ReportMetric(float64(inside.used)/float64(outside.used), "inside/outside")
 }
 
-// BenchmarkEdgeClientStart compares the time that a program takes under vpc exec with that
-// of the same program outside. Target: 50 ms more.
+// BenchmarkEdgeClientStart compares the run time of a program under vpc exec with that of the same program run
+// directly. The target is an overhead of 50 ms.
 func BenchmarkEdgeClientStart(b *testing.B) {
 	_, t, api := clientCluster(b)
 	var inside, outside, cpu []time.Duration

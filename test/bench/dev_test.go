@@ -50,7 +50,7 @@ func stop(b *testing.B, cmd *exec.Cmd) {
 }
 
 // BenchmarkDevReady measures the time from the command until three nodes, two
-// edges and DNS are ready, with a new data folder. Limit: 2 s.
+// edges and DNS are ready, with a new data directory. Limit: 2 s.
 func BenchmarkDevReady(b *testing.B) {
 	build(b)
 	var all []time.Duration
@@ -108,7 +108,7 @@ func BenchmarkRoleIdle(b *testing.B) {
 		case p == leader:
 			name = "leader"
 		case p.API != "":
-			name = "follower" // the last one stands for all
+			name = "follower" // The last follower represents all followers.
 		}
 		b.ReportMetric(resident(b, p.PID())/1e6, fmt.Sprintf("MB-%s", name))
 		b.ReportMetric(100*float64(processor(b, p.PID())-used[p.PID()])/float64(time.Since(began)), fmt.Sprintf("%%cpu-%s", name))

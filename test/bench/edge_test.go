@@ -19,7 +19,7 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// A round sends this many requests to one side, over this many kept connections.
+// A round sends this many requests to one side, over this many keep-alive connections.
 const (
 	requestsARound = 4000
 	connections    = 16
@@ -29,17 +29,17 @@ const (
 type side struct {
 	pid   int
 	conns []*client
-	rates []float64 // requests a second, by round
+	rates []float64 // requests per second, by round
 	used  time.Duration
 }
 
-// client is one kept connection that always sends the same bytes. The cost of
-// the clients is therefore small, and the same for both sides.
+// client is one keep-alive connection that always sends the same bytes. The cost of the clients is therefore small, and
+// the same for both sides.
 type client struct {
 	conn    net.Conn
 	in      *bufio.Reader
 	request []byte
-	length  int // of the answer's body
+	length  int // length of the response body
 }
 
 func newClient(conn net.Conn, serverName string) (*client, error) {
@@ -53,7 +53,7 @@ func newClient(conn net.Conn, serverName string) (*client, error) {
 
 var errAnswer = errors.New("the answer is not the expected one")
 
-// do makes one request and reads its answer.
+// do sends one request and reads the response.
 func (c *client) do() error {
 	if _, err := c.conn.Write(c.request); err != nil {
 		return err

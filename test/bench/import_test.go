@@ -46,16 +46,16 @@ func definition(operations int) json.RawMessage {
 	return text
 }
 
-// phase is a step of a benchmark. Its processor time, unlike the times, hardly depends on other work
-// on the machine.
+// phase is a step of a benchmark. Its CPU time, unlike its wall-clock time, hardly depends on other load on the
+// machine.
 type phase struct {
 	times     []time.Duration
 	processor time.Duration
 }
 
-// BenchmarkImport imports a definition of 500 operations and deploys it: the time of the import,
-// that of the deployment, and from its acknowledgement until both edges serve it. A definition of
-// 10 MB is refused. Targets: 1 s, none, 100 ms, at once.
+// BenchmarkImport imports a definition of 500 operations and deploys it. It measures the import (target: 1 s), the
+// deployment (no target), and the time from the deployment's acknowledgment until both edges serve it (target: 100 ms).
+// A definition of 10 MB must be rejected immediately.
 func BenchmarkImport(b *testing.B) {
 	needsProc(b)
 	c := cluster(b, 3, 2)

@@ -62,9 +62,9 @@ const (
 // answerTemplate has 20 lines, and renders tenant.Body.
 var answerTemplate = "#set($served = true)##\n" + strings.Repeat("#if($context.stage == 'none')#set($served = false)#end##\n", 18) + `{"served":$served}`
 
-// BenchmarkEdgeLaden compares a POST that needs an API key, is counted and throttled by a
-// usage plan, has a body of 1 KB that is validated, and passes templates of 20 lines in
-// both directions, with a bare server that gives the same answer. Target: half its rate.
+// BenchmarkEdgeLaden compares a POST request that uses many features with a bare server that sends the same response.
+// The request needs an API key, is counted and throttled by a usage plan, has a validated body of 1 KB, and passes
+// through 20-line templates in both directions. The target is half the bare server's rate.
 func BenchmarkEdgeLaden(b *testing.B) {
 	needsProc(b)
 	c := cluster(b, 1, 1)
@@ -121,9 +121,9 @@ func BenchmarkEdgeLaden(b *testing.B) {
 	b.ReportMetric(bare.cost(), "bare-µs-cpu/req")
 }
 
-// BenchmarkEdgeFunction compares the call of a function through an edge with the call of
-// the function's own endpoint and a request that the same edge answers by itself, one after
-// the other. Target: the function adds 100 µs to what the other two take.
+// BenchmarkEdgeFunction measures, one after the other, a function call through an edge, a direct call to the function's
+// endpoint, and a request that the same edge answers by itself. The target is that the first takes 100 µs more than the
+// other two together.
 func BenchmarkEdgeFunction(b *testing.B) {
 	needsProc(b)
 	_, backend := startBare(b, bareBehind)
@@ -146,7 +146,7 @@ func BenchmarkEdgeFunction(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer conn.Close()
-	event := strings.Repeat("x", 2<<10) // as long as an event
+	event := strings.Repeat("x", 2<<10) // This is the size of an event.
 	direct := &client{
 		conn: conn, in: bufio.NewReader(conn), length: len(functionAnswer),
 		request: fmt.Appendf(nil, "POST %s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\n%s", invocations, backend, len(event), event),

@@ -12,7 +12,7 @@ import (
 	"github.com/posternhq/postern/test/clusters"
 )
 
-// patience bounds the preparation of a benchmark, not the measurement.
+// patience is the timeout for a benchmark's setup. It does not apply to the measurement.
 const patience = time.Minute
 
 func TestMain(m *testing.M) {
@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// built is the folder of the binary, if a benchmark needed it.
+// built is the directory of the binary, if a benchmark needed the binary.
 var built string
 
 // binary builds postern once, when a benchmark first needs it.
@@ -77,7 +77,7 @@ func soon(b *testing.B) context.Context {
 	return ctx
 }
 
-// percentile sorts its argument.
+// percentile returns the percentile p of all. It sorts all in place.
 func percentile(all []time.Duration, p float64) time.Duration {
 	if len(all) == 0 {
 		return 0

@@ -9,7 +9,7 @@ import (
 	"github.com/posternhq/postern/test/optional"
 )
 
-// needsProc skips the benchmark on systems that do not report on processes like Linux.
+// needsProc skips the benchmark on systems that lack Linux's process statistics.
 func needsProc(b *testing.B) {
 	b.Helper()
 	if runtime.GOOS != "linux" {
@@ -17,7 +17,7 @@ func needsProc(b *testing.B) {
 	}
 }
 
-// resident is the memory of a process in bytes.
+// resident returns the resident memory of a process, in bytes.
 func resident(b *testing.B, pid int) float64 {
 	b.Helper()
 	now, _ := usage.Resident(pid)
@@ -27,7 +27,7 @@ func resident(b *testing.B, pid int) float64 {
 	return float64(now)
 }
 
-// processor is the processor time that a process has used.
+// processor returns the CPU time that a process has used.
 func processor(b *testing.B, pid int) time.Duration {
 	b.Helper()
 	if now, _ := usage.Resident(pid); now == 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/posternhq/postern/deploy/processes"
 )
 
-// profileEnv, when set, is a folder for CPU profiles of the edges that benchmarks use.
+// profileEnv, when set, names a directory for CPU profiles of the edges that benchmarks use.
 const profileEnv = "POSTERN_BENCH_PROFILE"
 
 // profile takes a CPU profile of a process, for the given number of seconds from now on. The

@@ -9,9 +9,8 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// BenchmarkProgramming measures one change at a time: the time from the request
-// until the barrier reports that both edges decide by it, and the time until
-// the request is acknowledged.
+// BenchmarkProgramming measures one change at a time: the time from the request until the barrier reports that both
+// edges have applied the change, and the time until the request is acknowledged.
 func BenchmarkProgramming(b *testing.B) {
 	c := cluster(b, 3, 2)
 	t, err := tenant.New(soon(b), c)

@@ -50,12 +50,12 @@ func BenchmarkEdgeProxied(b *testing.B) {
 	}
 }
 
-// cost is the processor time of a request in microseconds.
+// cost returns the CPU time per request, in microseconds.
 func (s *side) cost() float64 {
 	return float64(s.used.Microseconds()) / float64(len(s.rates)*requestsARound)
 }
 
-// call changes something at the root resource of the tenant's API.
+// call is a request that modifies the root resource of the tenant's API.
 type call struct {
 	verb, path string
 	in         any
@@ -83,7 +83,7 @@ func deploy(b *testing.B, c *clusters.Cluster, t *tenant.Tenant, stage string, c
 	}
 }
 
-// atEdge returns clients that send a request to an edge: its first line, and the rest after
+// atEdge returns clients that send a request to an edge. line is the request's first line, and rest is the part after
 // the host.
 func atEdge(b *testing.B, c *clusters.Cluster, t *tenant.Tenant, line, rest string) *side {
 	b.Helper()

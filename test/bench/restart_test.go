@@ -13,14 +13,13 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// BenchmarkRestart measures how long `postern dev` takes until it is ready again,
-// after it was stopped, with its deployed APIs. Limits: 1 s with 1,000 of them, 3 s
-// with 10,000.
+// BenchmarkRestart measures how long a stopped `postern dev` with deployed APIs takes to become ready again. The limits
+// are 1 s with 1,000 APIs and 3 s with 10,000.
 func BenchmarkRestart(b *testing.B) {
 	needsProc(b)
 	sizes := []int{1_000, 10_000}
 	if testing.Short() {
-		sizes = sizes[:1] // it takes minutes to make the others
+		sizes = sizes[:1] // Creating the larger sizes takes minutes.
 	}
 	for _, apis := range sizes {
 		b.Run(fmt.Sprintf("apis=%d", apis), func(b *testing.B) {
@@ -41,7 +40,7 @@ func BenchmarkRestart(b *testing.B) {
 	}
 }
 
-// fill makes a cluster with deployed APIs in a data folder, and stops it.
+// fill creates a cluster with deployed APIs in a data directory, and stops the cluster.
 func fill(b *testing.B, data string, apis int) {
 	b.Helper()
 	ready := filepath.Join(b.TempDir(), "ready.json")

@@ -22,8 +22,8 @@ import (
 	"github.com/posternhq/postern/test/optional"
 )
 
-// configuration has 100 resources: an API with 24 paths of a method, an integration and a response
-// each, its deployment and its stage, and an API key.
+// configuration returns a configuration of 100 resources: an API, its deployment, its stage, an API key, and 24 paths
+// that each have a method, an integration and a response.
 func configuration() string {
 	var b strings.Builder
 	b.WriteString(`terraform {
@@ -71,7 +71,7 @@ resource "aws_api_gateway_method" "m" {
 	return b.String()
 }
 
-// recorder passes requests on, and gives the same answers again from memory.
+// recorder forwards requests and can replay the responses from memory.
 type recorder struct {
 	to http.Handler
 
@@ -79,9 +79,9 @@ type recorder struct {
 	replays  bool
 	requests int
 	underWay int
-	since    time.Time                               // when the first of those under way came
-	busy     time.Duration                           // in which a request was under way
-	answers  map[string][]*httptest.ResponseRecorder // by request; the last one is given to all that follow
+	since    time.Time                               // when the first of the requests in flight arrived
+	busy     time.Duration                           // total time during which a request was in flight
+	answers  map[string][]*httptest.ResponseRecorder // by request; the last response is reused for all later repetitions
 	unknown  []string
 }
 
@@ -131,10 +131,10 @@ func (r *recorder) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 	_, _ = w.Write(answer.Body.Bytes())
 }
 
-// BenchmarkTerraform applies a configuration with 100 resources, and compares it with the same
-// apply whose requests are answered at once, from memory. The difference is what Terraform waits for
-// Postern, and should be at most 5 %. One apply differs from the next by more than that, so it
-// takes a dozen of each. Terraform works during most requests, so they are under way for longer.
+// BenchmarkTerraform applies a configuration with 100 resources, and compares that with the same apply when its
+// requests are answered immediately from memory. The difference is the time that Terraform waits for Postern, and
+// should be at most 5%. Applies vary by more than that, so the benchmark runs a dozen of each. Terraform keeps working
+// during most requests, so requests are in flight for longer than it waits.
 func BenchmarkTerraform(b *testing.B) {
 	program, initArgs := optional.Terraform(b)
 	node := "http://" + cluster(b, 3, 1).Nodes[0].API
@@ -163,7 +163,7 @@ func BenchmarkTerraform(b *testing.B) {
 	}
 	apply := func(endpoint string) time.Duration {
 		b.Helper()
-		// Each apply begins with nothing. What the one before made stays in the cluster.
+		// Each apply starts with an empty state. The resources of the previous apply stay in the cluster.
 		if err := os.Remove(filepath.Join(dir, "terraform.tfstate")); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			b.Fatal(err)
 		}

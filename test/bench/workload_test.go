@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/test/reference"
 )
 
-// prepared is a workload ready to be decided.
+// prepared returns a workload that is ready for evaluation.
 func prepared(t *testing.T, name string) (*workload.Workload, *policy.Program, []*policy.Request) {
 	t.Helper()
 	w, err := workload.New(name)
@@ -32,14 +32,14 @@ func prepared(t *testing.T, name string) (*workload.Workload, *policy.Program, [
 	return w, prog, requests
 }
 
-// TestWorkloadsAreWhatTheySay: queries are distinct, about half of them are
-// allowed, and together they cover every statement.
+// TestWorkloadsAreWhatTheySay checks that the queries are distinct, that about half of them are allowed, and that
+// together they cover every statement.
 func TestWorkloadsAreWhatTheySay(t *testing.T) {
 	for _, name := range workload.Names() {
 		t.Run(name, func(t *testing.T) {
 			w, prog, requests := prepared(t, name)
 			doc := prog.Document()
-			if name == "W1" || name == "W2" { // the others are longer than an API's policy may be
+			if name == "W1" || name == "W2" { // The other workloads exceed the size limit of an API's policy.
 				if problems, warnings := doc.Validate(policy.PrivateResourcePolicy); len(problems)+len(warnings) > 0 {
 					t.Errorf("a policy that nobody would save: %v %v", problems, warnings)
 				}
@@ -67,7 +67,7 @@ func TestWorkloadsAreWhatTheySay(t *testing.T) {
 					silent++
 				}
 			}
-			// Of 10,000 statements 5,000 allowed queries can't hit all.
+			// 5,000 allowed queries cannot hit all of 10,000 statements.
 			if limit := max(0, len(decides)-len(requests)/4); silent > limit {
 				t.Errorf("%d of %d statements decide nothing", silent, len(decides))
 			}
@@ -122,7 +122,7 @@ func TestWorkloadNames(t *testing.T) {
 	}
 }
 
-// TestWorkloadsAreRepeatable: different runs measure the same queries.
+// TestWorkloadsAreRepeatable checks that different runs measure the same queries.
 func TestWorkloadsAreRepeatable(t *testing.T) {
 	a, _, _ := prepared(t, "W2")
 	b, _, _ := prepared(t, "W2")

@@ -42,11 +42,10 @@ func metrics(b *testing.B, p *processes.Process) map[string]float64 {
 	return sums
 }
 
-// BenchmarkWrites: 200 clients change descriptions through the AWS front of
-// three nodes, either each its own API or all the same one. A write is
-// acknowledged once it is on the disks of a majority. The number of fsyncs for
-// each write shows the group commit. The line "raw" is the disk alone: 4 KB
-// writes, each followed by an fsync.
+// BenchmarkWrites has 200 clients change descriptions through the AWS API listeners of three nodes. Either each client
+// changes its own API, or all change the same API. A write is acknowledged once it is on the disks of a majority. The
+// number of fsyncs per write shows the effect of group commit. The line "raw" measures the disk alone: 4 KB writes,
+// each followed by an fsync.
 func BenchmarkWrites(b *testing.B) {
 	c := cluster(b, 3, 1)
 	client := &http.Client{Timeout: patience, Transport: &http.Transport{MaxIdleConnsPerHost: writers}}

@@ -15,9 +15,8 @@ import (
 	"github.com/posternhq/postern/internal/channel"
 )
 
-// broadcast is the least that a server can do to distribute configuration by gRPC: it
-// sends bytes that it was given to all its streams, which answer each message, and knows
-// nothing of their meaning. What it takes is the limit of the machine and of grpc-go.
+// broadcast is the minimal server that distributes configuration over gRPC. It sends opaque bytes to all of its
+// streams, and the clients respond to each message. Its cost is the lower bound set by the machine and by grpc-go.
 type broadcast struct {
 	mu      sync.Mutex
 	version uint64
@@ -27,7 +26,7 @@ type broadcast struct {
 
 func newBroadcast() *broadcast { return &broadcast{} }
 
-// answerSize is about that of an edge's acknowledgement.
+// answerSize is roughly the size of an edge's acknowledgment.
 const answerSize = 32
 
 const bareMethod = "/bare.Broadcast/Subscribe"
@@ -56,7 +55,7 @@ func (b *broadcast) serve(stream grpc.ServerStream) error {
 	b.mu.Lock()
 	b.streams = append(b.streams, stream)
 	b.mu.Unlock()
-	for stream.RecvMsg(nil) == nil { // answers
+	for stream.RecvMsg(nil) == nil { // Discard the responses.
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -64,8 +63,8 @@ func (b *broadcast) serve(stream grpc.ServerStream) error {
 	return nil
 }
 
-// set implements content: /first has the messages that new streams receive, each with its
-// length before it, and /change the message that all streams receive now.
+// set implements content. The body of /first contains the length-prefixed messages that new streams receive. The body
+// of /change is a message that is sent to all streams immediately.
 func (b *broadcast) set(what string, _ int, body []byte) (uint64, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -80,7 +79,7 @@ func (b *broadcast) set(what string, _ int, body []byte) (uint64, error) {
 			}
 			message := body[n:][:size]
 			body = body[n:][size:]
-			version := uint64(0) // what is incomplete has none
+			version := uint64(0) // Only the last message of an update carries the version.
 			if len(body) == 0 {
 				version = b.version
 			}
@@ -92,7 +91,7 @@ func (b *broadcast) set(what string, _ int, body []byte) (uint64, error) {
 		for part := range slices.Chunk(b.streams, len(b.streams)/runtime.GOMAXPROCS(0)+1) {
 			sending.Go(func() {
 				for _, s := range part {
-					_ = s.SendMsg(message) // a stream that has ended doesn't count
+					_ = s.SendMsg(message) // Ignore streams that have closed.
 				}
 			})
 		}
@@ -114,13 +113,13 @@ func readNumbered(head []byte) (version uint64, updates bool, err error) {
 	return version, version > 0, nil
 }
 
-// bareOptions are those with which Postern serves edges, too.
+// bareOptions are the server options that Postern also uses to serve edges.
 var bareOptions = []grpc.ServerOption{
 	grpc.ForceServerCodecV2(asIs{}), grpc.ReadBufferSize(8 << 10),
 	grpc.StaticStreamWindowSize(channel.Window), grpc.StaticConnWindowSize(channel.Window),
 }
 
-// asIs sends bytes and ignores what it receives.
+// asIs is a codec that sends bytes unchanged and discards received messages.
 type asIs struct{}
 
 func (asIs) Name() string                         { return "as-is" }
@@ -129,7 +128,7 @@ func (asIs) Marshal(v any) (mem.BufferSlice, error) {
 	return mem.BufferSlice{mem.SliceBuffer(v.([]byte))}, nil
 }
 
-// bare is that server as a source of configuration. It sends the same bytes as Postern.
+// bare is the broadcast server as a source of configuration. It sends the same bytes as Postern.
 type bare struct {
 	*served
 	like   *postern
@@ -138,7 +137,7 @@ type bare struct {
 
 func (b *bare) name() string { return "bare" }
 
-// fill takes over what Postern, which has n APIs, sends to a new edge, and after a change.
+// fill copies the messages that Postern, with n APIs, sends to a new edge and after a change.
 func (b *bare) fill(ctx context.Context, n int) error {
 	if b.filled == n {
 		return nil
@@ -164,7 +163,7 @@ func (b *bare) join(_ string, n int) (edges, error) {
 	return watch(n, []string{b.address}, b.tls, protocol{
 		method: bareMethod, first: []byte{0}, read: readNumbered,
 		answer: func(int) ([]byte, error) { return make([]byte, answerSize), nil },
-		// Like edges of Postern, which has three nodes.
+		// Delay responses as the edges of a three-node Postern cluster do.
 		answerAfter: time.Duration(n/3) * 60 * time.Microsecond,
 	}), nil
 }

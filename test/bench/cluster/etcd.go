@@ -18,15 +18,14 @@ import (
 	"github.com/posternhq/postern/internal/freeport"
 )
 
-// etcd is a cluster of three members with etcd's default settings. Clients that write use
-// no TLS, as those of Postern. Its members use it among each other as Postern's nodes do, and
-// its watchers as edges do.
+// etcd is a three-member cluster with etcd's default settings. TLS is used as in Postern: members use it among each
+// other and watchers use it as edges do, but writing clients do not.
 type etcd struct {
 	members []*member
-	clients []*clientv3.Client // one a member
-	tls     *tls.Config        // of watchers
+	clients []*clientv3.Client // one per member
+	tls     *tls.Config        // for watchers
 
-	filled, changes int // keys for APIs, and changes of them
+	filled, changes int // numbers of API keys written and of changes to those keys
 }
 
 type member struct {
@@ -76,7 +75,8 @@ func startEtcd(ctx context.Context, l *lab) (_ *etcd, err error) {
 			return nil, err
 		}
 		e.members = append(e.members, m)
-		// One that retries nothing by itself would need another API; writes are idempotent.
+		// A client without automatic retries would need a different API. Retries are harmless, because the writes are
+		// idempotent.
 		c, err := clientv3.New(clientv3.Config{Endpoints: []string{"http://" + m.client}, Logger: zap.NewNop()})
 		if err != nil {
 			return nil, err
@@ -128,7 +128,7 @@ func (m *member) start() error {
 }
 
 func (m *member) kill() {
-	_ = m.cmd.Process.Kill() // it may have ended
+	_ = m.cmd.Process.Kill() // The process may already have exited.
 	_ = m.cmd.Wait()
 }
 
@@ -150,8 +150,8 @@ func (e *etcd) close() {
 	}
 }
 
-// writeSize is the size of the value that a put has: what a changed description adds
-// to Postern's log, the API's record and its audit event.
+// writeSize is the size of the value in a put. It matches what changing a description adds to Postern's log: the API's
+// record and its audit event.
 const writeSize = 450
 
 func (e *etcd) writers(_ context.Context, _ string, clients int) (writes []func(context.Context) error, close func(), err error) {
@@ -219,7 +219,7 @@ func (e *etcd) start(ctx context.Context, member int) error {
 	}
 }
 
-// syncs counts those of the write-ahead log and of the key-value store.
+// syncs counts the disk syncs of the write-ahead log and of the key-value store.
 func (e *etcd) syncs(ctx context.Context) (sum float64, err error) {
 	for _, m := range e.members {
 		all, err := metrics(ctx, m.client)

@@ -53,8 +53,8 @@ func (e *etcd) join(_ string, n int) (edges, error) {
 	return watch(n, addresses, e.tls, protocol{method: "/etcdserverpb.Watch/Watch", first: first, read: readWatch}), nil
 }
 
-// readWatch returns the revision in a WatchResponse. Those that say that a watch was
-// created are short and have no events.
+// readWatch returns the revision in a WatchResponse. Responses that confirm the creation of a watch are short and
+// contain no events.
 func readWatch(head []byte) (revision uint64, updates bool, err error) {
 	number, kind, n := protowire.ConsumeTag(head)
 	header, size := protowire.ConsumeBytes(head[max(n, 0):])

@@ -12,9 +12,9 @@ const (
 	terms     = "terms"
 )
 
-// measureFailover kills leaders. The time is that from SIGKILL to the first acknowledged
-// write that began after it, through one of the other nodes. A new leader needs one term;
-// more mean that candidates failed or that nodes held elections while they had a leader.
+// measureFailover kills leaders. It measures the time from SIGKILL to the first acknowledged write that began afterward
+// through one of the other nodes. Electing a new leader takes one term. More terms mean that candidates failed or that
+// nodes held elections while they had a leader.
 func measureFailover(ctx context.Context, l *lab, o options) (*table, error) {
 	all, err := l.contenders(ctx)
 	if err != nil {
@@ -60,7 +60,7 @@ func failover(ctx context.Context, c contender, kill int) (turn, error) {
 	for {
 		limit := patience
 		if _, ok := c.(*etcd); ok {
-			limit = 200 * time.Millisecond // it reports only after 7 s that the killed leader lost a write
+			limit = 200 * time.Millisecond // etcd takes 7 s to report that the killed leader lost a write.
 		}
 		attempt, cancel := context.WithTimeout(ctx, limit)
 		err := c.write(attempt, other)

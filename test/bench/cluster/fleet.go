@@ -19,43 +19,43 @@ type source interface {
 	pids() []int
 	// fill adds APIs until there are n.
 	fill(ctx context.Context, n int) error
-	// next prepares the change of an API's policy. The returned function makes it, by one
-	// write, and returns the version.
+	// next prepares a change to an API's policy. The returned function applies the change in one write and returns the
+	// version.
 	next(ctx context.Context) (change func(context.Context) (version uint64, err error), err error)
 	// join starts new edges, whose ids have the prefix.
 	join(prefix string, n int) (edges, error)
 }
 
-// edges are many edges of one source. They run in this process and neither verify nor
-// compile what they receive: on machines of their own they would do it side by side.
+// edges is a set of edges of one source. The edges run in this process and neither verify nor compile what they
+// receive, because real edges would do that in parallel on their own machines.
 type edges interface {
-	// Await waits until all have a version, and returns when the first and the last one
-	// received it.
+	// Await waits until all edges have a version, and returns the times at which the first and the last edge received
+	// it.
 	Await(ctx context.Context, version uint64) (first, last time.Time, err error)
-	// updates is how many complete updates all of them have received so far.
+	// updates returns the total number of complete updates that the edges have received.
 	updates() int64
-	// ended is how many streams ended and were opened again.
+	// ended returns the number of streams that closed and were reopened.
 	ended() int64
 	Close()
 }
 
-// protocol is how the edges of a peer talk with it.
+// protocol describes how edges communicate with a peer.
 type protocol struct {
 	method string
 	first  []byte
-	// read returns the version in a message, of which it receives the first bytes, and
-	// whether it updates the edge; answer returns what the edge answers to its nth message.
+	// read takes the first bytes of a message and returns the message's version and whether it updates the edge. answer
+	// returns the edge's response to its nth message.
 	read   func(head []byte) (version uint64, updates bool, err error)
 	answer func(n int) ([]byte, error)
-	// answerAfter is how long an edge waits with its answers.
+	// answerAfter is how long an edge delays its responses.
 	answerAfter time.Duration
 }
 
-// headSize is enough for what read looks at.
+// headSize is the number of leading bytes that read needs.
 const headSize = 128
 
-// watchers are the edges of a peer of Postern. They have the same client as Postern's
-// edges, so a comparison shows the servers.
+// watchers are the edges of one of Postern's peers. They use the same client as Postern's edges, so a comparison
+// measures only the servers.
 type watchers struct {
 	protocol protocol
 	ctx      context.Context

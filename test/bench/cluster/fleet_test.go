@@ -47,7 +47,7 @@ func TestLastWatcher(t *testing.T) {
 	at := time.Now()
 	w := &watchers{all: []*watcher{
 		{versions: []version{{1, at}, {2, at.Add(time.Second)}, {3, at.Add(2 * time.Second)}}},
-		{versions: []version{{1, at}, {3, at.Add(3 * time.Second)}}}, // it received two changes at once
+		{versions: []version{{1, at}, {3, at.Add(3 * time.Second)}}}, // This edge received two changes at once.
 	}}
 	first, last, err := w.Await(t.Context(), 2)
 	if err != nil || !first.Equal(at.Add(time.Second)) || !last.Equal(at.Add(3*time.Second)) {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// group is a number of edges at one source.
+// group is a set of edges connected to one source.
 type group struct {
 	source source
 	edges  edges
@@ -26,7 +26,7 @@ func (l *lab) join(s source, n int) (*group, error) {
 	return &group{s, all, names}, nil
 }
 
-// prefix is that of the next edges' ids.
+// prefix returns the ID prefix of the edges that join next.
 func (l *lab) prefix() string { return fmt.Sprintf("e%d-", l.joined) }
 
 // nextEdges returns the ids of the n edges that join next.
@@ -37,8 +37,8 @@ func (l *lab) nextEdges(n int) (all []string) {
 	return all
 }
 
-// await returns when the last edge received a version. All have one from 1 on once they are
-// complete.
+// await returns the time at which the last edge received a version. Every edge has version 1 or later once its initial
+// sync is complete.
 func (g *group) await(ctx context.Context, version uint64) (time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -49,7 +49,7 @@ func (g *group) await(ctx context.Context, version uint64) (time.Time, error) {
 	return last, err
 }
 
-// dissolve ends edges, and removes them from a cluster that remembers them.
+// dissolve stops the edges and removes them from any cluster that keeps records of them.
 func dissolve(ctx context.Context, all []*group) (err error) {
 	for _, g := range all {
 		g.edges.Close()

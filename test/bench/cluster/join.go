@@ -33,7 +33,7 @@ func parseJoins(list string) (all []joining, err error) {
 	return all, nil
 }
 
-// measureJoin measures how long it takes until many new edges have everything.
+// measureJoin measures how long many new edges take to receive the complete configuration.
 func measureJoin(ctx context.Context, l *lab, o options) (*table, error) {
 	t := &table{Title: "New edges that join at the same time, until the last one is complete", Columns: []string{lastJoined, perEdge, updates, peak, elections, broken, timesBare}}
 	for _, j := range o.joins {
@@ -45,7 +45,7 @@ func measureJoin(ctx context.Context, l *lab, o options) (*table, error) {
 		for round := range o.rounds {
 			for _, s := range all {
 				if _, ok := s.(*etcd); ok {
-					continue // its clients read and then watch, which is another protocol
+					continue // etcd's clients read and then watch, which is a different protocol.
 				}
 				fmt.Fprintf(l.stderr, "join, round %d of %d: %s, %s\n", round+1, o.rounds, kind, s.name())
 				figures, err := l.measureJoin(ctx, s, j)
@@ -68,7 +68,7 @@ func (l *lab) measureJoin(ctx context.Context, s source, j joining) (turn, error
 	figures := turn{}
 	p, ours := s.(*postern)
 	if ours {
-		// Their certificates don't count.
+		// Create the edges' certificates first, so that this is not measured.
 		if err := p.certify(l.nextEdges(j.edges)); err != nil {
 			return nil, err
 		}

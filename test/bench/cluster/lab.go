@@ -18,10 +18,10 @@ import (
 	"github.com/posternhq/postern/internal/pki"
 )
 
-// patience bounds what is done before a measurement and between two of them.
+// patience is the timeout for setup work before and between measurements.
 const patience = 5 * time.Minute
 
-// lab has the folder and the binaries of a run.
+// lab holds the directory and the binaries of a run.
 type lab struct {
 	dir    string
 	stderr io.Writer
@@ -33,9 +33,9 @@ type lab struct {
 	client        *tls.Config
 
 	running []contender
-	peers   []servedSource // of the distribution of configuration, besides etcd
-	apis    int            // the most that the sources have
-	joined  int            // groups of edges
+	peers   []servedSource // peers for configuration distribution, other than etcd
+	apis    int            // the largest number of APIs in any source
+	joined  int            // number of edge groups that have joined
 }
 
 func newLab(ctx context.Context, o options, stderr io.Writer) (*lab, error) {
@@ -74,10 +74,10 @@ func (l *lab) close() {
 	os.RemoveAll(l.dir)
 }
 
-// data is the folder for the data of servers.
+// data returns the directory for the servers' data.
 func (l *lab) data() string { return filepath.Join(l.dir, "data") }
 
-// end ends all servers. The next experiment starts new ones.
+// end stops all servers. The next experiment starts new servers.
 func (l *lab) end() {
 	for _, c := range l.running {
 		c.close()
@@ -89,7 +89,7 @@ func (l *lab) end() {
 	os.RemoveAll(l.data())
 }
 
-// build builds a package of the module in a folder, once, and returns the binary.
+// build builds a package of the module in the given directory, at most once, and returns the path of the binary.
 func (l *lab) build(ctx context.Context, name, module, pkg string) (string, error) {
 	if binary := l.built[name]; binary != "" {
 		return filepath.Abs(binary)
@@ -103,20 +103,20 @@ func (l *lab) build(ctx context.Context, name, module, pkg string) (string, erro
 	return binary, nil
 }
 
-// contender is a cluster of three processes that takes part.
+// contender is a three-process cluster under comparison.
 type contender interface {
 	writable
-	// leader returns which process leads.
+	// leader returns the index of the leader process.
 	leader(ctx context.Context) (int, error)
 	// write makes one durable write through a process.
 	write(ctx context.Context, through int) error
-	// kill ends a process like a crash. start returns once it is ready again.
+	// kill terminates a process as a crash would. start returns once the process is ready again.
 	kill(process int) error
 	start(ctx context.Context, process int) error
 	close()
 }
 
-// contenders starts Postern, the base if there is one, and etcd, unless they run.
+// contenders starts Postern, the base binary if there is one, and etcd, unless they are already running.
 func (l *lab) contenders(ctx context.Context) (all []contender, err error) {
 	if len(l.running) > 0 {
 		return l.running, nil

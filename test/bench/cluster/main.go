@@ -1,11 +1,9 @@
-// Cluster compares a Postern cluster of real processes with its peers: etcd for
-// durable writes, failover and watches, and go-control-plane for the
-// distribution of configuration to many edges. All take turns of some seconds,
-// so that other work on the machine affects all of them.
+// Cluster compares a Postern cluster of real processes with its peers: etcd for durable writes, failover and watches,
+// and go-control-plane for the distribution of configuration to many edges. The contenders take turns of a few seconds,
+// so that other load on the machine affects all of them.
 //
-// Cluster is a separate module, so that the servers it compares with never enter
-// the product's go.mod. With -base it also measures a second Postern binary,
-// such as one without a change.
+// Cluster is a separate module, so that the servers it compares with never enter the product's go.mod. With -base, it
+// also measures a second Postern binary, such as a build without the change under test.
 package main
 
 import (
@@ -60,7 +58,7 @@ type options struct {
 	dir     string
 }
 
-// allPeers are those that -peers can choose from.
+// allPeers lists the valid values of -peers.
 var allPeers = []string{"etcd", "go-control-plane", "bare"}
 
 // experiment measures one row of the promises.
@@ -169,7 +167,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		t.summarize()
 		r.Tables = append(r.Tables, t)
 		if *output == "text" {
-			// Whoever waits for minutes sees each table when it is complete.
+			// A run takes minutes, so print each table as soon as it is complete.
 			if err := t.print(stdout); err != nil {
 				return err
 			}
@@ -188,7 +186,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	return err
 }
 
-// numbers parses positive numbers with commas between them.
+// numbers parses a comma-separated list of positive numbers.
 func numbers(list string) (all []int, err error) {
 	for text := range strings.SplitSeq(list, ",") {
 		n, err := strconv.Atoi(text)

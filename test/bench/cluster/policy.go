@@ -15,16 +15,16 @@ const (
 	lastEdge = "last edge ms"
 	perEdge  = "CPU µs/edge"
 	updates  = "updates/edge"
-	known    = "known ms" // until the cluster knows that the last edge has it
+	known    = "known ms" // time until the cluster knows that the last edge has the change
 )
 
 const (
 	// settle is the time after which a change has no further effects.
 	settle = 100 * time.Millisecond
-	// bigForXDS limits the resources of all edges together. Above it, go-control-plane
-	// takes gigabytes and minutes.
+	// bigForXDS limits the total number of resources over all edges. Above this limit, go-control-plane needs gigabytes
+	// of memory and minutes of time.
 	bigForXDS = 2_000_000
-	// oneMessage leaves room for edges that connect again and receive another.
+	// oneMessage is slightly above 1 to allow for edges that reconnect and receive a second message.
 	oneMessage = 1.05
 )
 
@@ -34,8 +34,8 @@ type servedSource interface {
 	close()
 }
 
-// sources starts all that distribute configuration, unless they run. APIs are never
-// removed, so those that have more than a case needs are replaced.
+// sources starts all configuration sources that are not already running. APIs are never removed, so a source with more
+// APIs than the case needs is replaced.
 func (l *lab) sources(ctx context.Context, apis int) (all []source, err error) {
 	if l.apis > apis {
 		l.end()
@@ -51,7 +51,7 @@ func (l *lab) sources(ctx context.Context, apis int) (all []source, err error) {
 	if l.peers == nil {
 		for _, kind := range l.o.peers {
 			if kind == "etcd" {
-				continue // it runs already
+				continue // The source is already running.
 			}
 			s, err := startServed(ctx, l, kind)
 			if err != nil {
@@ -112,7 +112,7 @@ func measurePolicy(ctx context.Context, l *lab, o options) (*table, error) {
 	return t, nil
 }
 
-// flat promises that a case takes no more than a fifth longer than another.
+// flat adds the goal that a case takes at most 20% longer than the base case.
 func (t *table) flat(what, kind, base string) {
 	t.goals = append(t.goals, func() {
 		if a, b := t.row(kind, "postern"), t.row(base, "postern"); a != nil && b != nil {
@@ -121,7 +121,7 @@ func (t *table) flat(what, kind, base string) {
 	})
 }
 
-// fleets opens edges at all sources, and waits until they are complete.
+// fleets connects edges to all sources and waits until the edges have the complete configuration.
 func (l *lab) fleets(ctx context.Context, all []source, apis, edges int) (fleets []*group, err error) {
 	for _, s := range all {
 		if _, ok := s.(xds); ok && apis*edges > bigForXDS {
@@ -143,7 +143,7 @@ func (l *lab) fleets(ctx context.Context, all []source, apis, edges int) (fleets
 	return fleets, nil
 }
 
-// changes makes some changes one after another.
+// changes applies n changes one after another.
 func (f *group) changes(ctx context.Context, n int) (turn, error) {
 	var took, confirmed []time.Duration
 	messages, used := int64(0), time.Duration(0)

@@ -89,8 +89,7 @@ func (p *postern) create(ctx context.Context, n int) error {
 	}, func() {})
 }
 
-// writers returns clients that change the description of an API each. They are spread
-// over the nodes.
+// writers returns clients that each change the description of one API. The clients are spread over the nodes.
 func (p *postern) writers(ctx context.Context, front string, clients int) (writes []func(context.Context) error, close func(), err error) {
 	if err := p.create(ctx, clients); err != nil {
 		return nil, nil, err

@@ -70,7 +70,7 @@ func (p *postern) setPolicy(ctx context.Context, i, version int) error {
 	return err
 }
 
-// inParallel calls do for each number below n, from 64 goroutines, and then done.
+// inParallel calls do for each number below n, from 64 goroutines. If all calls succeed, it then calls done.
 func inParallel(n int, do func(int) error, done func()) error {
 	var workers sync.WaitGroup
 	errs := make(chan error, 64)
@@ -141,7 +141,7 @@ func (p *postern) identity(id string) (*pki.Identity, error) {
 	return p.identities[id], nil
 }
 
-// certify makes the certificates of edges that join later.
+// certify creates the certificates of edges that join later.
 func (p *postern) certify(ids []string) error {
 	for _, id := range ids {
 		if _, err := p.identity(id); err != nil {
@@ -180,7 +180,7 @@ func (p *postern) dismiss(ctx context.Context, ids []string) error {
 	}, func() {})
 }
 
-// record returns the messages that a new edge receives, and the one after a change.
+// record returns the messages that a new edge receives, and the message that it receives after a change.
 func (p *postern) record(ctx context.Context) (first [][]byte, change []byte, err error) {
 	const id = "recorder"
 	identity, err := p.identity(id)

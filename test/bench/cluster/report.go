@@ -27,7 +27,7 @@ type table struct {
 	Columns []string `json:"columns"`
 	Rows    []*row   `json:"rows"`
 	Goals   []goal   `json:"goals"`
-	goals   []func() // compute Goals once all turns are there
+	goals   []func() // functions that compute Goals after all turns have been recorded
 }
 
 // row is one contender in one case. Its figures are the medians of its turns.
@@ -38,7 +38,7 @@ type row struct {
 	Turns  []turn `json:"turns"`
 }
 
-// turn has the figures of one turn by column.
+// turn holds the figures of one turn, by column.
 type turn map[string]float64
 
 // goal is a figure with its limit.
@@ -46,7 +46,7 @@ type goal struct {
 	What  string  `json:"what"`
 	Value float64 `json:"value"`
 	Limit float64 `json:"limit"`
-	Least bool    `json:"at_least"` // Limit is the lowest good value, else the highest
+	Least bool    `json:"at_least"` // Limit is a minimum if true and a maximum otherwise
 	Met   bool    `json:"met"`
 }
 
@@ -80,13 +80,13 @@ func atMost(v float64) limit  { return limit{v, false} }
 
 func (t *table) goal(what string, value float64, l limit) {
 	if math.IsNaN(value) || math.IsInf(value, 0) {
-		return // one of them was not measured
+		return // One of the two was not measured.
 	}
 	t.Goals = append(t.Goals, goal{what, value, l.value, l.least, l.least && value >= l.value || !l.least && value <= l.value})
 }
 
-// ratio promises a figure of a contender divided by that of a peer: the median over
-// the rounds, in each of which both had a turn.
+// ratio adds a goal for a contender's figure divided by a peer's figure. The goal applies to the median over the
+// rounds; both have a turn in every round.
 func (t *table) ratio(what, kind, column, who, peer string, l limit) {
 	t.goals = append(t.goals, func() {
 		a, b := t.row(kind, who), t.row(kind, peer)
@@ -101,7 +101,7 @@ func (t *table) ratio(what, kind, column, who, peer string, l limit) {
 	})
 }
 
-// figure promises the median of a contender's figure.
+// figure adds a goal for the median of a contender's figure.
 func (t *table) figure(what, kind, column, who string, l limit) {
 	t.goals = append(t.goals, func() {
 		if r := t.row(kind, who); r != nil {
@@ -110,7 +110,7 @@ func (t *table) figure(what, kind, column, who string, l limit) {
 	})
 }
 
-// worst promises the highest of a contender's figures.
+// worst adds a goal for the highest of a contender's figures.
 func (t *table) worst(what, kind, column, who string, l limit) {
 	t.goals = append(t.goals, func() {
 		if r := t.row(kind, who); r != nil {
@@ -123,7 +123,7 @@ func (t *table) worst(what, kind, column, who string, l limit) {
 // server in the same round.
 const timesBare = "times bare"
 
-// compare fills timesBare, if the table has it and the bare server took part.
+// compare fills in the timesBare column, if the table has that column and the bare server was measured.
 func (t *table) compare() {
 	if !slices.Contains(t.Columns, timesBare) {
 		return
@@ -177,7 +177,7 @@ func median(values []float64) float64 {
 	return sorted[len(sorted)/2]
 }
 
-// percentile sorts its argument.
+// percentile returns the percentile p of all. It sorts all in place.
 func percentile(all []time.Duration, p float64) time.Duration {
 	if len(all) == 0 {
 		return 0
@@ -188,7 +188,7 @@ func percentile(all []time.Duration, p float64) time.Duration {
 
 func ms(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
-// number prints three digits, or all before the point.
+// number formats v with three digits, or with all digits before the decimal point if there are more.
 func number(v float64) string {
 	switch size := math.Abs(v); {
 	case v == math.Trunc(v) || size >= 100:

@@ -8,14 +8,14 @@ import (
 
 func TestGoals(t *testing.T) {
 	tab := &table{Title: "Writes", Columns: []string{perSecond, p50}}
-	// A disturbance that affects both in one round does not change the ratio.
+	// A disturbance that affects both contenders in one round does not change the ratio.
 	for i, rate := range []float64{300, 30, 330} {
 		tab.add("64 clients", "postern", turn{perSecond: rate, p50: 1000 / rate})
 		tab.add("64 clients", "etcd", turn{perSecond: []float64{100, 10, 100}[i]})
 	}
 	tab.ratio("rate", "64 clients", perSecond, "postern", "etcd", atLeast(2))
-	tab.ratio("rate", "1 client", perSecond, "postern", "etcd", atLeast(2)) // nobody measured it
-	tab.ratio("p50", "64 clients", p50, "postern", "etcd", atMost(1))       // etcd has none
+	tab.ratio("rate", "1 client", perSecond, "postern", "etcd", atLeast(2)) // This case was not measured.
+	tab.ratio("p50", "64 clients", p50, "postern", "etcd", atMost(1))       // etcd has no such figure.
 	tab.figure("p50", "64 clients", p50, "postern", atMost(4))
 	tab.summarize()
 	if len(tab.Goals) != 2 || tab.Goals[0] != (goal{"rate, times etcd", 3, 2, true, true}) || !tab.Goals[1].Met || tab.Goals[1].Value != 1000./300 {

@@ -18,7 +18,7 @@ const (
 	memory     = "MB/process"
 )
 
-// measureRestart kills all nodes at once and starts them again, then leaves them alone.
+// measureRestart kills all nodes at once, restarts them, and then measures them while idle.
 func measureRestart(ctx context.Context, l *lab, o options) (*table, error) {
 	all, err := l.contenders(ctx)
 	if err != nil {
@@ -67,13 +67,13 @@ func restart(ctx context.Context, c contender, idle time.Duration) (turn, error)
 		return nil, err
 	}
 	figures := turn{untilWrite: time.Since(began).Seconds(), restartCPU: usage.Processor(c.pids()...).Seconds()}
-	time.Sleep(2 * time.Second) // what follows a start is not idleness
+	time.Sleep(2 * time.Second) // Do not count the work after startup as idle load.
 	before := make([]time.Duration, 3)
 	for i, pid := range c.pids() {
 		before[i] = usage.Processor(pid)
 	}
 	began = time.Now()
-	time.Sleep(max(idle, 3*time.Second)) // a hundredth of a core is 3 ticks of the system's clock
+	time.Sleep(max(idle, 3*time.Second)) // In 3 s, 1% of a core is 3 ticks of the system clock.
 	for i, pid := range c.pids() {
 		share := 100 * float64(usage.Processor(pid)-before[i]) / float64(time.Since(began))
 		figures[idleCPU] += share / 3

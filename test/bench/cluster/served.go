@@ -24,14 +24,14 @@ import (
 // content is what a server in a process of this program distributes to edges.
 type content interface {
 	register(*grpc.Server)
-	// set changes the content, and returns its version. What and n are the path and the
-	// parameter of a POST to the second address, and body is its body.
+	// set changes the content and returns its version. The arguments what, n and body are the path, the parameter and
+	// the body of a POST request to the control address.
 	set(what string, n int, body []byte) (version uint64, err error)
 }
 
-// serveAs serves one kind of content until ctx ends, or standard input. The settings are
-// the kind, two addresses, the files of its certificate, and what the kind needs besides.
-// The first address is that of gRPC, with TLS for edges.
+// serveAs serves one kind of content until ctx is done or standard input closes. The settings are the kind, two
+// addresses, the certificate files, and any further arguments for that kind. The first address serves gRPC to edges
+// over TLS.
 func serveAs(ctx context.Context, settings []string) error {
 	if len(settings) < 6 {
 		return errUsage
@@ -91,11 +91,11 @@ func serveAs(ctx context.Context, settings []string) error {
 	}
 }
 
-// served is that server as a process.
+// served is a child process that runs serveAs.
 type served struct {
 	address, control string
 	cmd              *exec.Cmd
-	tls              *tls.Config // of its edges
+	tls              *tls.Config // for the server's edges
 	filled           int
 }
 
@@ -115,7 +115,7 @@ func startServed(ctx context.Context, l *lab, kind string) (*served, error) {
 	return s, nil
 }
 
-// launch starts the process with its two addresses, and what its kind needs besides.
+// launch starts the process with its two addresses and any further arguments for its kind.
 func launch(l *lab, kind, address, control string, more ...string) (*served, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -131,7 +131,7 @@ func launch(l *lab, kind, address, control string, more ...string) (*served, err
 	return s, s.cmd.Start()
 }
 
-// ready returns once the process answers.
+// ready returns once the process responds.
 func (s *served) ready(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -171,6 +171,6 @@ func (s *served) post(ctx context.Context, what string, n int, body []byte) (ver
 func (s *served) pids() []int { return []int{s.cmd.Process.Pid} }
 
 func (s *served) close() {
-	_ = s.cmd.Process.Kill() // it may have ended
+	_ = s.cmd.Process.Kill() // The process may already have exited.
 	_ = s.cmd.Wait()
 }

@@ -19,9 +19,8 @@ const (
 	syncs     = "fsyncs/write"
 )
 
-// measureWrites compares durable writes. A write is acknowledged once it is on the disks
-// of a majority. Clients are spread over the nodes and share one connection a node,
-// except that HTTP/1.1 needs one a client.
+// measureWrites compares durable writes. A write is acknowledged once it is on the disks of a majority. Clients are
+// spread over the nodes and share one connection per node, except that HTTP/1.1 needs one connection per client.
 func measureWrites(ctx context.Context, l *lab, o options) (*table, error) {
 	running, err := l.contenders(ctx)
 	if err != nil {
@@ -38,7 +37,7 @@ func measureWrites(ctx context.Context, l *lab, o options) (*table, error) {
 				for _, front := range o.fronts {
 					kind, who := writesBy(clients), c.name()
 					if _, ours := c.(*postern); !ours && front != o.fronts[0] {
-						continue // it has one interface
+						continue // etcd has only one interface.
 					} else if ours && front == "aws" {
 						who += ", AWS front"
 					}
@@ -75,9 +74,9 @@ type writable interface {
 	// writers returns a function for each client, which makes one durable write. Each
 	// client changes its own record.
 	writers(ctx context.Context, front string, clients int) (writes []func(context.Context) error, close func(), err error)
-	// syncs returns how often its processes have synchronized files with the disk.
+	// syncs returns the number of times that the processes have synced files to disk.
 	syncs(ctx context.Context) (float64, error)
-	// term returns the newest term: each election has a new one.
+	// term returns the newest term. Each election starts a new term.
 	term(ctx context.Context) (float64, error)
 }
 
@@ -88,7 +87,7 @@ func writeTurn(ctx context.Context, c writable, front string, clients int, lengt
 		return nil, err
 	}
 	defer done()
-	// The first ones open the connections.
+	// The first writes open the connections.
 	if _, err := writeUntil(ctx, writes, time.Time{}); err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ import (
 // xdsCache is the content of a control plane on go-control-plane: a linear cache behind
 // delta xDS.
 type xdsCache struct {
-	ctx     context.Context // of its server
+	ctx     context.Context // the server's context
 	cache   *cache.LinearCache
 	version int
 	made    int
@@ -39,8 +39,7 @@ func (c *xdsCache) resource(i int) (string, types.Resource) {
 	return key(i), &clusterv3.Cluster{Name: key(i), AltStatName: body(c.version)}
 }
 
-// set implements content: /fill adds resources until there are n, and /change changes
-// number n.
+// set implements content. /fill adds resources until there are n, and /change changes resource number n.
 func (c *xdsCache) set(what string, n int, _ []byte) (uint64, error) {
 	var err error
 	if what == "/fill" {
@@ -58,7 +57,7 @@ func (c *xdsCache) set(what string, n int, _ []byte) (uint64, error) {
 	return uint64(c.version), err
 }
 
-// xds is that server as a source of configuration.
+// xds is the go-control-plane server as a source of configuration.
 type xds struct{ *served }
 
 func (x xds) name() string { return "go-control-plane" }
@@ -83,7 +82,7 @@ func (x xds) join(_ string, n int) (edges, error) {
 	return watch(n, []string{x.address}, x.tls, protocol{
 		method: "/envoy.service.discovery.v3.AggregatedDiscoveryService/DeltaAggregatedResources", first: first, read: readXDS,
 		answer: func(n int) ([]byte, error) {
-			// The server counts its answers in the nonce.
+			// The server uses the count of its responses as the nonce.
 			return proto.Marshal(&discoveryv3.DeltaDiscoveryRequest{TypeUrl: resource.ClusterType, ResponseNonce: strconv.Itoa(n)})
 		},
 	}), nil

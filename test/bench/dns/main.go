@@ -1,14 +1,11 @@
-// Dns compares Postern's DNS servers with others by means of dnsperf. The
-// others are CoreDNS with its file plugin, Knot DNS, and a minimal server on
-// the DNS library. All have the same 10,000 names, and Postern's authorities
-// run with the propagation model on. Each server has one processor, and the
-// generator another. Servers take turns of some seconds, so that other work on
-// the machine affects all of them. Before that, all must give the same answers
+// Dns uses dnsperf to compare Postern's DNS servers with CoreDNS and its file plugin, Knot DNS, and a minimal server
+// built on the DNS library. All servers have the same 10,000 names, and Postern's authorities run with the propagation
+// model on. Each server runs on one CPU, and the load generator on another. Servers take turns of a few seconds, so
+// that other load on the machine affects all of them. Before the measurement, all servers must give the same answers
 // for the same names.
 //
-// Dns is a separate module, so that the servers it compares with never enter
-// the product's go.mod. It uses the system's dnsperf, knotd and taskset. Only
-// dnsperf is required.
+// Dns is a separate module, so that the servers it compares with never enter the product's go.mod. It uses the system's
+// dnsperf, knotd and taskset. Only dnsperf is required.
 package main
 
 import (

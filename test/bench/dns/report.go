@@ -47,8 +47,8 @@ func (r *row) each(figure func(turn) float64) []float64 {
 func rate(t turn) float64   { return t.PerSecond }
 func micros(t turn) float64 { return t.Micros }
 
-// promise is a promised ratio with its result: the median over the rounds, in
-// each of which both servers had a turn.
+// promise is a promised ratio and its measured result. The result is the median over the rounds; both servers have a
+// turn in every round.
 type promise struct {
 	What  string  `json:"what"`
 	Ratio float64 `json:"ratio"`

@@ -42,10 +42,10 @@ func TestReport(t *testing.T) {
 		r.summarize()
 		return r
 	}
-	// A disturbance that affects both in one round does not change the ratio.
+	// A disturbance that affects both servers in one round does not change the ratio.
 	r := report{Rounds: 3, Rows: []row{rows("postern", 300, 30, 330), rows("CoreDNS file", 100, 10, 100)}}
 	r.promise("times", "udp", "CoreDNS file", 2)
-	r.promise("times", "tcp", "CoreDNS file", 2) // nobody measured it
+	r.promise("times", "tcp", "CoreDNS file", 2) // This case was not measured.
 	if len(r.Promises) != 1 || r.Promises[0].Ratio != 3 || !r.met() {
 		t.Errorf("promises %+v", r.Promises)
 	}
@@ -62,7 +62,7 @@ func TestReport(t *testing.T) {
 	}
 }
 
-// The names are the same in every process, none twice, and none too long for DNS.
+// The names are the same in every process, unique, and short enough for DNS.
 func TestRecords(t *testing.T) {
 	again := records(10_000)
 	seen := map[string]bool{}

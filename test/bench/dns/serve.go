@@ -18,10 +18,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// servePostern runs Postern's DNS server, with the first authority on port and
-// the public resolver on the next one. The propagation model is on: each name
-// has two changes under the profile aws, one that all authorities show and one
-// in the future.
+// servePostern runs Postern's DNS server, with the first authority on port and the public resolver on the next port.
+// The propagation model is on: each name has two changes under the profile aws, one that all authorities already serve
+// and one in the future.
 func servePostern(ctx context.Context, port, names int) error {
 	address := func(p int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(p)) }
 	cfg := dnsprop.Config{ID: "bench", Resolver: address(port + 1), Cache: resolver.Options{Capacity: 2 * names}}
@@ -79,7 +78,7 @@ func serveBare(ctx context.Context, port, names int) error {
 		if m.Answer = ready[q.Question[0].Name]; m.Answer == nil {
 			m.Rcode = dns.RcodeNameError
 		}
-		_ = w.WriteMsg(m) // dnsperf counts what is lost
+		_ = w.WriteMsg(m) // dnsperf counts lost responses.
 	})
 	ended := make(chan error, 2)
 	for _, network := range []string{"udp", "tcp"} {

@@ -19,7 +19,7 @@ import (
 	"github.com/posternhq/postern/test/bench/usage"
 )
 
-// server is a server that takes part.
+// server is a DNS server under comparison.
 type server struct {
 	name string
 	port int
@@ -31,14 +31,14 @@ type lab struct {
 	dir     string
 	records []record
 	queries string
-	taskset string // empty: servers and generator share processors
+	taskset string // if empty, the servers and the load generator share CPUs
 	servers []server
 	missing []string
 	stderr  io.Writer
 	running []*exec.Cmd
 }
 
-// basePort is the first port of the servers. Each server has ten.
+// basePort is the first port of the servers. Each server gets ten ports.
 const basePort = 17530
 
 func newLab(ctx context.Context, names int, stderr io.Writer) (l *lab, err error) {
@@ -86,7 +86,7 @@ func newLab(ctx context.Context, names int, stderr io.Writer) (l *lab, err error
 	return l, nil
 }
 
-// start runs a server on the first processor.
+// start runs a server on the first CPU.
 func (l *lab) start(what, program string, args ...string) (pid int) {
 	cmd := exec.Command(program, args...)
 	if l.taskset != "" {
@@ -101,7 +101,7 @@ func (l *lab) start(what, program string, args ...string) (pid int) {
 		err = cmd.Start()
 	}
 	if err != nil {
-		fmt.Fprintf(l.stderr, "start %s: %v\n", what, err) // await reports that it does not answer
+		fmt.Fprintf(l.stderr, "start %s: %v\n", what, err) // await reports that the server does not respond.
 		return 0
 	}
 	l.running = append(l.running, cmd)
@@ -207,12 +207,12 @@ func (l *lab) agrees(ctx context.Context, s server) error {
 type turn struct {
 	PerSecond float64 `json:"answers_per_second"`
 	Lost      int     `json:"lost"`
-	// Micros is the server's processor time for each answer, in microseconds. Unlike the
-	// rate, it hardly depends on other work on the machine.
+	// Micros is the server's CPU time per answer, in microseconds. Unlike the rate, it hardly depends on other load on
+	// the machine.
 	Micros float64 `json:"processor_us"`
 }
 
-// load queries a server for some time, from the second processor.
+// load queries a server for the given duration, from the second CPU.
 func (l *lab) load(ctx context.Context, s server, network string, length time.Duration) (turn, error) {
 	seconds := strconv.Itoa(int(length / time.Second))
 	args := []string{"-s", "127.0.0.1", "-p", strconv.Itoa(s.port), "-m", network, "-d", l.queries, "-l", seconds, "-c", "8", "-T", "1", "-q", "200"}
@@ -229,7 +229,7 @@ func (l *lab) load(ctx context.Context, s server, network string, length time.Du
 	return parseTurn(string(out), used)
 }
 
-// parseTurn reads the statistics that dnsperf prints at its end.
+// parseTurn parses the statistics that dnsperf prints when it exits.
 func parseTurn(out string, used time.Duration) (turn, error) {
 	var t turn
 	completed := 0
@@ -258,7 +258,7 @@ func parseTurn(out string, used time.Duration) (turn, error) {
 
 func (l *lab) close() {
 	for _, cmd := range l.running {
-		_ = cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+		_ = cmd.Process.Signal(syscall.SIGTERM) // The process may already have exited.
 		_ = cmd.Wait()
 	}
 	os.RemoveAll(l.dir)

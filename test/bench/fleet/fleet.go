@@ -1,10 +1,9 @@
-// Package fleet simulates many edges in one process, for benchmarks of the control
-// plane. Its edges register, acknowledge every version and send heartbeats, but
-// decode and compile nothing, so nearly all the processor time of a benchmark is
-// that of the server.
+// Package fleet simulates many edges in one process, for benchmarks of the control plane. The edges register,
+// acknowledge every version and send heartbeats, but decode and compile nothing, so the server accounts for nearly all
+// the CPU time of a benchmark.
 //
-// Stream is the part below: one gRPC call for a few microseconds a message. It also
-// fits other servers, so that a comparison has the same client on both sides.
+// Stream is the underlying client: one gRPC call that costs a few microseconds per message. It also works with other
+// servers, so that a comparison can use the same client on both sides.
 package fleet
 
 import (
@@ -34,14 +33,13 @@ type Config struct {
 	Identity func(id string) (*tls.Config, error)
 	// Prefix distinguishes the ids of this fleet.
 	Prefix string
-	// Heartbeat is the interval between messages of an edge. The default is that of
-	// real edges, a second.
+	// Heartbeat is the interval between an edge's messages. The default is one second, as for real edges.
 	Heartbeat time.Duration
 }
 
 // Counts are totals over all edges.
 type Counts struct {
-	// Snapshots are complete ones; Messages counts everything that edges received.
+	// Snapshots counts complete snapshots. Messages counts all messages that the edges received.
 	Messages, Snapshots, Currents, Bytes int64
 	// Ended counts streams that ended and were opened again.
 	Ended int64
@@ -56,9 +54,9 @@ type Fleet struct {
 
 	mu    sync.Mutex
 	edges []*edge
-	moved chan struct{} // capacity 1: an edge has another version
-	// dialing limits the handshakes. A thousand at once would all take longer than the
-	// server waits for one, since here they share a processor.
+	moved chan struct{} // capacity 1; signals that an edge has received a new version
+	// dialing limits the number of concurrent handshakes. The simulated edges share a CPU, so a thousand handshakes at
+	// once would all exceed the server's handshake timeout.
 	dialing chan struct{}
 	ends    map[string]int // why streams ended
 
@@ -73,7 +71,7 @@ type edge struct {
 
 	mu     sync.Mutex
 	stream *Stream
-	later  bool        // an answer will be sent
+	later  bool        // a delayed acknowledgment is pending
 	seen   [16]arrival // the latest versions
 	at     int
 }
@@ -125,7 +123,7 @@ func (f *Fleet) Counts() Counts {
 	return Counts{f.messages.Load(), f.snapshots.Load(), f.currents.Load(), f.bytes.Load(), f.ended.Load()}
 }
 
-// Ends returns why streams ended, and how many.
+// Ends returns the number of closed streams by reason.
 func (f *Fleet) Ends() map[string]int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -137,8 +135,7 @@ func (c Counts) Sub(before Counts) Counts {
 	return Counts{c.Messages - before.Messages, c.Snapshots - before.Snapshots, c.Currents - before.Currents, c.Bytes - before.Bytes, c.Ended - before.Ended}
 }
 
-// Await waits until every edge has a version, and returns when the first and the
-// last one had it.
+// Await waits until every edge has a version, and returns the times at which the first and the last edge received it.
 func (f *Fleet) Await(ctx context.Context, index uint64) (first, last time.Time, err error) {
 	f.mu.Lock()
 	open := append([]*edge(nil), f.edges...)
@@ -166,11 +163,12 @@ func (f *Fleet) Await(ctx context.Context, index uint64) (first, last time.Time,
 		case <-ctx.Done():
 			return first, last, fmt.Errorf("%d edges, such as %s, don't have version %d: %w; streams ended because of %v", len(open), open[0].id, index, ctx.Err(), f.Ends())
 		}
-		time.Sleep(time.Millisecond) // the edges need the processor more
+		time.Sleep(time.Millisecond) // Leave the CPU to the edges.
 	}
 }
 
-// had returns when the edge got a version, or a later one if it got none between.
+// had returns the time at which the edge received a version, or the next later version if the edge skipped that
+// version.
 func (e *edge) had(index uint64) (at time.Time, ok bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -271,8 +269,8 @@ func (e *edge) got(index uint64) {
 	e.seen[e.at] = arrival{index, time.Now()}
 }
 
-// answer acknowledges a version, like an edge not before the server wants it. The newest
-// version then stands for all.
+// answer acknowledges a version. Like a real edge, it waits for the delay that the server asked for, and then
+// acknowledges only the newest version, which covers the earlier versions.
 func (e *edge) answer(s *Stream, index uint64, after time.Duration) error {
 	if after == 0 {
 		return s.Send(ack(e.id, index))
@@ -289,7 +287,7 @@ func (e *edge) answer(s *Stream, index uint64, after time.Duration) error {
 		newest, current := e.seen[e.at].index, e.stream == s
 		e.mu.Unlock()
 		if current && s.Send(ack(e.id, newest)) != nil {
-			_ = s.Close() // Receive reports it
+			_ = s.Close() // Receive reports the error.
 		}
 	})
 	return nil
@@ -299,7 +297,7 @@ var began = time.Now()
 
 func now() uint64 { return uint64(time.Since(began)) + 1 }
 
-// ack returns an acknowledgement, or a heartbeat without an index.
+// ack returns an acknowledgment, or a heartbeat without an index.
 func ack(place string, index uint64) []byte {
 	a := &syncv1.Ack{SentAt: now()}
 	if index > 0 {
@@ -307,7 +305,7 @@ func ack(place string, index uint64) []byte {
 	}
 	data, err := proto.Marshal(&syncv1.SubscribeRequest{Message: &syncv1.SubscribeRequest_Ack{Ack: a}})
 	if err != nil {
-		panic(err) // only invalid text can't be encoded
+		panic(err) // Encoding fails only for invalid strings.
 	}
 	return data
 }
@@ -335,7 +333,7 @@ func (f *Fleet) beat() {
 				continue
 			}
 			if err := s.Send(ack(e.id, 0)); err != nil && !errors.Is(err, net.ErrClosed) && !errors.Is(err, io.ErrClosedPipe) {
-				_ = s.Close() // Receive reports it
+				_ = s.Close() // Receive reports the error.
 			}
 		}
 	}

@@ -1,12 +1,11 @@
 package fleet
 
-// scan reads the few facts that an edge must know from a SubscribeResponse, while
-// its parts pass by.
+// scan extracts the few fields that an edge needs from a SubscribeResponse as the parts of the message arrive.
 type scan struct {
 	kind    int // field of the response: 1 snapshot, 2 current, 3 refused, 4 query
 	index   uint64
 	more    bool
-	after   uint64 // how many milliseconds the answer may wait
+	after   uint64 // how many milliseconds the acknowledgment may be delayed
 	changes int    // resources and removals
 
 	state uint8

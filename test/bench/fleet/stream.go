@@ -68,7 +68,7 @@ func (s *Stream) Send(message []byte) error {
 	framed := make([]byte, 5, 5+len(message))
 	binary.BigEndian.PutUint32(framed[1:], uint32(len(message)))
 	framed = append(framed, message...)
-	// A server accepts frames of 16 KB and, at first, 64 KB in all.
+	// A server accepts frames of up to 16 KB, and initially 64 KB in total.
 	for len(framed) > 0 {
 		n := min(len(framed), 16<<10)
 		if err := s.to.WriteData(1, false, framed[:n]); err != nil {

@@ -11,7 +11,7 @@ import (
 // its requests in the form that suits the evaluator best.
 type contender struct {
 	name string
-	peer bool // one of the engines that Postern is compared with
+	peer bool // true for the engines that Postern is compared with
 	// decide evaluates n requests in turn, beginning at position from, and returns
 	// how many were allowed. Only one goroutine may call it.
 	decide func(from, n int) (allowed int)
@@ -31,8 +31,7 @@ type field struct {
 	contenders []*contender
 }
 
-// maker creates a contender. If that is impossible, the contender's field absent
-// says why.
+// maker creates a contender. If that is impossible, the contender's absent field contains the reason.
 type maker func(*field) (*contender, error)
 
 // Names of contenders in the report.

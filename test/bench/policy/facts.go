@@ -23,8 +23,8 @@ type facts struct {
 	UserAgent                           string
 	Time                                time.Time
 
-	// The caller. Both fields are empty for an anonymous one. Principal is the ARN
-	// by which a policy names the caller; for a session, it is that of the role.
+	// These fields identify the caller, and both are empty for an anonymous caller. Principal is the ARN by which a
+	// policy names the caller; for a session, it is the role's ARN.
 	Principal        string
 	PrincipalAccount string
 }

@@ -104,8 +104,7 @@ func limitEndpoints(statements []statement) func(*facts) bool {
 	}
 }
 
-// limitCallers decides W6. The last segment of a path leaves at most two of the ten
-// patterns.
+// limitCallers decides W6. The last segment of a path narrows the ten patterns down to at most two.
 func limitCallers(statements []statement) func(*facts) bool {
 	names := make(map[string]struct{})
 	for _, v := range statements[0].principals {

@@ -129,9 +129,8 @@ func measureAll(names []string, budget time.Duration, progress io.Writer) (*repo
 	return r, nil
 }
 
-// sampleOf returns on how many queries the peers must agree with Postern before
-// they are measured. It is lower for workloads in which a decision takes
-// milliseconds.
+// sampleOf returns the number of queries on which the peers must agree with Postern before they are measured. The
+// number is lower for workloads in which a decision takes milliseconds.
 func sampleOf(name string) int {
 	if name == "W3-10000" || name == "W4" {
 		return 50

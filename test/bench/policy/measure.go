@@ -44,7 +44,7 @@ type figure struct {
 type runner struct {
 	*contender
 	figure
-	wrap   int // how many requests it takes in turn
+	wrap   int // number of requests that the runner cycles through
 	cursor int
 	n      int // decisions in a slice
 	hot    int // passes over the hot set in a slice, at least one
@@ -140,7 +140,7 @@ func measure(f *field, budget time.Duration) []figure {
 					r.round(true)
 				}
 			}
-			// Collect the garbage here, so that no contender pays for that of others.
+			// Collect garbage here, so that no contender pays for another contender's garbage.
 			runtime.GC()
 		}
 		for _, r := range runners {
@@ -187,8 +187,7 @@ func medianRatio(of, by []float64) float64 {
 	return median(ratios)
 }
 
-// scaling returns how many decisions two processors make for each decision of
-// one. Each has its own requests.
+// scaling returns the decision rate on two CPUs divided by the rate on one CPU. Each CPU has its own requests.
 func scaling(f *field) (float64, error) {
 	if runtime.GOMAXPROCS(0) < 2 {
 		return math.NaN(), nil
@@ -217,9 +216,8 @@ func scaling(f *field) (float64, error) {
 	return median(ratios), nil
 }
 
-// growth returns by how much a decision of one workload takes longer than that of
-// another, with repeated requests. The two take turns, because the speed of a
-// machine changes within minutes.
+// growth returns how much longer a decision takes in the large workload than in the small workload, with repeated
+// requests. The workloads take turns, because the speed of a machine changes within minutes.
 func growth(small, large string) (float64, error) {
 	var both [2]*runner
 	for i, name := range [...]string{small, large} {

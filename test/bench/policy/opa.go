@@ -42,12 +42,11 @@ func newOPA(f *field) (*contender, error) {
 	})}, nil
 }
 
-// asIs avoids converting the result, of which only the presence matters.
+// asIs skips the conversion of the result, because only its presence matters.
 func asIs(*ast.Term, *rego.EvalContext) (any, error) { return true, nil }
 
-// newOPATopdown uses the evaluator below OPA's documented interface, which a
-// prepared query calls in the end. It is not a peer. It shows how much of the
-// peer's time is evaluation.
+// newOPATopdown uses the evaluator underneath OPA's documented interface, which a prepared query ultimately calls. It
+// is not a peer; it shows how much of the peer's time is spent on evaluation.
 func newOPATopdown(f *field) (*contender, error) {
 	module, err := ast.ParseModule("bench.rego", f.rego())
 	if err != nil {

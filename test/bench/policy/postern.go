@@ -47,9 +47,9 @@ func newPostern(f *field) (*contender, error) {
 	return &contender{name: nameUnbound, decide: ask(questions, len(f.workload.Queries))}, nil
 }
 
-// boundPrograms is how many programs of one policy an edge is assumed to hold: one for each stage
-// and each way to it that occurs. For policies with very many endpoints, only the queries of some
-// endpoints take part.
+// boundPrograms is the number of programs that an edge is assumed to hold for one policy: one for each combination of a
+// stage and a way of reaching it that occurs. For policies with very many endpoints, only the queries of some endpoints
+// are measured.
 var boundPrograms = map[string]int{"W3-1000": 200, "W3-10000": 100, "W4": 200}
 
 // newBound evaluates each request with the program that is bound to its endpoint, VPC, API and

@@ -29,7 +29,7 @@ type measured struct {
 	Figures    []figure `json:"figures"`
 }
 
-// ratio is null in JSON if it could not be measured.
+// ratio is a number that is encoded as null in JSON if it could not be measured.
 type ratio float64
 
 func (r ratio) MarshalJSON() ([]byte, error) {
@@ -63,8 +63,8 @@ func (m *measured) bestPeer() *figure {
 	return best
 }
 
-// print writes the results for people. The column "of postern" is the time of a
-// contender divided by that of Postern (unbound).
+// print writes the results in human-readable form. The column "of postern" is a contender's time divided by Postern's
+// (unbound).
 func (r *report) print(to io.Writer) error {
 	fmt.Fprintf(to, "%s; ns a decision\n\n", r.Machine)
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', tabwriter.AlignRight)

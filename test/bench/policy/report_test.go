@@ -111,8 +111,8 @@ func TestSignificant(t *testing.T) {
 	}
 }
 
-// TestRunnerTakesAllInTurn checks that shuffled requests are all requests, however
-// many fit into a slice.
+// TestRunnerTakesAllInTurn checks that the shuffled measurement covers all requests, regardless of how many fit into a
+// slice.
 func TestRunnerTakesAllInTurn(t *testing.T) {
 	seen := map[int]int{}
 	items := make([]int, 100)

@@ -1,8 +1,7 @@
-// Package usage reads what processes use: processor time and memory. Unlike
-// rates and times, processor time hardly depends on other work on the machine.
+// Package usage reads the CPU time and memory that processes use. Unlike rates and wall-clock times, CPU time hardly
+// depends on other load on the machine.
 //
-// It reads /proc, and reports 0 on systems without it. Callers decide whether they
-// can do without a figure.
+// The package reads /proc, and reports 0 on systems without it. Callers decide whether they can do without a figure.
 package usage
 
 import (
@@ -40,14 +39,14 @@ func Processor(pids ...int) (sum time.Duration) {
 	return sum
 }
 
-// ForgetPeak makes the peaks of processes begin anew, where the system can do it.
+// ForgetPeak resets the peak memory usage of the processes, if the system supports that.
 func ForgetPeak(pids ...int) {
 	for _, pid := range pids {
-		_ = os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0) // else the peak is that of the whole run
+		_ = os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0) // On failure, the peak covers the whole run.
 	}
 }
 
-// Resident returns the memory of a process in bytes, now and at its peak.
+// Resident returns the current and peak resident memory of a process, in bytes.
 func Resident(pid int) (now, peak int64) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {

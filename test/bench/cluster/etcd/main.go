@@ -1,5 +1,4 @@
-// Command etcd is etcd's own server, which ends when its standard input does, so
-// that none outlives the benchmark.
+// Command etcd is etcd's own server. It exits when its standard input closes, so that it cannot outlive the benchmark.
 package main
 
 import (
