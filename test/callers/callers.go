@@ -1,5 +1,5 @@
-// Package callers calls the nodes of a cluster without a pause, for tests that stop, upgrade or
-// break processes meanwhile. It tells which calls broke and which acknowledged writes are lost.
+// Package callers sends continuous requests to the nodes of a cluster, for tests that stop, upgrade or break processes
+// in the meantime. It reports which calls failed and which acknowledged writes were lost.
 package callers
 
 import (
@@ -18,15 +18,16 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// patience bounds what a loaded machine may need for one call.
+// patience is the timeout for one call, long enough for a loaded machine.
 const patience = time.Minute
 
-// Callers write and read all the time, each at a node of its own. A caller whose node
-// refuses connections goes to the next one. Every other error is a broken call: the
-// caller can't know whether it took effect.
+// Callers is a set of clients that write and read continuously, each at its own node. A caller whose node refuses
+// connections moves to the next node. Every other error counts as a broken call, because the caller cannot know whether
+// the call took effect.
 type Callers struct {
 	addresses []string
-	// client keeps a connection for each caller, so that closing one in use would show.
+	// client keeps a connection open for each caller, so that the test notices if a node closes a connection that is in
+	// use.
 	client  *http.Client
 	running context.Context
 	end     context.CancelFunc
@@ -38,7 +39,7 @@ type Callers struct {
 	broken []error
 }
 
-// Start starts n callers of the AWS fronts at addresses. They end with the test.
+// Start starts n callers that send requests to the AWS API listeners at addresses. The callers stop when the test ends.
 func Start(t *testing.T, addresses []string, n int) *Callers {
 	c := &Callers{
 		addresses: addresses, made: map[string]bool{},
@@ -57,7 +58,7 @@ func Start(t *testing.T, addresses []string, n int) *Callers {
 	return c
 }
 
-// Also makes another kind of call, one after the other. name says what it is if one breaks.
+// Also adds a caller that runs call repeatedly. The name identifies the call in the report if it fails.
 func (c *Callers) Also(name string, call func(context.Context) error) {
 	c.group.Go(func() {
 		for c.running.Err() == nil {
@@ -76,7 +77,8 @@ func (c *Callers) broke(err error) {
 	c.broken = append(c.broken, err)
 }
 
-// call makes one call, at the first address from at on that accepts connections, and returns that.
+// call sends one request to the first address that accepts connections, starting at index at, and returns the index of
+// that address.
 func (c *Callers) call(at int, name string, read bool) int {
 	for {
 		address := c.addresses[at%len(c.addresses)]
@@ -97,7 +99,7 @@ func (c *Callers) call(at int, name string, read bool) int {
 }
 
 func (c *Callers) one(address, name string, read bool) error {
-	// A call goes on when the callers end: that must not break it.
+	// Stopping the callers must not cancel a call that is in progress.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.running), patience)
 	defer cancel()
 	if read {
@@ -128,7 +130,7 @@ func (c *Callers) Stop() {
 	c.group.Wait()
 }
 
-// CheckUnbroken reports the calls of callers that have stopped that broke.
+// CheckUnbroken reports the broken calls. The callers must have been stopped.
 func (c *Callers) CheckUnbroken(t *testing.T) {
 	t.Helper()
 	for i, err := range c.broken {
@@ -141,8 +143,8 @@ func (c *Callers) CheckUnbroken(t *testing.T) {
 	t.Logf("%d calls, %d broken, %d acknowledged writes", c.calls.Load(), len(c.broken), len(c.made))
 }
 
-// CheckKept reports acknowledged writes of callers that have stopped which a node lacks, and those
-// that took effect twice.
+// CheckKept reports acknowledged writes that are missing at a node or that took effect twice. The callers must have
+// been stopped.
 func (c *Callers) CheckKept(t *testing.T, address string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

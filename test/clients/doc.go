@@ -1,6 +1,6 @@
-// Package clients runs real programs as clients in a VPC, each as it comes, and
-// checks what they get from a private API.
+// Package clients runs real, unmodified programs as clients in a VPC and checks the responses that they get from a
+// private API.
 //
-// It owns the list of programs and the users that run them. Which way a program's
-// connections take into the VPC is up to the postern command.
+// The package defines the list of programs and the users that run them. The postern command decides how a program's
+// connections reach the VPC.
 package clients

@@ -1,5 +1,5 @@
-// Package clusters runs clusters of real processes for tests, each with its own addresses and
-// folder, on which several can run at the same time.
+// Package clusters runs clusters of real processes for tests. Each cluster has its own addresses and directory, so
+// several clusters can run at the same time.
 package clusters
 
 import (
@@ -49,7 +49,7 @@ type Cluster struct {
 	Nodes []*processes.Process
 	Edges []*processes.Process
 	DNS   *processes.Process
-	// Dir is the data folder that all roles share.
+	// Dir is the data directory that all roles share.
 	Dir string
 
 	cfg     Config
@@ -57,7 +57,7 @@ type Cluster struct {
 	logs    string
 }
 
-// Build compiles the binary of this module into a folder.
+// Build compiles this module's binary into dir.
 func Build(ctx context.Context, dir string) (binary string, err error) {
 	binary = filepath.Join(dir, "postern")
 	cmd := exec.CommandContext(ctx, "go", "build", "-o", binary, "github.com/posternhq/postern/cmd/postern")
@@ -131,8 +131,8 @@ func (c *Cluster) arrangeNode(p *processes.Process, members ...string) {
 	c.arrange(p, "server", slices.Concat(args, c.cfg.NodeArgs, members)...)
 }
 
-// Joining returns another node, which asks the given nodes, or else all, to add it
-// once it is started. It replaces an existing node with the same id.
+// Joining returns a new node that, once started, asks the given nodes to add it to the cluster. If no nodes are given,
+// it asks all of them. The new node replaces an existing node with the same ID.
 func (c *Cluster) Joining(id string, by ...*processes.Process) (*processes.Process, error) {
 	var free freeport.Ports
 	defer free.Release()
@@ -245,7 +245,7 @@ func StartAll(ctx context.Context, processes ...*processes.Process) error {
 	return group.Wait()
 }
 
-// KillAll kills processes at the same time, as far as a program can.
+// KillAll kills the processes as nearly simultaneously as possible.
 func KillAll(processes ...*processes.Process) error {
 	var group errgroup.Group
 	for _, p := range processes {
@@ -254,7 +254,7 @@ func KillAll(processes ...*processes.Process) error {
 	return group.Wait()
 }
 
-// Close kills the processes that still run. It keeps the folder.
+// Close kills the processes that are still running. It does not remove the directory.
 func (c *Cluster) Close() error { return KillAll(c.All()...) }
 
 // Status returns the status of the cluster, from the first node that answers.

@@ -1,5 +1,5 @@
-// Package deploy uses the files of the folder deploy as they are: the image of the
-// Dockerfile, the unit files and their configuration, and that of the local cluster.
+// Package deploy tests the unmodified files in the deploy directory: the image that the Dockerfile builds, the unit
+// files and their configuration, and the configuration of the local cluster.
 //
-// The tests need root: each runs in a network of its own, in which all ports are free.
+// The tests require root, because each test runs in its own network namespace, in which all ports are free.
 package deploy

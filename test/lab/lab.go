@@ -7,8 +7,8 @@ import (
 	"github.com/posternhq/postern/posterntest"
 )
 
-// Start runs a cluster until the test ends, and returns the URL of its API. The environment has an
-// access key for it.
+// Start runs a cluster until the test ends and returns the URL of its API. It sets an access key for the cluster in the
+// environment.
 func Start(t *testing.T) string {
 	t.Helper()
 	t.Setenv("AWS_REGION", "eu-west-1")

@@ -1,11 +1,9 @@
-// Package linearize checks recorded histories for linearizability: could the
-// operations of many clients, which overlapped, have happened one after the
-// other, each at an instant between its call and its answer?
+// Package linearize checks recorded histories for linearizability: could the overlapping operations of many clients
+// have happened one after the other, each at an instant between its request and its response?
 //
-// It owns a model of versioned registers, which is how guarded records behave,
-// and a Recorder. The methods of Recorder are safe for concurrent use; call
-// Check after they are done. The verdict comes from porcupine. The test that
-// records the history chooses the clients, their interface and the faults.
+// The package provides a Recorder and a model of versioned registers, which is how guarded records behave. The methods
+// of Recorder are safe for concurrent use; call Check after all other calls have returned. The porcupine library
+// performs the check. The test that records the history chooses the clients, their interface and the faults.
 package linearize
 
 import (
@@ -32,20 +30,20 @@ const (
 type Input struct {
 	Key   string
 	Kind  Kind
-	Value string // written; values are unique within a history
+	Value string // the value to write; values are unique within a history
 	// Expected is the version that a GuardedWrite requires. 0 means that the
 	// register was never written.
 	Expected uint64
 }
 
-// Output is the answer that a client received.
+// Output is the response that a client received.
 type Output struct {
 	// Unknown means that the outcome of a write is not known. The write may take
 	// effect at any later time, or never.
 	Unknown bool
 	Refused bool
-	Value   string // read
-	Version uint64 // read, or made by the write
+	Value   string // the value that was read
+	Version uint64 // the version that was read, or that the write created
 }
 
 // Recorder records a history.
@@ -59,15 +57,15 @@ type Recorder struct {
 // NewRecorder returns a Recorder of an empty history.
 func NewRecorder() *Recorder { return &Recorder{epoch: time.Now()} }
 
-// Call records the call of a client. The returned function records the answer.
-// If an operation had no answer and no effect, do not call that function.
+// Call records a client's request. The returned function records the response. If an operation had no response and no
+// effect, do not call that function.
 func (r *Recorder) Call(client int, in Input) (answered func(Output)) {
 	call := int64(time.Since(r.epoch))
 	return func(out Output) {
 		returned := int64(time.Since(r.epoch))
 		if out.Unknown {
 			if in.Kind == Read {
-				return // a read without an answer gives no information
+				return // A read without a response gives no information.
 			}
 			returned = math.MaxInt64
 		}
@@ -98,15 +96,14 @@ func (r *Recorder) Check(timeout time.Duration) error {
 	return nil
 }
 
-// Judge reports whether the operations on one register are linearizable, or that this
-// can't be decided in time. Input and Output of each are those of this package, and
-// Return is math.MaxInt64 if the outcome is unknown.
+// Judge reports whether the operations on one register are linearizable, or that the check timed out. Each operation's
+// Input and Output must have this package's types, and its Return must be math.MaxInt64 if the outcome is unknown.
 func Judge(register []porcupine.Operation, timeout time.Duration) porcupine.CheckResult {
 	return porcupine.CheckOperationsTimeout(model, register, timeout)
 }
 
-// register is the state of one key. If unset is true, no client knows the
-// version, because a write with an unknown outcome made it.
+// register is the state of one key. If unset is true, no client knows the version, because a write with an unknown
+// outcome created it.
 type register struct {
 	value   string
 	version uint64

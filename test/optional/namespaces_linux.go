@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Namespaces skips the test if this process can't make networks and mounts of its own. That is
-// tried: root of an ordinary container can't.
+// Namespaces skips the test if this process cannot create network and mount namespaces. It checks by trying, because
+// even root cannot create them in an ordinary container.
 func Namespaces(t testing.TB) {
 	t.Helper()
 	if err := CanUnshare(); err != nil {
@@ -17,11 +17,11 @@ func Namespaces(t testing.TB) {
 	}
 }
 
-// CanUnshare returns why this process can't make networks and mounts of its own.
+// CanUnshare returns an error if this process cannot create network and mount namespaces.
 func CanUnshare() error {
 	tried := make(chan error)
 	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine, and its namespaces with it
+		runtime.LockOSThread() // Never unlock, so that the thread and its namespaces are destroyed with the goroutine.
 		tried <- unix.Unshare(unix.CLONE_NEWNET | unix.CLONE_NEWNS)
 	}()
 	if err := <-tried; err != nil {

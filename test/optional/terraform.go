@@ -7,14 +7,13 @@ import (
 	"testing"
 )
 
-// terraformPlugins names a folder with Terraform's AWS provider, laid out as a file-system
-// mirror: registry.terraform.io/hashicorp/aws below it.
+// terraformPlugins is the environment variable that names a directory with Terraform's AWS provider. The directory is
+// laid out as a file-system mirror, so it contains registry.terraform.io/hashicorp/aws.
 const terraformPlugins = "POSTERN_TERRAFORM_PLUGINS"
 
-// Terraform returns the path of Terraform and the arguments with which its init finds the
-// AWS provider, or skips the test. The provider is never downloaded, unless the user has
-// configured where Terraform gets it. No package manager that CI uses has Terraform, so its
-// absence is no failure anywhere.
+// Terraform returns the path of Terraform and the arguments that "terraform init" needs to find the AWS provider, or
+// skips the test. The provider is never downloaded unless the user has configured a source for it. None of the package
+// managers that CI uses offers Terraform, so a missing Terraform never fails a test.
 func Terraform(t testing.TB) (program string, initArgs []string) {
 	t.Helper()
 	Long(t, "the test runs terraform")

@@ -17,8 +17,8 @@ type probe struct {
 	args []string
 }
 
-// probes lists the programs for which being on the PATH is not enough: they may be too old, or be
-// a stub of a version manager that has nothing behind it.
+// probes lists the programs for which being on the PATH is not enough: they may be too old, or be a version manager's
+// stub with no version installed.
 var probes = map[string]probe{
 	"aws":     {"a working AWS CLI", []string{"--version"}},
 	"curl":    {"curl 7.75 or later", []string{"--aws-sigv4", "aws:amz", "--version"}},

@@ -1,6 +1,6 @@
-// Package packages makes the packages of a release for this machine, and uses them as people do: it
-// installs, upgrades and removes them on a new machine, and runs the image.
+// Package packages builds the release packages for this machine and uses them as a user would: it installs, upgrades
+// and removes them on a fresh system, and runs the container image.
 //
-// The tests need root, podman with runc, and mmdebstrap, which gets a small Debian from the
-// package sources.
+// The tests require root, podman with runc, and mmdebstrap, which builds a minimal Debian system from the package
+// sources.
 package packages

@@ -8,10 +8,9 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// Requests converts queries to Requests with the memory layout that they have
-// at an edge: addresses are set as such, all requests share the strings that
-// come from the configuration, such as the endpoint and its VPC, and each has
-// its own copy of those that come from the client.
+// Requests converts queries to Requests with the memory layout that they have at an edge. Addresses are set as
+// addresses rather than strings. All requests share the strings that come from the configuration, such as the endpoint
+// and its VPC, and each request has its own copy of the strings that come from the client.
 func Requests(queries []*policy.Query) ([]*policy.Request, error) {
 	configured := make(map[string]string)
 	shared := func(s string) string {
@@ -40,7 +39,7 @@ func Requests(queries []*policy.Query) ([]*policy.Request, error) {
 	return out, nil
 }
 
-// one returns the single value of a key, empty if it is absent.
+// one returns the single value of a key, or "" if the key is absent.
 func one(q *policy.Query, key policy.Key) string {
 	if v := q.Context[key.String()]; len(v) == 1 {
 		return v[0]

@@ -32,7 +32,7 @@ func (g *Generator) one(list ...string) string { return list[g.IntN(len(list))] 
 
 func (g *Generator) chance(percent int) bool { return g.IntN(100) < percent }
 
-// some draws one to maximum values, as a string or as a list.
+// some draws between one and maximum values and returns them as a string or a list.
 func (g *Generator) some(maximum int, draw func() string) any {
 	n := 1 + g.IntN(maximum)
 	if n == 1 && g.chance(60) {
@@ -439,9 +439,8 @@ func (g *Generator) Query() *policy.Query {
 	return q
 }
 
-// AnyQuery returns a Query, or one that no call of an API can cause: for
-// another service, in another partition, with keys that contradict the caller,
-// or with an invalid time.
+// AnyQuery returns either a query from Query or a query that no API request can produce: one for another service, in
+// another partition, with keys that contradict the caller, or with an invalid time.
 func (g *Generator) AnyQuery() *policy.Query {
 	q := g.Query()
 	if g.chance(20) {

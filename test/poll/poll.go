@@ -1,5 +1,5 @@
-// Package poll waits in tests for conditions that nothing announces. Where time
-// itself is the subject, tests use testing/synctest instead.
+// Package poll lets tests wait for conditions that have no notification. Tests of timing itself use testing/synctest
+// instead.
 package poll
 
 import (
@@ -13,9 +13,9 @@ const (
 	patience = time.Minute
 )
 
-// Until returns as soon as a condition holds, and fails the test if it does not hold
-// within a minute. With a `go test -timeout` below two minutes it is half of that, so that
-// the test can say what it waited for.
+// Until returns as soon as a condition holds, and fails the test if the condition does not hold within a minute. If `go
+// test -timeout` is below two minutes, Until waits for half of that timeout, so that the test can still report what it
+// was waiting for.
 func Until(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	most := patience

@@ -87,14 +87,14 @@ func readContext(c caller, resource []string, given map[string]policy.Values) (m
 			return nil, fmt.Errorf("the query gives the key %s twice", key)
 		}
 		seen[key] = true
-		// Several headers with the same name are one value; an empty one is absent.
+		// Several headers with the same name form one value. An empty value counts as absent.
 		if key == "aws:referer" || key == "aws:useragent" {
 			joined := strings.Join(values, ",")
 			if values = nil; joined != "" {
 				values = policy.Values{joined}
 			}
 		}
-		context[key] = values // an empty list: absent
+		context[key] = values // An empty list means that the key is absent.
 	}
 
 	// A valid aws:CurrentTime also determines aws:EpochTime.
@@ -118,7 +118,7 @@ func (e *evaluation) principal(s statement) string {
 	case s.NotPrincipal == nil:
 		return e.caller.named(s.Principal)
 	case s.Effect == "Allow":
-		// Applies to everyone who is not listed in any way, including anonymous callers.
+		// The statement applies to everyone who is not listed in any way, including anonymous callers.
 		if e.caller.named(s.NotPrincipal) == "" {
 			return direct
 		}

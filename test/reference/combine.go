@@ -35,7 +35,7 @@ var (
 	}
 )
 
-// Combine decides a request by the verdicts of all its policies.
+// Combine decides a request from the verdicts of all policies that apply to it.
 func Combine(c policy.Combination) policy.Outcome {
 	// Ignore policies that don't count for this authorization type.
 	identityKind := policy.SourceIdentity
@@ -47,7 +47,7 @@ func Combine(c policy.Combination) policy.Outcome {
 		identityKind = policy.SourceAuthorizer
 	}
 
-	// The order is: the API's deny, the endpoint policy, all others.
+	// The API's explicit deny is checked first, then the endpoint policy, then all other policies.
 	if word(c.Resource) == "Deny" {
 		return decidedBy(c.Resource, policy.SourceResource)
 	}
@@ -88,8 +88,8 @@ func Combine(c policy.Combination) policy.Outcome {
 		return decidedBy(c.Resource, policy.SourceResource)
 	}
 
-	// An Allow for the account only delegates to the caller's own policies, so it does
-	// not count if these don't allow.
+	// An Allow for the account only delegates to the caller's own policies, so it does not count unless those policies
+	// allow the request.
 	if c.Resource.Delegated && word(c.Identity) != "Allow" && !c.Root && !c.AccountGrants {
 		c.Resource.Decision = policy.Decision{Statement: -1}
 	}

@@ -26,7 +26,7 @@ func (e *evaluation) condition(operator, key string, wanted []string) bool {
 	positive := strings.Replace(name, "Not", "", 1)
 	negated := positive != name
 
-	// The missing key.
+	// Handle a missing key.
 	if len(values) == 0 {
 		switch {
 		case ifExists, forAll:
@@ -121,9 +121,8 @@ func (e *evaluation) arnLike(wanted, v string) bool {
 	return true
 }
 
-// inNetwork reports whether the address v is in the range wanted. A bare
-// address is a range of one. v4-mapped addresses and ranges are IPv4; otherwise
-// the families never match.
+// inNetwork reports whether the address v is in the range wanted. A bare address is a range of one address. IPv4-mapped
+// addresses and ranges count as IPv4; otherwise, addresses of different families never match.
 func inNetwork(wanted, v string) bool {
 	a, err := netip.ParseAddr(v)
 	if err != nil || a.Zone() != "" {

@@ -14,7 +14,7 @@ type character struct {
 	text      string
 }
 
-// characters splits text into its characters; an invalid UTF-8 byte is one, too.
+// characters splits s into its characters. Each invalid UTF-8 byte counts as one character.
 func characters(s string) []string { return strings.Split(s, "") }
 
 // wildcards returns the pattern for text with the wildcards * and ?, and
@@ -35,13 +35,13 @@ func literal(s string, inserted bool) []character {
 	return out
 }
 
-// ${key} or ${key, 'default'}
-// lazily returns a function that returns a regular expression, which it compiles at the first
-// call: programs that import this package rarely use all of them.
+// lazily returns a function that compiles a regular expression on the first call and returns it. Programs that import
+// this package rarely use all of its regular expressions.
 func lazily(text string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(text) })
 }
 
+// variable matches ${key} or ${key, 'default'}.
 var variable = lazily(`^\$\{([^},]*?)(?: *, *'(.*?)')?\}`)
 
 // Keys that hold lists can't be variables.
@@ -55,7 +55,7 @@ var lists = map[string]bool{
 	"cognito-identity.amazonaws.com:amr": true,
 }
 
-// pattern returns a value with its variables replaced; false if one has no value.
+// pattern returns s with its variables replaced. It returns false if a variable has no value.
 func (e *evaluation) pattern(s string, wild bool) ([]character, bool) {
 	if !e.variables {
 		if wild {

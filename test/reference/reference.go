@@ -73,7 +73,7 @@ func Read(document []byte) (*Document, error) {
 
 func decode(text []byte, into any) error {
 	dec := json.NewDecoder(bytes.NewReader(text))
-	dec.UseNumber() // a number means its text: 1.50 is "1.50"
+	dec.UseNumber() // Keep numbers as written: 1.50 is "1.50".
 	if err := dec.Decode(into); err != nil {
 		return fmt.Errorf("read policy: %w", err)
 	}
@@ -125,9 +125,9 @@ func (d *Document) Applies(q *policy.Query) ([]bool, error) {
 	return out, nil
 }
 
-// decide evaluates all statements: any Deny that applies wins, then any Allow, else
-// the policy is silent. An Allow that names the caller is preferred to one that
-// names only its account; among equals, the first is returned.
+// decide evaluates all statements. Any Deny that applies wins, then any Allow; otherwise the policy is silent. An Allow
+// that names the caller takes precedence over an Allow that names only the caller's account. Among equal statements,
+// the first is returned.
 func (d *Document) decide(q *policy.Query, speaks func(*evaluation, statement) string) (policy.Decision, error) {
 	e, err := d.ask(q)
 	if err != nil {
@@ -154,7 +154,7 @@ func (d *Document) decide(q *policy.Query, speaks func(*evaluation, statement) s
 	return policy.Decision{Statement: -1}, nil
 }
 
-// How a statement applies to the caller; the empty string means not at all.
+// These constants describe how a statement applies to the caller. The empty string means that it does not apply.
 const (
 	direct    = "direct"    // it names the caller, or everyone
 	delegated = "delegated" // it names only the caller's account
@@ -220,8 +220,8 @@ func texts(value any) []string {
 	return out
 }
 
-// actionMatches implements Action and NotAction: patterns that ignore case, of which
-// any, or none, must match.
+// actionMatches implements Action and NotAction. The patterns are case-insensitive. Action requires any pattern to
+// match, and NotAction requires that none does.
 func (e *evaluation) actionMatches(s statement) bool {
 	list, negated := s.Action, false
 	if s.NotAction != nil {
@@ -233,8 +233,8 @@ func (e *evaluation) actionMatches(s statement) bool {
 	return matched != negated
 }
 
-// resourceMatches implements Resource and NotResource: patterns that respect case, of
-// which any, or none, must match.
+// resourceMatches implements Resource and NotResource. The patterns are case-sensitive. Resource requires any pattern
+// to match, and NotResource requires that none does.
 func (e *evaluation) resourceMatches(s statement) bool {
 	list, negated := s.Resource, false
 	if s.NotResource != nil {
@@ -250,7 +250,7 @@ func (e *evaluation) resource(text string) bool {
 	if e.arn == nil { // The request has no resource, so only "*" matches.
 		return false
 	}
-	// The short form, which means the API that the policy is attached to.
+	// The short form refers to the API that the policy is attached to.
 	if rest, ok := strings.CutPrefix(text, "execute-api:"); ok && strings.ContainsAny(rest, "/*") {
 		rest = strings.TrimPrefix(rest, "/")
 		_, path, slash := strings.Cut(e.arn[5], "/")

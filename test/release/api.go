@@ -68,7 +68,7 @@ func exported(pkg *types.Package) (lines []string) {
 		}
 		switch object := object.(type) {
 		case *types.Const:
-			// The value of a text is part of what a program writes. Numbers are opaque.
+			// Programs may depend on the value of a string constant, so list it. Numeric values are opaque.
 			if object.Val().Kind() == constant.String {
 				lines = append(lines, fmt.Sprintf("%s.%s const %s = %s", pkg.Name(), name, types.TypeString(object.Type(), short), object.Val().ExactString()))
 			} else {
@@ -85,8 +85,8 @@ func exported(pkg *types.Package) (lines []string) {
 	return lines
 }
 
-// kind describes a type without its fields, which have lines of their own. An interface
-// is listed with its methods, because another method would break its implementations.
+// kind describes a type without its fields, which are listed on separate lines. An interface is listed with its
+// methods, because adding a method would break its implementations.
 func kind(t *types.TypeName, short types.Qualifier) string {
 	if t.IsAlias() {
 		return "= " + types.TypeString(types.Unalias(t.Type()), short)

@@ -89,7 +89,7 @@ func input(command, name string, v *kong.Value) Input {
 	return i
 }
 
-// CompareCommands returns what no longer works of the released commands.
+// CompareCommands returns the differences that break the released commands.
 func CompareCommands(released, current []Input) (differences []string) {
 	differ := func(i Input, format string, args ...any) {
 		differences = append(differences, i.String()+": "+fmt.Sprintf(format, args...))
@@ -146,7 +146,7 @@ func CompareCommands(released, current []Input) (differences []string) {
 	return differences
 }
 
-// find returns the input with the name of i, or with that as another name.
+// find returns the input that has i's name as its name or as an alias.
 func find(inputs []Input, i Input) (Input, bool) {
 	at := slices.IndexFunc(inputs, func(other Input) bool {
 		if i.Command != other.Command {
@@ -160,8 +160,8 @@ func find(inputs []Input, i Input) (Input, bool) {
 	return inputs[at], true
 }
 
-// samples returns values that the type of a released input accepted. Another type is
-// fine if it accepts them, too.
+// samples returns values that the type of a released input accepted. A new type is compatible if it also accepts these
+// values.
 func samples(i Input) []string {
 	var values []string
 	if i.Default != "" {
@@ -195,5 +195,5 @@ func (i Input) accepts(value string) error {
 // ReadCommands reads a description that WriteCommands wrote.
 func ReadCommands(file string) ([]Input, error) { return readLines[Input](file) }
 
-// WriteCommands writes a description, one input a line.
+// WriteCommands writes a description with one input per line.
 func WriteCommands(file string, inputs []Input) error { return writeLines(file, inputs) }

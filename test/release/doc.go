@@ -1,15 +1,14 @@
-// Package release holds what users of the last release rely on, and compares the
-// current code with it.
+// Package release records the interfaces that users of the last release rely on, and compares the current code with
+// them.
 //
-// The folder testdata describes the release: every command with its flags, the
-// protocols, and the exported names of the Go packages that the documentation
-// offers. `make release` writes it for a commit, with the code of that commit. The
-// tests read the folder only, so they need no history. testdata/data keeps a data folder
-// and a backup of every release, since all of them must keep opening.
+// The testdata directory describes the release: every command with its flags, the protocols, and the exported names of
+// the Go packages that the documentation offers. `make release` writes the description for a commit, using the code of
+// that commit. The tests read only this directory, so they need no git history. testdata/data contains a data directory
+// and a backup from every release, because the current code must be able to open all of them.
 //
-// The comparison reports what would break a user: something that is gone, or that no
-// longer accepts or means the same. Additions are fine. A change that is made on
-// purpose is listed with its reason in testdata/accepted.txt.
+// The comparison reports changes that would break a user: anything that was removed, no longer accepts the same values,
+// or changed its meaning. Additions are allowed. A deliberate change is listed with its reason in
+// testdata/accepted.txt.
 package release
 
 import (
@@ -22,8 +21,8 @@ import (
 	"testing"
 )
 
-// File returns the path of a file of the description, for a test in the folder dir
-// of this repository, such as "cmd/postern".
+// File returns the path of a file in the release description, for a test that runs in directory dir of this repository,
+// such as "cmd/postern".
 func File(dir, name string) string {
 	up := strings.Repeat("../", strings.Count(dir, "/")+1)
 	return filepath.Join(up, "test/release/testdata", name)

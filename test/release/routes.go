@@ -16,7 +16,7 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// ReadProtocols reads the released .proto files from a compressed image, which buf made.
+// ReadProtocols reads the released .proto files from a compressed buf image.
 func ReadProtocols(image string) (*protoregistry.Files, error) {
 	f, err := os.Open(image)
 	if err != nil {
@@ -31,7 +31,7 @@ func ReadProtocols(image string) (*protoregistry.Files, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", image, err)
 	}
-	// An image of buf is a FileDescriptorSet with more fields.
+	// A buf image is a FileDescriptorSet with additional fields.
 	var set descriptorpb.FileDescriptorSet
 	if err := proto.Unmarshal(data, &set); err != nil {
 		return nil, fmt.Errorf("%s: %w", image, err)
@@ -39,9 +39,8 @@ func ReadProtocols(image string) (*protoregistry.Files, error) {
 	return protodesc.NewFiles(&set)
 }
 
-// CompareRoutes returns what no longer works of the names that AWS clients use: the
-// paths of operations and the names of members. These are options in the .proto files,
-// which `buf breaking` does not compare.
+// CompareRoutes returns the breaking changes to the names that AWS clients use: the paths of operations and the names
+// of members. These names are options in the .proto files, which `buf breaking` does not compare.
 func CompareRoutes(released, current *protoregistry.Files) (differences []string) {
 	differ := func(d protoreflect.Descriptor, was, is any) {
 		differences = append(differences, fmt.Sprintf("%s: was {%v} and is {%v}", d.FullName(), was, is))
@@ -87,7 +86,7 @@ func each[D any](l list[D]) func(yield func(D) bool) {
 	}
 }
 
-// messages returns the messages of a list, and those inside them.
+// messages returns the messages in l, including nested messages.
 func messages(l protoreflect.MessageDescriptors) func(yield func(protoreflect.MessageDescriptor) bool) {
 	return func(yield func(protoreflect.MessageDescriptor) bool) {
 		for m := range each(l) {
@@ -103,8 +102,8 @@ func messages(l protoreflect.MessageDescriptors) func(yield func(protoreflect.Me
 	}
 }
 
-// option returns an option of a descriptor, or nil. What is gone has none, and is
-// reported by `buf breaking`.
+// option returns an option of a descriptor, or nil. A removed descriptor has no options; `buf breaking` reports the
+// removal.
 func option(d protoreflect.Descriptor, name protoreflect.ExtensionType) proto.Message {
 	if d == nil || !proto.HasExtension(d.Options(), name) {
 		return nil
@@ -112,8 +111,7 @@ func option(d protoreflect.Descriptor, name protoreflect.ExtensionType) proto.Me
 	return proto.GetExtension(d.Options(), name).(proto.Message)
 }
 
-// names returns the options that decide how a member is written, without those that
-// check its value.
+// names returns the options that determine how a member is encoded, without the options that validate its value.
 func names(d protoreflect.Descriptor) proto.Message {
 	m, _ := option(d, awsv1.E_Member).(*awsv1.Member)
 	return &awsv1.Member{Query: m.GetQuery(), Xml: m.GetXml(), Item: m.GetItem(), Flat: m.GetFlat(), Always: m.GetAlways(), Header: m.GetHeader()}

@@ -14,10 +14,9 @@ import (
 	"github.com/posternhq/postern/controlplane/service"
 )
 
-// WantGaps checks that every field of the stored messages either has an effect, or
-// describes something without having one on AWS, or is in the table of gaps. The lists
-// hold lines of a message's name and names of its fields. A field that is said to have
-// an effect must be read by one of the packages below root that make the effects.
+// WantGaps checks that every field of the stored messages has an effect, is purely descriptive on AWS too, or is in the
+// table of gaps. Each line of effective and descriptive contains a message name followed by field names. A field that
+// is listed as effective must be read by one of the reader packages below root, which implement the effects.
 func WantGaps(t *testing.T, table *service.Gaps, root, effective, descriptive string, readers []string, stored ...proto.Message) {
 	t.Helper()
 	source := sourceOf(t, root, readers)

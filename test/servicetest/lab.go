@@ -122,8 +122,8 @@ func (l *Lab) DeleteEndpoint(id string) *ec2v1.DeleteVpcEndpointsResponse {
 	return Must(l, answer, err)
 }
 
-// resolve returns the addresses that a name server shows for a name now: those
-// of the newest change of the name whose instant has passed.
+// resolve returns the addresses that a name server currently serves for a name. They come from the name's newest change
+// whose propagation time has passed.
 func (l *Lab) resolve(name string, authority int) []string {
 	l.Helper()
 	v := l.View()

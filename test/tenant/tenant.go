@@ -1,11 +1,9 @@
-// Package tenant sets up one customer of a cluster for tests and benchmarks: a
-// private API with a MOCK integration behind an endpoint in the default VPC, and
-// a client in that VPC.
+// Package tenant sets up one customer of a cluster for tests and benchmarks: a private API with a MOCK integration
+// behind an endpoint in the default VPC, and a client in that VPC.
 //
-// It owns the creation of such an API through the AWS front, and the calls to
-// the VPC's resolver and to one edge, which its port selects. The test decides
-// what the answers should be, and what happens to the cluster. A Tenant does not
-// change after New; its methods are safe for concurrent use.
+// The package creates the API through the AWS API listener, and sends requests to the VPC's resolver and to a single
+// edge, which is selected by its port. The test decides which responses to expect and what happens to the cluster. A
+// Tenant does not change after New; its methods are safe for concurrent use.
 package tenant
 
 import (
@@ -39,7 +37,7 @@ const region = "us-west-2"
 // Body is the body of the API's response.
 const Body = `{"served":true}`
 
-// policy admits the endpoint and denies all others.
+// policy allows requests through the tenant's endpoint and denies all other requests.
 const policy = `{"Version":"2012-10-17","Statement":[` +
 	`{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*"},` +
 	`{"Effect":"Deny","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*","Condition":{"StringNotEquals":{"aws:SourceVpce":%q}}}]}`
@@ -160,9 +158,8 @@ func (t *Tenant) network(ctx context.Context, p *processes.Process) error {
 	return err
 }
 
-// bound converts an address of the VPC to the address bound on this machine. The
-// low 16 bits stay the same, and the high ones are those of the client's
-// address.
+// bound converts a VPC address to the address bound on this machine. The low 16 bits stay the same, and the high bits
+// come from the client's address.
 func (t *Tenant) bound(address string) (string, error) {
 	vpc, err := netip.ParseAddr(address)
 	if err != nil {
@@ -203,8 +200,7 @@ func (t *Tenant) deploy(ctx context.Context, p *processes.Process) error {
 	return nil
 }
 
-// Touch changes a variable of the stage, which makes a version that the edges
-// must follow.
+// Touch changes a stage variable, which creates a new version that the edges must apply.
 func (t *Tenant) Touch(ctx context.Context, p *processes.Process, value string) (version uint64, err error) {
 	return AWS(ctx, http.DefaultClient, p.API, "PATCH", "/restapis/"+t.API+"/stages/test", map[string]any{
 		"patchOperations": []any{map[string]string{"op": "replace", "path": "/variables/touched", "value": value}},
@@ -228,7 +224,7 @@ func (t *Tenant) Client(edge *processes.Process) *http.Client {
 	}}
 }
 
-// Call calls the API, and returns the version that answered.
+// Call sends a request to the API and returns the version that served it.
 func (t *Tenant) Call(ctx context.Context, client *http.Client) (version uint64, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+t.Name+"/test", nil)
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package wires puts faults between the nodes of a cluster that runs inside a test. The connections are real. A
+// Package wires injects faults between the nodes of a cluster that runs inside a test. The connections are real. A
 // partition drops their data silently, and clients that are not nodes still reach every node.
 package wires
 
