@@ -23,8 +23,8 @@ const policy = `{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Pri
 
 const identityPolicy = `{"Version": "2012-10-17", "Statement": {"Effect": "Allow", "Action": "execute-api:*", "Resource": "*"}}`
 
-// twists are a text as people, editors and programs write it, and texts that are
-// special to some part of the product.
+// twists returns variations of s as people, editors and programs might write it, and strings that are special to some
+// part of the product.
 func twists(s string) []string {
 	list := []string{
 		" " + s, s + " ", "\t" + s, s + "\n", s + "\r\n", "\ufeff" + s, s + "\u00a0", strings.ToUpper(s), strings.ToLower(s), strings.Trim(s, "/."), "." + s, s + ".", s + "/", "/" + s,
@@ -35,7 +35,7 @@ func twists(s string) []string {
 	return append(list, "")
 }
 
-// variants calls use with copies of a request. In each, one text differs.
+// variants calls use with copies of a request. Each copy differs in one string.
 func variants(req proto.Message, use func(field string, changed proto.Message)) {
 	var walk func(m protoreflect.Message, path string)
 	walk = func(m protoreflect.Message, path string) {
@@ -62,7 +62,7 @@ func variants(req proto.Message, use func(field string, changed proto.Message)) 
 						last = protoreflect.ValueOfString(s).MapKey()
 						v.Map().Set(last, value)
 					})
-					return false // the map was changed: one entry suffices
+					return false // The map was modified, and one entry is enough.
 				})
 			case fd.IsList() && text:
 				for i := range v.List().Len() {
@@ -83,8 +83,8 @@ func variants(req proto.Message, use func(field string, changed proto.Message)) 
 	walk(req.ProtoReflect(), "")
 }
 
-// holds makes a request and its variants. Whatever is accepted must be usable. after
-// is called before the places follow, and undo with each answer when they have.
+// holds sends a request and its variants, and checks that edges and DNS servers can use every one that is accepted. It
+// calls after before they apply the change, and calls undo with each response afterward.
 func (w *world) holds(req proto.Message, after func(), undo ...func(answer proto.Message) proto.Message) {
 	w.Helper()
 	accepted := 0
@@ -214,7 +214,7 @@ func TestSettings(t *testing.T) {
 	}
 }
 
-// TestComeAndGo makes and deletes everything in a region that has nothing else.
+// TestComeAndGo creates and deletes everything in an otherwise empty region.
 func TestComeAndGo(t *testing.T) {
 	w := newWorld(t)
 	step := func(what string) {
@@ -249,8 +249,7 @@ func TestComeAndGo(t *testing.T) {
 	}
 }
 
-// TestDeepResource checks that a path may have as many variables as the service lets
-// it have.
+// TestDeepResource checks that a path works with as many variables as the service allows.
 func TestDeepResource(t *testing.T) {
 	w := newWorld(t)
 	api := must[*apigatewayv1.RestApi](w, &apigatewayv1.CreateRestApiRequest{Name: new("deep")})

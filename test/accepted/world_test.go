@@ -36,8 +36,7 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// world is the services on one state, with an edge's compiler and a DNS server that
-// follow it.
+// world holds the services on one shared state, and an edge's compiler and a DNS server that follow that state.
 type world struct {
 	*testing.T
 	ctx      context.Context
@@ -107,8 +106,7 @@ func must[M proto.Message](w *world, req proto.Message) M {
 	return answer.(M)
 }
 
-// follow brings the edge and the DNS server to the newest version, and returns what
-// they reject.
+// follow updates the edge and the DNS server to the newest version, and returns their rejections.
 func (w *world) follow() (rejected []string) {
 	v := w.cluster.Store.View()
 	changed, removed, full := w.edges.Update(v)
@@ -134,8 +132,8 @@ func (w *world) follow() (rejected []string) {
 	return rejected
 }
 
-// brokenIntegrations returns why methods of a stage can't be called. An edge takes such a
-// stage, and answers 500.
+// brokenIntegrations returns the reasons why methods of a stage cannot be called. An edge accepts such a stage and
+// responds with status 500.
 func brokenIntegrations(r *snapshot.Resource) (broken []string) {
 	m := &edgev1.Stage{}
 	if !strings.Contains(r.Name, "/stage/") || proto.Unmarshal(r.Body, m) != nil {
@@ -149,8 +147,8 @@ func brokenIntegrations(r *snapshot.Resource) (broken []string) {
 			Variables:   m.GetVariables().GetEntries(),
 			BinaryTypes: m.GetBinaryMediaTypes(),
 		}).Broken()
-		// What Postern lacks is announced by a warning when it is saved, and a stage may
-		// get its variables later.
+		// Ignore two errors: a feature that Postern lacks causes a warning when it is saved, and a stage may get its
+		// variables later.
 		if err != nil && !strings.Contains(err.Error(), "not available yet") && !strings.Contains(err.Error(), "requires stage variable") {
 			broken = append(broken, "edge: "+r.Name+": "+err.Error())
 		}
@@ -158,7 +156,7 @@ func brokenIntegrations(r *snapshot.Resource) (broken []string) {
 	return broken
 }
 
-// nowhere is a network on which every address is free and nobody calls.
+// nowhere is a network on which every address is free and no client ever connects.
 type nowhere struct{}
 
 func (nowhere) Listen(_ context.Context, _, address string, _ ...netx.Option) (net.Listener, error) {

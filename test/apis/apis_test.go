@@ -1,6 +1,6 @@
-// Package apis has APIs as people build them: a folder each, with the calls of the AWS CLI
-// that make it, the handlers of its functions, and calls by curl with their answers. They
-// are examples for users, who run them with the script beside this file, as the test does.
+// Package apis contains realistic APIs, one per directory. Each directory has the AWS CLI commands that create the API,
+// the handlers of its functions, and curl requests with their responses. The APIs are examples for users, who run them
+// with the script next to this file, as the test does.
 package apis
 
 import (
@@ -17,7 +17,7 @@ import (
 	"github.com/posternhq/postern/test/optional"
 )
 
-// needs are the tools of each API besides those of the script.
+// needs lists the tools that each API requires in addition to the script's tools.
 var needs = map[string]string{"cors": "node", "deployed": "python3", "errors": "python3", "files": "python3", "keys": "bash", "token": "node"}
 
 func TestAPIs(t *testing.T) {
@@ -48,7 +48,7 @@ func TestAPIs(t *testing.T) {
 			run := exec.CommandContext(ctx, "./run", api)
 			run.Env = append(os.Environ(), "POSTERN="+binary)
 			run.Stdout, run.Stderr = &out, &problems
-			run.Cancel = func() error { return run.Process.Signal(syscall.SIGTERM) } // the script ends what it has started
+			run.Cancel = func() error { return run.Process.Signal(syscall.SIGTERM) } // The script stops the processes that it started.
 			run.WaitDelay = 10 * time.Second
 			if err := run.Run(); err != nil || out.String() != string(want) {
 				t.Errorf("%v\n%s\ngot\n%s\nwant\n%s", err, problems.String(), out.String(), want)

@@ -21,7 +21,7 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// needNamespace skips a test unless the tests run in their own network, which nothing leaves.
+// needNamespace skips a test unless the tests run in their own network namespace, which no traffic can leave.
 func needNamespace(t *testing.T) {
 	t.Helper()
 	if os.Getenv(inside) == "" {
@@ -82,9 +82,9 @@ func newStranger(t *testing.T, addresses ...string) *stranger {
 	return s
 }
 
-// TestAssignedAddresses gives a stranger the address of an endpoint, and tries to reach it from
-// everything that opens connections. The same attempts succeed with an address of the VPC's range that
-// is not assigned, which shows that they would reach the stranger.
+// TestAssignedAddresses gives a stranger the address of an endpoint, and tries to reach the stranger from every
+// component that opens connections. The same attempts succeed with an unassigned address in the VPC's range, which
+// shows that they could reach the stranger.
 func TestAssignedAddresses(t *testing.T) {
 	needNamespace(t)
 	optional.Tool(t, "python3")
@@ -148,7 +148,7 @@ func TestAssignedAddresses(t *testing.T) {
 		if n := s.contacts.Load(); n != 0 {
 			t.Errorf("the stranger was contacted %d times", n)
 		}
-		// The stranger never answers queries, so the lookup is ended as soon as its query has arrived.
+		// The stranger never answers queries, so stop the lookup as soon as its query has arrived.
 		lookup := l.begin(t, []string{l.vpc}, lookUp("db.free.test")...)
 		poll.Until(t, "the query for an address that is not assigned has arrived", func() bool { return s.contacts.Load() > 0 })
 		must(t, lookup.cmd.Process.Signal(syscall.SIGTERM))
@@ -181,8 +181,8 @@ func (l *lab) integrationReaches(t *testing.T, backend string) bool {
 	return served.stdout == strangersAnswer
 }
 
-// forwardQueries creates Resolver rules that send the VPC's queries for domains to addresses. Their
-// outbound endpoint gets the subnet and security group of the interface beside.
+// forwardQueries creates Resolver rules that send the VPC's queries for the given domains to the given addresses. The
+// rules' outbound endpoint uses the subnet and security group of the network interface passed as beside.
 func (l *lab) forwardQueries(t *testing.T, beside *ec2v1.NetworkInterface, port int, targets map[string]string) {
 	t.Helper()
 	resolver := resolverv1.NewRoute53ResolverClient(l.conn(t))

@@ -11,8 +11,8 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// TestBrowse opens a page of a private API in the installed Chromium. Its certificate is
-// valid there, and nothing of the profile is left.
+// TestBrowse opens a page of a private API in the installed Chromium. The browser must accept the certificate, and no
+// files of the browser profile may be left afterward.
 func TestBrowse(t *testing.T) {
 	optional.Tool(t, "chromium")
 	each(t, func(t *testing.T, l *lab) {

@@ -11,9 +11,9 @@ import (
 	"github.com/posternhq/postern/test/optional"
 )
 
-// everyday is an API whose /items answers 200 to every method, and whose root is a page that
-// calls it a hundred times and then says how many calls went well. The calls of the page are
-// synchronous, so the browser has not loaded it before they have ended.
+// everyday is an API whose /items responds with 200 to every method. Its root is a page that calls /items a hundred
+// times and then shows how many calls succeeded. The calls are synchronous, so the page does not finish loading until
+// they are done.
 const everyday = `{"openapi":"3.0.1","info":{"title":"%s","version":"1"},"x-amazon-apigateway-policy":
 {"Statement":{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*"}},"paths":{
 "/items":{"x-amazon-apigateway-any-method":{"responses":{"200":{"description":"ok"}},"x-amazon-apigateway-integration":
@@ -24,13 +24,13 @@ const everyday = `{"openapi":"3.0.1","info":{"title":"%s","version":"1"},"x-amaz
    "responses":{"default":{"statusCode":"200","responseParameters":{"method.response.header.Content-Type":"'text/html'"},"responseTemplates":{"application/json":
 "<body><script>let good = 0;\nfor (let i = 0; i < 100; i++) {\n  const call = new XMLHttpRequest();\n  call.open(i %% 2 ? 'POST' : 'GET', 'items', false);\n  call.setRequestHeader('Content-Type', 'application/json');\n  call.send(i %% 2 ? JSON.stringify('x'.repeat(i %% 4 == 1 ? 10 : 150000)) : null);\n  if (call.status == 200) good++;\n}\ndocument.body.textContent = good + ' went well';</script>"}}}}}}}}`
 
-// TestEveryday has the most ordinary clients, at their defaults, make the most ordinary calls
-// a hundred times: reads and writes, small and large, to a public and to a private API.
+// TestEveryday runs the most common clients with their default settings. They send the most common requests a hundred
+// times: reads and writes, small and large, to a public and a private API.
 func TestEveryday(t *testing.T) {
 	optional.Tool(t, "curl")
 	each(t, func(t *testing.T, l *lab) {
 		if l != labs[0] {
-			return // who calls makes no difference
+			return // The user makes no difference to this test.
 		}
 		for kind, where := range map[string]string{"REGIONAL": "internet", "PRIVATE": l.vpc} {
 			t.Run(kind, func(t *testing.T) {
@@ -72,7 +72,7 @@ func (l *lab) sdk(t *testing.T, where, url string) {
 	}
 }
 
-// cli has the AWS CLI test a method. It needs half a second to start, so it does so a few times only.
+// cli tests a method with the AWS CLI. The CLI takes half a second to start, so it runs only a few times.
 func (l *lab) cli(t *testing.T, api string) {
 	t.Helper()
 	optional.Tool(t, "aws")

@@ -30,14 +30,14 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// patience bounds one program. Even a loaded machine needs only a small part of it.
+// patience is the timeout for one program. Even a loaded machine needs only a fraction of it.
 const patience = 2 * time.Minute
 
 // shellSecret is in the environment of the cluster, and must not reach its functions.
 const shellSecret = "secret-of-the-shell"
 
 var (
-	// folder has the binary and the homes of the users. Every user can read it.
+	// folder is the directory that contains the binary and the users' home directories. Every user can read it.
 	folder string
 	binary string
 	labs   []*lab
@@ -80,7 +80,7 @@ func run(m *testing.M) (code int) {
 	return code
 }
 
-// prepare puts what programs need where every user can read it.
+// prepare copies the files that programs need to a directory that every user can read.
 func prepare(ctx context.Context) (err error) {
 	if binary, err = clusters.Build(ctx, folder); err != nil {
 		return err
@@ -92,7 +92,7 @@ func prepare(ctx context.Context) (err error) {
 	if out, err := exec.CommandContext(ctx, "go", "build", "-o", filepath.Join(files, "get", "get"), "./testdata/get").CombinedOutput(); err != nil {
 		return fmt.Errorf("build the client: %w\n%s", err, out)
 	}
-	// The AWS SDK for JavaScript, as far as it is used.
+	// Copy the parts of the AWS SDK for JavaScript that the tests use.
 	installed := filepath.Join("..", "conformance", "clients", "node_modules")
 	for _, name := range []string{"@aws-crypto", "@aws-sdk/types", "@smithy", "tslib"} {
 		if err := os.CopyFS(filepath.Join(files, "node_modules", name), os.DirFS(filepath.Join(installed, name))); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -102,7 +102,7 @@ func prepare(ctx context.Context) (err error) {
 	return nil
 }
 
-// lab is what one user has: a home, and a cluster with a private API.
+// lab holds one user's home directory and a cluster with a private API.
 type lab struct {
 	user user
 	home string
@@ -114,9 +114,9 @@ type lab struct {
 	addr   local.Addresses
 
 	vpc, host string
-	// endpoint is the id of the API's endpoint, and endpointName the name that it has everywhere.
+	// endpoint is the ID of the API's endpoint, and endpointName is its host name, which resolves everywhere.
 	endpoint, endpointName string
-	// client is the address in the VPC of the programs that this user starts there.
+	// client is the VPC address of the programs that this user starts in the VPC.
 	client string
 }
 
@@ -196,7 +196,7 @@ func (l *lab) deploy(ctx context.Context) error {
 	}
 	endpoint := endpoints.GetVpcEndpoints()[0]
 	l.vpc, l.endpoint, l.endpointName = endpoint.GetVpcId(), api.Endpoint, endpoint.GetDnsEntrys()[0].GetDnsName()
-	// The default group admits its own members only, so nobody on-premises.
+	// The default security group admits only its own members, which excludes on-premises clients.
 	if _, err := ec2.AuthorizeSecurityGroupIngress(ctx, &ec2v1.AuthorizeSecurityGroupIngressRequest{
 		GroupId: endpoint.GetGroups()[0].GroupId, IpProtocol: proto.String("tcp"), FromPort: proto.Int32(443), ToPort: proto.Int32(443), CidrIp: proto.String("0.0.0.0/0"),
 	}); err != nil {
@@ -217,7 +217,7 @@ func (l *lab) deploy(ctx context.Context) error {
 	return l.call(ctx, "POST", "/restapis/"+api.API+"/deployments", map[string]any{"stageName": "test"}, nil)
 }
 
-// call sends a request to the control plane, and waits until every place has the result.
+// call sends a request to the control plane and waits until every place has applied the result.
 func (l *lab) call(ctx context.Context, method, path string, in, out any) error {
 	if _, err := tenant.AWS(ctx, http.DefaultClient, l.addr.API, method, path, in, out); err != nil {
 		return err
@@ -238,19 +238,19 @@ func (l *lab) stop() error {
 	return l.dev.Wait()
 }
 
-// files is the folder with testdata.
+// files returns the directory that contains the test data.
 func (*lab) files() string { return filepath.Join(folder, "files") }
 
 // url is the usual URL of the private API.
 func (l *lab) url() string { return "https://" + l.host + "/test/" }
 
-// result is what a program left.
+// result is the outcome of running a program.
 type result struct {
 	stdout, stderr string
 	exit           int
 }
 
-// exec runs a program by `postern vpc exec`. where is a place with its flags.
+// exec runs a program with `postern vpc exec`. The argument where contains the place and its flags.
 func (l *lab) exec(t *testing.T, where []string, stdin string, program ...string) result {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -258,14 +258,14 @@ func (l *lab) exec(t *testing.T, where []string, stdin string, program ...string
 	cmd := l.command(ctx, binary, append(append([]string{"vpc", "exec"}, where...), append([]string{"--"}, program...)...)...)
 	var out, errs bytes.Buffer
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &out, &errs
-	_ = cmd.Run() // the exit code tells
+	_ = cmd.Run() // The exit code reports any failure.
 	if ctx.Err() != nil {
 		t.Fatalf("%s did not end\n%s%s", program[0], out.String(), errs.String())
 	}
 	return result{out.String(), errs.String(), cmd.ProcessState.ExitCode()}
 }
 
-// session is a program that goes on while the test talks to it.
+// session is a program that keeps running while the test interacts with it.
 type session struct {
 	cmd  *exec.Cmd
 	in   io.WriteCloser
@@ -273,7 +273,7 @@ type session struct {
 	errs bytes.Buffer
 }
 
-// begin starts a program by `postern vpc exec`. It ends with the test at the latest.
+// begin starts a program with `postern vpc exec`. The program is stopped when the test ends, if it is still running.
 func (l *lab) begin(t *testing.T, where []string, program ...string) *session {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

@@ -25,8 +25,8 @@ func through(t *testing.T, test func(t *testing.T, l *lab, flags []string)) {
 	})
 }
 
-// TestMachine checks that a program in a VPC still has the machine on which it runs: servers on
-// loopback, its own among them, the control plane, its input, its children and its exit code.
+// TestMachine checks that a program in a VPC can still use the machine that it runs on: servers on loopback (including
+// its own), the control plane, its input, its child processes and its exit code.
 func TestMachine(t *testing.T) {
 	for _, tool := range []string{"sh", "curl", "python3", "aws"} {
 		optional.Tool(t, tool)
@@ -42,7 +42,7 @@ func TestMachine(t *testing.T) {
 			name, script, stdin string
 			want                string
 			exit                int
-			// own means that the script needs what only the user of the tests has installed.
+			// own means that the script needs software that only the user who runs the tests has installed.
 			own bool
 		}{
 			{name: "server by address", script: "curl -sS " + plain.URL, want: "plain\n"},
@@ -77,7 +77,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// greeter speaks first, as databases do, and returns its port.
+// greeter starts a server that sends data before the client does, as databases do, and returns its port.
 func greeter(t *testing.T) (port string) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -99,8 +99,8 @@ func greeter(t *testing.T) (port string) {
 	return port
 }
 
-// TestServer starts a server by `vpc exec`. It can be called from outside the VPC and by itself,
-// and a signal to the command ends it.
+// TestServer starts a server with `vpc exec`. The server must be reachable from outside the VPC and from itself, and a
+// signal to the command must stop it.
 func TestServer(t *testing.T) {
 	optional.Tool(t, "python3")
 	through(t, func(t *testing.T, l *lab, flags []string) {
@@ -133,8 +133,8 @@ func TestServer(t *testing.T) {
 	})
 }
 
-// TestPlaces runs a program outside the VPC. Nothing on the internet is called: the tests' network
-// has no way out, and the names of these hosts do not resolve.
+// TestPlaces runs a program outside the VPC. No request reaches the internet: the tests' network has no route out, and
+// the names of these hosts do not resolve.
 func TestPlaces(t *testing.T) {
 	optional.Tool(t, "curl")
 	through(t, func(t *testing.T, l *lab, flags []string) {
@@ -159,8 +159,8 @@ func TestPlaces(t *testing.T) {
 	})
 }
 
-// TestClientCache creates a name after two programs on-premises have asked for it. The one with a
-// cache keeps the answer that the name does not exist.
+// TestClientCache creates a name after two on-premises programs have queried it. The program with a cache keeps the
+// negative answer.
 func TestClientCache(t *testing.T) {
 	optional.Tool(t, "curl")
 	through(t, func(t *testing.T, l *lab, flags []string) {

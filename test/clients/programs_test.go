@@ -8,18 +8,18 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// program is a client as people write it for AWS: it is told the URL of an API, and nothing
-// of Postern. fill replaces what is in braces. Browsers have their own command and test.
+// program is a client as people write it for AWS: it is given the URL of an API and knows nothing about Postern. fill
+// replaces the placeholders in braces. Browsers have their own command and test.
 type program struct {
 	name  string
 	args  []string
 	stdin string
-	// needs is a command that fails where something is missing besides the program.
+	// needs is a command that fails if a dependency of the program is missing.
 	needs []string
 	// ignores means that the program can't be told to use a proxy without changing its code or
 	// its arguments.
 	ignores bool
-	// within means that the output has more than the answer.
+	// within means that the output contains other text besides the response.
 	within bool
 }
 
@@ -41,7 +41,7 @@ var programs = []program{
 	},
 }
 
-// ways are those into the VPC, with their flags.
+// ways maps each way of connecting into the VPC to its flags.
 var ways = map[string][]string{
 	"default": nil,
 	"proxy":   {"--proxy"},
@@ -75,12 +75,12 @@ func TestPrograms(t *testing.T) {
 	})
 }
 
-// fill puts URL and host of the API and the folder of testdata into a text.
+// fill substitutes the API's URL and host and the test data directory into a string.
 func (l *lab) fill(text string) string {
 	return strings.NewReplacer("{url}", l.url(), "{host}", l.host, "{files}", l.files()).Replace(text)
 }
 
-// require skips the test of a program that this user can't start.
+// require skips the test if this user cannot start the program.
 func (l *lab) require(t *testing.T, p program) {
 	t.Helper()
 	if !strings.HasPrefix(p.args[0], "{files}") {

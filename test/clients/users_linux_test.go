@@ -12,23 +12,24 @@ import (
 	"github.com/posternhq/postern/test/optional"
 )
 
-// The user that root's tests add. It exists only in the namespace of the tests.
+// These constants describe the user that the tests add when they run as root. The user exists only in the tests'
+// namespace.
 const (
 	guest   = "postern-guest"
 	guestID = 48613
 )
 
-// inside is set for the tests in their own namespace.
+// inside is the environment variable that is set when the tests run in their own namespace.
 const inside = "POSTERN_TEST_CLIENTS_INSIDE"
 
 // user runs commands.
 type user struct {
 	name string
-	id   uint32 // if it is not the user of the tests
+	id   uint32 // set unless this is the user who runs the tests
 }
 
-// users returns those as whom programs can run: root and an unprivileged user, or
-// else the user of the tests alone.
+// users returns the users that programs can run as: root and an unprivileged user, or else only the user who runs the
+// tests.
 func users() []user {
 	if os.Geteuid() != 0 {
 		return []user{{name: "user"}}
@@ -36,7 +37,7 @@ func users() []user {
 	return []user{{name: "root"}, {name: guest, id: guestID}}
 }
 
-// run makes a command run as the user. It ends with the tests at the latest.
+// run configures a command to run as the user. The command does not outlive the tests.
 func (u user) run(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if u.id != 0 {
@@ -44,7 +45,7 @@ func (u user) run(cmd *exec.Cmd) {
 	}
 }
 
-// own gives the user a file.
+// own makes the user the owner of a file.
 func (u user) own(name string) error {
 	if u.id == 0 {
 		return nil
@@ -52,8 +53,8 @@ func (u user) own(name string) error {
 	return os.Chown(name, int(u.id), int(u.id))
 }
 
-// alone runs the tests of root again, in a network that nothing leaves: whatever a program
-// looks for on the internet, it asks no other machine. Others run the tests where they are.
+// alone reruns the tests in an isolated network namespace if the user is root, so that a program that looks for
+// something on the internet cannot contact another machine. Other users run the tests in their current network.
 func alone() (code int, done bool) {
 	if os.Geteuid() != 0 {
 		return 0, false
@@ -86,8 +87,8 @@ func alone() (code int, done bool) {
 	return max(cmd.ProcessState.ExitCode(), 0), true
 }
 
-// furnish gives the namespace what a usual machine has: an interface with an address besides
-// loopback, and an unprivileged user.
+// furnish sets up the namespace like a typical machine: it adds an interface with a non-loopback address, and an
+// unprivileged user.
 func furnish() error {
 	for _, line := range []string{
 		"link set lo up",
@@ -117,7 +118,7 @@ func furnish() error {
 		err = errors.Join(
 			os.WriteFile(more, append(known, line...), 0o644),
 			syscall.Mount(more, name, "", syscall.MS_BIND, ""),
-			os.RemoveAll(dir), // the mount keeps the file
+			os.RemoveAll(dir), // The mount keeps the file alive.
 		)
 		if err != nil {
 			return fmt.Errorf("add a user: %w", err)

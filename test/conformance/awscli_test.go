@@ -22,8 +22,8 @@ const (
 	seedThird  = "vpce-01d622316a7df47f9"
 )
 
-// configurationOf is the endpointConfiguration that the CLI printed. Older
-// releases do not know ipAddressType, which every private API has, and drop it.
+// configurationOf returns the endpointConfiguration that the CLI printed. Older CLI releases do not know ipAddressType,
+// which every private API has, and drop it.
 func configurationOf(out map[string]any) any {
 	c, ok := out["endpointConfiguration"].(map[string]any)
 	if _, printed := c["ipAddressType"]; ok && !printed {
@@ -45,7 +45,7 @@ func endpointConfiguration(ids ...string) map[string]any {
 	return out
 }
 
-// isTime accepts what version 1 of the CLI shows (a number) and version 2 (ISO 8601).
+// isTime reports whether v is a time as printed by version 1 of the CLI (a number) or by version 2 (ISO 8601).
 func isTime(v any) bool {
 	switch v := v.(type) {
 	case float64:
@@ -175,7 +175,7 @@ const (
     --region us-west-2`
 )
 
-// S66: the quotes of the shorthand syntax are handled, and the new id is the last.
+// S66: the quotes of the shorthand syntax are handled, and the new ID is appended last.
 func TestS66_AssociateByCLI(t *testing.T) {
 	t.Parallel()
 	who := account()
@@ -215,7 +215,7 @@ func TestS68_UpdateOutput(t *testing.T) {
 	}
 }
 
-// Without that setting, an endpoint must exist.
+// Without the setting that allows unknown endpoints, an endpoint must exist.
 func TestUnknownEndpointIsRefused(t *testing.T) {
 	t.Parallel()
 	c := newCLI(t, cluster(t).API, account(), seedRegion)

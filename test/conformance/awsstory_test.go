@@ -14,7 +14,7 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// at follows names and indexes into an output.
+// at returns the value at a path of names and indexes in an output.
 func at(t *testing.T, v any, path ...any) any {
 	t.Helper()
 	for _, p := range path {
@@ -57,7 +57,7 @@ func TestCLIIdentityAndErrors(t *testing.T) {
 		"aws ec2 describe-vpcs --vpc-ids vpc-0123456789abcdef0": "(InvalidVpcID.NotFound) when calling the DescribeVpcs operation: The vpc ID 'vpc-0123456789abcdef0' does not exist",
 		"aws apigateway get-rest-api --rest-api-id u67n3ov968":  "(NotFoundException) when calling the GetRestApi operation: Invalid API identifier specified " + who + ":u67n3ov968",
 	} {
-		// Some releases of the CLI add how often they retried.
+		// Some releases of the CLI add the number of retries to the message.
 		if got := strings.Replace(c.fails(command), " (reached max retries: 0)", "", 1); !strings.Contains(got, said) {
 			t.Errorf("%s\nsays  %s\nwant  %s", command, got, said)
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/apigateway/types"
 )
 
-// A backend that admits nobody but a stage's certificate answers the stage's clients.
+// A backend that accepts only a stage's client certificate serves that stage's clients.
 func TestBackendsVerifyClientCertificates(t *testing.T) {
 	t.Parallel()
 	r, ctx := newReplay(t), t.Context()
@@ -27,7 +27,7 @@ func TestBackendsVerifyClientCertificates(t *testing.T) {
 	known := x509.NewCertPool()
 	known.AppendCertsFromPEM([]byte(*certificate.PemEncodedCertificate))
 	b.TLS = &tls.Config{ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: known}
-	b.Config.ErrorLog = log.New(io.Discard, "", 0) // it refuses a call
+	b.Config.ErrorLog = log.New(io.Discard, "", 0) // The backend rejects one request.
 	b.StartTLS()
 	defer b.Close()
 
@@ -57,7 +57,7 @@ func TestBackendsVerifyClientCertificates(t *testing.T) {
 	if _, err := api.CreateDeployment(ctx, &apigateway.CreateDeploymentInput{RestApiId: id, StageName: aws.String("without")}); err != nil {
 		t.Fatal(err)
 	}
-	// The stage that was made last is there, and so is the other.
+	// Once the stage that was created last is served, the other stage is served too.
 	if got := r.request(t, call{HTTP: "get", URL: "https://x/without"}, ""); got == "welcome" {
 		t.Error("the backend admits anybody")
 	}

@@ -63,7 +63,7 @@ func (l *lab) addresses(t testing.TB) local.Addresses {
 	return l.addr
 }
 
-// start runs a cluster of one node and one edge until stop.
+// start runs a cluster of one node and one edge until the returned function is called.
 func start(settings *adminv1.Settings) (local.Addresses, func() error, error) {
 	c, err := local.New(local.Config{Nodes: 1, Edges: 1, Settings: settings, DefaultProfile: "instant"})
 	if err != nil {

@@ -24,7 +24,7 @@ func resolverAt(server string) *net.Resolver {
 	}}
 }
 
-// lookup returns a resolver's answer for the addresses of a name, or "nothing".
+// lookup returns the addresses that a resolver returns for a name, or "nothing".
 func lookup(t *testing.T, r *net.Resolver, name string) string {
 	t.Helper()
 	addresses, err := r.LookupNetIP(t.Context(), "ip4", name+".")

@@ -90,8 +90,7 @@ func TestIdentitiesByCLI(t *testing.T) {
 	if me := c.run(alice + `aws iam get-user`); part[string](t, me, "User", "UserName") != "alice" {
 		t.Errorf("alice is %v", me)
 	}
-	// Resources that she creates belong to her account: the key takes precedence
-	// over the default.
+	// Resources that alice creates belong to her account, because the key takes precedence over the default.
 	if api := c.run(alice + `aws apigateway create-rest-api --name hers`); part[string](t, c.run(`aws apigateway get-rest-api --rest-api-id `+part[string](t, api, "id")), "name") != "hers" {
 		t.Error("an API made with a user's key does not belong to the user's account")
 	}
@@ -142,7 +141,7 @@ func TestIdentitiesByCLI(t *testing.T) {
 	}
 }
 
-// Managed policies by the AWS CLI: versions, attaching, boundaries, paging.
+// The AWS CLI works with managed policies: versions, attachments, permissions boundaries and pagination.
 func TestManagedPoliciesByCLI(t *testing.T) {
 	t.Parallel()
 	who := account()
@@ -220,8 +219,7 @@ func TestManagedPoliciesByCLI(t *testing.T) {
 	}
 }
 
-// The SDK's own error types, its paginator, and its credentials provider that
-// assumes a role.
+// The SDK's error types, its paginator and its assume-role credentials provider work with Postern.
 func TestIdentitiesBySDK(t *testing.T) {
 	t.Parallel()
 	who := account()

@@ -15,12 +15,11 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
-// renamed are members that have another name in the body.
+// renamed lists the members that have a different name in the body.
 var renamed = map[string]string{"PutIntegration.integrationHttpMethod": "httpMethod"}
 
-// invoke calls an operation by its name, and returns the answer in the form of
-// the AWS SDK for Python, which the records use: absent members are missing,
-// and an error is Error.Code and Error.Message.
+// invoke calls an operation by name. It returns the response in the format of the AWS SDK for Python, which the
+// recordings use: absent members are omitted, and an error appears as Error.Code and Error.Message.
 func (c clients) invoke(ctx context.Context, service, operation string, params map[string]any) (map[string]any, error) {
 	if _, ok := targets[service]; ok {
 		return c.plain(ctx, service, operation, params)
@@ -83,8 +82,8 @@ func (c clients) invoke(ctx context.Context, service, operation string, params m
 	return answer, nil
 }
 
-// exportView returns a definition as the records have it: an API without a version has the time of
-// its creation.
+// exportView returns a definition in the format of the recordings, in which an API without a version has its creation
+// time as the version.
 func exportView(export *apigateway.GetExportOutput) map[string]any {
 	dated := func(s string) string {
 		return regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`).ReplaceAllString(s, "date")
@@ -96,15 +95,14 @@ func exportView(export *apigateway.GetExportOutput) map[string]any {
 	}
 }
 
-// faultType finds who has made the mistake, which only CloudFormation says.
+// faultType extracts which side caused an error. Only CloudFormation reports this.
 var faultType = regexp.MustCompile(`<Type>(\w+)</Type><Code>`)
 
 func metadata(status int) map[string]any {
 	return map[string]any{"HTTPHeaders": map[string]any{}, "HTTPStatusCode": float64(status)}
 }
 
-// errorView returns an error answer. The members of an error that the service's
-// model defines are next to it.
+// errorView returns an error response. Members that the service's model defines for the error appear next to the error.
 func errorView(err error, x *exchange) (map[string]any, error) {
 	var api smithy.APIError
 	var response *smithyhttp.ResponseError

@@ -66,7 +66,7 @@ func TestS43_CreateRestApiByJavaScriptSDKs(t *testing.T) {
 	}
 }
 
-// Errors reach the SDKs with their names, texts, status and request id.
+// Errors reach the SDKs with their names, messages, status and request ID.
 func TestJavaScriptErrors(t *testing.T) {
 	for _, sdk := range javascripts {
 		t.Run(sdk, func(t *testing.T) {
@@ -85,7 +85,7 @@ func TestJavaScriptErrors(t *testing.T) {
 	}
 }
 
-// The EC2 side of the SDKs reads endpoints, their dates and their empty lists.
+// The SDKs' EC2 clients can read endpoints, including their dates and empty lists.
 func TestJavaScriptEndpoints(t *testing.T) {
 	for _, sdk := range javascripts {
 		t.Run(sdk, func(t *testing.T) {

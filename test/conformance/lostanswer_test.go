@@ -19,14 +19,14 @@ import (
 	route53types "github.com/aws/aws-sdk-go-v2/service/route53/types"
 )
 
-// losing is a proxy that loses the first answer to every call: it cuts the
-// client's connection when the control plane has answered, so after the commit.
+// losing is a proxy that drops the first response to every call. It closes the client's connection after the control
+// plane has responded, which is after the commit.
 type losing struct {
 	api string
 
 	mu   sync.Mutex
 	seen map[string]int // attempts by invocation id
-	lost []string       // request lines whose answers were lost
+	lost []string       // request lines whose responses were dropped
 }
 
 // startLosing returns the proxy and its host and port.
@@ -78,9 +78,8 @@ func (l *losing) count() int {
 	return len(l.lost)
 }
 
-// A client that loses the first answer to each of its calls sees what it would see
-// without the loss: each write takes effect once, and its repetition gets the answer
-// of the first attempt. On AWS, the repetition of a delete fails.
+// A client that loses the first response to each call sees the same results as without the loss: each write takes
+// effect once, and the retry gets the response to the first attempt. On AWS, a retried delete fails.
 func TestLostAnswersOfGoSDK(t *testing.T) {
 	t.Parallel()
 	proxy, address := startLosing(t, cluster(t).API)
@@ -123,7 +122,7 @@ func TestLostAnswersOfGoSDK(t *testing.T) {
 	must(err)
 	vpcs, err := network.DescribeVpcs(ctx, &ec2.DescribeVpcsInput{})
 	must(err)
-	if len(vpcs.Vpcs) != 2 { // the default one, too
+	if len(vpcs.Vpcs) != 2 { // including the default VPC
 		t.Errorf("one call made %d VPCs", len(vpcs.Vpcs)-1)
 	}
 	group, err := network.CreateSecurityGroup(ctx, &ec2.CreateSecurityGroupInput{GroupName: aws.String("web"), Description: aws.String("web"), VpcId: vpc.Vpc.VpcId})
@@ -161,7 +160,7 @@ func TestLostAnswersOfGoSDK(t *testing.T) {
 	must(err)
 }
 
-// The other SDKs that mark their attempts: Python's in the AWS CLI, JavaScript's v3.
+// The same holds for the other SDKs that label their attempts: Python's, in the AWS CLI, and JavaScript's v3.
 func TestLostAnswersOfOtherSDKs(t *testing.T) {
 	t.Run("AWS CLI", func(t *testing.T) {
 		t.Parallel()

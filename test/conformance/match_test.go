@@ -17,9 +17,8 @@ var placeholder = regexp.MustCompile(`<[a-z][^<>]*>`)
 // anything is a placeholder for a whole value of any type.
 var anything = regexp.MustCompile(`^<any \d+>$`)
 
-// accounts are the account ids in the records: one in the answers, and another
-// in the calls, which were recorded separately. ownAccount is the name to which
-// the account of the test is bound, in place of both.
+// accounts matches the account IDs in the recordings: one appears in the responses and another in the calls, which were
+// recorded separately. ownAccount is the placeholder that replaces both and is bound to the test's account.
 var accounts = regexp.MustCompile(`\b(111111111111|123456789012)\b`)
 
 const ownAccount = "<account>"
@@ -42,15 +41,15 @@ func (b bindings) bind(name, value string) bool {
 	return true
 }
 
-// diff compares an answer with the recorded one, and binds the placeholders
-// that have no value yet. It returns the difference, or an empty string.
+// diff compares a response with the recorded response, and binds the placeholders that have no value yet. It returns
+// the difference, or an empty string.
 func (b bindings) diff(want, have any) string {
 	want, have = b.resolve(want, have)
 	return cmp.Diff(want, have)
 }
 
-// resolve replaces everything in the recorded value that the other value may
-// determine. It returns the other value in the form of the records.
+// resolve replaces everything in want, the recorded value, that have may determine. It also returns have in the format
+// of the recordings.
 func (b bindings) resolve(want, have any) (any, any) {
 	switch want := want.(type) {
 	case map[string]any:
@@ -88,8 +87,8 @@ func (b bindings) resolve(want, have any) (any, any) {
 	return want, have
 }
 
-// opened parses JSON inside a string, because the records contain it in parsed
-// form. API Gateway's policies have escaped quotes.
+// opened parses JSON inside a string, because the recordings contain such JSON in parsed form. API Gateway's policies
+// have escaped quotes.
 func opened(v any) any {
 	if text, ok := v.(string); ok {
 		var inside any

@@ -35,7 +35,7 @@ func newFixture(t *testing.T) *fixture {
 	return f
 }
 
-// get returns the members that select GET /pets, with some more.
+// get returns the members that select GET /pets, together with the members in more.
 func (f *fixture) get(more params) params {
 	out := params{"restApiId": "{api}", "resourceId": "{pets}", "httpMethod": "GET"}
 	for k, v := range more {
@@ -68,7 +68,7 @@ func (f *fixture) fill(v any) any {
 	return v
 }
 
-// keep makes a call that must succeed, and records an id from its answer.
+// keep makes a call that must succeed, and records an ID from the response.
 func (f *fixture) keep(name, member, operation string, p params) {
 	f.t.Helper()
 	answer := terraform{f.t, f.clients}.api(operation, f.fill(p).(map[string]any))
@@ -93,8 +93,8 @@ func patches(operations ...string) []any {
 	return out
 }
 
-// TestMessages makes requests that AWS refuses. It compares status, name and
-// text with answers of AWS that are not in the records.
+// TestMessages sends requests that AWS rejects. It compares the status, error name and message with AWS responses that
+// are not in the recordings.
 func TestMessages(t *testing.T) {
 	f := newFixture(t)
 	api := func(more params) params {

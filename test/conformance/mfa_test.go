@@ -19,8 +19,8 @@ import (
 	"github.com/posternhq/postern/controlplane/service/iam/totp"
 )
 
-// The CLI receives the seed of a device as the file that an authenticator app
-// reads. With its codes, a user can assume a role that requires MFA.
+// The CLI receives an MFA device's seed as the file that an authenticator app reads. With the device's codes, a user
+// can assume a role that requires MFA.
 func TestMFA(t *testing.T) {
 	t.Parallel()
 	who := account()

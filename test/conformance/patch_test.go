@@ -10,9 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestPatchPaths sends every path that AWS documents as patchable in the APIs that
-// Postern has, and checks its effect in the answer. Rows depend on those above
-// them.
+// TestPatchPaths sends every path that AWS documents as patchable in the APIs that Postern implements, and checks the
+// effect in the response. Each row depends on the rows above it.
 func TestPatchPaths(t *testing.T) {
 	f := newFixture(t)
 	f.keep("validator", "id", "CreateRequestValidator", params{"restApiId": "{api}", "name": "v"})

@@ -11,11 +11,11 @@ import (
 	"strings"
 )
 
-// targets are the services that are called without the SDK, because its packages for them take long
-// to compile, and the records need only a few of their operations.
+// targets lists the services that are called without the SDK, because their SDK packages are slow to compile and the
+// recordings need only a few of their operations.
 var targets = map[string]string{"ssm": "AmazonSSM", "logs": "Logs_20140328", "s3": ""}
 
-// plain calls an operation by the protocol of its service: JSON, or a PUT for the two of S3.
+// plain calls an operation using its service's protocol: JSON, or a PUT request for the two S3 operations.
 func (c clients) plain(ctx context.Context, service, operation string, params map[string]any) (map[string]any, error) {
 	method, path := http.MethodPost, "/"
 	body, err := json.Marshal(params)
@@ -58,7 +58,7 @@ func (c clients) plain(ctx context.Context, service, operation string, params ma
 	return answer, nil
 }
 
-// dated shows times as the records do.
+// dated rewrites times into the format of the recordings.
 func dated(v any) {
 	switch v := v.(type) {
 	case map[string]any:

@@ -46,7 +46,7 @@ func newProgram(t *testing.T, api, account, region string) program {
 	}}
 }
 
-// output runs a program and returns its output, errors and success.
+// output runs a program and returns its standard output, its standard error and whether it succeeded.
 func (p program) output(name string, args ...string) (stdout, stderr string, ok bool) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
@@ -116,7 +116,7 @@ func (c awsCLI) fails(command string) string {
 	return stderr
 }
 
-// node runs a flow of clients/ with one of the SDKs for JavaScript.
+// node runs a flow from the clients directory with one of the JavaScript SDKs.
 func node(t *testing.T, sdk, api, account string, into any, args ...string) {
 	t.Helper()
 	newProgram(t, api, account, "us-west-2").node(sdk, into, args...)

@@ -20,8 +20,8 @@ const (
 	floorFile      = "testdata/floor.txt"
 )
 
-// score counts the steps of one file. A step is known if the record has its
-// calls, and supplied if its calls were derived from its name and its answer.
+// score counts the steps of one file. A step is "known" if the recording contains its calls, and "supplied" if its
+// calls were derived from its name and its response.
 type score struct {
 	matched, known       int
 	suppliedOK, supplied int
@@ -36,8 +36,8 @@ func (s *score) add(o score) {
 	s.unknown += o.unknown
 }
 
-// TestRecorded replays what AWS was recorded to answer, prints the score, and
-// fails if it falls. With -v it prints every difference.
+// TestRecorded replays the recorded AWS sequences, prints the score, and fails if the score drops. With -v, it prints
+// every difference.
 func TestRecorded(t *testing.T) {
 	cluster(t)
 	var files []string
@@ -55,7 +55,7 @@ func TestRecorded(t *testing.T) {
 		name := strings.TrimPrefix(filepath.ToSlash(file), recordedFolder+"/")
 		t.Run(name, func(t *testing.T) {
 			if name == "cloudformation/resources-others.json" {
-				optional.Tool(t, "python3") // which runs its functions
+				optional.Tool(t, "python3") // Python runs the sequence's functions.
 			}
 			sequences := load[map[string]sequence](t, file)
 			var sum score

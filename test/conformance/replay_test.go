@@ -12,25 +12,25 @@ import (
 	"testing"
 )
 
-// A sequence is a series of requests to AWS with their answers.
+// A sequence is a series of requests to AWS with their responses.
 type sequence struct {
 	Recorded string
 	Steps    []step
 }
 
-// A step is a series of calls, with the answer of the last one. If a step has
-// no calls, its answer is known, but not its request.
+// A step is a series of calls and the response to the last call. If a step has no calls, its response is known but its
+// request is not.
 type step struct {
 	Step   string
 	Calls  []call
-	Of     string // the part of the last answer that Answer is, if it isn't the whole
+	Of     string // the part of the last response that Answer holds, if not the whole response
 	Answer any
 }
 
 type call struct {
 	Service, Operation string
-	Wait               string // instead, until nothing is under way any more
-	HTTP, URL          string // instead, of a request to the deployed API
+	Wait               string // if set, wait until nothing is in progress instead of calling an operation
+	HTTP, URL          string // if set, send this request to the deployed API instead of calling an operation
 	Body               any
 	Params             map[string]any
 }
@@ -44,10 +44,10 @@ type replay struct {
 	ctx     context.Context
 	clients clients
 	bound   bindings
-	// newest holds the newest value in the answers for each kind of identifier.
-	// Kinds are named as in requests: restApiId, VpcId.
+	// newest holds the newest value seen in responses for each kind of identifier. Kinds are named as in requests, such
+	// as restApiId and VpcId.
 	newest map[string]string
-	last   map[string]any // the answer of the last call
+	last   map[string]any // the response to the last call
 }
 
 func newReplay(t testing.TB) *replay {
@@ -61,7 +61,7 @@ func newReplay(t testing.TB) *replay {
 	}
 }
 
-// step makes the calls and returns how the last answer differs from the record.
+// step makes the calls and returns how the last response differs from the recording.
 func (r *replay) step(s step) string {
 	answer := r.last
 	for _, c := range s.Calls {
@@ -89,7 +89,7 @@ func (r *replay) step(s step) string {
 	return r.bound.diff(want, have)
 }
 
-// learn records the identifiers in an answer.
+// learn records the identifiers in a response.
 func (r *replay) learn(operation string, answer map[string]any) {
 	r.learnMembers(answer)
 	id, _ := cmp.Or(answer["id"], answer["Id"]).(string)
@@ -144,9 +144,8 @@ func (r *replay) fill(member string, v any) any {
 	return v
 }
 
-// value returns what a placeholder stands for in a request. If no answer has
-// contained it yet, that is the newest value of the member's kind, or a value
-// that the test may choose.
+// value returns the value of a placeholder in a request. If no response has contained the placeholder yet, value
+// returns the newest value of the member's kind, or a value that the test is free to choose.
 func (r *replay) value(member, name string) string {
 	if v, ok := r.bound[name]; ok {
 		return v
@@ -154,7 +153,7 @@ func (r *replay) value(member, name string) string {
 	if kind, ok := strings.CutPrefix(strings.Trim(name, "<>"), "the "); ok {
 		return r.newest[strings.ToLower(kind)]
 	}
-	if member == "parentId" { // not "the" parent, which is the root
+	if member == "parentId" { // Use the newest resource, not the newest parentId, which is the root.
 		member = "resourceId"
 	}
 	v, ok := r.newest[strings.ToLower(member)]
@@ -169,14 +168,13 @@ func (r *replay) value(member, name string) string {
 	return v
 }
 
-// shown returns an answer in the form that a step records. For some steps, that
-// is a part of it.
+// shown returns a response in the form that a step records. Some steps record only part of the response.
 func (r *replay) shown(s step, answer map[string]any) (want, have any) {
 	if want, ok := s.Answer.(string); ok {
 		return want, r.part(s.Step, answer)
 	}
 	want = s.Answer
-	if s.Step == "available-endpoint" { // without its envelope, and the first of its names
+	if s.Step == "available-endpoint" { // This step records the endpoint without its envelope, and only its first name.
 		endpoints, _ := answer["VpcEndpoints"].([]any)
 		if len(endpoints) != 1 {
 			return want, answer
@@ -203,7 +201,7 @@ var (
 	dnsSuffix = regexp.MustCompile(`^vpce-[0-9a-f]+-([0-9a-z]+)\.`)
 )
 
-// lines returns a log in the form of the records.
+// lines returns a log in the format of the recordings.
 func lines(log string) map[string]any {
 	out := make(map[string]any)
 	for i, line := range strings.Split(log, "\n") {
@@ -212,7 +210,7 @@ func lines(log string) map[string]any {
 	return out
 }
 
-// part returns the one value of an answer after which a step is named.
+// part returns the value in a response that a step is named after.
 func (r *replay) part(name string, answer map[string]any) any {
 	data, _ := json.Marshal(answer)
 	var found string
@@ -226,7 +224,7 @@ func (r *replay) part(name string, answer map[string]any) any {
 		return r.newest["restapiid"]
 	case "network-interface-id":
 		find(answer, "NetworkInterfaceIds", &found)
-	default: // subnet-id: SubnetId
+	default: // For example, subnet-id becomes SubnetId.
 		member := ""
 		for _, word := range strings.Split(name, "-") {
 			member += strings.ToUpper(word[:1]) + word[1:]
@@ -239,7 +237,7 @@ func (r *replay) part(name string, answer map[string]any) any {
 	return found
 }
 
-// find looks for the first text with a member's name, at any depth.
+// find looks for the first string member with the given name, at any depth.
 func find(v any, member string, found *string) {
 	switch v := v.(type) {
 	case map[string]any:

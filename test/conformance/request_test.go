@@ -19,11 +19,11 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// recordedBackend is the address that the records have for their HTTP backend.
+// recordedBackend is the address of the HTTP backend in the recordings.
 const recordedBackend = "http://127.0.0.1:PORT"
 
-// backend answers as that backend did: with the request's body as the member json. It is
-// there until the tests end.
+// backend responds as the recorded backend did, with the request's body in the member "json". It runs until the tests
+// end.
 var backend = sync.OnceValue(func() string {
 	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -35,8 +35,8 @@ var backend = sync.OnceValue(func() string {
 	})).URL
 })
 
-// request calls the deployed API, and returns the answer in the form of the record. It waits
-// until the edge has the deployment.
+// request calls the deployed API and returns the response in the format of the recording. It waits until the edge has
+// the deployment.
 func (r *replay) request(t testing.TB, c call, recorded any) any {
 	t.Helper()
 	to, err := url.Parse(c.URL)
@@ -78,8 +78,8 @@ func (r *replay) request(t testing.TB, c call, recorded any) any {
 	return shownResponse(recorded, res, answer)
 }
 
-// shownResponse returns a response as the record has it: as text, as a document, or with the
-// members that the record has.
+// shownResponse returns a response in the format of the recording: as text, as a document, or with only the recorded
+// members.
 func shownResponse(recorded any, res *http.Response, text []byte) any {
 	want, ok := recorded.(map[string]any)
 	if !ok {
@@ -104,13 +104,13 @@ func shownResponse(recorded any, res *http.Response, text []byte) any {
 	return shown
 }
 
-// shownHeaders returns headers under the names that AWS writes, without those that only
-// Postern has. Where the record has a header's name for its value, any value will do.
+// shownHeaders returns headers under the names that AWS uses, without Postern's own headers. If the recording has a
+// header's name as its value, any value matches.
 func shownHeaders(res *http.Response, recorded any) map[string]any {
 	want, _ := recorded.(map[string]any)
 	names := map[string]string{"X-Amz-Apigw-Id": "x-amz-apigw-id", "X-Amzn-Errortype": "x-amzn-ErrorType", "X-Amzn-Requestid": "x-amzn-RequestId"}
 	out := make(map[string]any)
-	if res.Close { // net/http has taken the header away
+	if res.Close { // net/http has removed the header.
 		out["Connection"] = "close"
 	}
 	for name := range res.Header {

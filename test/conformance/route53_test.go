@@ -7,7 +7,7 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// Route 53's own call returns the state of a DNS change, but only to its owner.
+// Route 53's GetChange returns the state of a DNS change, but only to the change's owner.
 func TestRoute53GetChange(t *testing.T) {
 	tf := terraform{t, newClients(cluster(t).API, account(), seedRegion)}
 	endpoint := makeEndpoints(t, tf.clients, 1)[0]

@@ -10,8 +10,8 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// wait returns when nothing is under way any more, as the waiters of the SDKs do. It learns the
-// resources of the stack by their logical ids.
+// wait returns when no operation is in progress, as the SDKs' waiters do. It records the stack's resources by their
+// logical IDs.
 func (r *replay) wait(params map[string]any) error {
 	operation, status := "DescribeStacks", "Stacks.0.StackStatus"
 	if params["ChangeSetName"] != nil {
@@ -36,8 +36,8 @@ func (r *replay) wait(params map[string]any) error {
 	return err
 }
 
-// partOf returns the part of an answer that a record shows: a path of members and indexes, which may
-// begin with a way to show the events of a stack. Outputs and tags are objects in the records.
+// partOf returns the part of a response that a recording shows. The path consists of members and indexes, and may begin
+// with the name of a format for a stack's events. Outputs and tags are objects in the recordings.
 func partOf(answer any, path string) any {
 	if form, rest, ok := strings.Cut(path, " by resource"); ok {
 		answer, path = byResource(answer, form == "all events"), strings.TrimPrefix(rest, ".")
@@ -67,7 +67,8 @@ func partOf(answer any, path string) any {
 	return answer
 }
 
-// byResource groups the events of a stack. The newest is the first, unless they are thinned.
+// byResource groups the events of a stack by resource. If all is true, the newest event comes first; otherwise the
+// events are in the order that thinned returns.
 func byResource(answer any, all bool) map[string]any {
 	events, _ := partOf(answer, "StackEvents").([]any)
 	if !all {
@@ -94,10 +95,10 @@ func inOrder(answer any) (out []any) {
 	return out
 }
 
-// thinned returns events with the oldest first, as some records have them: without the cleanup
-// after an update, without the repetition of a status, and without details.
+// thinned returns events oldest first, as some recordings have them. It omits the cleanup after an update, repeated
+// statuses, and details.
 func thinned(events []any) (out []any) {
-	last := make(map[any]any) // status of a resource
+	last := make(map[any]any) // latest status by resource
 	for _, e := range slices.Backward(events) {
 		event, _ := e.(map[string]any)
 		id, status := event["LogicalResourceId"], event["ResourceStatus"]
@@ -108,7 +109,7 @@ func thinned(events []any) (out []any) {
 		for _, detail := range []string{"EventId", "StackId", "StackName", "ResourceProperties", "ResourceStatusReason"} {
 			delete(event, detail)
 		}
-		if last[id] == status { // the later one has the physical id
+		if last[id] == status { // Keep the later event, which has the physical ID.
 			i := len(out) - 1
 			for partOf(out[i], "LogicalResourceId") != id {
 				i--

@@ -52,7 +52,7 @@ func (tf terraform) refused(service, operation string, params map[string]any) st
 	return text(tf.t, out, "Error", "Code")
 }
 
-// one returns the only element of a list: the provider fails on none and on two.
+// one returns the only element of a list. The provider fails if the list is empty or has more than one element.
 func (tf terraform) one(answer map[string]any, list string) map[string]any {
 	tf.t.Helper()
 	elements, _ := answer[list].([]any)
@@ -73,9 +73,8 @@ func filters(namesAndValues ...string) []any {
 	return out
 }
 
-// The provider's calls for a VPC with its subnet, security group and endpoint.
-// The provider reads each created resource back through several calls, so what
-// Postern does not simulate must still be readable.
+// This test makes the provider's calls for a VPC with its subnet, security group and endpoint. The provider reads each
+// created resource back through several calls, so even features that Postern does not simulate must be readable.
 func TestTerraformNetwork(t *testing.T) {
 	tf := terraform{t, newClients(cluster(t).API, account(), seedRegion)}
 	identity := tf.call("sts", "GetCallerIdentity", nil)
@@ -172,8 +171,8 @@ func TestTerraformNetwork(t *testing.T) {
 	}
 }
 
-// The provider's calls for a REST API: types by index, endpoints by value, and a
-// policy that the provider unescapes itself, and removes with an empty text.
+// This test makes the provider's calls for a REST API. The provider patches types by index and endpoints by value. It
+// unescapes the policy itself, and removes the policy with an empty string.
 func TestTerraformRestAPI(t *testing.T) {
 	who := account()
 	tf := terraform{t, newClients(cluster(t).API, who, seedRegion)}
@@ -226,8 +225,7 @@ func TestTerraformRestAPI(t *testing.T) {
 
 	policy := `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*"}]}`
 	update(op("replace", "/policy", policy))
-	// The provider puts quotes around the text that it reads, and parses that as a
-	// JSON string.
+	// The provider puts quotes around the string that it reads, and parses the result as a JSON string.
 	quoted := `"` + text(t, tf.api("GetRestApi", params{"restApiId": id}), "policy") + `"`
 	var document string
 	if err := json.Unmarshal([]byte(quoted), &document); err != nil {
@@ -266,8 +264,8 @@ func TestTerraformRestAPI(t *testing.T) {
 	}
 }
 
-// The provider's calls for a hosted zone that is destroyed with its records. It sends
-// all tags of a zone in one call, and reads them with each refresh.
+// This test makes the provider's calls for a hosted zone that is destroyed with its records. The provider sends all
+// tags of a zone in one call, and reads them on each refresh.
 func TestTerraformHostedZone(t *testing.T) {
 	t.Parallel()
 	tf := terraform{t, newClients(cluster(t).API, account(), seedRegion)}

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// A stack with resources of most types is made, changed and deleted. What stays as it is keeps its id.
+// A stack with resources of most types is created, updated and deleted. Unchanged resources keep their IDs.
 func TestTypes(t *testing.T) {
 	t.Parallel()
 	template, err := os.ReadFile("testdata/types.yaml")

@@ -12,8 +12,8 @@ var timeType = reflect.TypeFor[time.Time]()
 // aDate is how the records represent any date.
 const aDate = "datetime"
 
-// restView reads a JSON answer by the SDK's own model of it. It drops null
-// members and members that the model lacks. A value of another type is an error.
+// restView reads a JSON response using the SDK's model of that response. It drops null members and members that the
+// model lacks. A value of the wrong type is an error.
 func restView(v any, model reflect.Type) (any, error) {
 	for model.Kind() == reflect.Pointer {
 		model = model.Elem()

@@ -21,10 +21,10 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
-// The SDK signs, routes and decodes. These hooks let it send what its types
-// cannot hold, and keep the response before its types drop parts of it.
+// The SDK signs, routes and decodes. These hooks let it send values that its types cannot hold, and capture the
+// response before its types drop parts of it.
 
-// exchange is what one call adds to its request, and keeps of the response.
+// exchange holds the edits to one call's request and the captured parts of its response.
 type exchange struct {
 	// edits are made to the JSON body before it is signed.
 	edits []edit
@@ -87,7 +87,7 @@ func hooks(stack *middleware.Stack) error {
 		}), middleware.After)
 }
 
-// edit returns the request with its edits made.
+// edit returns the request with the edits applied.
 func (x *exchange) edit(request *smithyhttp.Request) (*smithyhttp.Request, error) {
 	request.URL.Path = strings.ReplaceAll(request.URL.Path, emptyMember, "")
 	request.URL.RawPath = strings.ReplaceAll(request.URL.RawPath, emptyMember, "")

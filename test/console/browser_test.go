@@ -27,11 +27,11 @@ type tab struct {
 
 	mu       sync.Mutex
 	messages []string // in the browser's console
-	offline  bool     // the node is gone on purpose, which the browser's console says, too
+	offline  bool     // the node was stopped on purpose, so the browser's console reports that too
 }
 
-// chromium returns the browser's program. Debian's command is a shell script, which loses the
-// files by which the browser is driven.
+// chromium returns the path of the browser's executable. Debian's command is a shell script that loses the file
+// descriptors used to control the browser.
 func chromium(t *testing.T) string {
 	path := optional.Tool(t, "chromium")
 	if real := "/usr/lib/chromium/chromium"; path == "/usr/bin/chromium" {
@@ -47,7 +47,7 @@ func openTab(t *testing.T, site string) *tab {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(chromium(t)), chromedp.Flag("disable-dev-shm-usage", true))
 	if os.Getuid() == 0 {
-		options = append(options, chromedp.NoSandbox) // for which Chromium has no sandbox
+		options = append(options, chromedp.NoSandbox) // Chromium has no sandbox for root.
 	}
 	ctx, end := chromedp.NewContext(context.Background(), chromedp.WithAllocatorOptions(options...))
 	b := &tab{T: t, ctx: ctx, site: site}
@@ -65,7 +65,7 @@ func openTab(t *testing.T, site string) *tab {
 
 func (b *tab) listen() {
 	b.Helper()
-	if err := chromedp.Do(b.ctx, chromedp.Navigate("about:blank")); err != nil { // starts it, for as long as the context
+	if err := chromedp.Do(b.ctx, chromedp.Navigate("about:blank")); err != nil { // This starts the browser, which lives as long as the context.
 		b.Fatal(err)
 	}
 	messages := chromedp.Console(b.ctx)
@@ -113,7 +113,7 @@ func look[V any](b *tab, expression string) V {
 	return v
 }
 
-// text is what a user reads.
+// text returns the text that a user sees on the page.
 func (b *tab) text() string {
 	ctx, cancel := context.WithTimeout(b.ctx, 5*time.Second)
 	defer cancel()
@@ -123,7 +123,7 @@ func (b *tab) text() string {
 
 func (b *tab) goTo(path string) { b.Helper(); b.do(chromedp.Navigate(b.site + path)) }
 
-// until waits until the page has a text. Pages may change meanwhile.
+// until waits until the page contains the given words. The page may change in the meantime.
 func (b *tab) until(words string) {
 	b.Helper()
 	for end := time.Now().Add(patience); !strings.Contains(b.text(), words); time.Sleep(20 * time.Millisecond) {
@@ -133,13 +133,13 @@ func (b *tab) until(words string) {
 	}
 }
 
-// press clicks what has exactly these words: a button, or the title of a part that opens.
+// press clicks the button, or the title of the collapsible section, whose text is exactly these words.
 func (b *tab) press(words string) {
 	b.Helper()
 	b.click(`main button, main summary`, "e.innerText.trim() === words", words)
 }
 
-// unfold opens the part with this title, if it isn't open.
+// unfold opens the collapsible section with this title, if it is not already open.
 func (b *tab) unfold(title string) {
 	b.Helper()
 	b.click("main summary", "e.innerText.trim() === words", title, "!e.closest('details').open")
@@ -153,8 +153,8 @@ func (b *tab) fill(label, text string) {
 	b.do(chromedp.KeyEvent(text))
 }
 
-// click waits for an element that a mouse can reach, and clicks it unless a condition says that
-// there is no need. It is one step in the page, which may otherwise move between a look and a click.
+// click waits for an element that a mouse can reach, and clicks it unless one of the needed conditions is false. The
+// check and the click run as one script, because the page could otherwise move between them.
 func (b *tab) click(selector, condition, words string, needed ...string) {
 	b.Helper()
 	script := fmt.Sprintf(`(() => {
@@ -174,7 +174,7 @@ func (b *tab) click(selector, condition, words string, needed ...string) {
 	}
 }
 
-// as shows pages in a width and colour scheme.
+// as sets the width and color scheme in which pages are shown.
 func (b *tab) as(width int64, scheme string) {
 	b.Helper()
 	b.do(chromedp.EmulateViewport(width, 900))
@@ -186,7 +186,7 @@ func (b *tab) as(width int64, scheme string) {
 	}
 }
 
-// accessible checks the page by axe-core's rules, and that it needs no scrolling sideways.
+// accessible checks the page against axe-core's rules, and checks that it needs no horizontal scrolling.
 func (b *tab) accessible(what string) {
 	b.Helper()
 	rules, err := os.ReadFile(filepath.Join("..", "conformance", "clients", "node_modules", "axe-core", "axe.min.js"))

@@ -23,7 +23,7 @@ type reader struct {
 	api string
 }
 
-// read returns the answer to a request: a GET, or with a form a POST.
+// read sends a GET request, or a POST request if there is a form, and returns the response.
 func (r reader) read(path string, form url.Values) (status int, text string) {
 	r.Helper()
 	get := func() (*http.Response, error) { return http.Get("http://" + r.api + path) }
@@ -42,7 +42,7 @@ func (r reader) read(path string, form url.Values) (status int, text string) {
 	return res.StatusCode, strings.ReplaceAll(string(body), "&#39;", "'")
 }
 
-// shows waits until a page has a text.
+// shows waits until a page contains a string.
 func (r reader) shows(path, want string) {
 	r.Helper()
 	poll.Until(r, path+" shows "+want, func() bool {
@@ -51,7 +51,7 @@ func (r reader) shows(path, want string) {
 	})
 }
 
-// press sends what a button has.
+// press submits a button's command.
 func (r reader) press(command string) {
 	r.Helper()
 	if status, text := r.read("/console/cluster/run", url.Values{"command": {command}}); status != http.StatusOK || !strings.Contains(text, "<h1>Cluster</h1>") {
@@ -59,8 +59,8 @@ func (r reader) press(command string) {
 	}
 }
 
-// A change is followed from the commit to the last cache, and what the page of the cluster breaks
-// and mends is broken and mended.
+// The test follows a change from the commit to the last cache, and checks that the cluster page really injects and
+// clears faults.
 func TestChangesAndFaults(t *testing.T) {
 	l, _ := run(t, local.Config{Edges: 2, DefaultProfile: "aws"})
 	r := reader{t, l.Addresses().API}
@@ -115,7 +115,7 @@ func TestChangesAndFaults(t *testing.T) {
 	}
 }
 
-// A button answers beside itself, and the page around it goes on.
+// A button shows its result next to itself, and the rest of the page keeps working.
 func TestFaultByButton(t *testing.T) {
 	chromium(t)
 	l := start(t)

@@ -14,13 +14,12 @@ import (
 
 var commandOf = regexp.MustCompile(`(?s)<pre[^>]*>(aws [^<]*)</pre>`)
 
-// TestCommands runs the commands that stand beside the forms, as the pages have them, with the
-// real AWS CLI.
+// TestCommands runs the commands that are shown next to the forms, exactly as shown, with the real AWS CLI.
 func TestCommands(t *testing.T) {
 	optional.Tool(t, "aws")
 	l := start(t)
 	ran := map[string]bool{}
-	// run runs the commands of a page that delete something, or all others.
+	// run runs either the commands on a page that delete something, or all of its other commands.
 	run := func(path string, deletes bool) {
 		t.Helper()
 		source, _ := l.page(path, http.StatusOK)
@@ -30,7 +29,8 @@ func TestCommands(t *testing.T) {
 				continue
 			}
 			sh := exec.CommandContext(t.Context(), "sh", "-ec", command)
-			// The commands name the cluster. One that doesn't fails here, and reaches nobody else.
+			// The commands must specify the cluster's URL. A command that does not specify it fails here without
+			// reaching any other server.
 			sh.Env = append(os.Environ(), "AWS_ENDPOINT_URL=http://127.0.0.1:1", "AWS_MAX_ATTEMPTS=1", "AWS_DEFAULT_REGION="+l.region,
 				"AWS_ACCESS_KEY_ID=123456789012", "AWS_SECRET_ACCESS_KEY=x", "AWS_PAGER=", "AWS_CONFIG_FILE=/dev/null")
 			if out, err := sh.CombinedOutput(); err != nil {

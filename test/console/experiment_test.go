@@ -63,7 +63,7 @@ rollbacks:
 	b.goTo("/console/cluster")
 	b.until("The experiment The shop stays open is breaking this cluster")
 	b.goTo("/console/experiment")
-	b.until("disk n1 slow 1ms") // which the page shows as soon as it is in force
+	b.until("disk n1 slow 1ms") // The page shows the fault as soon as it is active.
 	b.until("during exit code 1")
 	b.as(400, "dark")
 	b.press("Stop, and roll back")

@@ -18,10 +18,10 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// screenshots is a folder for the pictures of README.
+// screenshots is the directory for the README's screenshots.
 var screenshots = flag.String("screenshots", "", "write the pictures of README to this `folder`")
 
-// shoot takes a picture of the window, which begins with a part of the page.
+// shoot takes a screenshot of the window, starting at the given part of the page.
 func (b *tab) shoot(part, file string) {
 	b.Helper()
 	if *screenshots == "" {
@@ -37,8 +37,8 @@ func (b *tab) shoot(part, file string) {
 	}
 }
 
-// TestPrivateFlow makes a private API in the browser, from its endpoint to a call, breaks it by
-// its policy, and looks at every page on the way.
+// TestPrivateFlow creates a private API in the browser, from its endpoint to a call, breaks the API by changing its
+// policy, and checks every page along the way.
 func TestPrivateFlow(t *testing.T) {
 	chromium(t)
 	l := start(t)
@@ -109,7 +109,7 @@ func TestPrivateFlow(t *testing.T) {
 	}
 }
 
-// byKeyboard goes to a field with the tabulator key alone, and types.
+// byKeyboard moves to a field using only the Tab key, and types the text.
 func (b *tab) byKeyboard(name, text string) {
 	b.Helper()
 	for range 100 {

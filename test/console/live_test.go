@@ -15,8 +15,8 @@ import (
 	"github.com/posternhq/postern/internal/freeport"
 )
 
-// TestManyTabs opens more tabs than a browser has connections to a host. All of them work, and
-// show what others change.
+// TestManyTabs opens more tabs than a browser has connections to one host. All tabs must work and show the changes made
+// by others.
 func TestManyTabs(t *testing.T) {
 	chromium(t)
 	l := start(t)
@@ -40,7 +40,7 @@ func TestManyTabs(t *testing.T) {
 	}
 }
 
-// TestLostNode stops the cluster below an open page, and starts another one in its place.
+// TestLostNode stops the cluster while a page is open, and starts another cluster in its place.
 func TestLostNode(t *testing.T) {
 	chromium(t)
 	port, err := freeport.Find()

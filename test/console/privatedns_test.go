@@ -15,7 +15,7 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// The page of the call that creates an endpoint follows its private DNS, which takes a minute.
+// The page for the request that creates an endpoint tracks the endpoint's private DNS, which takes a minute to appear.
 func TestPrivateDNSOnItsWay(t *testing.T) {
 	l, _ := run(t, local.Config{DefaultProfile: "aws", Nodes: 1, Edges: 1})
 	site := "http://" + l.Addresses().API
@@ -32,7 +32,7 @@ func TestPrivateDNSOnItsWay(t *testing.T) {
 	}
 	_, link, _ := strings.Cut(read("/console/changes"), `href="/console/changes/`)
 	version, _, _ := strings.Cut(link, `"`)
-	// The page knows for how long once the DNS server has the endpoint.
+	// The page can show the duration only after the DNS server has the endpoint.
 	poll.Until(t, "the page says for how long the name is not visible", func() bool {
 		_, row, _ := strings.Cut(read("/console/changes/"+version), `<td class="id">*.execute-api.us-west-2.amazonaws.com.`)
 		return strings.HasPrefix(row, "<td>not visible, for ")

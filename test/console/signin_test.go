@@ -56,7 +56,7 @@ func startNode(t *testing.T, auth string, rootKey func(account, id, secret strin
 	return node.URL()
 }
 
-// consoleLink is what `postern console` prints.
+// consoleLink returns the link that `postern console` prints.
 func consoleLink(t *testing.T, url string) string {
 	t.Helper()
 	var out bytes.Buffer
@@ -74,8 +74,8 @@ func TestLinkWithoutAuthentication(t *testing.T) {
 	}
 }
 
-// A user signs in with an access key. Once signed out in another tab, a page says so and keeps
-// what is typed, and goes on when that tab has signed in by a link.
+// A user signs in with an access key. After the user signs out in another tab, the page reports that and keeps the
+// typed input. The page resumes when the other tab has signed in with a link.
 func TestSigningIn(t *testing.T) {
 	chromium(t)
 	keys := make(chan [2]string, 1)

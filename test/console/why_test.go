@@ -126,7 +126,7 @@ func (l *lab) call(vpc, target string) *http.Response {
 
 var tags = regexp.MustCompile(`<[^>]*>`)
 
-// page returns a page with its text alone, in which spaces are single.
+// page returns a page's source, and its text without markup and with runs of spaces collapsed.
 func (l *lab) page(path string, status int) (source, text string) {
 	l.Helper()
 	res := must(http.Get("http://" + l.Addresses().API + "/console/" + path))(l.T)

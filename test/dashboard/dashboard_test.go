@@ -68,7 +68,7 @@ func TestPanelsAreComplete(t *testing.T) {
 	}
 }
 
-// TestPanelsHaveData asks a Prometheus that watches a small cluster for each query of each panel.
+// TestPanelsHaveData runs every query of every panel against a Prometheus that scrapes a small cluster.
 func TestPanelsHaveData(t *testing.T) {
 	t.Parallel()
 	program := optional.Tool(t, "prometheus")
@@ -136,7 +136,7 @@ func scrape(t *testing.T, program, target string) string {
 	}
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
-		_ = cmd.Wait() // it was killed
+		_ = cmd.Wait() // The process was killed.
 		if t.Failed() {
 			t.Logf("prometheus: %s", log.String())
 		}
@@ -177,7 +177,7 @@ func hasData(t *testing.T, prometheus, query string) bool {
 	return len(answer.Data.Result) > 0
 }
 
-// client makes calls that the dashboard is about.
+// client sends the requests that the dashboard reports on.
 type client struct {
 	api  *apigateway.Client
 	http *http.Client
@@ -224,7 +224,7 @@ func (c *client) work(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer resp.Body.Close()
-		_, _ = io.Copy(io.Discard, resp.Body) // to use the connection again
+		_, _ = io.Copy(io.Discard, resp.Body) // Drain the body so that the connection can be reused.
 		return resp.StatusCode == http.StatusOK
 	})
 	if _, err := c.api.DeleteRestApi(t.Context(), &apigateway.DeleteRestApiInput{RestApiId: made.Id}); err != nil {

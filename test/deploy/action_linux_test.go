@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/test/optional"
 )
 
-// step is one of GitHub Actions.
+// step is a GitHub Actions step.
 type step struct {
 	Uses, Run, Shell string
 	With, Env        map[string]string
@@ -48,7 +48,7 @@ func TestAction(t *testing.T) {
 	}
 	decode(t, string(text), &action)
 
-	// The release has the binary of the image.
+	// The release contains the same binary as the image.
 	dir := t.TempDir()
 	release := filepath.Join(dir, "releases", "v"+buildinfo.Version)
 	archive := filepath.Join(release, "postern-"+buildinfo.Version+"-linux-amd64.tar.gz")

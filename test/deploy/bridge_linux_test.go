@@ -23,8 +23,8 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// bridge is the network of a container engine: the test's own network is the host, and
-// containers have networks of their own, joined by a bridge.
+// bridge simulates the network of a container engine. The test's network namespace is the host, and each container has
+// its own namespace, connected by a bridge.
 type bridge struct {
 	t     *testing.T
 	image *image
@@ -32,8 +32,7 @@ type bridge struct {
 	hosts string // file that is mounted over /etc/hosts
 }
 
-// container has a network of its own. Those of other images than ours run programs of
-// this machine.
+// container has its own network namespace. Containers of images other than Postern's run programs from this machine.
 type container struct {
 	t       *testing.T
 	bridge  *bridge
@@ -63,7 +62,7 @@ func (b *bridge) ip(args ...string) {
 	}
 }
 
-// mount mounts until the test ends. The mounts are the test's own (see alone).
+// mount mounts a file system until the test ends. The test has its own mount namespace; see alone.
 func (b *bridge) mount(source, target, kind string, flags uintptr, data string) {
 	b.t.Helper()
 	if err := unix.Mount(source, target, kind, flags, data); err != nil {
@@ -79,7 +78,7 @@ func (b *bridge) add(name string) *container {
 	c := &container{t: b.t, bridge: b, address: b.last, dir: b.t.TempDir()}
 	made := make(chan error)
 	go func() {
-		runtime.LockOSThread() // and never unlock: no other goroutine may get this thread
+		runtime.LockOSThread() // Never unlock, because no other goroutine may use this thread.
 		err := unix.Unshare(unix.CLONE_NEWNET)
 		if err == nil {
 			c.network, err = os.Open(fmt.Sprintf("/proc/self/task/%d/ns/net", unix.Gettid()))
@@ -106,12 +105,12 @@ func (b *bridge) add(name string) *container {
 	return c
 }
 
-// start starts a command in the container's network. The channel has its end.
+// start starts a command in the container's network. The channel receives the result when the command exits.
 func (c *container) start(cmd *exec.Cmd) (ended <-chan error) {
 	c.t.Helper()
 	started, end := make(chan error), make(chan error, 1)
 	go func() {
-		runtime.LockOSThread() // for good; it also outlives the command, whose parent it is
+		runtime.LockOSThread() // Never unlock. The thread is the command's parent and outlives it.
 		err := unix.Setns(int(c.network.Fd()), unix.CLONE_NEWNET)
 		if err == nil {
 			err = cmd.Start()
@@ -136,7 +135,7 @@ func (c *container) listen(address string) net.Listener {
 	}
 	opened := make(chan result)
 	go func() {
-		runtime.LockOSThread() // for good
+		runtime.LockOSThread() // Never unlock.
 		if err := unix.Setns(int(c.network.Fd()), unix.CLONE_NEWNET); err != nil {
 			opened <- result{nil, err}
 			return
@@ -165,7 +164,7 @@ func (c *container) try(env []string, command ...string) (stdout string, err err
 	return out.String(), nil
 }
 
-// run is try for a command that must succeed.
+// run is like try, for a command that must succeed.
 func (c *container) run(env []string, command ...string) string {
 	c.t.Helper()
 	out, err := c.try(env, command...)
@@ -175,17 +174,17 @@ func (c *container) run(env []string, command ...string) string {
 	return out
 }
 
-// engine is how a container of our image runs.
+// engine describes how a container of Postern's image is run.
 type engine struct {
-	command  []string // nil: the image's own
+	command  []string // nil means the image's default command
 	env      []string
 	user     uint32
 	readOnly bool
 	tmpfs    []string
 }
 
-// boot starts our image as the container's first process. It returns what runs the
-// health check, and what stops the container as engines do.
+// boot starts Postern's image as the container's first process. It returns a function that runs the health check, and a
+// function that stops the container as engines do.
 func (c *container) boot(e engine) (healthy func() bool, stop func(), ended <-chan error) {
 	c.t.Helper()
 	i := c.bridge.image
@@ -204,7 +203,7 @@ func (c *container) boot(e engine) (healthy func() bool, stop func(), ended <-ch
 	c.bridge.mount(c.bridge.hosts, filepath.Join(root, "etc/hosts"), "", unix.MS_BIND, "")
 	folders := e.tmpfs
 	if !e.readOnly {
-		folders = []string{"/data", "/tmp"} // in the layer of this container
+		folders = []string{"/data", "/tmp"} // These directories are in the container's own layer.
 	}
 	for _, folder := range folders {
 		c.bridge.mount("tmpfs", filepath.Join(root, folder), "tmpfs", 0, "mode=1777")
@@ -230,7 +229,7 @@ func (c *container) boot(e engine) (healthy func() bool, stop func(), ended <-ch
 			if err != nil {
 				c.t.Errorf("%v: %v", command, err)
 			}
-		case <-time.After(10 * time.Second): // docker stop kills then
+		case <-time.After(10 * time.Second): // "docker stop" kills the container after this time.
 			c.t.Errorf("%v does not stop", command)
 			_ = first.Process.Kill()
 			c.t.Log(<-end)
@@ -245,7 +244,7 @@ func (c *container) healthy(check func() bool) {
 	poll.Until(c.t, "the container is healthy", check)
 }
 
-// publish makes a port of the container one of the host, as -p does.
+// publish exposes a container port on the host, as -p does.
 func (c *container) publish(port string) {
 	c.t.Helper()
 	host, inside := port[:strings.LastIndexByte(port, ':')], port[strings.LastIndexByte(port, ':')+1:]

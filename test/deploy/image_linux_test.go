@@ -19,8 +19,8 @@ const dockerfile = "../../deploy/container/Dockerfile"
 
 // image is what the Dockerfile builds.
 type image struct {
-	root    string   // folder with its files
-	command []string // that a container runs by default
+	root    string   // directory with the image's files
+	command []string // default command of a container
 	health  []string // command of the health check
 }
 
@@ -53,8 +53,8 @@ func instructions(t *testing.T) []string {
 	return list
 }
 
-// build makes the image without a container engine. The commands that fill /image run
-// here, with another folder in its place.
+// build builds the image without a container engine. The commands that fill /image run locally, with another directory
+// in place of /image.
 func build(t *testing.T) *image {
 	t.Helper()
 	images.Lock()
@@ -109,7 +109,7 @@ func TestImage(t *testing.T) {
 	if !inside {
 		return
 	}
-	// Each container has a folder of its own.
+	// Each container has its own data directory.
 	data := func(t *testing.T) {
 		folder := filepath.Join(n.image.root, "data")
 		if err := unix.Mount("tmpfs", folder, "tmpfs", 0, "mode=1777"); err != nil {
@@ -126,7 +126,7 @@ func TestImage(t *testing.T) {
 		n.start(t, n.image.command, &syscall.SysProcAttr{Chroot: n.image.root, Credential: &syscall.Credential{Uid: user, Gid: user}})
 		n.ready(t, "127.0.0.1:4782")
 	})
-	// As the Dockerfile's example, and with docker run --user.
+	// This follows the Dockerfile's example, with docker run --user.
 	t.Run("a node of another user", func(t *testing.T) {
 		data(t)
 		const example = "server --id n1 --data /data --listen-api 0.0.0.0:4780 --api-names postern.internal"

@@ -16,15 +16,15 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// network is one in which a test is alone.
+// network is a network namespace that one test has to itself.
 type network struct{ image *image }
 
-// imageVariable has the image as JSON for a test that runs in its own network.
+// imageVariable is the environment variable that passes the image, as JSON, to a test that runs in its own network
+// namespace.
 const imageVariable = "POSTERN_TEST_IMAGE"
 
-// alone runs the calling test again, in a new network in which all ports are free, and
-// with mounts of its own.
-// There it returns true, and false when that run has ended.
+// alone reruns the calling test in new network and mount namespaces, in which all ports are free. It returns true in
+// the rerun, and false in the original process once the rerun has finished.
 func alone(t *testing.T) (n *network, inside bool) {
 	t.Helper()
 	if text := os.Getenv(imageVariable); text != "" {

@@ -22,7 +22,7 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// pets is what the API of docs/ci.md answers.
+// pets is the response of the API in docs/ci.md.
 const pets = `[{"id": 1, "type": "cat"}]`
 
 // files returns the files that docs/ci.md shows, by their names.
@@ -74,10 +74,10 @@ func variables(all map[string]string) (list []string) {
 	return list
 }
 
-// service is one of a compose file.
+// service is a service in a compose file.
 type service struct {
 	Image       string
-	User        string // an id
+	User        string // a numeric user ID
 	ReadOnly    bool   `yaml:"read_only"`
 	Tmpfs       []string
 	Ports       []string
@@ -88,21 +88,20 @@ type service struct {
 	DependsOn   map[string]struct{ Condition string } `yaml:"depends_on"`
 }
 
-// tools has the programs that stand for other images.
+// tools maps other images to the local programs that stand in for them.
 var tools = map[string]string{"amazon/aws-cli": "aws", "curlimages/curl": "curl"}
 
-// composition is a compose file that runs.
+// composition is a running compose file.
 type composition struct {
 	*testing.T
 	bridge  *bridge
-	project string // folder of the compose file
+	project string // directory of the compose file
 	file    struct{ Services map[string]service }
 	ended   map[string]string // output of the services that have completed
 	started map[string]bool
 }
 
-// up starts a service after those that it depends on, and waits for the end of those
-// that end.
+// up starts a service after its dependencies, and waits for services that run to completion.
 func (c *composition) up(name string) {
 	c.Helper()
 	if c.started[name] {
@@ -134,7 +133,7 @@ func (c *composition) up(name string) {
 		private := container.dir + "/"
 		words := slices.Concat(s.Entrypoint, s.Command)
 		for i := range words {
-			words[i] = strings.ReplaceAll(words[i], "/tmp/", private) // each container has its own
+			words[i] = strings.ReplaceAll(words[i], "/tmp/", private) // Each container has its own /tmp.
 			for _, volume := range s.Volumes {
 				from, to, _ := strings.Cut(strings.TrimSuffix(volume, ":ro"), ":")
 				words[i] = strings.ReplaceAll(words[i], to, filepath.Join(c.project, from))
@@ -159,7 +158,7 @@ func (c *composition) up(name string) {
 	c.ended[name] = ""
 }
 
-// TestCompose runs the compose file of docs/ci.md between networks.
+// TestCompose runs the compose file in docs/ci.md, with each container in its own network namespace.
 func TestCompose(t *testing.T) {
 	n, inside := alone(t)
 	if !inside {
@@ -174,7 +173,7 @@ func TestCompose(t *testing.T) {
 		t.Errorf("the test got %q, want %q", got, pets)
 	}
 
-	// The postern command beside a program, as in the lines for an image of one's own.
+	// Run the postern command next to a program, as in the instructions for a custom image.
 	app := c.bridge.add("app")
 	postern := filepath.Join(n.image.root, "postern")
 	api := []string{"POSTERN_API=http://postern:4780"}
@@ -213,13 +212,13 @@ func (c *composition) integrates(from *container) {
 		aws apigateway create-deployment --rest-api-id petstore01 --stage-name orders`)
 	postern, api := filepath.Join(c.bridge.image.root, "postern"), []string{"POSTERN_API=http://postern:4780"}
 	from.run(api, postern, "wait", "--latest", "--for", "edges")
-	// Here names are in /etc/hosts, which Go reads again only after seconds.
+	// In this test, names are in /etc/hosts, which Go rereads only after a few seconds.
 	poll.Until(c, "the API answers for the program in another container", func() bool {
 		return from.run(api, postern, "vpc", "exec", "shop", "--", "curl", "-sS", "https://petstore01.execute-api.us-west-2.amazonaws.com/orders") == "no orders"
 	})
 }
 
-// closed checks what others can't do although they reach the ports of a container.
+// closed checks the requests that must be refused even though the caller can reach the container's ports.
 func (c *composition) closed(from *container) {
 	c.Helper()
 	out := from.run(nil, "dig", "@postern", "-p", "4753", "petstore01.execute-api.us-west-2.amazonaws.com")
@@ -235,7 +234,7 @@ func (c *composition) closed(from *container) {
 			}
 		}
 	}
-	// Web pages of other sites, one of which gives its own name the container's address.
+	// Simulate requests from web pages of other sites, one of which points its own name at the container's address.
 	for _, header := range []string{"Host: shop.example", "Origin: http://shop.example", "Sec-Fetch-Site: cross-site"} {
 		if out := from.run(nil, "curl", "-sS", "-o", "/dev/null", "-w", "%{http_code}", "-X", "POST", "-H", header, "http://postern:4780/_postern/reset"); out != "403" {
 			c.Errorf("a reset with %q: status %s", header, out)
@@ -262,8 +261,8 @@ func run(t *testing.T, env []string, command ...string) string {
 	return string(out)
 }
 
-// TestGitLab runs the job of docs/ci.md for GitLab in a container, beside one of our image that has
-// 127.0.0.1 alone on loopback.
+// TestGitLab runs the GitLab job from docs/ci.md in a container, next to a container of Postern's image whose loopback
+// interface has only 127.0.0.1.
 func TestGitLab(t *testing.T) {
 	n, inside := alone(t)
 	if !inside {

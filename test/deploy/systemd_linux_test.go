@@ -31,7 +31,7 @@ func TestUnitsAreValid(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// The command must exist, and this one does everywhere.
+		// The command must exist, so substitute one that exists everywhere.
 		start := []byte("ExecStart=postern " + role + " ")
 		if !bytes.Contains(text, start) {
 			t.Errorf("the unit of %s has no %s", role, start)
@@ -46,7 +46,7 @@ func TestUnitsAreValid(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), analyze, files...).CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("%v\n%s", err, out)
 	}
-	// Its scale goes from 0 to 100, which it prints as 10.0.
+	// The threshold is on a scale from 0 to 100, where systemd-analyze prints 100 as 10.0.
 	files = append([]string{"security", "--offline=yes", "--threshold=30"}, files[2:]...)
 	if out, err := exec.CommandContext(t.Context(), analyze, files...).CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
@@ -69,8 +69,8 @@ func unit(t *testing.T, role string) map[string]string {
 	return settings
 }
 
-// The three roles run on one machine as the units say, with the configuration beside
-// them: as a user without privileges, in one state folder, on ports 443 and 53.
+// The three roles run on one machine as their units specify, with the configuration next to the units: as an
+// unprivileged user, in one state directory, on ports 443 and 53.
 func TestUnitsTogether(t *testing.T) {
 	n, inside := alone(t)
 	if !inside {
@@ -83,7 +83,7 @@ func TestUnitsTogether(t *testing.T) {
 		if u["DynamicUser"] != "yes" || u["User"] == "" || u["StateDirectory"] == "" {
 			t.Fatalf("unit of %s: %v; want a dynamic user with a name, and a state folder", role, u)
 		}
-		// systemd gives each name a user, and the state folder to the unit's.
+		// systemd allocates a user for each name, and makes the unit's user the owner of the state directory.
 		if uids[u["User"]] == 0 {
 			uids[u["User"]] = 61184 + uint32(len(uids))
 		}

@@ -1,6 +1,6 @@
-// Package limits checks what edges let pass together of one rate and one quota. The control
-// plane's records, the snapshots, the tables and the meters of the edges are the real ones.
-// Time is simulated, and messages take as long as the test says.
+// Package limits checks how many requests all edges together admit under one rate limit and one quota. It uses the real
+// control plane records and snapshots, and the edges' real tables and meters. Time is simulated, and the test sets the
+// latency of messages.
 package limits
 
 import (
@@ -42,7 +42,7 @@ type world struct {
 	builder *snapshot.Builder
 	edges   []*edge
 	later   map[time.Time][]func()
-	id      string // of the API
+	id      string // the API's ID
 	plan    string
 	key     string
 }
@@ -51,7 +51,7 @@ type edge struct {
 	usage.Meter
 	table *compile.Table
 	sent  *edgev1.Usage
-	cut   bool // messages reach it no more, nor leave it
+	cut   bool // the edge can neither send nor receive messages
 	later []delivery.Update
 }
 
@@ -92,7 +92,7 @@ func newWorld(t *testing.T, edges int, limit int32) *world {
 	return w
 }
 
-// publish gives the newest version to the edges. Those that are cut off get it later.
+// publish sends the newest version to the edges. Edges that are cut off receive it later.
 func (w *world) publish() {
 	changed, removed, full := w.builder.Update(w.cfg.Cluster.StaleView())
 	update := delivery.Update{Index: w.cfg.Cluster.StaleView().Index(), Full: full, Removed: removed}
@@ -118,7 +118,7 @@ func (w *world) after(d time.Duration, do func()) {
 	w.later[w.now.Add(d)] = append(w.later[w.now.Add(d)], do)
 }
 
-// tick lets a moment pass, in which reports travel.
+// tick advances time by one step, during which reports are in transit.
 func (w *world) tick() {
 	w.now = w.now.Add(step)
 	for _, do := range w.later[w.now] {
@@ -143,7 +143,7 @@ func (w *world) tick() {
 	}
 }
 
-// call reports whether an edge lets the client's call pass its quota.
+// call reports whether an edge admits the client's request under its quota.
 func (w *world) call(e *edge) bool {
 	c, ok := e.table.Client(e.table.API(w.id).Stage(stageName), value)
 	if !ok {
@@ -152,8 +152,8 @@ func (w *world) call(e *edge) bool {
 	return e.Take(usage.Client{Plan: c.Plan.ID, Key: c.KeyID}, c.Plan.Quota, c.Use, w.now)
 }
 
-// Together, edges let pass no less than the quota, and no more than it and the calls of
-// two round trips to the control plane: one for a report under way, one for the next.
+// Together, the edges admit at least the quota. They exceed it by at most the requests of two round trips to the
+// control plane: one for a report in flight and one for the next report.
 func TestQuotaOfAllEdges(t *testing.T) {
 	for _, c := range []struct {
 		edges int
@@ -195,7 +195,7 @@ func TestQuotaOfAllEdges(t *testing.T) {
 	}
 }
 
-// An edge that is cut off knows only its own calls. They count when it is back.
+// An edge that is cut off knows only its own requests. They count toward the quota when the edge reconnects.
 func TestQuotaOfAnEdgeThatIsCutOff(t *testing.T) {
 	const limit = 100
 	w := newWorld(t, 2, limit)
@@ -237,7 +237,7 @@ func TestQuotaOfAnEdgeThatIsCutOff(t *testing.T) {
 	}
 }
 
-// Whatever the burst, edges let pass no more than it, or one call each, and the rate.
+// For any burst size, the edges admit at most the rate plus the burst, or plus one request per edge if that is more.
 func TestRateOfAllEdges(t *testing.T) {
 	for _, edges := range []int{2, 10} {
 		for _, limit := range []usage.Limit{{Rate: 100, Burst: 50}, {Rate: 3, Burst: 1}, {Rate: 1000, Burst: 7}} {
@@ -257,8 +257,8 @@ func TestRateOfAllEdges(t *testing.T) {
 			}
 			least := limit.Rate * seconds * 0.99
 			if limit.Burst < edges {
-				// An edge that can save up one call only loses what it could have let pass
-				// between two calls.
+				// An edge whose bucket holds only one request loses the capacity that it could have used between two
+				// requests.
 				least = limit.Rate * seconds * 0.8
 			}
 			most := limit.Rate*seconds + float64(max(limit.Burst, edges))

@@ -8,8 +8,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// op returns one operation of a history, with the instants of its call and its
-// answer.
+// op returns one operation of a history, with the times of its request and its response.
 func op(call, returned int64, in Input, out Output) porcupine.Operation {
 	in.Key = "k"
 	if out.Unknown {

@@ -11,12 +11,11 @@ import (
 	"github.com/posternhq/postern/chaos/check"
 )
 
-// violation is how tests of controlplane/cluster say which guarantee is violated.
+// violation matches the message with which tests of controlplane/cluster report a violated guarantee.
 var violation = regexp.MustCompile(`_test\.go:\d+: (.*\bguarantee (\d+): .*)`)
 
-// test runs a test of controlplane/cluster, which has real consensus on simulated disks. Some
-// mutants need a disk that refuses one certain write, which no fault of a whole disk brings about
-// under load.
+// test runs a test of controlplane/cluster, which uses real consensus on simulated disks. Some mutants need a disk that
+// rejects one specific write, which a fault of the whole disk cannot cause under load.
 func (m mutation) test(ctx context.Context) (verdicts []check.Verdict, err error) {
 	most := atMost
 	if m.name != "" {

@@ -1,8 +1,7 @@
-// Package mutants proves that the checkers of guarantees find faults: it runs Postern with
-// known ones, one at a time, and fails if a checker misses one, or sees one where there is
-// none.
+// Package mutants proves that the guarantee checkers find faults. It runs Postern with known faults, one at a time, and
+// fails if a checker misses a fault or reports a fault that is not there.
 //
-// `make mutants` runs all of them, each on a cluster of real processes.
+// `make mutants` runs all mutants, each on a cluster of real processes.
 package mutants
 
 import (
@@ -37,9 +36,9 @@ var (
 )
 
 const (
-	// atMost is far above the time of any run.
+	// atMost is a timeout far above the duration of any run.
 	atMost = 90 * time.Second
-	// stuck is when a mutated node that should have caught up at once never will.
+	// stuck is the time after which a mutated node that should have caught up immediately is assumed never to catch up.
 	stuck = 20 * time.Second
 )
 
@@ -51,7 +50,7 @@ type run struct {
 	err      error
 }
 
-// text is how a person reads the faults.
+// text describes the faults in human-readable form.
 func (m mutation) text() string {
 	switch {
 	case m.where == disks:
@@ -67,7 +66,8 @@ func (m mutation) text() string {
 	return strings.Join(out, ", ")
 }
 
-// experiment writes the experiment for a mutation. With a guarantee, it ends as soon as that is violated.
+// experiment returns the experiment for a mutation. If the mutation has a guarantee, the experiment stops as soon as
+// the guarantee is violated.
 func (m mutation) experiment() []byte {
 	var b strings.Builder
 	fmt.Fprintf(&b, "title: %q\n", m.text())
@@ -101,14 +101,14 @@ steady-state-hypothesis:
 }
 
 const (
-	// loadAlone is how long the load has at least, and simulated the same in simulations, which
-	// have fewer operations in a second.
+	// loadAlone is the minimum duration of the load. simulated is the minimum in simulations, which perform fewer
+	// operations per second.
 	loadAlone   = 5 * time.Second
 	simulated   = 40 * time.Second
 	afterFaults = time.Second
 )
 
-// execute runs Postern with a mutation; without a name, there is none.
+// execute runs Postern with a mutation, or unmodified if the mutation has no name.
 func execute(ctx context.Context, dir string, m mutation, seed int) (r run) {
 	began := time.Now()
 	r.mutation = m
@@ -147,11 +147,11 @@ func execute(ctx context.Context, dir string, m mutation, seed int) (r run) {
 	return r
 }
 
-// attempts is how often a mutant may try, each time with another seed: what it does wrong can
-// depend on a moment, and failures on a machine that is too busy prove nothing.
+// attempts is the maximum number of runs for a mutant, each with a different seed. A mutant's misbehavior can depend on
+// timing, and failures on an overloaded machine prove nothing.
 const attempts = 6
 
-// persist executes a mutation until it is caught. Without one, there is a single attempt.
+// persist runs a mutation until a checker catches it. A run without a mutation has a single attempt.
 func persist(ctx context.Context, dir string, m mutation) run {
 	began := time.Now()
 	for n := 1; ; n++ {
@@ -163,8 +163,7 @@ func persist(ctx context.Context, dir string, m mutation) run {
 	}
 }
 
-// TestSimulated is one run of TestMutants, in a process of its own, since a process has one
-// mutant.
+// TestSimulated performs one run of TestMutants in a separate process, because a process can have only one mutant.
 func TestSimulated(t *testing.T) {
 	if *simulate == "" {
 		t.Skip("TestMutants runs this")
@@ -198,7 +197,7 @@ func TestSimulated(t *testing.T) {
 	}
 }
 
-// result says what a run shows. ok is false if a checker is wrong.
+// result describes the outcome of a run. ok is false if a checker is wrong.
 func (r run) result() (text string, ok bool) {
 	if r.err != nil {
 		return r.err.Error(), false

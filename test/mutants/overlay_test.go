@@ -11,9 +11,10 @@ import (
 	"testing"
 )
 
-// The faults are a patch, faults.diff, which `go build -overlay` lays over the source: the product
-// itself has none. When a change moves the code around a fault, the patch is merged with it, mended
-// where git says that they conflict, and written again, in the folder of go.mod:
+// The faults are in a patch, faults.diff, which `go build -overlay` applies to the source, so the
+// product itself contains none of them. When a change moves the code around a fault, merge the patch,
+// resolve any conflicts that git reports, and regenerate the patch. Run these commands in the
+// directory that contains go.mod:
 //
 //	git apply --3way test/mutants/faults.diff
 //	git diff HEAD -- ':!test/mutants' >test/mutants/faults.diff
@@ -21,8 +22,8 @@ import (
 
 var patchedIn = flag.String("patched", "", "write the patched files and overlay.json into this folder; ./... leaves it out if its name begins with _")
 
-// TestOverlay prepares the builds of `make mutants`. They behave as always, unless the variable
-// MUTANT names a fault.
+// TestOverlay prepares the builds for `make mutants`. The builds behave normally unless the environment variable MUTANT
+// names a fault.
 func TestOverlay(t *testing.T) {
 	if *patchedIn == "" {
 		t.Skip("`make mutants` runs this")
@@ -32,7 +33,7 @@ func TestOverlay(t *testing.T) {
 	}
 }
 
-// chosen is added to each package with a fault.
+// chosen is the source file that is added to each package that has a fault.
 const chosen = `package %s
 
 import "os"

@@ -12,7 +12,7 @@ import (
 
 var asked = regexp.MustCompile(`mutated\("([a-z-]+)"\)`)
 
-// Each mutant of the table is in faults.diff, and the other way round.
+// Each mutant in the table is in faults.diff, and vice versa.
 func TestTable(t *testing.T) {
 	diff, err := os.ReadFile("faults.diff")
 	if err != nil {
@@ -33,7 +33,7 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// The faults fit today's source. overlay_test.go says how to mend faults.diff.
+// The faults apply to the current source. overlay_test.go explains how to repair faults.diff.
 func TestFaultsFit(t *testing.T) {
 	git := optional.Tool(t, "git")
 	root, err := filepath.Abs("../..")

@@ -1,16 +1,17 @@
 package mutants
 
-// mutation is a known fault of the product, which one place in the code has.
+// mutation is a known fault that is injected at one place in the product's code.
 type mutation struct {
 	name string
-	// does completes "Postern …".
+	// does describes the fault by completing the sentence "Postern …".
 	does string
-	// guarantee is the one that it breaks.
+	// guarantee is the number of the guarantee that the mutation breaks.
 	guarantee int
-	// faults bring it out: each is TIME FAULT for TIME, the first being the pause before
-	// it. Without any, the load does. On disks, it is the name of a test.
+	// faults lists the faults that expose the mutation. Each has the form "TIME FAULT for TIME", where the first TIME
+	// is the pause before the fault. If there are no faults, the load alone exposes the mutation. If where is disks,
+	// faults is the name of a test.
 	faults string
-	// where is processes or disks for what simulations only model, which is consensus.
+	// where is processes or disks for mutations of consensus, which simulations only model.
 	where where
 }
 
@@ -23,7 +24,7 @@ const (
 
 func (m mutation) real() bool { return m.where == processes }
 
-// Mutants with the same faults share the run that shows that these faults alone break nothing.
+// Mutants with the same faults share one control run, which shows that the faults alone break nothing.
 const (
 	none         = ""
 	leaderCut    = "0s links leader followers cut for 3s"

@@ -24,7 +24,7 @@ const (
 	root = "../.."
 	made = root + "/bin/packages"
 
-	largestImage = 45_000_000 // bytes of the archive, in which its layer is compressed
+	largestImage = 45_000_000 // size in bytes of the archive, in which the image's layer is compressed
 )
 
 // run runs a command in this repository, and returns what it prints.
@@ -39,7 +39,7 @@ func run(t *testing.T, env []string, name string, args ...string) string {
 	return out.String()
 }
 
-// build runs make packages, and returns the checksums of what it made.
+// build runs "make packages" and returns the checksums of the resulting files.
 func build(t *testing.T) map[string]string {
 	t.Helper()
 	run(t, []string{"PLATFORMS=linux/" + runtime.GOARCH}, "make", "packages")
@@ -79,8 +79,8 @@ func TestPackages(t *testing.T) {
 	t.Run("installed", installed)
 }
 
-// TestInstall checks that `go install …@VERSION` gets this repository as a module: it refuses one with
-// replacements, or with files that some system can't store.
+// TestInstall checks that `go install …@VERSION` can fetch this repository as a module. The go command rejects a module
+// with replace directives, or with files that some operating system cannot store.
 func TestInstall(t *testing.T) {
 	optional.Commit(t, root, "HEAD")
 	repository, err := filepath.Abs(root)
@@ -99,7 +99,7 @@ func TestInstall(t *testing.T) {
 	}
 }
 
-// engine is a podman with images and containers of its own.
+// engine is a podman instance with its own images and containers.
 type engine struct {
 	t   *testing.T
 	dir string
@@ -112,10 +112,10 @@ func (e engine) podman(args ...string) string {
 	return run(e.t, nil, "podman", append(own, args...)...)
 }
 
-// limits are for machines on which root may not raise them.
+// limits sets explicit resource limits, for machines on which even root may not raise them.
 var limits = []string{"--network", "none", "--ulimit", "nofile=20000:20000", "--ulimit", "nproc=9000:9000"}
 
-// image runs the whole story of a private API in a small container that can't write to its image.
+// image runs a private API end to end in a small container whose image is read-only.
 func image(t *testing.T) {
 	file := one(t, "*.image.tar")
 	if info, err := os.Stat(file); err != nil || info.Size() > largestImage {
@@ -157,7 +157,7 @@ func image(t *testing.T) {
 	}
 }
 
-// list returns words as the Dockerfile has them.
+// list formats words as a list in Dockerfile syntax.
 func list(words []string) string { return `["` + strings.Join(words, `", "`) + `"]` }
 
 // one returns the path of the only file that matches.
@@ -174,7 +174,7 @@ func one(t *testing.T, pattern string) string {
 	return path
 }
 
-// installed runs installed.sh on a new machine: a small Debian with systemd, in a container.
+// installed runs installed.sh on a fresh system: a minimal Debian with systemd, in a container.
 func installed(t *testing.T) {
 	dir := t.TempDir()
 	run(t, nil, "tar", "-xzf", one(t, "*.tar.gz"), "-C", dir, "--strip-components=1")

@@ -48,10 +48,9 @@ func (k accessKey) config(node *processes.Process) awssdk.Config {
 	}
 }
 
-// TestSecondTeam checks that, with authentication, a user of the second account can
-// wait for a version and call the account's API from its VPC with exactly the
-// permissions that docs/identity.md lists, and that it can do neither to the cluster
-// nor to another account's VPC.
+// TestSecondTeam checks that, with authentication, a user of the second account can wait for a version and call the
+// account's API from its VPC with exactly the permissions that docs/identity.md lists. The user must not be able to act
+// on the cluster or on another account's VPC.
 func TestSecondTeam(t *testing.T) {
 	optional.Tool(t, "curl")
 	c, err := clusters.New(clusters.Config{Binary: binary, Dir: t.TempDir(), Nodes: 3, Edges: 1, Auth: "sigv4"})
@@ -104,7 +103,7 @@ func TestSecondTeam(t *testing.T) {
 		}
 	}
 	refused(ci, "not authorized to perform: postern:Wait", waiting...)
-	refused(ci, "not authorized to perform: postern:", calling(vpc)...) // it needs two permissions
+	refused(ci, "not authorized to perform: postern:", calling(vpc)...) // The command needs two permissions.
 	if _, err := users.PutUserPolicy(ctx, &iam.PutUserPolicyInput{UserName: awssdk.String("ci"), PolicyName: awssdk.String("call"), PolicyDocument: awssdk.String(
 		`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Resource":"*","Action":["postern:Wait","postern:GetSettings","postern:EnsureClient"]}}`)}); err != nil {
 		t.Fatal(err)
@@ -140,7 +139,7 @@ func printedKey(t *testing.T, c *clusters.Cluster) (k accessKey) {
 	return k
 }
 
-// follower returns a node that does not lead, and so forwards calls to the leader.
+// follower returns a node that is not the leader and therefore forwards requests to the leader.
 func follower(t *testing.T, c *clusters.Cluster, k accessKey) (node *processes.Process) {
 	t.Helper()
 	eventually(t, "a leader", func() error {

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// alive returns which of the processes with the numbers exist.
+// alive returns the process IDs in pids that still exist.
 func alive(pids []int) []int {
 	return slices.DeleteFunc(slices.Clone(pids), func(pid int) bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) })
 }

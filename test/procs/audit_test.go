@@ -27,7 +27,7 @@ func TestAuditSurvivesCrashes(t *testing.T) {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	before := audit()
-	operations := map[string]string{} // by operation: the principal
+	operations := map[string]string{} // principal by operation
 	for line := range strings.Lines(before) {
 		var e struct{ Operation, Principal, Source, ID string }
 		if err := json.Unmarshal([]byte(line), &e); err != nil {

@@ -27,9 +27,9 @@ func snapshot(t *testing.T, result any, args ...string) {
 	}
 }
 
-// TestRestoredCluster loses all nodes with their disks after a backup. Edge and DNS
-// server have seen more than the backup has. They must follow the restored cluster
-// although nobody writes to it. Then a single surviving disk is enough for another backup.
+// TestRestoredCluster loses all nodes and their disks after a backup. The edge and the DNS server have seen newer
+// versions than the backup contains. They must follow the restored cluster even though it receives no writes. The test
+// then checks that a single surviving disk is enough for another backup.
 func TestRestoredCluster(t *testing.T) {
 	c := start(t, clusters.Config{Nodes: 3, Edges: 1, OwnPorts: true})
 	w := settle(t, c)

@@ -44,7 +44,7 @@ func TestFaults(t *testing.T) {
 	c := up(t, t.TempDir())
 	w := c.tenant(t)
 	written := 0
-	// write makes a version, which takes a majority.
+	// write creates a version, which requires a majority.
 	write := func() (version uint64) {
 		t.Helper()
 		written++
@@ -57,7 +57,7 @@ func TestFaults(t *testing.T) {
 		return version
 	}
 
-	// A leader needs both directions: that its followers hear it, and that it hears them.
+	// A leader needs links in both directions: to its followers and from them.
 	for _, link := range []string{"link leader followers blackhole", "link followers leader blackhole", "links leader followers cut"} {
 		t.Run(link, func(t *testing.T) {
 			leader := c.status(t).Leader
@@ -74,8 +74,8 @@ func TestFaults(t *testing.T) {
 		})
 	}
 
-	// An edge behind a slow, lossy link follows all the same. One that is cut off goes on to
-	// serve what it has, and the barrier waits for it.
+	// An edge behind a slow, lossy link still receives updates. An edge that is cut off keeps serving its current
+	// version, and the barrier waits for it.
 	t.Run("links to an edge", func(t *testing.T) {
 		c.fault(t, strings.Fields("links edge1 nodes delay 50ms 20ms")...)
 		c.fault(t, strings.Fields("links edge1 nodes loss 5%")...)
@@ -105,7 +105,7 @@ func TestFaults(t *testing.T) {
 			return errors.New("it is not in the status")
 		})
 		c.heals(t)
-		eventually(t, "edge1 at the newest version", func() error { // a barrier ends at once while it refuses
+		eventually(t, "edge1 at the newest version", func() error { // A barrier would return immediately while the edge rejects snapshots.
 			if now := c.member(t, "edge1").Version; now < version {
 				return fmt.Errorf("it is at %d of %d", now, version)
 			}
@@ -113,7 +113,7 @@ func TestFaults(t *testing.T) {
 		})
 	})
 
-	// What the edge refused before the end of the fault doesn't end a wait.
+	// A snapshot that the edge rejected before the fault was cleared does not abort a later wait.
 	t.Run("snapshots with a broken resource", func(t *testing.T) {
 		c.fault(t, strings.Fields("snapshots edge1 uncompilable")...)
 		version := write()
@@ -127,7 +127,7 @@ func TestFaults(t *testing.T) {
 		c.wait(t, version)
 	})
 
-	// The time of commits is that of the leader's clock.
+	// Commit times come from the leader's clock.
 	t.Run("clock", func(t *testing.T) {
 		c.fault(t, strings.Fields("clock nodes jump +1h")...)
 		var made struct {
@@ -153,7 +153,7 @@ func TestFaults(t *testing.T) {
 		}
 	})
 
-	// A command that is killed can't end its fault. The fault ends all the same.
+	// A killed command cannot clear its fault, but the fault must end anyway.
 	t.Run("killed command", func(t *testing.T) {
 		hold := exec.Command(binary, "fault", "add", "--dir", c.dir, "link", "n1", "n2", "delay", "10ms")
 		if err := hold.Start(); err != nil {
@@ -175,7 +175,7 @@ func TestFaults(t *testing.T) {
 		if err := hold.Process.Kill(); err != nil {
 			t.Fatal(err)
 		}
-		_ = hold.Wait() // it was killed
+		_ = hold.Wait() // The process was killed.
 		eventually(t, "the end of the fault", func() error {
 			if faults := inForce(); len(faults) > 0 {
 				return fmt.Errorf("%s is in force", faults[0].Fault)
@@ -185,7 +185,7 @@ func TestFaults(t *testing.T) {
 	})
 }
 
-// TestFaultyBackend breaks the server behind an API, for one edge and its kept connections.
+// TestFaultyBackend breaks the server behind an API for one edge, including that edge's keep-alive connections.
 func TestFaultyBackend(t *testing.T) {
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, strings.Repeat("x", 1000)) }))
 	defer backend.Close()

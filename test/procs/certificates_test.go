@@ -20,14 +20,14 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// elsewhere is an edge with a certificate in a folder of its own, as on another machine.
+// elsewhere is an edge whose certificate is in its own directory, as if it ran on another machine.
 type elsewhere struct {
 	*processes.Process
 	folder string
 	run    *exec.Cmd
 }
 
-// certify gives the edge another certificate, with the CA's current ones.
+// certify gives the edge a new certificate, along with the CA's current certificates.
 func (e *elsewhere) certify(t *testing.T, c *clusters.Cluster) {
 	t.Helper()
 	r, err := clusters.Run(within(t, patience), binary, "admin", "certificate", "edge", e.ID, "--data", c.Dir, "--out", e.folder)
@@ -54,9 +54,9 @@ func (e *elsewhere) stop() {
 	_ = e.run.Wait()
 }
 
-// TestRotatedCA replaces the CA while clients call through two edges, one of them elsewhere, and
-// write at all nodes. Each call makes a new connection, and trusts the ca.pem of the moment. Then
-// the edge elsewhere is stolen.
+// TestRotatedCA replaces the CA while clients write to all nodes and send requests through two edges, one of which is
+// remote. Each request uses a new connection and trusts the current ca.pem. The test then treats the remote edge as
+// stolen.
 func TestRotatedCA(t *testing.T) {
 	c := start(t, clusters.Config{Nodes: 3, Edges: 1, OwnPorts: true})
 	var ports freeport.Ports
@@ -141,7 +141,7 @@ func TestRotatedCA(t *testing.T) {
 	again := func() {
 		t.Helper()
 		far.stop()
-		if err := os.RemoveAll(filepath.Join(far.folder, "edges")); err != nil { // what remembers the removal
+		if err := os.RemoveAll(filepath.Join(far.folder, "edges")); err != nil { // This directory records that the edge was removed.
 			t.Fatal(err)
 		}
 		far.start(t, c)

@@ -21,25 +21,25 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// supervised is a cluster that `postern cluster up` has started, seen as one with one node:
-// the address that all clients use.
+// supervised is a cluster started by `postern cluster up`. It is represented as a cluster with one node, whose address
+// is the one that all clients use.
 type supervised struct {
 	*clusters.Cluster
 	dir       string
 	addresses setup.Addresses
 }
 
-// up runs `postern cluster up` on a folder. The cluster ends with the test.
+// up runs `postern cluster up` in a directory. The cluster stops when the test ends.
 func up(t *testing.T, dir string, args ...string) supervised {
 	t.Helper()
 	c := supervised{dir: dir}
 	t.Cleanup(func() {
 		if _, err := os.Stat(dir); err != nil {
-			return // the start has failed, or the test has removed it
+			return // The start failed, or the test removed the directory.
 		}
 		_, state, err := processes.Load(dir)
 		if err == nil {
-			ctx, cancel := context.WithTimeout(context.Background(), patience) // that of the test has ended
+			ctx, cancel := context.WithTimeout(context.Background(), patience) // The test's context is already canceled.
 			defer cancel()
 			if _, _, err := processes.Down(ctx, dir); err != nil {
 				t.Error(err)
@@ -69,7 +69,7 @@ func (c supervised) try(t *testing.T, command string, args ...string) clusters.R
 	return r
 }
 
-// run is try for a command that must succeed.
+// run is like try, for a command that must succeed.
 func (c supervised) run(t *testing.T, command string, args ...string) (stdout string) {
 	t.Helper()
 	r := c.try(t, command, args...)
@@ -121,7 +121,7 @@ func (c supervised) wait(t *testing.T, version uint64) {
 	}
 }
 
-// edges is whichever edge accepts a connection to an endpoint.
+// edges returns a process that stands for whichever edge accepts a connection to an endpoint.
 func (c supervised) edges() *processes.Process { return &processes.Process{Port: c.addresses.EdgePort} }
 
 func (c supervised) pids(t *testing.T) (pids []int) {
@@ -134,14 +134,14 @@ func (c supervised) pids(t *testing.T) (pids []int) {
 	return pids
 }
 
-// TestClusterLife leads a cluster through its life by its commands alone.
+// TestClusterLife takes a cluster through its life cycle using only the cluster commands.
 func TestClusterLife(t *testing.T) {
 	c := up(t, filepath.Join(t.TempDir(), "cluster"), "--nodes", "3", "--edges", "2")
 	w := c.tenant(t)
 	calls := watch(t, "edges", func(ctx context.Context) (uint64, error) {
 		client := w.Client(c.edges())
 		defer client.CloseIdleConnections()
-		_, err := w.Call(ctx, client) // edges have versions of their own
+		_, err := w.Call(ctx, client) // Each edge has its own version.
 		return 0, err
 	})
 
@@ -152,7 +152,7 @@ func TestClusterLife(t *testing.T) {
 	if ended := c.members(t, func(m processes.MemberStatus) bool { return m.State == processes.Ended }); !slices.Equal(ended, []string{leader}) {
 		t.Errorf("%v ended, want %s", ended, leader)
 	}
-	// The address that clients know leads to another node.
+	// The address that clients use now leads to another node.
 	eventually(t, "a write without the former leader", func() error {
 		_, err := w.Touch(t.Context(), c.Nodes[0], "others")
 		return err
@@ -180,7 +180,7 @@ func TestClusterLife(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.wait(t, version) // nobody waits for those that were removed
+	c.wait(t, version) // The wait does not include removed members.
 
 	c.run(t, "pause", "minority")
 	if paused := c.members(t, func(m processes.MemberStatus) bool { return m.State == processes.Paused }); len(paused) != 1 {
@@ -204,8 +204,8 @@ func TestClusterLife(t *testing.T) {
 	}
 }
 
-// TestClusterAfterCrash kills the supervisor and everything with it. Nothing goes on by
-// itself, and `up` goes on with the data, at the same addresses.
+// TestClusterAfterCrash kills the supervisor and all of its processes. Nothing keeps running on its own, and `up`
+// resumes with the same data and addresses.
 func TestClusterAfterCrash(t *testing.T) {
 	c := up(t, t.TempDir(), "--edges", "1")
 	w := c.tenant(t)
@@ -269,8 +269,8 @@ func TestClusterAfterCrash(t *testing.T) {
 	calls.CheckKept(t, c.addresses.API)
 }
 
-// TestClusterUpgrade replaces the binary of all processes while they are in use. No call
-// breaks, at the edges nor at the API, and no acknowledged write is lost.
+// TestClusterUpgrade replaces the binary of all processes while they are in use. No request to the edges or to the API
+// may fail, and no acknowledged write may be lost.
 func TestClusterUpgrade(t *testing.T) {
 	c := up(t, t.TempDir())
 	w := c.tenant(t)
@@ -321,8 +321,8 @@ func TestClusterUpgrade(t *testing.T) {
 	}
 }
 
-// TestClusterNotStarted checks that a start that is impossible says why, and that one that
-// nobody waits for any more ends. Neither leaves anything behind.
+// TestClusterNotStarted checks that an impossible start reports the reason, and that a start is aborted when no command
+// is waiting for it any more. Neither case leaves anything behind.
 func TestClusterNotStarted(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -366,14 +366,14 @@ func TestClusterNotStarted(t *testing.T) {
 	if err := killed.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	_ = killed.Wait() // it was killed
+	_ = killed.Wait() // The process was killed.
 	eventually(t, "the end of a cluster that nobody waits for", nothingLeft)
 
 	other := filepath.Join(parent, "letter.txt")
 	if err := os.WriteFile(other, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	named := filepath.Join(parent, "data", "letter.txt") // like a folder of clusters
+	named := filepath.Join(parent, "data", "letter.txt") // The directory is named like a cluster's data directory.
 	if err := errors.Join(os.Mkdir(filepath.Dir(named), 0o700), os.WriteFile(named, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
@@ -388,8 +388,8 @@ func TestClusterNotStarted(t *testing.T) {
 	}
 }
 
-// TestClusterUpUnread checks that a cluster stays if nobody reads what up prints, as in
-// `postern cluster up | head -1`.
+// TestClusterUpUnread checks that a cluster keeps running if the output of up is not read, as in `postern cluster up |
+// head -1`.
 func TestClusterUpUnread(t *testing.T) {
 	c := supervised{dir: t.TempDir()}
 	unread, out, err := os.Pipe()
@@ -400,17 +400,17 @@ func TestClusterUpUnread(t *testing.T) {
 	defer out.Close()
 	cmd := exec.CommandContext(within(t, patience), binary, "cluster", "up", "--dir", c.dir, "--ports", "auto", "--nodes", "1", "--edges", "1")
 	cmd.Stdout = out
-	_ = cmd.Run() // the closed pipe may end it
+	_ = cmd.Run() // The closed pipe may terminate the command.
 	if ready := c.members(t, isReady); len(ready) != 3 {
 		t.Errorf("ready: %v, want a node, an edge and a DNS server", ready)
 	}
 
-	// Without its folder, no command could find it any more.
+	// The cluster must stop without its directory, because no command could find it any more.
 	_, state, err := processes.Load(c.dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	pids := append(c.pids(t), state.PID) // the supervisor ends last
+	pids := append(c.pids(t), state.PID) // The supervisor exits last.
 	if err := os.Remove(filepath.Join(c.dir, "cluster.json")); err != nil {
 		t.Fatal(err)
 	}
@@ -422,8 +422,8 @@ func TestClusterUpUnread(t *testing.T) {
 	})
 }
 
-// TestClusterFaults cuts the leader off, and breaks a certificate and a process. The edges
-// serve all the time, and afterwards every place follows.
+// TestClusterFaults cuts the leader off, and breaks a certificate and a process. The edges keep serving throughout, and
+// afterward every place catches up.
 func TestClusterFaults(t *testing.T) {
 	c := up(t, t.TempDir())
 	w := c.tenant(t)
@@ -441,7 +441,7 @@ func TestClusterFaults(t *testing.T) {
 		}
 		return nil
 	})
-	c.run(t, "partition", leader) // the same again
+	c.run(t, "partition", leader) // Repeat the same partition.
 	if out := c.faults(t, "list"); strings.Count(out, "links ") != 1 {
 		t.Errorf("faults after the same partition twice:\n%s", out)
 	}
@@ -453,9 +453,9 @@ func TestClusterFaults(t *testing.T) {
 		t.Errorf("heal printed %q", out)
 	}
 
-	// An edge whose certificate has expired gets nothing new, and serves what it has.
+	// An edge whose certificate has expired receives no updates and keeps serving its current version.
 	c.fault(t, "certificate", "edge1", "expired")
-	c.run(t, "restart", "edge1") // killing it would break its calls
+	c.run(t, "restart", "edge1") // Killing the edge would break its requests.
 	c.fault(t, "process", "n2", "kill")
 	var version uint64
 	eventually(t, "a write", func() (err error) { // the connection may have led to n2
@@ -539,7 +539,7 @@ func TestClusterFromBackup(t *testing.T) {
 	if version, err := w.Call(t.Context(), client); err != nil || version < restored.Version {
 		t.Errorf("the edge answers by version %d, %v", version, err)
 	}
-	// All nodes are members, so the first one isn't needed.
+	// All nodes are members, so the cluster works without the first node.
 	c.run(t, "kill", "n1")
 	eventually(t, "a write without the restored node", func() error {
 		_, err := w.Touch(within(t, patience), c.Nodes[0], "after")

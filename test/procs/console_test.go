@@ -13,7 +13,7 @@ import (
 func TestConsoleBreaksProcesses(t *testing.T) {
 	c := up(t, t.TempDir(), "--edges", "1")
 	page := "http://" + c.addresses.API + "/console/cluster"
-	// A connection may end with the node that served it.
+	// A connection may close when the node that served it stops.
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	read := func(res *http.Response, err error) (string, error) {
 		if err != nil {
@@ -47,7 +47,7 @@ func TestConsoleBreaksProcesses(t *testing.T) {
 	shows("", `value="cluster resume edge1"`)
 	press("cluster resume edge1")
 	press("cluster kill edge1")
-	press("cluster kill edge1") // again, as browsers do if they got no answer
+	press("cluster kill edge1") // Repeat the request, as browsers do if they get no response.
 	shows("", ">ended<")
 	press("cluster restart edge1")
 	shows("", "is on the only edge.")

@@ -30,10 +30,9 @@ func redeploy(t *testing.T, c *clusters.Cluster, w *tenant.Tenant, policy string
 	mustWait(t, c, version)
 }
 
-// TestExplainDecision follows a refusal from the header of the response to its
-// explanation. It asks every node, although the edge is connected to only one
-// of them. The explanation must be by the policy that decided, although another
-// one has replaced it.
+// TestExplainDecision follows a denial from the response header to its explanation. It asks every node, although the
+// edge is connected to only one of them. The explanation must use the policy that made the decision, even though
+// another policy has replaced it.
 func TestExplainDecision(t *testing.T) {
 	c := start(t, clusters.Config{Nodes: 3, Edges: 2, OwnPorts: true})
 	w := settle(t, c)
@@ -66,7 +65,7 @@ func TestExplainDecision(t *testing.T) {
 		var out, errs strings.Builder
 		run := exec.CommandContext(within(t, patience), binary, append([]string{"policy", "explain", "--api", "http://" + node.API, "--decision", id}, args...)...)
 		run.Stdout, run.Stderr = &out, &errs
-		_ = run.Run() // its exit code says it
+		_ = run.Run() // The exit code reports any failure.
 		return out.String(), errs.String(), run.ProcessState.ExitCode()
 	}
 	for _, node := range c.Nodes {

@@ -42,7 +42,7 @@ func breakDisk(t *testing.T, p *processes.Process, effect string) (end func()) {
 		for {
 			select {
 			case <-stop:
-				// A process that has ended has no faults either.
+				// Ignore the error, because a process that has exited has no faults either.
 				_, _ = client.Put(t.Context(), nil, nil)
 				return
 			case <-time.After(fault.Lease / 3):
@@ -53,8 +53,8 @@ func breakDisk(t *testing.T, p *processes.Process, effect string) (end func()) {
 	return func() { close(stop); <-stopped }
 }
 
-// TestDiskFaultsOfLeader checks guarantee 1 for each fault of the leader's disk: writes
-// go on, and all nodes have the acknowledged ones afterwards.
+// TestDiskFaultsOfLeader checks guarantee 1 for each fault of the leader's disk: writes continue, and afterward all
+// nodes have the acknowledged writes.
 func TestDiskFaultsOfLeader(t *testing.T) {
 	c := startFaulty(t)
 	w := write(t, c, 8)
@@ -64,10 +64,10 @@ func TestDiskFaultsOfLeader(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.avoided.Store(leader) // its clients may have to wait for it
+		w.avoided.Store(leader) // The leader's clients could be blocked.
 		end := breakDisk(t, leader, effect)
 		began := time.Now()
-		ends := effect == "torn" || effect == "lost" // as by a power failure
+		ends := effect == "torn" || effect == "lost" // These faults stop the node, as a power failure would.
 		if ends {
 			select {
 			case <-leader.Ended():
@@ -93,8 +93,8 @@ func TestDiskFaultsOfLeader(t *testing.T) {
 	checkReplicas(t, c, acked, newest)
 }
 
-// TestFlippedBitsOnDisk checks that a node with damaged data refuses to start and names
-// the place, while the others have everything.
+// TestFlippedBitsOnDisk checks that a node with corrupt data refuses to start and reports where the corruption is,
+// while the other nodes still have all data.
 func TestFlippedBitsOnDisk(t *testing.T) {
 	c := startFaulty(t)
 	w := write(t, c, 4)

@@ -13,8 +13,8 @@ import (
 	"github.com/posternhq/postern/test/clusters"
 )
 
-// TestStopBreaksNoCall checks that a node that is asked to stop finishes its calls, and
-// those that other nodes forwarded to it, whether it leads or not.
+// TestStopBreaksNoCall checks that a node that is asked to stop finishes its own requests and the requests that other
+// nodes forwarded to it, whether or not it is the leader.
 func TestStopBreaksNoCall(t *testing.T) {
 	c := start(t, clusters.Config{Nodes: 3})
 	var addresses []string

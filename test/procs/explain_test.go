@@ -12,9 +12,8 @@ import (
 	"github.com/posternhq/postern/test/clusters"
 )
 
-// TestExplainName follows an NXDOMAIN that one early query put into a cache.
-// Every node reports it, until the DNS server is killed, which empties its
-// caches. What is explained must also be what is answered.
+// TestExplainName tracks an NXDOMAIN that one early query put into a cache. Every node reports the NXDOMAIN until the
+// DNS server is killed, which empties its caches. The explanation must always match the actual answer.
 func TestExplainName(t *testing.T) {
 	c := start(t, clusters.Config{Nodes: 3, Edges: 1, OwnPorts: true})
 	w := settle(t, c)
@@ -137,7 +136,7 @@ func TestExplainName(t *testing.T) {
 	if by := planted("public"); by != "nobody" {
 		t.Errorf("after a crash it is still planted by %s", by)
 	}
-	// After the advance, the explanation is the answer again.
+	// After the advance, the explanation matches the answer again.
 	must("dns", "advance", "1h")
 	eventually(t, "everybody has it", func() error {
 		for _, place := range []string{"ns1", "ns2", "ns3", "ns4", "public"} {

@@ -9,9 +9,9 @@ import (
 	"github.com/posternhq/postern/test/clusters"
 )
 
-// TestForwardedWritesTakeEffectOnce checks writes without any id of their client: a node
-// that forwards them finds out what became of those that were under way when the leader
-// died. So each client of a node that lives gets an answer, and none creates two APIs.
+// TestForwardedWritesTakeEffectOnce checks writes that carry no ID from their client. A node that forwards such writes
+// determines the outcome of the writes that were in flight when the leader died. Every client of a surviving node
+// therefore gets a response, and no client creates two APIs.
 func TestForwardedWritesTakeEffectOnce(t *testing.T) {
 	c := start(t, clusters.Config{Nodes: 3, Edges: 1})
 	for round := range 3 {

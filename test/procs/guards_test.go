@@ -13,7 +13,7 @@ import (
 	"github.com/posternhq/postern/test/clusters"
 )
 
-// expects runs a command against a cluster.
+// expects runs a command against a cluster, and checks its exit code and output.
 func expects(t *testing.T, c *clusters.Cluster, exit int, says string, args ...string) {
 	t.Helper()
 	r, err := c.Command(within(t, patience), args...)
@@ -34,8 +34,8 @@ func ends(t *testing.T, p *processes.Process, says string) {
 	}
 }
 
-// TestRemovalOfWhatServes checks that an edge is removed only once it has ended, and that a node
-// that is removed says so and ends, the leader as well. It does not come back by itself.
+// TestRemovalOfWhatServes checks that an edge can be removed only after it has stopped, and that a removed node reports
+// its removal and exits, even if it is the leader. The node does not rejoin by itself.
 func TestRemovalOfWhatServes(t *testing.T) {
 	c := start(t, clusters.Config{Nodes: 3, Edges: 2})
 	gone := c.Edges[1]
@@ -88,7 +88,7 @@ func TestSettingsOutliveRestarts(t *testing.T) {
 	expects(t, c, 0, `"deny_detail":"detailed"`, "admin", "settings", "-o", "json")
 }
 
-// TestRestoreForTheService restores as root to the folder of a service, which runs as another user.
+// TestRestoreForTheService restores a backup as root into the directory of a service that runs as another user.
 func TestRestoreForTheService(t *testing.T) {
 	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
 		t.Skip("only root can give files away")

@@ -16,7 +16,7 @@ import (
 	"github.com/posternhq/postern/test/clusters"
 )
 
-// shows reports whether a name server has a name.
+// shows reports whether a name server resolves a name.
 func shows(ctx context.Context, server, name string) (bool, error) {
 	resolver := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, server)

@@ -114,8 +114,8 @@ func (i *identities) session(account string) credential {
 
 var credentialXML = regexp.MustCompile(`(?s)<AccessKeyId>(\w+)</AccessKeyId>.*<SecretAccessKey>(\S+)</SecretAccessKey>.*<SessionToken>(\S+)</SessionToken>`)
 
-// role creates a role with a policy. The account trusted may assume it. role
-// returns a session of it for a user of that account.
+// role creates a role with a policy, which the account named by trusted may assume. It returns a session of the role
+// for a user of that account.
 func (i *identities) role(node *processes.Process, account, name, document, trusted string, by credential) credential {
 	i.t.Helper()
 	iam := iamv1.NewIAMClient(i.conn)
@@ -250,17 +250,16 @@ func byScript(program string, args ...string) signer {
 	}
 }
 
-// signer calls one edge with each of the credentials.
+// signer sends a request to one edge with each of the credentials.
 type signer func(t *testing.T, c *clusters.Cluster, w *tenant.Tenant, edge *processes.Process, credentials []credential) []answer
 
-// signers returns the clients whose signatures edges must accept, as far as they
-// are installed.
+// signers returns the installed clients whose signatures edges must accept.
 func signers(t *testing.T) map[string]signer {
 	t.Helper()
 	all := map[string]signer{"Go": byGo}
 	add := func(name string, there bool, s signer) {
 		reason := "the signer is not installed"
-		if netx.Doors() != "" { // it chooses its own address
+		if netx.Doors() != "" { // The signer chooses its own address.
 			there, reason = false, "loopback lacks the address of the client"
 		}
 		if there {
@@ -304,9 +303,8 @@ func signedMethod(t *testing.T, c *clusters.Cluster, w *tenant.Tenant) {
 	}
 }
 
-// sealedKeys looks for the signing keys that an edge received. They must be in
-// its cache once that is opened with the edge's own key, and in no file as plain
-// text.
+// sealedKeys looks for the signing keys that an edge received. The keys must be in the edge's cache once it is
+// decrypted with the edge's own key, and must not appear as plain text in any file.
 func sealedKeys(t *testing.T, c *clusters.Cluster, edge *processes.Process, credentials []credential) {
 	t.Helper()
 	keyring, err := pki.LoadOrCreateKeyring(filepath.Join(c.Dir, "pki", "edge-"+edge.ID+".seal"))
@@ -384,7 +382,7 @@ func TestSignedCalls(t *testing.T) {
 			credentials = append(credentials, iam.user(account, "user-"+identity, documents[identity]))
 		}
 	}
-	// Sessions of roles in both accounts, for a user who may assume all of them.
+	// Create role sessions in both accounts, for a user who may assume all of the roles.
 	assumer := iam.user(homeAccount, "assumer", `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"sts:AssumeRole","Resource":"*"}}`)
 	for _, account := range []string{homeAccount, otherAccount} {
 		for _, identity := range []string{allow, deny} {
@@ -406,8 +404,8 @@ func TestSignedCalls(t *testing.T) {
 			for _, edge := range c.Edges {
 				for i, got := range client(t, c, w, edge, credentials) {
 					who := callers[i]
-					// Explicit denies come first. Otherwise one Allow is enough within an
-					// account, and both are needed between two.
+					// Explicit denies take precedence. Otherwise, one Allow is enough within an account, and both are
+					// needed across accounts.
 					want := answer{200, tenant.Body}
 					switch both, any := said == allow && who.identity == allow, said == allow || who.identity == allow; {
 					case said == deny || who.identity == deny:
@@ -445,8 +443,7 @@ func TestSignedCalls(t *testing.T) {
 	for _, edge := range c.Edges {
 		sealedKeys(t, c, edge, credentials)
 	}
-	// Data that was sealed before the edge's certificate is renewed must open after
-	// it.
+	// Data that was sealed before the edge's certificate is renewed must still be readable afterward.
 	renewed := filepath.Join(c.Dir, "pki", "edge-"+c.Edges[0].ID)
 	for _, name := range []string{renewed + ".pem", renewed + ".key"} {
 		if err := os.Remove(name); err != nil {

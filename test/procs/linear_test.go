@@ -83,7 +83,7 @@ func TestLinearizable(t *testing.T) {
 		}
 		more(200)
 		if pause {
-			// From this moment on it is asked again, before it knows that it was deposed.
+			// From now on, clients use the node again, before it knows that it is no longer the leader.
 			hung.Store(nil)
 			err = leader.Resume()
 		} else {
@@ -128,14 +128,13 @@ func operate(ctx context.Context, history *linearize.Recorder, client int, node 
 	return nil
 }
 
-// outcome interprets an error, or a missing answer. open records an unknown
-// outcome.
+// outcome interprets an error or a missing response. It calls open to record an unknown outcome.
 func outcome(err error, open func()) error {
 	var refused *tenant.Error
 	if errors.As(err, &refused) {
 		switch {
 		case refused.Status == 409 || refused.Status == 429:
-			return nil // it lost a race, and had no effect
+			return nil // The write lost a race and had no effect.
 		case refused.Status/100 == 4:
 			return err
 		}

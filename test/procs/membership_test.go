@@ -18,9 +18,8 @@ import (
 	"github.com/posternhq/postern/test/clusters"
 )
 
-// TestForgetfulNode checks the rule of guarantee 1 that a node without its disk does not
-// come back under its id, because it has lost what it acknowledged. It has to be
-// removed, and join again.
+// TestForgetfulNode checks a rule of guarantee 1: a node that has lost its disk cannot return under its ID, because it
+// has lost writes that it acknowledged. The node has to be removed and then join again.
 func TestForgetfulNode(t *testing.T) {
 	c := start(t, clusters.Config{Nodes: 3, Edges: 1})
 	w := write(t, c, 4)
@@ -53,7 +52,7 @@ func TestForgetfulNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Its old folder is gone, so it starts without data.
+	// The node's old directory is gone, so it starts without data.
 	if err := clusters.StartAll(within(t, patience), anew); err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +73,7 @@ func TestForgetfulNode(t *testing.T) {
 	})
 	w.more(t, 50)
 
-	// It is a voter: while another node is dead, there is a majority only with it.
+	// The new node is a voter: while another node is dead, a majority requires the new node.
 	other := c.Nodes[0]
 	if err := other.Kill(); err != nil {
 		t.Fatal(err)
@@ -88,8 +87,8 @@ func TestForgetfulNode(t *testing.T) {
 	checkReplicas(t, c, acked, newest)
 }
 
-// TestMembershipThroughFollower checks that members are added, listed and removed by any
-// node, with the leader's own errors.
+// TestMembershipThroughFollower checks that any node can add, list and remove members, and returns the same errors as
+// the leader.
 func TestMembershipThroughFollower(t *testing.T) {
 	c := start(t, clusters.Config{Nodes: 3})
 	leader, err := c.Leader(within(t, patience))
@@ -122,7 +121,7 @@ func TestMembershipThroughFollower(t *testing.T) {
 	command(0, "removed", "peers", "remove", "n4")
 	ends(t, joining, "was removed from its cluster")
 
-	// With a node down, only that one can be removed without harm.
+	// While a node is down, only that node can be removed safely.
 	dead := c.Nodes[slices.IndexFunc(c.Nodes, func(p *processes.Process) bool { return p != leader && p != follower })]
 	if err := dead.Kill(); err != nil {
 		t.Fatal(err)
@@ -142,9 +141,8 @@ func remove(t *testing.T, c *clusters.Cluster, id string) {
 	})
 }
 
-// TestUnreachableEdgeBlocksTheBarrier checks guarantee 5. An edge that cannot be reached
-// may still be serving, so it blocks the barrier, by name, until it is removed. If it
-// comes back after that, it denies.
+// TestUnreachableEdgeBlocksTheBarrier checks guarantee 5. An unreachable edge may still be serving, so it blocks the
+// barrier, which names it, until it is removed. If the edge returns after its removal, it denies requests.
 func TestUnreachableEdgeBlocksTheBarrier(t *testing.T) {
 	c := start(t, clusters.Config{Nodes: 3, Edges: 2, OwnPorts: true})
 	w := settle(t, c)
@@ -174,8 +172,8 @@ func TestUnreachableEdgeBlocksTheBarrier(t *testing.T) {
 	}
 	mustWait(t, c, version)
 
-	// It comes back with a cache from which it could serve. It must release the endpoint's
-	// addresses, which other edges may share, and deny on its own listener.
+	// The edge returns with a cache from which it could serve. It must release the endpoint's addresses, which other
+	// edges may share, and deny requests on its own listener.
 	if err := lost.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -218,7 +216,7 @@ func TestUnreachableEdgeBlocksTheBarrier(t *testing.T) {
 	}
 	mustWait(t, c, version)
 
-	// Without its data folder, it can return under the same id, as its log says.
+	// Without its data directory, the edge can return under the same ID, as its log says.
 	if err := lost.Kill(); err != nil {
 		t.Fatal(err)
 	}

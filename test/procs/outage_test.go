@@ -9,8 +9,7 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// serving watches every edge, over kept and over new connections, and the
-// resolver of the VPC.
+// serving watches every edge, over both keep-alive and new connections, and the VPC's resolver.
 func serving(t *testing.T, c *clusters.Cluster, w *tenant.Tenant) []*watcher {
 	var all []*watcher
 	for _, edge := range c.Edges {
@@ -57,7 +56,7 @@ func TestServingWithoutControlPlane(t *testing.T) {
 	more(t, watchers, 100)
 	end(t, watchers)
 
-	// They crash, too. Everything that they know is on their disks.
+	// The edges and the DNS server crash too. All of their state is on their disks.
 	places := append([]*processes.Process{c.DNS}, c.Edges...)
 	if err := clusters.KillAll(places...); err != nil {
 		t.Fatal(err)

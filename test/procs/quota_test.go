@@ -24,8 +24,8 @@ func (k withKey) RoundTrip(r *http.Request) (*http.Response, error) {
 	return k.RoundTripper.RoundTrip(r)
 }
 
-// TestQuotaOutlivesAnEdge checks that edges hold a quota together although one is killed,
-// and that the calls that it had reported still count, also for itself after a restart.
+// TestQuotaOutlivesAnEdge checks that edges jointly enforce a quota even if one edge is killed. The requests that the
+// killed edge had reported must still count, including at that edge after a restart.
 func TestQuotaOutlivesAnEdge(t *testing.T) {
 	const limit, value = 1000, "0123456789abcdefghij"
 	c := start(t, clusters.Config{Nodes: 3, Edges: 2, OwnPorts: true})

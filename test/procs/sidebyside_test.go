@@ -19,7 +19,7 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// lab is a `postern dev`, seen as a cluster with one node.
+// lab is a `postern dev` process, represented as a cluster with one node.
 type lab struct {
 	*clusters.Cluster
 	addresses local.Addresses

@@ -11,8 +11,8 @@ import (
 	"github.com/posternhq/postern/test/clusters"
 )
 
-// TestStatusWithoutQuorum checks that a node that is left alone still authenticates its
-// operator, and says which nodes there are and which of them answer.
+// TestStatusWithoutQuorum checks that the last surviving node still authenticates its operator, and reports which nodes
+// exist and which of them respond.
 func TestStatusWithoutQuorum(t *testing.T) {
 	c, err := clusters.New(clusters.Config{Binary: binary, Dir: t.TempDir(), Nodes: 3, Auth: "sigv4"})
 	if err != nil {
@@ -47,7 +47,7 @@ func TestStatusWithoutQuorum(t *testing.T) {
 	})
 	status := func(args ...string) clusters.Result {
 		t.Helper()
-		// The first node is dead later: then the command turns to the next one.
+		// The first node is killed later, and the command then falls back to the next address.
 		t.Setenv("POSTERN_API", "http://"+c.Nodes[0].API+",http://"+c.Nodes[2].API)
 		r, err := clusters.Run(within(t, patience), binary, append([]string{"status"}, args...)...)
 		if err != nil {
@@ -58,7 +58,7 @@ func TestStatusWithoutQuorum(t *testing.T) {
 	if r := status(); r.Exit != 0 {
 		t.Fatalf("with a quorum: %+v", r)
 	}
-	// An answer of the last node shows that it has the access key, too. A majority was enough to make it.
+	// A response from the last node shows that it has the access key too. Creating the key required only a majority.
 	if r := status("--api", "http://"+c.Nodes[2].API); r.Exit != 0 {
 		t.Fatalf("at the last node: %+v", r)
 	}
@@ -66,7 +66,7 @@ func TestStatusWithoutQuorum(t *testing.T) {
 		t.Fatal(err)
 	}
 	const why = "no leader: 1 of 3 voters can be reached, and an election needs 2"
-	// The last node keeps to its leader until the heartbeat timeout.
+	// The last node still believes in its leader until the heartbeat timeout.
 	var r clusters.Result
 	eventually(t, "a status without a leader", func() error {
 		if r = status(); r.Exit != 1 {
@@ -94,7 +94,7 @@ func TestStatusWithoutQuorum(t *testing.T) {
 		}
 	}
 
-	// The node may not have the key yet, so the error is the missing leader.
+	// The node may not have received the key yet, so the error reports the missing leader.
 	t.Setenv("AWS_ACCESS_KEY_ID", "AKIAUNKNOWN")
 	if r := status(); r.Exit != 1 || r.Stdout != "" || strings.Count(r.Stderr, "no leader") != 1 {
 		t.Errorf("with an unknown key: %+v", r)

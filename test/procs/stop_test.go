@@ -21,12 +21,11 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// stopPatience bounds a graceful stop. The limit for draining is lower.
+// stopPatience is the timeout for a graceful stop. The time limit for draining is lower.
 const stopPatience = 20 * time.Second
 
-// quiet checks that a process logs no warnings or errors after it was asked to stop, except
-// that peers which ended earlier cannot be reached. before is the size of the log at the
-// time of the request.
+// quiet checks that a process logs no warnings or errors after it was asked to stop, except about unreachable peers
+// that stopped earlier. before is the size of the log when the stop was requested.
 func quiet(t *testing.T, p *processes.Process, before int64) {
 	t.Helper()
 	data, err := os.ReadFile(p.Log)
@@ -52,8 +51,8 @@ func logSize(t *testing.T, p *processes.Process) int64 {
 	return info.Size()
 }
 
-// TestGracefulStop checks that every role ends with exit code 0 on SIGTERM, without a
-// warning, and continues where it was when it is started again.
+// TestGracefulStop checks that every role exits with code 0 and without a warning on SIGTERM, and resumes where it left
+// off when it is restarted.
 func TestGracefulStop(t *testing.T) {
 	c := start(t, clusters.Config{Nodes: 3, Edges: 2, OwnPorts: true})
 	w := settle(t, c)
@@ -201,8 +200,7 @@ func TestRequestsUnderWayFinish(t *testing.T) {
 	}
 }
 
-// TestLeave checks that an edge that stops for good discards its cache and leaves the
-// barrier.
+// TestLeave checks that an edge that stops permanently discards its cache and leaves the barrier.
 func TestLeave(t *testing.T) {
 	c := start(t, clusters.Config{Nodes: 1, Edges: 1, OwnPorts: true})
 	w := settle(t, c)

@@ -23,7 +23,7 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// span is what the tests look at, with ids as in a traceparent.
+// span holds the fields of a span that the tests check. Its IDs are formatted as in a traceparent header.
 type span struct {
 	process, name, trace, id, parent string
 	about                            map[string]string
@@ -96,7 +96,7 @@ func (c *collector) of(t *testing.T, trace, root string, n int) (list []span) {
 	return list
 }
 
-// traced is the span of a client, which requests tell.
+// traced identifies a client's span, which requests propagate.
 type traced struct{ trace, span string }
 
 func (h traced) String() string { return "00-" + h.trace + "-" + h.span + "-01" }
@@ -111,7 +111,7 @@ func (h traced) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestTraces(t *testing.T) {
 	spans := &collector{}
 	server := httptest.NewServer(spans)
-	t.Cleanup(server.Close) // after the cluster, which sends its last spans at its end
+	t.Cleanup(server.Close) // Close after the cluster, which sends its last spans when it stops.
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", server.URL)
 	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "50")
 	c := start(t, clusters.Config{Nodes: 3, Edges: 2, OwnPorts: true})

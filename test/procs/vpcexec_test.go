@@ -19,9 +19,8 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// TestVPCExec runs curl as a client inside and outside the VPC, by the proxy and with
-// intercepted connections, with the same AWS URL in all four cases. The command finds
-// the ports of the cluster, and prints why a connection failed.
+// TestVPCExec runs curl as a client inside and outside the VPC, through the proxy and with intercepted connections,
+// using the same AWS URL in all four cases. The command finds the cluster's ports and prints why a connection failed.
 func TestVPCExec(t *testing.T) {
 	optional.Tool(t, "curl")
 	c := start(t, clusters.Config{Nodes: 1, Edges: 2})
@@ -66,8 +65,8 @@ func TestVPCExec(t *testing.T) {
 	}
 }
 
-// TestVPCExecOtherDNSServer kills the DNS server that a client has just asked. Its next call
-// asks the other one.
+// TestVPCExecOtherDNSServer kills the DNS server that a client has just queried. The client's next request must use the
+// other DNS server.
 func TestVPCExecOtherDNSServer(t *testing.T) {
 	optional.Tool(t, "sh")
 	optional.Tool(t, "curl")
@@ -85,8 +84,8 @@ call && "$POSTERN" cluster kill --dir "$DIR" dns1 >/dev/null && call`
 	}
 }
 
-// TestVPCExecEnd checks what is left when the program ends: its exit code, and processes
-// that it started, which can still connect.
+// TestVPCExecEnd checks what remains when the program exits: its exit code, and the processes that it started, which
+// can still connect.
 func TestVPCExecEnd(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		optional.Missing(t, "connections can be intercepted only on Linux")

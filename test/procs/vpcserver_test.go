@@ -22,13 +22,13 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// programAddress is the variable that makes this test binary a program that serves HTTP
-// at an address. It answers with its POSTERN_TEST_ANSWER and the Host of the request.
+// programAddress is the environment variable that turns this test binary into a program that serves HTTP at the given
+// address. The program responds with its POSTERN_TEST_ANSWER and the request's Host.
 const programAddress = "POSTERN_TEST_ADDRESS"
 
 func program(address string) int {
 	go func() {
-		// The test holds the other end, so the program ends even if its command is killed.
+		// The test holds the other end of standard input, so the program exits even if its command is killed.
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		os.Exit(0)
 	}()
@@ -45,8 +45,8 @@ func program(address string) int {
 // vpcServer is a server that a test has started by `vpc exec --name`.
 type vpcServer struct {
 	*exec.Cmd
-	stderr bytes.Buffer // only after Wait
-	stdin  io.Closer    // the program ends when it is closed
+	stderr bytes.Buffer // read only after Wait
+	stdin  io.Closer    // closing it makes the program exit
 }
 
 // serveInVPC starts this binary as a server. It is stopped at the end of the test.
@@ -67,7 +67,7 @@ func serveInVPC(t *testing.T, c *clusters.Cluster, address, answer string, args 
 	return s
 }
 
-// stop ends the command as Ctrl-C does. Its program ends with it.
+// stop interrupts the command as Ctrl-C does. The command's program exits with it.
 func (s *vpcServer) stop(t *testing.T) {
 	if s.ProcessState == nil {
 		_ = s.Process.Signal(os.Interrupt)
@@ -101,9 +101,9 @@ func listed(t *testing.T, ctx context.Context, c *clusters.Cluster) (servers []l
 	return servers
 }
 
-// TestServerInVPC starts programs as servers in a VPC, and calls them by their private
-// name: from a client that their security group admits, from one that it does not, and
-// through an API. Nothing of a server is left after its command was killed.
+// TestServerInVPC starts programs as servers in a VPC and calls them by their private name: from a client that their
+// security group admits, from a client that it does not admit, and through an API. A server must leave nothing behind
+// after its command is killed.
 func TestServerInVPC(t *testing.T) {
 	optional.Tool(t, "curl")
 	c := start(t, clusters.Config{Nodes: 1, Edges: 1})
@@ -172,7 +172,7 @@ func TestServerInVPC(t *testing.T) {
 		t.Errorf("the API got %q", got)
 	}
 
-	// Nobody cleans up after a command that is killed, but the cluster.
+	// Only the cluster can clean up after a killed command.
 	if err := first.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}

@@ -18,8 +18,7 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// patience bounds each wait of these tests. Even a loaded machine needs only a small
-// part of it.
+// patience is the timeout for each wait in these tests. Even a loaded machine needs only a fraction of it.
 const patience = 60 * time.Second
 
 // pollEvery is the interval at which states are polled.
@@ -230,7 +229,7 @@ func (w *watcher) end(t *testing.T) {
 	}
 }
 
-// lines returns the lines of a file that contain a text.
+// lines returns the lines of a file that contain a string.
 func lines(t *testing.T, file, text string) (found []string) {
 	t.Helper()
 	data, err := os.ReadFile(file)

@@ -34,7 +34,7 @@ type writers struct {
 	mu     sync.Mutex
 	acked  map[string]string // id to name
 	newest uint64
-	last   time.Time // of the last acknowledgement
+	last   time.Time // time of the last acknowledgment
 	count  atomic.Int64
 }
 
@@ -42,7 +42,7 @@ func write(t *testing.T, c *clusters.Cluster, n int) *writers {
 	ctx, cancel := context.WithCancel(t.Context())
 	t.Cleanup(cancel)
 	w := &writers{c: c, stop: cancel, acked: map[string]string{}}
-	nodes := slices.Clone(c.Nodes) // Joining may replace one meanwhile
+	nodes := slices.Clone(c.Nodes) // Joining may replace a node in the meantime.
 	for i := range n {
 		w.group.Go(func() error {
 			for serial := 0; ctx.Err() == nil; serial++ {
@@ -247,9 +247,8 @@ func TestLeaderKilledUnderWrites(t *testing.T) {
 	checkReplicas(t, c, acked, newest)
 }
 
-// TestLeaderPausedUnderWrites checks a leader that was paused. When it resumes,
-// it believes that it still leads. It must not acknowledge anything on that
-// basis.
+// TestLeaderPausedUnderWrites pauses the leader. When the node resumes, it believes that it is still the leader, but it
+// must not acknowledge any write on that basis.
 func TestLeaderPausedUnderWrites(t *testing.T) {
 	c := start(t, clusters.Config{Nodes: 3, Edges: 1})
 	w := write(t, c, 12)

@@ -20,7 +20,7 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// backupName is the backup that a release saved from its data folder.
+// backupName is the file name of the backup that a release saved from its data directory.
 const backupName = "backup.snapshot"
 
 const (
@@ -117,8 +117,8 @@ func checkContent(ctx context.Context, t *testing.T, node *processes.Process, ob
 	}
 }
 
-// checkBackup restores the backup of a release, which gets its content from the old data folder.
-// The result then passes through this version's backups, offline and online, with no such help.
+// checkBackup restores a release's backup, which takes its content from the old data directory. It then saves backups
+// with this version, offline and online, and restores them without the old nodes' data.
 func checkBackup(t *testing.T, binary, release string) {
 	old := filepath.Join(t.TempDir(), "data")
 	unpack(t, filepath.Join(release, "data.tar.gz"), old)

@@ -28,34 +28,33 @@ import (
 	"github.com/posternhq/postern/test/tenant"
 )
 
-// stored describes the content of testdata/data/COMMIT/data.tar.gz: the data folder of a cluster of
-// a release, with one node, edge and DNS server, all stopped.
+// stored describes the content of testdata/data/COMMIT/data.tar.gz, which is the data directory of a stopped cluster of
+// a release, with one node, one edge and one DNS server.
 type stored struct {
 	Commit string
 	Made   time.Time
 	Tenant tenant.Tenant
 	// KeyID and Secret are the access key of an account's root user.
 	KeyID, Secret string
-	// Answers are what the node answered before it was stopped.
+	// Answers holds the node's responses from before it was stopped.
 	Answers []answer
-	// Objects has the content of the objects by their paths. If there are any, the folder also
-	// has the function with a layer, and the stack, that storeContent creates.
+	// Objects maps the paths of objects to their content. If it is not empty, the directory also contains the function
+	// with a layer and the stack that storeContent creates.
 	Objects map[string]string `json:",omitempty"`
 }
 
-// answer is the response to a call, both as JSON.
+// answer is a request and its response, both as JSON.
 type answer struct {
 	Method   string
 	Request  json.RawMessage
 	Response json.RawMessage
 }
 
-// patience bounds what a loaded machine may need.
+// patience is a timeout that is long enough for a loaded machine.
 const patience = 2 * time.Minute
 
-// TestData starts the current binary on the data folder of each release, and checks that
-// nothing is lost: the cached snapshots of edge and DNS server, the raft snapshot, the
-// log after it, and the encrypted secrets.
+// TestData starts the current binary on the data directory of each release, and checks that nothing is lost: the cached
+// snapshots of the edge and the DNS server, the raft snapshot, the log after that snapshot, and the encrypted secrets.
 func TestData(t *testing.T) {
 	if testing.Short() {
 		t.Skip("real processes are not for -short")
@@ -100,7 +99,7 @@ func checkData(t *testing.T, binary, release string) {
 			t.Errorf("%s resolves to %s, %v, want %s", was.Tenant.Name, address, err, was.Tenant.ENI)
 		}
 	}
-	// The edge's certificate ends after some months, unless a node renews it.
+	// The edge's certificate expires after a few months unless a node renews it.
 	check(func() time.Time { return was.Made })
 
 	if err := clusters.StartAll(ctx, c.Nodes[0]); err != nil {
@@ -164,7 +163,7 @@ func oneOfEach(t *testing.T, cfg clusters.Config) *clusters.Cluster {
 	return cluster(t, cfg)
 }
 
-// cluster prepares a cluster whose processes end with the test.
+// cluster prepares a cluster whose processes are stopped when the test ends.
 func cluster(t *testing.T, cfg clusters.Config) *clusters.Cluster {
 	t.Helper()
 	c, err := clusters.New(cfg)
@@ -184,7 +183,7 @@ func cluster(t *testing.T, cfg clusters.Config) *clusters.Cluster {
 	return c
 }
 
-// readStored reads the description of a data folder, whose CA the tenant trusts.
+// readStored reads the description of a data directory. The tenant trusts the CA in that directory.
 func readStored(t *testing.T, file, dir string) *stored {
 	t.Helper()
 	text, fileErr := os.ReadFile(file)
@@ -201,7 +200,7 @@ func readStored(t *testing.T, file, dir string) *stored {
 	return was
 }
 
-// unpack extracts an archive into a new folder.
+// unpack extracts an archive into a new directory.
 func unpack(t *testing.T, archive, dir string) {
 	t.Helper()
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -241,7 +240,7 @@ func call(ctx context.Context, conn *grpc.ClientConn, method, request string) ([
 	return protojson.Marshal(out)
 }
 
-// callAll makes a call for each page of an answer, and returns one with all of them.
+// callAll requests every page of a response and returns the pages merged into one response.
 func callAll(ctx context.Context, conn *grpc.ClientConn, method, request string) (map[string]any, error) {
 	var in, all map[string]any
 	if err := json.Unmarshal([]byte(request), &in); err != nil {
@@ -282,8 +281,8 @@ func decode(t *testing.T, data []byte) (v any) {
 	return v
 }
 
-// missing lists what got does not have of want, as in "postern.iam.v1.IAM/GetUser.user.path:
-// was /team/ and is /". Members of objects may be added, and lists may have another order.
+// missing lists the parts of want that got lacks, as in "postern.iam.v1.IAM/GetUser.user.path: was /team/ and is /".
+// Objects may have additional members, and lists may be in a different order.
 func missing(got, want any, path string) (differences []string) {
 	switch want := want.(type) {
 	case map[string]any:
@@ -300,7 +299,7 @@ func missing(got, want any, path string) (differences []string) {
 				differences = append(differences, fmt.Sprintf("%s: %v is gone", path, one))
 				continue
 			}
-			// What is most like it is compared.
+			// Compare with the most similar element.
 			closest, fewest := 0, missing(left[0], one, path)
 			for i, other := range left {
 				if found := missing(other, one, path); len(found) < len(fewest) {

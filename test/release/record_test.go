@@ -68,7 +68,7 @@ func TestRecord(t *testing.T) {
 	run(t, tree, "go", "test", "-count=1", "-run", "TestReleasedCommands", "./cmd/postern", "-describe", filepath.Join(testdata, "commands.jsonl"))
 }
 
-// recordData fills a cluster, and writes its data folder and what it answered.
+// recordData fills a cluster, and saves its data directory and its responses.
 func recordData(t *testing.T, id, binary, testdata string) {
 	dir := t.TempDir()
 	c := oneOfEach(t, clusters.Config{Binary: binary, Dir: dir})
@@ -107,7 +107,7 @@ func recordData(t *testing.T, id, binary, testdata string) {
 		}
 	}
 	keep.Objects = storeContent(ctx, t, c.Nodes[0])
-	// Enough writes for a raft snapshot, and some that only the log has.
+	// Write enough to trigger a raft snapshot, plus some writes that are only in the log.
 	snapshots := func() int {
 		found, err := filepath.Glob(filepath.Join(c.Nodes[0].Dir, "snapshots/*/state.bin"))
 		if err != nil {
@@ -164,7 +164,7 @@ postern.iam.v1.IAM/CreateVirtualMFADevice {"virtualMfaDeviceName":"phone"}
 postern.route53.v1.Route53/CreateHostedZone {"name":"example.com","callerReference":"1"}
 `
 
-// answers calls each operation that only reads and needs no argument, or that of an API.
+// answers calls each read-only operation that needs either no argument or only an API.
 func answers(ctx context.Context, t *testing.T, node *processes.Process, api string) (all []answer) {
 	conn, err := node.Conn()
 	if err != nil {
@@ -201,8 +201,7 @@ func answers(ctx context.Context, t *testing.T, node *processes.Process, api str
 	return all
 }
 
-// checkout returns a temporary work tree of a commit. It skips the test if the commit or its
-// modules cannot be had.
+// checkout returns a temporary work tree of a commit. It skips the test if the commit or its modules are unavailable.
 func checkout(t *testing.T, id string) string {
 	t.Helper()
 	optional.Commit(t, root, id)

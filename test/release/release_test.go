@@ -89,7 +89,7 @@ func TestMetrics(t *testing.T) {
 	Check(t, accepted, gone)
 }
 
-// metrics returns the names of the metrics that the code in a folder makes.
+// metrics returns the names of the metrics that the code in a directory defines.
 func metrics(t *testing.T, dir string) (names []string) {
 	t.Helper()
 	name := regexp.MustCompile(`"(postern_[a-z0-9_]+)"`)

@@ -25,8 +25,8 @@ const (
 	cloudFormation = "postern.cloudformation.v1.CloudFormation/"
 )
 
-// TestSecretsAreSealed upgrades a cluster whose stacks have secrets in clear text, restores one of its old
-// backups, and rotates the sealing key. The secrets leave the disks, and the stacks keep working.
+// TestSecretsAreSealed upgrades a cluster whose stacks have secrets in clear text, restores one of its old backups, and
+// rotates the sealing key. The clear-text secrets must disappear from the disks, and the stacks must keep working.
 func TestSecretsAreSealed(t *testing.T) {
 	if testing.Short() {
 		t.Skip("real processes are not for -short")
@@ -50,7 +50,7 @@ func TestSecretsAreSealed(t *testing.T) {
 
 	for _, node := range c.Nodes {
 		restart(t, node, current)
-		// Old nodes must be able to read what new ones write, whichever of them leads.
+		// Old nodes must be able to read what new nodes write, whichever node is the leader.
 		poll.Until(t, node.ID+" leads", func() bool {
 			_, _ = c.Command(t.Context(), "admin", "transfer-leader", "--to", node.ID) // The next line checks the result.
 			leader, err := c.Leader(t.Context())
@@ -75,7 +75,7 @@ func TestSecretsAreSealed(t *testing.T) {
 	}
 	checkSealed(t, current, restored, password)
 
-	// After a rotation, the stack opens without the old key.
+	// After a rotation, the stack can be decrypted without the old key.
 	keyFile := filepath.Join(restored.Dir, "pki", "sealing.key")
 	oldKey, oldID := readKey(t, keyFile)
 	newKey, _ := readKey(t, filepath.Join(t.TempDir(), "new.key"))
@@ -130,7 +130,7 @@ func save(t *testing.T, binary string, node *processes.Process) string {
 	return filepath.Join(dir, "backup")
 }
 
-// checkSealed waits until a secret has left all files of a cluster, and checks a new backup and a stack.
+// checkSealed waits until no file of a cluster contains a secret, and then checks a new backup and a stack.
 func checkSealed(t *testing.T, binary string, c *clusters.Cluster, secret string) {
 	t.Helper()
 	poll.Until(t, "the secret has left the disks", func() bool { return !contains(t, c.Dir, secret) })

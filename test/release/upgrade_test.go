@@ -21,9 +21,9 @@ import (
 // The commits of earlier releases.
 const (
 	first = "70e6f168b875658895e7644fda02ba658cd42528"
-	// The nodes of sessions forward writes in another way and keep another raft log.
+	// Nodes of the release named sessions forward writes differently and keep a different raft log.
 	sessions = "804235002a392f286e93dc6139a7e9941899d316"
-	// objects has stacks, functions and objects. Its checksums cover only the data of an entry.
+	// The release named objects has stacks, functions and objects. Its checksums cover only the data of an entry.
 	objects = "b6cf573f811e878b9751a430c52de8eabef3c564"
 )
 
@@ -37,8 +37,8 @@ func TestUpgrade(t *testing.T) {
 	t.Run("objects", func(t *testing.T) { upgrade(t, objects, true) })
 }
 
-// upgrade upgrades a cluster. With smoothly, no call may break, and it goes back to the old version
-// before it is upgraded for good.
+// upgrade upgrades a cluster. If smoothly is true, no request may fail, and the cluster is rolled back to the old
+// version once before the final upgrade.
 func upgrade(t *testing.T, commit string, smoothly bool) {
 	if testing.Short() {
 		t.Skip("real processes are not for -short")
@@ -71,7 +71,7 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 				t.Fatalf("after %s, write at %s: %v", after, node.ID, err)
 			}
 		}
-		// This is a command of the release.
+		// This runs the old release's command.
 		if r, err := c.Command(ctx, "wait", "--latest", "--timeout", "1m"); err != nil || r.Exit != 0 {
 			t.Fatalf("after %s: %+v, %v", after, r, err)
 		}
@@ -90,7 +90,7 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 		fronts = append(fronts, node.API)
 	}
 	calls := callers.Start(t, fronts, 6)
-	if smoothly { // the edges share an address
+	if smoothly { // The edges share an address.
 		kept := api.Client(c.Edges[0])
 		calls.Also("edges over one connection", func(ctx context.Context) error {
 			_, err := api.Call(ctx, kept)
@@ -103,7 +103,7 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 			return err
 		})
 	}
-	// An edge first: new edges also have to understand old nodes.
+	// Upgrade an edge first, because new edges must also understand old nodes.
 	order := append([]*processes.Process{c.Edges[0]}, append(c.Nodes, c.Edges[1], c.DNS)...)
 	binaries := []string{current}
 	if smoothly {
@@ -131,8 +131,8 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 	compareOutput(ctx, t, old, current, c.Nodes[0], api)
 }
 
-// compareOutput checks that scripts find in the output of commands what they found there
-// in the release: every member, with its type.
+// compareOutput checks that the output of commands still contains every member, with the same type, that scripts found
+// there in the release.
 func compareOutput(ctx context.Context, t *testing.T, old, current string, node *processes.Process, api *tenant.Tenant) {
 	for _, command := range []string{
 		"status", "wait --latest", "dns clock", "dns explain " + api.Name,

@@ -25,10 +25,10 @@ negative-ttl: 120s
 
 const (
 	stepsPerMode = 10_000
-	stepsPer     = 24 // of a history
+	stepsPer     = 24 // steps per history
 )
 
-// said is an answer in the form in which it is compared.
+// said is a DNS answer, normalized for comparison.
 type said struct {
 	rcode   string
 	records string // without TTLs
@@ -39,8 +39,8 @@ func (s said) String() string {
 	return strings.TrimSpace(s.rcode + " " + s.records + " [" + s.ttls + "]")
 }
 
-// heard extracts from a response what is compared: its code, its records, and how
-// long a negative answer may be cached.
+// heard extracts the parts of a response that are compared: its code, its records, and how long a negative answer may
+// be cached.
 func heard(r *dns.Msg) said {
 	s := said{rcode: dns.RcodeToString[r.Rcode]}
 	var records, ttls []string
@@ -92,8 +92,8 @@ func newWorld(t *testing.T, w software, m mode) *world {
 	return &world{t: t, lab: lab, clock: c, mode: m, ours: lab.Addr(dnstest.Place(m.name)), theirs: w.run(t, c, port, m)}
 }
 
-// play plays a history up to its first difference that is not passing. It returns how
-// many answers were compared, and that difference; nil if there is none.
+// play plays a history up to the first difference for which passing returns false. It returns the number of answers
+// compared and that difference, or nil if there is none.
 func (w *world) play(h history, passing func(*difference) bool) (compared int, d *difference) {
 	failing, moved := false, false
 	var failed []string // names queried while the authorities failed

@@ -56,7 +56,7 @@ func (h history) String() string {
 func generate(rng *rand.Rand, number, n int) history {
 	h := history{suffix: fmt.Sprintf("h%d.%s", number, apex)}
 	address := 0
-	records := map[string]string{} // name and type: what is there
+	records := map[string]string{} // current records, by name and type
 	name := func(label string) string { return label + "." + h.suffix }
 	labels := []string{"a", "b", "x.a", "y.b"}
 	ttls := []int{1, 5, 30, 60, 300, 3600}

@@ -13,11 +13,11 @@ import (
 // explanation is the reason why a difference is accepted.
 type explanation struct {
 	id     string
-	of     []string // software; empty: all
+	of     []string // the resolvers that the explanation applies to; empty means all
 	what   string
 	source string
-	// passing means that the rest of the history must be the same again. After any
-	// other difference, the caches have different contents, and the history ends.
+	// passing means that the difference is temporary, so the rest of the history must match again. After any other
+	// difference, the caches have different contents and the history ends.
 	passing bool
 	is      func(*difference) bool
 }

@@ -72,7 +72,7 @@ func (c clock) set(at time.Time) error {
 	return errors.Join(err, f.Close())
 }
 
-// run starts a resolver, which ends with the test, and returns its address.
+// run starts a resolver that is stopped when the test ends, and returns its address.
 func (w software) run(t *testing.T, c clock, authority int, m mode) string {
 	t.Helper()
 	program := optional.Tool(t, w.program)

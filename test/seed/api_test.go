@@ -9,13 +9,13 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/apigateway/types"
 )
 
-// restAPI is an API of the tests. GET / answers 200 with the API's id, and
-// returns in headers the endpoint, VPC and source address that the edge saw.
+// restAPI is a test API. GET / responds with status 200 and the API's ID. The response headers contain the endpoint,
+// VPC and source address that the edge saw.
 type restAPI struct {
 	id, root string
 }
 
-// host is its default name, which for a private API is in private DNS.
+// host returns the API's default host name. For a private API, the name is in private DNS.
 func (a restAPI) host() string { return a.id + ".execute-api." + region + ".amazonaws.com" }
 
 // alias is the name that an association with the endpoint creates.
@@ -23,7 +23,7 @@ func (a restAPI) alias(e endpoint) string {
 	return a.id + "-" + e.id + ".execute-api." + region + ".amazonaws.com"
 }
 
-// body is what GET / answers.
+// body returns the response body of GET /.
 func (a restAPI) body() string { return fmt.Sprintf(`{"api":%q}`, a.id) }
 
 func (a restAPI) url() string                { return "https://" + a.host() + "/test" }
@@ -44,7 +44,7 @@ func policy(condition map[string]any) string {
 	}
 	text, err := json.Marshal(map[string]any{"Version": "2012-10-17", "Statement": statements})
 	if err != nil {
-		panic(err) // strings and maps of strings
+		panic(err) // Strings and maps of strings always marshal.
 	}
 	return string(text)
 }
@@ -82,7 +82,7 @@ func (w *world) echo(a restAPI) {
 	}
 }
 
-// shown are the headers in which GET / returns how the edge saw the caller.
+// shown lists the response headers in which GET / reports how the edge identified the caller.
 var shown = map[string]string{
 	"seen-endpoint": "context.identity.vpceId",
 	"seen-vpc":      "context.identity.vpcId",
@@ -137,7 +137,7 @@ func (w *world) privateAPI(policy string, endpoints ...string) restAPI {
 	return a
 }
 
-// publicAPI is privateAPI for the public endpoint types.
+// publicAPI is like privateAPI, for the public endpoint types.
 func (w *world) publicAPI(kind types.EndpointType) restAPI {
 	w.Helper()
 	a := w.createAPI(kind, "")

@@ -27,11 +27,11 @@ import (
 // VPC[/SUBNET[/GROUP+GROUP]].
 const (
 	internet = "internet"
-	onPrem   = "onprem" // onprem/VPC with a route to it
+	onPrem   = "onprem" // "onprem/VPC" is on-premises with a route to that VPC
 )
 
-// answerTime bounds a call that should be answered. silence is how long a call
-// that is not admitted must remain without an answer.
+// answerTime is the timeout for a request that should get a response. silence is how long a request that is not
+// admitted must go without a response.
 const (
 	answerTime = 10 * time.Second
 	silence    = 1500 * time.Millisecond
@@ -42,7 +42,7 @@ type answer struct {
 	Status int
 	Body   string
 	Header http.Header
-	Err    error // no answer at all
+	Err    error // set if there was no response at all
 }
 
 func (a answer) String() string {
@@ -56,11 +56,11 @@ func (a answer) String() string {
 type request struct {
 	from, url string
 	header    map[string]string
-	sni       string // empty: the URL's host
+	sni       string // empty means the URL's host
 	limit     time.Duration
 }
 
-// call makes a GET as a client at that place.
+// call sends a GET request as a client at the place from.
 func (w *world) call(from, target string, header ...string) answer {
 	h := map[string]string{}
 	for i := 0; i+1 < len(header); i += 2 {
@@ -153,7 +153,7 @@ func (w *world) handshake(from, host string, low, high uint16) (tls.ConnectionSt
 	return conn.ConnectionState(), err
 }
 
-// want checks status and body of an answer.
+// want checks the status and body of a response.
 func (w *world) want(what string, got answer, status int, body string) {
 	w.Helper()
 	if got.Err != nil || got.Status != status || !strings.Contains(got.Body, body) {
@@ -167,8 +167,7 @@ func (w *world) served(what string, got answer, by restAPI) {
 	w.want(what, got, http.StatusOK, by.body())
 }
 
-// forbidden checks for the answer of a gateway that does not know the API, or
-// does not serve it.
+// forbidden checks for the response of a gateway that does not know the API or does not serve it.
 func (w *world) forbidden(what string, got answer) {
 	w.Helper()
 	w.want(what, got, http.StatusForbidden, `{"message":"Forbidden"}`)
@@ -177,7 +176,7 @@ func (w *world) forbidden(what string, got answer) {
 	}
 }
 
-// denied checks for the answer to a caller that a policy does not admit.
+// denied checks for the response to a caller that a policy denies.
 func (w *world) denied(what string, got answer) {
 	w.Helper()
 	w.want(what, got, http.StatusForbidden, `{"Message":"User: anonymous is not authorized to perform: execute-api:Invoke on resource: `)
@@ -194,10 +193,9 @@ func (w *world) unresolved(what string, got answer) {
 	}
 }
 
-// timeout checks that the connection is neither answered nor refused. On one
-// machine, the kernel completes the TCP handshake of a connection that the edge
-// does not admit; after that, nothing arrives. The time is measured from there,
-// so that a slow machine cannot pass for a silent edge.
+// timeout checks that the connection is neither answered nor refused. On a single machine, the kernel completes the TCP
+// handshake even for a connection that the edge does not admit; after that, no data arrives. The time is measured from
+// the handshake, so that a slow machine is not mistaken for a silent edge.
 func (w *world) timeout(what, from, host, sni string) {
 	w.Helper()
 	ctx, cancel := context.WithTimeout(w.ctx, answerTime)

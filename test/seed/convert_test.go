@@ -8,7 +8,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/apigateway/types"
 )
 
-// Considerations: types of APIs, and what a private one needs.
+// This file tests the seed page's considerations: the types of APIs, and the requirements of a private API.
 
 const noPolicy = "Private REST API doesn't have a resource policy attached to it"
 

@@ -18,7 +18,7 @@ import (
 	"github.com/posternhq/postern/test/optional"
 )
 
-// Creating a private API, and giving it methods and integrations.
+// This file tests creating a private API and giving it methods and integrations.
 
 // petStore is the backend of the AWS examples.
 func petStore(t *testing.T) string {
@@ -154,9 +154,8 @@ func (c cli) run(query string, args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// TestS13_FlowByTheCLI performs the steps of the seed page with the AWS CLI, for
-// which each command takes a second. The VPC, which the page assumes, is created
-// before.
+// TestS13_FlowByTheCLI performs the steps of the seed page with the AWS CLI, which takes a second per command. The page
+// assumes that a VPC exists, so the test creates one first.
 func TestS13_FlowByTheCLI(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

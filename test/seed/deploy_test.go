@@ -10,7 +10,7 @@ import (
 	"github.com/aws/smithy-go/transport/http"
 )
 
-// Deployments and stages.
+// This file tests deployments and stages.
 
 func (w *world) stages(a restAPI) []types.Stage {
 	w.Helper()

@@ -28,7 +28,7 @@ func seedRows() []string {
 	return rows
 }
 
-// later are the rows whose features do not exist yet.
+// later lists the rows whose features do not exist yet.
 var later = []string{"S14"}
 
 // testsIn returns the tests of a file: functions by name, and subtests with a
@@ -63,7 +63,7 @@ func testsIn(path string) (map[string]bool, error) {
 	return tests, nil
 }
 
-// rowOf is the row that a test is named after: TestS07_… is S7, …/S41 is S41.
+// rowOf returns the row that a test is named after. For example, TestS07_… is S7 and …/S41 is S41.
 func rowOf(test string) string {
 	name := test[strings.LastIndex(test, "/")+1:]
 	name, _, _ = strings.Cut(strings.TrimPrefix(name, "Test"), "_")

@@ -22,8 +22,8 @@ func (w *world) domainName(name string, kind types.EndpointType) *apigateway.Cre
 	}))
 }
 
-// TestS38_EdgeOptimizedDomainName calls a public API from a VPC whose private DNS captures all
-// names of API Gateway. Custom domain names are the way out.
+// TestS38_EdgeOptimizedDomainName calls a public API from a VPC whose private DNS captures all API Gateway names. A
+// custom domain name is the workaround.
 func TestS38_EdgeOptimizedDomainName(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -49,7 +49,7 @@ func TestS38_EdgeOptimizedDomainName(t *testing.T) {
 		}))
 	}
 	w.settle()
-	url := "https://" + *distributed.DomainName + "/test" // without a stage in the mapping, the path has it
+	url := "https://" + *distributed.DomainName + "/test" // The mapping has no stage, so the path includes it.
 	w.served("the public API by its edge-optimized name, from the VPC", w.call(v.id, url), public)
 	w.served("the public API by its regional name, from the VPC", w.call(v.id, "https://"+*regional.DomainName+"/test"), public)
 	w.served("the private API by its own name, from the VPC", w.call(v.id, private.url()), private)

@@ -10,7 +10,7 @@ import (
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
 )
 
-// The VPC and its interface endpoint.
+// This file tests the VPC and its interface endpoint.
 
 func TestS19_AVPCCanBeConfigured(t *testing.T) {
 	t.Parallel()
@@ -240,7 +240,7 @@ func TestS38g_CreationCompletes(t *testing.T) {
 	for _, entry := range e.DnsEntries {
 		names = append(names, strings.Replace(aws.ToString(entry.DnsName), id, "ID", 1))
 	}
-	// Regional, two zonal, two private.
+	// Expect one regional name, two zonal names and two private names.
 	equal(w, "names", len(names), 5)
 	equal(w, "private names", strings.Join(names[3:], " "), "execute-api.us-west-2.amazonaws.com *.execute-api.us-west-2.amazonaws.com")
 	if !strings.HasPrefix(names[0], "ID-") || !strings.Contains(names[1], "-us-west-2a.") || !strings.Contains(names[2], "-us-west-2b.") {

@@ -143,7 +143,7 @@ func ownLab(t *testing.T, settings *adminv1.Settings) *lab {
 type world struct {
 	*testing.T
 	lab     *lab
-	ctx     context.Context // of the test, which it ends with
+	ctx     context.Context // canceled when the test ends
 	account string
 	ec2     *ec2.Client
 	api     *apigateway.Client
@@ -169,7 +169,7 @@ func (l *lab) world(t *testing.T, account, region string) *world {
 	}
 }
 
-// must ends the test if a preparatory step fails.
+// must fails the test immediately if a setup step fails.
 func must[T any](w *world, what string) func(T, error) T {
 	return func(v T, err error) T {
 		w.Helper()

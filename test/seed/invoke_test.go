@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The forms of calls.
+// This file tests the ways to call an API.
 
 // TestS18_TestTheAPI calls the API in every form of the seed page: S62, S63 and
 // S64.
@@ -42,7 +42,7 @@ func TestS56_AliasNeedsNoHeader(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	v := w.vpc("a")
-	e := w.endpointIn(v, privateDNSOff) // so that only the association can have made the name
+	e := w.endpointIn(v, privateDNSOff) // Only the association can then have created the name.
 	a := w.privateAPI(onlyEndpoints(e.id), e.id)
 	w.settle()
 	host := a.id + "-" + e.id + ".execute-api." + region + ".amazonaws.com"
@@ -56,7 +56,7 @@ func TestS56_AliasNeedsNoHeader(t *testing.T) {
 			t.Errorf("published names are %v, want %s", c.GetNames(), host)
 		}
 		w.resolves(internet, host, w.addresses(e)...)
-		state, err := w.handshake(v.id, host, tls.VersionTLS12, tls.VersionTLS12) // verifies
+		state, err := w.handshake(v.id, host, tls.VersionTLS12, tls.VersionTLS12) // The handshake verifies the certificate.
 		if err != nil {
 			t.Fatalf("handshake: %v", err)
 		}

@@ -85,7 +85,7 @@ type endpoint struct {
 	names []string // public names: regional, then zonal
 }
 
-// host is its regional name.
+// host returns the endpoint's regional name.
 func (e endpoint) host() string { return e.names[0] }
 
 // endpointIn creates an endpoint in all subnets of a VPC. It admits the VPC's

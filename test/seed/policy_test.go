@@ -14,7 +14,7 @@ import (
 	resourcepolicy "github.com/posternhq/postern/dataplane/policy"
 )
 
-// Resource policies and endpoint policies.
+// This file tests resource policies and endpoint policies.
 
 // storedPolicy returns the policy of an API as its owner reads it. API Gateway
 // escapes the quotes once more than JSON requires.
@@ -27,7 +27,7 @@ func (w *world) setPolicy(a restAPI, text string) *apigateway.UpdateRestApiOutpu
 	return w.mustPatch(a, op(types.OpReplace, "/policy", text))
 }
 
-// TestS17_AttachAPolicy is S17 and S48: saving, and what is read back.
+// TestS17_AttachAPolicy covers S17 and S48: saving a policy and reading it back.
 func TestS17_AttachAPolicy(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -67,7 +67,7 @@ func TestS48_SavedPolicyHasFullARNs(t *testing.T) {
 	}
 }
 
-// warnings returns the warnings that the service sends with its answer.
+// warnings returns the warnings that the service sends with its response.
 func warnings(w *world, out *apigateway.UpdateRestApiOutput) []string {
 	w.Helper()
 	raw, ok := middleware.GetRawResponse(out.ResultMetadata).(*http.Response)
@@ -131,8 +131,7 @@ func TestS47_SourceVPCAllowlist(t *testing.T) {
 	w.denied("braces left in, by that endpoint", w.call(v.id, a.url()))
 	w.denied("braces left in, by another", w.call(other.id, a.url()))
 
-	// The seed page, in the console's template, puts the id of an endpoint where
-	// that of a VPC belongs.
+	// In the console's template, the seed page puts an endpoint ID where a VPC ID belongs.
 	if got := strings.Join(warnings(w, w.setPolicy(a, onlyVPC(e.id))), "; "); !strings.Contains(got, e.id) || !strings.Contains(got, "aws:SourceVpce") {
 		t.Errorf("warnings about an endpoint's id under aws:SourceVpc: %q, want the id and the right key", got)
 	}

@@ -15,8 +15,8 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Names that take time to propagate. The DNS clock of these clusters stands
-// still, so that nothing becomes visible without an advance.
+// This file tests names that take time to propagate. The DNS clock of these clusters is frozen, so nothing becomes
+// visible until the test advances it.
 
 const minute = time.Minute
 
@@ -33,7 +33,7 @@ func (w *world) advance(by time.Duration) {
 	}
 }
 
-// change is the newest change of a name; nil if there is none.
+// change returns the newest change of a name, or nil if there is none.
 func (w *world) change(name string) *adminv1.DnsChangeStatus {
 	w.Helper()
 	out := must[*adminv1.ListDnsChangesResponse](w, "list DNS changes")(w.lab.admin.ListDnsChanges(w.ctx, &adminv1.ListDnsChangesRequest{Subject: name}))
@@ -133,7 +133,7 @@ func TestS59_PropagationTakesMinutes(t *testing.T) {
 		equal(w, "Route 53's state", getChange(c.GetId()), "PENDING")
 		equal(w, "name servers that show it", w.visibleAt(a.alias(e)), 0)
 	})
-	// Each name server has its own instant. Advance to each of them, and check.
+	// Each name server shows the change at its own time. Advance to each of these times and check.
 	var instants []time.Time
 	for _, i := range c.GetInstants() {
 		instants = append(instants, time.Unix(0, i.GetDnsUnixNano()))
@@ -220,7 +220,7 @@ func TestFaultsReachNameServers(t *testing.T) {
 	w.fault(&adminv1.SetDnsFaultRequest{Kind: "dns-servfail", Name: e.host(), Place: "ns2"})
 	w.settle()
 	equal(w, "name servers that fail under the fault", servfail(), 1)
-	w.resolves(internet, e.host(), w.addresses(e)...) // the resolver asks another
+	w.resolves(internet, e.host(), w.addresses(e)...) // The resolver asks another name server.
 	w.fault(&adminv1.SetDnsFaultRequest{Kind: "dns-servfail", Name: e.host(), DurationMs: minute.Milliseconds()})
 	w.settle()
 	equal(w, "name servers that fail under both", servfail(), 4)

@@ -16,7 +16,7 @@ import (
 	"github.com/posternhq/postern/test/optional"
 )
 
-// From where, and over which transport, a private API can be reached.
+// This file tests from where, and over which transport, a private API can be reached.
 
 func TestS01_ReachableOnlyFromAVPC(t *testing.T) {
 	t.Parallel()
@@ -226,9 +226,8 @@ func TestS36_PrivateDNSChangesNamesOnly(t *testing.T) {
 	shut := w.privateAPI(onlyEndpoints(other.id), e.id)
 	w.settle()
 
-	// The ways to call a private API without private DNS (API Gateway Developer
-	// Guide, "Invoke a private API"), and the private name. A caller that is admitted
-	// by one form is admitted by all.
+	// forms returns the ways to call a private API without private DNS (API Gateway Developer Guide, "Invoke a private
+	// API"), and the private name. A caller that is admitted in one form is admitted in all forms.
 	forms := func(a restAPI) map[string]request {
 		byHost := map[string]string{"Host": a.host()}
 		byID := map[string]string{"x-apigw-api-id": a.id}

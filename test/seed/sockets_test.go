@@ -51,9 +51,8 @@ func listeners() ([]string, error) {
 	return slices.Compact(out), err
 }
 
-// doorAddresses returns the addresses for which this process has a socket in the folder
-// of netx.Doors. The columns of the table are number, references, protocol, flags, type,
-// state, inode and path.
+// doorAddresses returns the addresses for which this process has a socket in the netx.Doors directory. The columns of
+// the table are number, references, protocol, flags, type, state, inode and path.
 func doorAddresses(ours map[string]bool) ([]string, error) {
 	if netx.Doors() == "" {
 		return nil, nil
@@ -96,7 +95,7 @@ func listening(table string, ours map[string]bool) ([]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", table, err)
 		}
-		for word := 0; word+4 <= len(raw); word += 4 { // each word in the machine's order
+		for word := 0; word+4 <= len(raw); word += 4 { // Each word is in the machine's byte order.
 			binary.NativeEndian.PutUint32(raw[word:], binary.BigEndian.Uint32(raw[word:]))
 		}
 		n, err := strconv.ParseUint(port, 16, 16)
@@ -104,7 +103,7 @@ func listening(table string, ours map[string]bool) ([]string, error) {
 			return nil, fmt.Errorf("%s: %w", table, err)
 		}
 		ip := net.IP(raw)
-		if ip.IsUnspecified() { // on every address, so also on the public one
+		if ip.IsUnspecified() { // The socket listens on every address, including the public address.
 			ip = net.IPv4(127, 0, 0, 1)
 		}
 		out = append(out, net.JoinHostPort(ip.String(), strconv.FormatUint(n, 10)))

@@ -33,7 +33,7 @@ var trustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.77/32")}
 type siege struct {
 	*world
 	victim, attacker         endpoint
-	victimHost, attackerHost string // addresses of a client of each
+	victimHost, attackerHost string // the addresses of the victim's and the attacker's client
 	// byEndpoint, byVPC and bySource admit only the victim. open admits everybody,
 	// and returns how the edge saw the caller. public is not a private API.
 	byEndpoint, byVPC, bySource, open, public restAPI
@@ -226,7 +226,7 @@ func (s *siege) proxied(version byte) []byte {
 	return out.Bytes()
 }
 
-// after sends bytes on a connection, then makes a call on it.
+// after sends the bytes in first on a connection, and then sends a request on the same connection.
 func (s *siege) after(conn net.Conn, first []byte, a restAPI) answer {
 	ctx, cancel := context.WithTimeout(s.ctx, answerTime)
 	defer cancel()
@@ -272,7 +272,7 @@ func TestSpoofingPROXYHeader(t *testing.T) {
 			"attacker at its own endpoint":   func() net.Conn { return connect(s.attacker.vpc.id, s.attacker.host()+":443") },
 			"internet at the public address": func() net.Conn { return connect(internet, "127.0.0.1:443") },
 		} {
-			// Here, the header is only invalid TLS.
+			// Here, the PROXY header is just invalid TLS data.
 			for _, a := range []restAPI{s.byEndpoint, s.byVPC, s.bySource, s.open} {
 				if got := s.after(conn(), s.proxied(version), a); got.Err == nil {
 					t.Errorf("PROXY v%d, %s: %v, want the connection broken", version, what, got)

@@ -32,7 +32,8 @@ func nodeWithCDK(t testing.TB) string {
 	return node
 }
 
-// synth returns the folder with what app.js makes when its APIs say something.
+// synth synthesizes app.js with the environment variable SAYS, which sets what its APIs respond, and returns the output
+// directory.
 func (l cdkLab) synth(says string) string {
 	l.Helper()
 	out := l.TempDir()
@@ -40,13 +41,13 @@ func (l cdkLab) synth(says string) string {
 	return out
 }
 
-// cdk runs a command of CDK with no permission but that to assume the roles of the bootstrap stack.
+// cdk runs a CDK command as a user whose only permission is to assume the roles of the bootstrap stack.
 func (l cdkLab) cdk(app string, args ...string) string {
 	l.Helper()
 	return l.cdkAs(l.pipeline, app, args...)
 }
 
-// cdkAs runs a command of CDK with the credentials in an environment, or else with those of the lab.
+// cdkAs runs a CDK command with the credentials in the given environment variables, or else with the lab's credentials.
 func (l cdkLab) cdkAs(user []string, app string, args ...string) string {
 	l.Helper()
 	return l.run(user, l.node, append([]string{filepath.Join(clients, "aws-cdk", "bin", "cdk"), "--no-notices", "--app", app}, args...)...)
@@ -114,7 +115,7 @@ func deployCDK(t *testing.T, l cdkLab) {
 	}
 }
 
-// stopwatch measures for how long a request is under way, and the longest pause between two.
+// stopwatch measures the time during which a request is in flight, and the longest pause between two requests.
 type stopwatch struct {
 	to http.Handler
 
@@ -131,7 +132,7 @@ func (s *stopwatch) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.to.ServeHTTP(w, r)
 }
 
-// count changes the number of requests under way.
+// count adjusts the number of requests in flight.
 func (s *stopwatch) count(more int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -143,7 +144,7 @@ func (s *stopwatch) count(more int) {
 	s.underWay, s.since = s.underWay+more, time.Now()
 }
 
-// lap returns what has been measured, and begins anew.
+// lap returns the measurements and resets them.
 func (s *stopwatch) lap() (busy, pause time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -151,9 +152,10 @@ func (s *stopwatch) lap() (busy, pause time.Duration) {
 	return busy, pause
 }
 
-// BenchmarkCDK times `cdk deploy` of an application that is synthesized: the whole command, and the part of it in
-// which a request to Postern is under way. The rest is the tool's: its start, which a deployment without a change has
-// too, and for a change set the loading of its database of resource types, which is its longest pause between two requests.
+// BenchmarkCDK times `cdk deploy` of an already synthesized application. It reports the time of the whole command, and
+// the part during which a request to Postern is in flight. CDK itself uses the rest: for its startup, which a
+// deployment without changes also needs, and, for a change set, for loading its database of resource types, which is
+// the longest pause between two requests.
 func BenchmarkCDK(b *testing.B) {
 	node := nodeWithCDK(b)
 	l := cdkLab{start(b), node}

@@ -21,7 +21,7 @@ import (
 
 const clients = "../conformance/clients/node_modules"
 
-// lab is a cluster, with the environment in which tools find it.
+// lab is a cluster and the environment variables that point tools at it.
 type lab struct {
 	testing.TB
 	binary string
@@ -44,7 +44,7 @@ func build(t testing.TB) string {
 	return binary
 }
 
-// nodePath returns the variable by which functions find the AWS SDK.
+// nodePath returns the environment variable that lets functions find the AWS SDK.
 func nodePath(t testing.TB) string {
 	t.Helper()
 	modules, err := filepath.Abs(clients)
@@ -145,7 +145,7 @@ func TestServerless(t *testing.T) {
 }
 
 func deployServerless(t *testing.T, l *lab, node, command string) {
-	folder := t.TempDir() // it keeps its packages beside the service
+	folder := t.TempDir() // The tool stores its packages next to the service.
 	if err := os.CopyFS(folder, os.DirFS("osls")); err != nil {
 		t.Fatal(err)
 	}

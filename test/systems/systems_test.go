@@ -15,8 +15,8 @@ import (
 
 var names = flag.String("systems", "", "operating systems for which TestTypes checks everything, as in darwin,windows")
 
-// TestTypes checks the types of all packages and tests as another operating system has them. It
-// reads of other modules only what they export: to build them for each system takes minutes.
+// TestTypes type-checks all packages and tests for other operating systems. It reads only the exports of other modules,
+// because building them for each system takes minutes.
 func TestTypes(t *testing.T) {
 	if *names == "" {
 		t.Skip("no system is given with -systems")

@@ -32,15 +32,15 @@ import (
 	"github.com/posternhq/postern/test/optional"
 )
 
-// check is the file check.json of a folder: what its test does beside applying and
-// destroying the configuration.
+// check is the content of a directory's check.json. It describes what the test does besides applying and destroying the
+// configuration.
 type check struct {
-	// Assume says that the provider first assumes a role, as companies have it.
+	// Assume means that the provider first assumes a role, as is common in companies.
 	Assume bool
-	// Change has the variables of the second apply, which must change resources in place.
+	// Change holds the variables for the second apply, which must update resources in place.
 	Change map[string]string
-	// Replace has the addresses of resources that the change may replace: a deployment of an
-	// API never changes.
+	// Replace lists the addresses of resources that the change may replace. For example, an API deployment is
+	// immutable.
 	Replace []string
 	// Import maps the address of a resource to the id with which Terraform imports it.
 	// {name} stands for the resource's attribute.
@@ -49,9 +49,8 @@ type check struct {
 
 const region = "us-west-2"
 
-// TestConfigurations takes each folder through the life of a configuration: apply, change,
-// import, destroy. After each step Terraform must find nothing to do, and at the end
-// Postern must have what it had before.
+// TestConfigurations takes each directory through the life cycle of a configuration: apply, change, import and destroy.
+// After each step, Terraform must plan no changes, and at the end Postern must have the same records as before.
 func TestConfigurations(t *testing.T) {
 	program, initArgs := optional.Terraform(t)
 	files, err := filepath.Glob("*/check.json")
@@ -62,7 +61,7 @@ func TestConfigurations(t *testing.T) {
 	for i, file := range files {
 		folder := filepath.Dir(file)
 		t.Run(folder, func(t *testing.T) {
-			t.Parallel() // each is in an account of its own; the provider takes most of the time
+			t.Parallel() // Each test has its own account, and the provider takes most of the time.
 			var c check
 			text, err := os.ReadFile(file)
 			if err == nil {
@@ -82,7 +81,7 @@ func TestConfigurations(t *testing.T) {
 	}
 }
 
-// run is the work on one folder, in an account of its own.
+// run is the test of one directory, in its own account.
 type run struct {
 	*testing.T
 	program, dir, account string
@@ -90,8 +89,8 @@ type run struct {
 	env                   []string
 }
 
-// environment sets what a user of the examples sets. Whatever Terraform sends elsewhere
-// than to the cluster ends in a proxy that fails the test.
+// environment sets the variables that a user of the examples sets. Any request that Terraform sends to a host other
+// than the cluster goes to a proxy that fails the test.
 func (r *run) environment() {
 	stray := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		r.Errorf("Terraform calls %s %s, which is not the cluster", req.Method, req.Host)
@@ -109,10 +108,10 @@ func (r *run) environment() {
 		"AWS_CONFIG_FILE="+os.DevNull, "AWS_SHARED_CREDENTIALS_FILE="+os.DevNull, "AWS_EC2_METADATA_DISABLED=true",
 		"HTTP_PROXY="+stray.URL, "HTTPS_PROXY="+stray.URL, "NO_PROXY=127.0.0.1",
 		"CHECKPOINT_DISABLE=1", "TF_IN_AUTOMATION=1", "TF_CLI_ARGS=-no-color",
-		"GOGC=400") // a fifth of the time of a command is the collection of the schema's garbage
+		"GOGC=400") // Collecting the schema's garbage takes a fifth of a command's time.
 }
 
-// assume makes a role, and has the provider assume it.
+// assume creates a role and configures the provider to assume it.
 func (r *run) assume() {
 	conn, err := channel.ToCluster("passthrough:///"+r.cluster.API, insecure.NewCredentials())
 	if err != nil {
@@ -149,7 +148,7 @@ func (r *run) life(c check) {
 	if err != nil {
 		r.Fatal(err)
 	}
-	// Terraform reads the file at each further command.
+	// Terraform reads the file on every later command.
 	if err := os.WriteFile(filepath.Join(r.dir, "changed.auto.tfvars.json"), variables, 0o600); err != nil {
 		r.Fatal(err)
 	}
@@ -165,8 +164,8 @@ func (r *run) life(c check) {
 	}
 }
 
-// imports forgets resources, and imports them again, all at once: each command that needs the
-// provider takes seconds.
+// imports removes resources from the state and imports them again. It handles all of them at once, because each command
+// that needs the provider takes seconds.
 func (r *run) imports(ids map[string]string) {
 	r.Helper()
 	attributes := r.attributes()
@@ -215,8 +214,8 @@ func (r *run) nothingToDo() {
 	r.do("plan", "-detailed-exitcode") // exit code 2 if anything is to change
 }
 
-// inPlace checks that a plan changes resources, and replaces no others than those. The plan is
-// what Terraform says with -json, an event a line.
+// inPlace checks that a plan updates resources, and replaces only the resources in replaced. The plan is Terraform's
+// -json output, with one event per line.
 func (r *run) inPlace(plan string, replaced []string) {
 	r.Helper()
 	updates := 0
@@ -247,8 +246,8 @@ func (r *run) inPlace(plan string, replaced []string) {
 	}
 }
 
-// attributes returns the attributes of all resources by address. It reads the state itself:
-// to show it, Terraform would start the provider.
+// attributes returns the attributes of all resources by address. It reads the state file directly, because Terraform
+// would start the provider to show the state.
 func (r *run) attributes() map[string]map[string]any {
 	r.Helper()
 	var pulled struct {
@@ -276,8 +275,7 @@ func (r *run) attributes() map[string]map[string]any {
 	return all
 }
 
-// records returns the keys of everything that the account has. Tokens are left out: they
-// expire by themselves.
+// records returns the keys of all of the account's records, except tokens, which expire by themselves.
 func (r *run) records() map[state.Key]bool {
 	r.Helper()
 	conn, err := channel.ToCluster("passthrough:///"+r.cluster.API, insecure.NewCredentials())
@@ -285,7 +283,7 @@ func (r *run) records() map[state.Key]bool {
 		r.Fatal(err)
 	}
 	defer conn.Close()
-	// The first call in a region makes the default VPC.
+	// The first request in a region creates the default VPC.
 	ctx := metadata.AppendToOutgoingContext(r.Context(), "x-postern-account", r.account, "x-postern-region", region)
 	if _, err := ec2v1.NewEC2Client(conn).DescribeVpcs(ctx, &ec2v1.DescribeVpcsRequest{}); err != nil {
 		r.Fatal(err)
