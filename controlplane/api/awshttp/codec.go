@@ -92,7 +92,7 @@ func (g *Gateway) invoke(
 	)
 	setServerHeaders(header, md)
 	if err != nil {
-		return nil, apierr.FromGRPC(err)
+		return nil, explainPasted(apierr.FromGRPC(err), in)
 	}
 	return out, nil
 }
