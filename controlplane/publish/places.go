@@ -41,7 +41,7 @@ type carrier struct {
 	sentAt uint64
 	// degraded is the problem that the process reported in its last message, if any.
 	degraded string
-	// proof is the newest contact that the leader has confirmed.
+	// proof identifies the latest heartbeat that the leader has confirmed receiving.
 	proof proof
 }
 
@@ -55,8 +55,8 @@ type place struct {
 	rejections []*syncv1.Rejection
 }
 
-// proof records that the leader knows of a carrier's heartbeat number count, and
-// that before then no version above need had been reported as reached to any writer.
+// proof is the leader's confirmation that it has received a carrier's heartbeat. count is the number of
+// the heartbeat. need is the highest version that any writer had been told was reached by that time.
 type proof struct {
 	count  uint64
 	sentAt uint64

@@ -174,7 +174,7 @@ func (x *Explanation) applies(s *ExplainedStatement) string {
 	return "applies"
 }
 
-// String returns the element, or the operator and key of a condition, with the Text.
+// String returns what was tested (an element, or a condition's operator and key), followed by t.Text.
 func (t *ElementTest) String() string {
 	if t.Operator != "" {
 		return plain(t.Operator) + " " + plain(t.Key) + ": " + t.Text

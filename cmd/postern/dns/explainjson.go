@@ -164,7 +164,7 @@ func linkOf(e *dnsv1.Explanation, link *dnsv1.Link) linkJSON {
 	return j
 }
 
-// instantText formats an instant of a message, in which 0 means none.
+// instantText formats a Unix time in nanoseconds. It returns "" for 0, which means unset.
 func instantText(nanos int64) string {
 	if nanos == 0 {
 		return ""

@@ -82,9 +82,9 @@ type Request struct {
 	// Leaderless lets the node authenticate and authorize the caller by its newest
 	// View if View returns none within leaderPatience.
 	Leaderless bool
-	// Stale lets the node authenticate and authorize the caller by its newest View, provided that View has
-	// reached AtLeast. It is for calls that accept a stale response. Authorize still checks their writes
-	// against a current View.
+	// Stale marks a call that accepts a stale response. The node then checks the caller against its local
+	// View, which may lag behind the leader's but must have reached the version AtLeast. Writes are still
+	// authorized against an up-to-date View.
 	Stale   bool
 	AtLeast uint64
 }

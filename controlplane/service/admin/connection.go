@@ -101,7 +101,7 @@ func (a *server) clientEnd(v *state.View, c service.Caller, req *adminv1.Explain
 
 func noInterface(name string) error {
 	return apierr.New(apierr.KindNotFound, "InvalidNetworkInterfaceID.NotFound",
-		"There is no API and no network interface in a VPC '%s': give the ID of a VPC endpoint or of a network interface, the private IP address of one, or the ID, name or URL of an API", name)
+		"'%s' is not an API, a VPC endpoint or a network interface: give the ID of a VPC endpoint or of a network interface, the private IP address of one, or the ID, name or URL of an API", name)
 }
 
 // interfaceEnd looks up an interface by ID or private address. Several VPCs can use the same address, in

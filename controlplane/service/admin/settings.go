@@ -25,7 +25,8 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// maxDNSSpeed keeps a TTL of a minute above a millisecond.
+// maxDNSSpeed limits how much faster than real time the DNS clock runs. At this speed, a TTL of one
+// minute lasts 6 ms.
 const maxDNSSpeed = 10_000
 
 // maxResourcesPerAPI equals the maximum number of resources in an imported definition.
