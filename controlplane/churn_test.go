@@ -18,8 +18,8 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// A program updates the same four records again and again. What the state, the feeds
-// and a DNS server keep depends on the records, not on the number of updates.
+// A program updates the same four records repeatedly. The memory used by the state, the feeds and a DNS
+// server depends on the records, not on the number of updates.
 func TestMemoryFollowsWhatExists(t *testing.T) {
 	const pause = 5 * time.Second
 	l := servicetest.NewLab(t, ec2.New)

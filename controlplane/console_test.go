@@ -19,7 +19,7 @@ import (
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 )
 
-// browser keeps cookies, for all nodes alike, as behind a load balancer.
+// browser shares its cookies among all nodes, as if they were behind a load balancer.
 type browser struct {
 	*testing.T
 	http.Client
@@ -33,8 +33,8 @@ func newBrowser(t *testing.T) *browser {
 	return &browser{t, http.Client{Jar: jar}}
 }
 
-// ask sends a request, or a form if there is one. It returns the status and content of the page
-// that the browser ends at, with its path in front.
+// ask sends a request, or submits form if it is given. It returns the status and the content of the final
+// page. The content is prefixed with the page's path.
 func (b *browser) ask(s *Server, path string, form url.Values, header ...string) (int, string) {
 	b.Helper()
 	method := http.MethodGet
@@ -70,8 +70,8 @@ func (b *browser) want(what string, status int, text string, wantStatus int, wan
 	}
 }
 
-// A user signs in at one node and uses the others, with the permissions of the access key, until
-// that is deactivated.
+// A user signs in at one node and can use the other nodes, with the permissions of the access key, until
+// the key is deactivated.
 func TestConsoleSessions(t *testing.T) {
 	keys := make(chan sigv4.Credentials, 3)
 	c := startTrio(t, func(cfg *Config) {
@@ -136,7 +136,7 @@ func TestConsoleSessions(t *testing.T) {
 	status, text = b.ask(c.nodes[1], "/console/changes/stream", nil)
 	b.want("a stream after the key was deactivated", status, text, http.StatusOK, `data: {"changed":null,"problem":"You are signed out.","signed_out":true}`)
 
-	// A link works once, at any node, and not by being looked at.
+	// A link works once, at any node. Merely viewing the link does not use it.
 	caller, refused := c.nodes[0].guard.Resume(ctx, c.nodes[0].guard.Session(root.KeyID))
 	if refused != nil {
 		t.Fatal(refused)

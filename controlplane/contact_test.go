@@ -69,7 +69,7 @@ func (c *trio) place(t *testing.T) *place {
 	return p
 }
 
-// carrying returns the node that has the stream of the only place.
+// carrying returns the node that serves the stream of the only place.
 func (c *trio) carrying(t *testing.T) (found *Server) {
 	t.Helper()
 	poll.Until(t, "a node carries the place", func() bool {
@@ -95,8 +95,8 @@ func (c *trio) write(t *testing.T, at *Server) uint64 {
 	return version
 }
 
-// A place leaves a node that has lost its peers, whether that node led or not, and
-// gets new versions while the node is still cut off.
+// A place leaves a node that has lost its peers, whether or not that node was the leader, and receives new
+// versions while the node is still cut off.
 func TestPlaceLeavesANodeThatIsCutOff(t *testing.T) {
 	c := startTrio(t, nil)
 	p := c.place(t)
@@ -112,7 +112,7 @@ func TestPlaceLeavesANodeThatIsCutOff(t *testing.T) {
 		if at.Ready() == nil {
 			t.Errorf("%s is ready without its peers", at.cfg.ID)
 		}
-		// The node refuses what it can't do, for callers to go elsewhere.
+		// The node refuses requests that it cannot serve, so that callers try another node.
 		_, err := ec2v1.NewEC2Client(at.Conn()).CreateVpc(within(t, time.Minute), &ec2v1.CreateVpcRequest{CidrBlock: new("10.8.0.0/16")})
 		if status.Code(err) != codes.Unavailable {
 			t.Errorf("a write at %s: %v", at.cfg.ID, err)
@@ -122,8 +122,8 @@ func TestPlaceLeavesANodeThatIsCutOff(t *testing.T) {
 	}
 }
 
-// A node that hears the leader and can't call it is cut off, too: what its places
-// report reaches nobody.
+// A node that hears from the leader but cannot call it also counts as cut off, because the reports of its
+// places reach no one.
 func TestPlaceLeavesANodeThatNobodyHears(t *testing.T) {
 	c := startTrio(t, nil)
 	p := c.place(t)
@@ -136,7 +136,7 @@ func TestPlaceLeavesANodeThatNobodyHears(t *testing.T) {
 	poll.Until(t, "the place has what was written after the cut", func() bool { return p.Index() >= version })
 }
 
-// Without any leader, a place stays where it is.
+// While there is no leader at all, a place stays connected to its node.
 func TestPlaceStaysWithoutALeader(t *testing.T) {
 	c := startTrio(t, nil)
 	p := c.place(t)

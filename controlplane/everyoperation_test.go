@@ -43,7 +43,7 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// marker is in the contents of the owner's resources, and in no request of the walk.
+// marker appears in the contents of the owner's resources, but in none of the requests that the test sends.
 const marker = "confidential"
 
 // estate is an authenticated cluster in which the first account owns resources of many kinds.
@@ -53,7 +53,8 @@ type estate struct {
 	conn *grpc.ClientConn
 	// nobody is a user of the owner's account without permissions, and stranger is another account's root user.
 	owner, nobody, stranger aws.Credentials
-	// names holds the names and ids of the owner's resources, by the member of a request that takes them.
+	// names holds the names and IDs of the owner's resources, keyed by the request member that accepts
+	// them.
 	names map[protoreflect.Name]string
 	code  []byte
 }
@@ -152,7 +153,8 @@ func (e *estate) request(method protoreflect.MethodDescriptor) proto.Message {
 		member, _ := proto.GetExtension(f.Options(), awsv1.E_Member).(*awsv1.Member)
 		value := e.names[f.Name()]
 		if f.Name() == "role_arn" && !member.GetRequired() {
-			continue // The check of iam:PassRole would hide that of the operation.
+			// The iam:PassRole check would hide the operation's own check.
+			continue
 		}
 		if value == "" && member.GetRequired() {
 			value = "owned"
@@ -268,7 +270,8 @@ func (e *estate) walkServices() {
 		}
 	}
 
-	// The hash of content is no key to it, not even for the caller's own bucket.
+	// Knowing the hash of some content gives no access to the content, not even through the caller's own
+	// bucket.
 	sum := sha256.Sum256(e.code)
 	put := s3v1.File_postern_s3_v1_s3_proto.Services().Get(0).Methods().ByName("PutObject")
 	stolen := &s3v1.PutObjectRequest{Bucket: "owned", Key: "copy", Object: &s3v1.Object{Contents: []*s3v1.Content{{Sha256: sum[:]}}}}
@@ -277,7 +280,7 @@ func (e *estate) walkServices() {
 	}
 }
 
-// walkS3 sends the request of every operation that AWS's S3 has. Postern serves them outside the descriptors.
+// walkS3 sends a request for every operation of AWS's S3. The descriptors do not cover these operations.
 func (e *estate) walkS3() {
 	_, model, _ := strings.Cut(string(prepared(os.ReadFile("../internal/aws/awsmodel/services.txt"))), "\nservice s3 ")
 	model, _, _ = strings.Cut(model, "\nservice ")

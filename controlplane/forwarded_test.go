@@ -11,15 +11,15 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// A follower loses its connections to the leader again and again, while that goes on
-// leading. The writes of its clients succeed nevertheless, and none takes effect twice.
+// A follower repeatedly loses its connections to the leader, which remains the leader. The writes of the
+// follower's clients still succeed, and none takes effect twice.
 func TestBrokenConnectionsRepeatNoWrite(t *testing.T) {
 	c := startTrio(t, nil)
 	follower := c.others(c.leader(t, c.nodes...))[0]
 	writeThrough(t, follower, func() { c.wires.HangUp(follower.cfg.ID) })
 }
 
-// The same for a node that leads and loses the leadership in the middle of its clients' writes.
+// Writes also succeed exactly once if the node loses the leadership in the middle of its clients' writes.
 func TestLostLeadershipRepeatsNoWrite(t *testing.T) {
 	c := startTrio(t, nil)
 	node := c.nodes[0]
@@ -33,7 +33,7 @@ func TestLostLeadershipRepeatsNoWrite(t *testing.T) {
 	})
 }
 
-// writeThrough lets clients of a node write while the node is disturbed again and again.
+// writeThrough runs clients that write through a node while the node is repeatedly disturbed.
 func writeThrough(t *testing.T, node *Server, disturb func()) {
 	client := apigatewayv1.NewApiGatewayClient(node.rpc.Conn())
 	var (

@@ -19,8 +19,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Clients of a node can't choose who they are, on whichever way they come in, whether the node leads or
-// not: the audit log has the caller as the node saw it.
+// Clients cannot choose their identity, however they connect and whether or not the node is the leader. The
+// audit log records the caller that the node identified.
 func TestNoWayInLetsClientsNameThemselves(t *testing.T) {
 	secured := false
 	c := startTrio(t, func(cfg *Config) { cfg.APITLS, secured = secured, true })

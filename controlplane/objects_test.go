@@ -34,7 +34,7 @@ func signer() *v4.Signer {
 	return v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
 }
 
-// do sends a request, and returns the status and the body of the answer.
+// do sends a request and returns the status and the body of the response.
 func (c s3Client) do(node *Server, method, path string, body []byte, headers ...string) (int, string) {
 	c.t.Helper()
 	r, err := http.NewRequestWithContext(c.t.Context(), method, node.URL()+path, bytes.NewReader(body))
@@ -66,7 +66,8 @@ func send(t *testing.T, r *http.Request) (int, string) {
 	return answer.StatusCode, string(text)
 }
 
-// An object can be read at every node, also at one that has lost its content, and by its owner only.
+// An object can be read at every node, even at a node that has lost the content, but only by the object's
+// owner.
 func TestObjects(t *testing.T) {
 	keys := make(chan aws.Credentials, 1)
 	c := startTrio(t, func(cfg *Config) {
@@ -113,7 +114,7 @@ func TestObjects(t *testing.T) {
 		want(wanted)(send(t, r))
 	}
 
-	// Chunks with a checksum behind them, as SDKs send streams.
+	// Send chunks with a trailing checksum, as the SDKs do for streams.
 	chunks := func(sum uint32) []byte {
 		return fmt.Appendf(nil, "5;chunk-signature=0\r\nhello\r\n6\r\n world\r\n0\r\nx-amz-checksum-crc32:%s\r\n\r\n", base64Of(sum))
 	}
@@ -125,7 +126,7 @@ func TestObjects(t *testing.T) {
 		t.Errorf("the stream is %q", got)
 	}
 
-	// A service reads objects for its caller, also for one whose call another node has forwarded.
+	// A service reads objects on behalf of its caller, even if another node forwarded the call.
 	conn := first.Conn()
 	_, err = iamv1.NewIAMClient(conn).CreateUser(t.Context(), &iamv1.CreateUserRequest{UserName: new("guest")})
 	if err != nil {
@@ -142,7 +143,7 @@ func TestObjects(t *testing.T) {
 		}
 	}
 
-	// Whoever isn't known gets nothing, and a body must be the one that was signed.
+	// An unknown caller gets nothing, and the body must match the signed body.
 	stranger := s3Client{t, aws.Credentials{AccessKeyID: "AKIAIOSFODNN7EXAMPLE", SecretAccessKey: "x"}}
 	want(403)(stranger.do(first, "GET", "/code/stream", nil))
 	want(400)(s3.do(first, "PUT", "/code/other", []byte("x"), "X-Amz-Content-Sha256", strings.Repeat("0", 64)))

@@ -28,8 +28,8 @@ func (a asking) Ask(ctx context.Context, req *clusterv1.AskRequest) (*clusterv1.
 	return a.ask(ctx, req)
 }
 
-// A decision is found on whichever node its edge is connected to, even if another
-// node does not answer. If it is not found, the result has all that was learned.
+// A decision is found on whichever node its edge is connected to, even if another node does not respond. If
+// the decision is not found, the result contains everything that the search learned.
 func TestAskAcrossNodes(t *testing.T) {
 	holds := func(id, edge string) asker {
 		return func(_ context.Context, req *clusterv1.AskRequest) (*clusterv1.AskResponse, error) {

@@ -15,7 +15,7 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// Without a leader, every node answers stale reads, of authenticated callers, too.
+// Without a leader, every node serves stale reads, including those of authenticated callers.
 func TestStaleReadsWithoutALeader(t *testing.T) {
 	keys := make(chan aws.Credentials, 3)
 	c := startTrio(t, func(cfg *Config) {

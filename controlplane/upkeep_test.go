@@ -42,7 +42,7 @@ func TestLeaderWritesTheDay(t *testing.T) {
 		t.Fatal(err)
 	}
 	address := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-	// lead runs the node, as leader, until a View is as wanted.
+	// lead runs the node as leader until wanted accepts a View.
 	lead := func(do func(ctx context.Context, s *Server), wanted func(*state.View) bool) {
 		t.Helper()
 		s, err := New(Config{

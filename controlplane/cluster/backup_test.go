@@ -49,7 +49,8 @@ func TestRestoredFolder(t *testing.T) {
 		t.Errorf("the folder has version %d with %v", back.Index(), content(back))
 	}
 
-	// Places have seen versions of the first restored cluster. The next one must be above.
+	// Places have seen versions of the first restored cluster. The next restored cluster must start above
+	// those versions.
 	again, err := Restore(filepath.Join(t.TempDir(), "n1"), "n1", voters, v, index+50, addNothing)
 	if err != nil || again <= index+50 {
 		t.Errorf("restored again at %d after %d, %v", again, index+50, err)

@@ -56,7 +56,7 @@ func TestDamagedPages(t *testing.T) {
 	pageSize := os.Getpagesize()
 	for name, damage := range damages {
 		for at := 0; at < len(whole); at += pageSize * (1 + len(whole)/pageSize/15) {
-			// A temporary folder each, because bbolt maps the file.
+			// Use a separate temporary directory each time, because bbolt maps the file.
 			dir, err := os.MkdirTemp(t.TempDir(), "")
 			if err != nil {
 				t.Fatal(err)

@@ -51,7 +51,7 @@ func (l *lab) runsInto(id string, want error) {
 	delete(l.nodes, id)
 }
 
-// introduced waits until each node has recorded all others.
+// introduced waits until each node has recorded all the other nodes.
 func (l *lab) introduced(nodes ...string) {
 	l.t.Helper()
 	poll.Until(l.t, "everybody has met", func() bool {
@@ -80,7 +80,7 @@ func TestForgottenVoterIsRefused(t *testing.T) {
 	l.ready()
 	l.introduced("n1", "n2", "n3")
 
-	// n3 loses its folder. With an empty one it must not vote as n3 again.
+	// n3 loses its directory. With an empty directory, the node must not vote as n3 again.
 	l.stop("n3")
 	if err := os.RemoveAll(l.folder("n3")); err != nil {
 		t.Fatal(err)
@@ -88,7 +88,7 @@ func TestForgottenVoterIsRefused(t *testing.T) {
 	l.founders("n3")
 	l.runsInto("n3", cluster.ErrForgotten)
 
-	// After it was removed and added again, it may.
+	// After n3 has been removed and added again, it may vote.
 	l.onLeader(func(n *labNode) error { return n.RemovePeer(ctx(t), "n3") })
 	n3 := l.add("n3")
 	join := &clusterv1.JoinRequest{Id: "n3", Address: l.raft["n3"], Voter: true, Instance: n3.Instance()}
@@ -105,15 +105,14 @@ func TestForgottenVoterIsRefused(t *testing.T) {
 	if v, err := n3.ReadView(ctx(t)); err != nil || value(v, "a") != "1" {
 		t.Errorf("n3 reads %v, %v", v, err)
 	}
-	// No other instance gets the id while it is a member.
+	// No other instance can use the ID while that ID is a member.
 	join.Instance = "another"
 	if err := ask(); status.Code(err) != codes.FailedPrecondition {
 		t.Errorf("another folder joined under a member's id: %v", err)
 	}
 }
 
-// A peer may introduce itself while a node stops. The node must not write to
-// its folder any more.
+// A peer may introduce itself while a node stops. The node must no longer write to its directory.
 func TestStoppedNodeLeavesItsFolder(t *testing.T) {
 	l := newLab(t, nil)
 	l.start("n1")
@@ -157,7 +156,7 @@ func TestFolderOfAnotherNode(t *testing.T) {
 	if err == nil {
 		t.Error("n2 took the folder of n1")
 	}
-	// The same node twice: the folder is locked.
+	// Starting the same node twice fails, because the directory is locked.
 	again, err := cluster.New(cluster.Config{ID: "n1", Dir: l.folder("n1"), Address: ln.Addr().String(), Stream: &stream{ln, l, ""}})
 	if err != nil {
 		t.Fatal(err)
@@ -167,7 +166,7 @@ func TestFolderOfAnotherNode(t *testing.T) {
 	}
 }
 
-// Only the leader has a read index. Every node adds members.
+// Only the leader serves a read index, but any node can add members.
 func TestPeerCallsOfFollower(t *testing.T) {
 	l := newLab(t, nil)
 	l.start("n1", "n2", "n3")
@@ -191,7 +190,7 @@ func TestPeerCallsOfFollower(t *testing.T) {
 		return false
 	})
 	l.ready()
-	// A follower that takes another one for the leader must not be asked in circles.
+	// A request must not be forwarded in a loop when a follower mistakes another follower for the leader.
 	forwarded := &clusterv1.JoinRequest{Id: "n5", Address: l.raft["n4"], Instance: "z", Forwarded: true}
 	for _, n := range l.nodes {
 		if n.IsLeader() {
@@ -203,7 +202,7 @@ func TestPeerCallsOfFollower(t *testing.T) {
 	}
 }
 
-// Nothing becomes a member that would harm the cluster, and errors say what to do.
+// A node that would harm the cluster is refused as a member, and the error says what to do.
 func TestRefusedMembers(t *testing.T) {
 	l := newLab(t, nil)
 	l.start("n1", "n2", "n3")
@@ -280,7 +279,7 @@ func TestMovedNodes(t *testing.T) {
 		}
 		return true
 	}
-	// Move one node: it reaches the others at the addresses in the membership.
+	// Move one node. It reaches the other nodes at the addresses in the membership.
 	l.stop("n1")
 	l.move("n1")
 	l.add("n1")

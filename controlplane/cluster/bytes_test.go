@@ -11,8 +11,8 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// A node returns behind a link on which neither the entries that it lacks nor the
-// largest of them arrive within the timeout of one message (2 s).
+// A node rejoins over a link so slow that neither its missing entries nor the largest single entry can
+// arrive within the timeout of one message (2 s).
 func TestCatchUpOverSlowLink(t *testing.T) {
 	const entries, entry, large, rate = 14, 400 << 10, 5 << 20, 2 << 20
 	l := newLab(t, func(c *cluster.Config) {
@@ -33,14 +33,14 @@ func TestCatchUpOverSlowLink(t *testing.T) {
 		t.Errorf("an entry of %d bytes", got)
 	}
 	l.ready()
-	// It takes part in new writes, too.
+	// The node also takes part in new writes.
 	result := l.write("after", "1")
 	if _, err := n3.WaitIndex(ctx(t), result.Index); err != nil {
 		t.Error(err)
 	}
 }
 
-// The log follows what the state has, not the number of entries.
+// The size of the log depends on the size of the state, not on the number of entries.
 func TestLogIsBoundedInBytes(t *testing.T) {
 	const entry, written = 200 << 10, 150
 	l := newLab(t, func(c *cluster.Config) { c.SnapshotBytes = 1 << 20 })
@@ -54,7 +54,8 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 		t.Fatal(err)
 	}
 	size := info.Size()
-	// The log has the entries since the second last snapshot, up to 4 MB, and the file grows by 16 MB.
+	// The log contains the entries since the second-to-last snapshot, up to 4 MB, and the file grows in
+	// steps of 16 MB.
 	t.Logf("%d KB after %d KB", size>>10, written*entry>>10)
 	if size > written*entry*2/3 {
 		t.Errorf("a log of %d bytes after %d", size, written*entry)

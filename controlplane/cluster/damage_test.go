@@ -19,8 +19,8 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// filled makes the folder of a stopped node with two raft snapshots and entries
-// after them. The last value of "a" is "last".
+// filled creates the directory of a stopped node, with two raft snapshots and entries after them. The last
+// value of "a" is "last".
 func filled(t *testing.T) string {
 	t.Helper()
 	l := newLab(t, func(c *cluster.Config) { c.SnapshotBytes = 64 << 10 })
@@ -35,7 +35,7 @@ func filled(t *testing.T) string {
 	return l.folder("n1")
 }
 
-// snapshotsIn returns the folders of the raft snapshots, the newest first.
+// snapshotsIn returns the directories of the raft snapshots, newest first.
 func snapshotsIn(t *testing.T, dir string) []string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(dir, "snapshots", "*[0-9]"))
@@ -90,8 +90,8 @@ func remove(t *testing.T, path string) {
 	}
 }
 
-// Whatever file is damaged or missing, a node starts with all its data, or its
-// error names the file and what to do.
+// Whichever file is damaged or missing, a node either starts with all its data or returns an error that
+// names the file and says what to do.
 func TestDamagedFolder(t *testing.T) {
 	whole := filled(t)
 	state := func(dir string, i int) string { return filepath.Join(snapshotsIn(t, dir)[i], "state.bin") }
@@ -99,7 +99,8 @@ func TestDamagedFolder(t *testing.T) {
 	tests := []struct {
 		name   string
 		damage func(dir string)
-		names  string // in the error; empty if the node starts
+		// names is the string that the error must contain. It is empty if the node starts.
+		names string
 	}{
 		{"nothing", func(string) {}, ""},
 		{"newest snapshot changed", func(dir string) { flip(t, state(dir, 0), 100) }, ""},
@@ -177,7 +178,7 @@ func TestDamagedFolder(t *testing.T) {
 				if got := value(n.StaleView(), "a"); got != "last" {
 					t.Errorf("it has lost data: %.20q", got)
 				}
-				// What was replaced is gone, and does no harm at the next start.
+				// The replaced data is gone and does no harm at the next start.
 				l.write("a", "later")
 				l.stop("n1")
 				if n, err = l.try("n1"); err != nil {
@@ -202,8 +203,7 @@ func TestDamagedFolder(t *testing.T) {
 	}
 }
 
-// A node of an old version that finds an entry of a newer one says so, and keeps
-// its data.
+// A node that finds an entry from a newer version reports this and keeps its data.
 func TestEntryOfNewerVersion(t *testing.T) {
 	l := newLab(t, nil)
 	l.start("n1")

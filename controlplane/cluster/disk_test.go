@@ -28,8 +28,8 @@ func TestHungDisk(t *testing.T) {
 	if _, err := l.nodes[old].Propose(short, put("b", "lost?")); !errors.Is(err, cluster.ErrUnknownOutcome) {
 		t.Errorf("write to a hung disk: %v", err)
 	}
-	// Proposals without a deadline do not wait forever either. Some are in an
-	// entry, some are not, and all get an answer.
+	// Proposals without a deadline do not wait forever either. All of them return, whether or not they are
+	// already part of an entry.
 	var group sync.WaitGroup
 	for range 8 {
 		group.Go(func() {
@@ -93,7 +93,7 @@ func TestHungDiskOfFollower(t *testing.T) {
 	}
 }
 
-// fullDisk is a log that accepts no writes while it is full.
+// fullDisk is a log that rejects writes while it is full.
 type fullDisk struct {
 	cluster.LogStore
 	full     atomic.Bool
@@ -131,8 +131,8 @@ func (d *fullDisk) SetUint64(key []byte, value uint64) error {
 	return d.LogStore.SetUint64(key, value)
 }
 
-// A single node with a full disk says so in every answer, and goes on when there
-// is room again.
+// A single node with a full disk reports the full disk in every response, and resumes when space is
+// available again.
 func TestFullDisk(t *testing.T) {
 	d := &fullDisk{}
 	l := newLab(t, func(c *cluster.Config) { c.OpenLog = d.open })
@@ -142,7 +142,7 @@ func TestFullDisk(t *testing.T) {
 	n := l.nodes["n1"]
 	d.full.Store(true)
 	began := time.Now()
-	// The first write finds out, the others are refused.
+	// The first write discovers that the disk is full. Later writes are refused.
 	for range 3 {
 		if _, err := n.Propose(ctx(t), put("a", "2")); !errors.Is(err, cluster.ErrDisk) && !errors.Is(err, cluster.ErrNotLeader) {
 			t.Errorf("write: %v", err)
@@ -193,7 +193,7 @@ func TestStartOnFullDisk(t *testing.T) {
 	}
 }
 
-// While there is a node with room, writes go on.
+// Writes continue as long as some node has disk space.
 func TestFullDiskOfLeader(t *testing.T) {
 	disks := map[string]*fullDisk{}
 	l := newLab(t, func(c *cluster.Config) {

@@ -10,7 +10,8 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// A follower whose state differs reports that while writes go on, and the other nodes do not.
+// A follower whose state diverges reports the divergence while writes continue. The other nodes report
+// nothing.
 func TestDivergenceIsReported(t *testing.T) {
 	l := newLab(t, func(c *cluster.Config) { c.CompareInterval = 10 * time.Millisecond })
 	l.start("n1", "n2", "n3")

@@ -10,8 +10,8 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 )
 
-// testdata/node is the folder of a node of an earlier version, with two raft snapshots and entries
-// after them in nodes/ID/log. It opens whole, in a node and for a backup.
+// testdata/node is the directory of a node of an earlier version, with two raft snapshots and later entries
+// in nodes/ID/log. Both a node and a backup can read all of its data.
 func TestNodeOfEarlierVersion(t *testing.T) {
 	l := newLab(t, nil)
 	if err := os.CopyFS(l.folder("n1"), os.DirFS("testdata/node")); err != nil {

@@ -17,7 +17,8 @@ import (
 // elections records the elections that nodes start before a timeout.
 type elections struct {
 	slog.Handler
-	before chan string // what their log lines say of the leaders that they replace
+	// before receives what the nodes' log lines say about the leaders that are being replaced.
+	before chan string
 }
 
 func (e *elections) WithAttrs([]slog.Attr) slog.Handler { return e }
@@ -34,7 +35,8 @@ func (e *elections) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// patientLab has timeouts that leave enough time for elections without them.
+// patientLab returns a lab whose timeouts are long enough for an election to finish before any of them
+// expires.
 func patientLab(t *testing.T) (*lab, *elections) {
 	e := &elections{slog.NewTextHandler(io.Discard, nil), make(chan string, 100)}
 	l := newLab(t, func(cfg *cluster.Config) {
@@ -69,7 +71,7 @@ func TestLeaderEnds(t *testing.T) {
 	})
 }
 
-// A follower that a healthy leader refuses finds no majority for an election.
+// A follower whose connections a healthy leader refuses cannot win a majority for an election.
 func TestRefusedFollower(t *testing.T) {
 	errCut = syscall.ECONNREFUSED
 	t.Cleanup(func() { errCut = errDown }) // after the nodes have stopped
@@ -103,8 +105,8 @@ func TestRefusedFollower(t *testing.T) {
 	poll.Until(t, "another leader", func() bool { return alone.IsLeader() || followers[1].IsLeader() })
 }
 
-// The address of a leader that has ended may be this node's by now. The node must not ask
-// itself about the leader, which would ask itself again.
+// This node may have taken over the address of a leader that has exited. The node must not ask itself about
+// the leader, because that request would recurse.
 func TestLeaderLeftItsAddress(t *testing.T) {
 	l := newLab(t, nil)
 	l.start("n1")

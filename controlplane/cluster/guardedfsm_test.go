@@ -21,8 +21,8 @@ func newGuardedFSM() (*guardedFSM, <-chan error) {
 	}, fail
 }
 
-// Records are decoded when somebody reads them, but an entry that has changed since it was
-// proposed stops the node when it arrives.
+// Records are decoded only when they are read, but an entry that has changed since it was proposed stops
+// the node on arrival.
 func TestChangedEntryStops(t *testing.T) {
 	f, fail := newGuardedFSM()
 	data, err := proto.Marshal(&statev1.Entry{Txns: []*statev1.Txn{{Puts: []*statev1.Record{{
@@ -44,7 +44,7 @@ func TestChangedEntryStops(t *testing.T) {
 	}
 }
 
-// The seal of a newer version proves nothing to this one, which then looks at all of the entry.
+// This version cannot verify the seal of a newer version, so it checks the whole entry instead.
 func TestUnknownSeal(t *testing.T) {
 	f, fail := newGuardedFSM()
 	if results := f.Apply(&raft.Log{Index: 1, Data: []byte{0xff}, Extensions: []byte{entrySeal + 1}}); results != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// A leader that hands over leaves no write open: each is committed, or refused so that it can be
-// repeated on the next leader.
+// A leadership transfer leaves no write with an unknown outcome. Each write is either committed, or refused
+// so that it can be retried on the next leader.
 func TestHandOverLeavesNoWriteOpen(t *testing.T) {
 	l := newLab(t, nil)
 	l.start("n1", "n2", "n3")

@@ -30,7 +30,7 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// lab is a cluster on loopback TCP. The address of an id does not change, except by move.
+// lab is a cluster on loopback TCP. A node's address changes only through move.
 type lab struct {
 	t    testing.TB
 	dir  string
@@ -98,7 +98,7 @@ type stream struct {
 
 var errDown = errors.New("the link is down")
 
-// errCut is why a connection over a cut link can't be made.
+// errCut is the error returned when dialing over a cut link.
 var errCut = errDown
 
 func (s *stream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
@@ -157,7 +157,7 @@ func (l *lab) setCut(id string, cut bool) {
 	l.cut[l.raft[id]] = cut
 }
 
-// slow gives the link to a stopped node a rate in bytes per second.
+// slow limits the link to a stopped node to rate bytes per second.
 func (l *lab) slow(id string, rate int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -220,7 +220,7 @@ func (l *lab) start(founders ...string) {
 	}
 }
 
-// add starts a node that waits to be added, or one that was stopped.
+// add starts a node that waits to be added, or restarts a stopped node.
 func (l *lab) add(id string) *labNode {
 	l.t.Helper()
 	return l.launch(id, l.listen(id), nil)

@@ -36,7 +36,8 @@ func TestOnlyFollowersOfTheTermHearHeartbeats(t *testing.T) {
 	}
 }
 
-// A vote for a new leader between raft's looks at the term and its change stays.
+// A vote for a new leader is preserved if it falls between raft's check of the term and raft's change of
+// the term.
 func TestHeartbeatKeepsTheTerm(t *testing.T) {
 	inner, err := openBolt(filepath.Join(t.TempDir(), logName), nil)
 	if err != nil {

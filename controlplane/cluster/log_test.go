@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// unread is a log on a disk that takes writes and can't be read.
+// unread is a log on a disk that accepts writes but cannot be read.
 type unread struct {
 	*raft.InmemStore
 	reads int
@@ -19,7 +19,7 @@ func (u *unread) GetLog(index uint64, log *raft.Log) error {
 	return u.InmemStore.GetLog(index, log)
 }
 
-// An idle leader asks for its last entry many times a second, however large that is.
+// An idle leader requests its last entry many times a second, however large the entry is.
 func TestLastEntryIsInMemory(t *testing.T) {
 	disk := &unread{InmemStore: raft.NewInmemStore()}
 	log := newBoundedLog(disk)

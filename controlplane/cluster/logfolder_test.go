@@ -16,8 +16,8 @@ import (
 	"github.com/posternhq/postern/internal/file/lockfile"
 )
 
-// earlierFolder returns a folder with the log of an earlier version: entries 8 to 19, of which
-// the last two have replaced others.
+// earlierFolder returns a directory with the log of an earlier version. The log contains entries 8 to 19,
+// the last two of which replaced earlier entries.
 func earlierFolder(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -27,7 +27,7 @@ func earlierFolder(t *testing.T) string {
 	return dir
 }
 
-// checkConverted opens the log in a folder, and checks that it has what earlierFolder has.
+// checkConverted checks that log has the contents that earlierFolder created.
 func checkConverted(t *testing.T, log LogStore) {
 	t.Helper()
 	first, err := log.FirstIndex()
@@ -121,7 +121,7 @@ func TestConvertEarlierLog(t *testing.T) {
 	}
 }
 
-// Without room for the conversion, the node doesn't start, and nothing is lost.
+// Without disk space for the conversion, the node does not start, and nothing is lost.
 func TestConvertOnFullDisk(t *testing.T) {
 	dir := earlierFolder(t)
 	disk := fault.NewSet("n1")
@@ -145,7 +145,7 @@ func TestConvertOnFullDisk(t *testing.T) {
 	checkConverted(t, log)
 }
 
-// Nobody can say which of two different logs is the node's.
+// If there are two different logs, it is impossible to tell which log belongs to the node.
 func TestTwoLogs(t *testing.T) {
 	dir := earlierFolder(t)
 	other, err := openBolt(filepath.Join(dir, logName), nil)
@@ -165,7 +165,7 @@ func TestTwoLogs(t *testing.T) {
 	}
 }
 
-// What a command reads of a stopped node stays as it is.
+// A command that reads the log of a stopped node leaves the log unchanged.
 func TestOpenStoppedEarlierLog(t *testing.T) {
 	dir := earlierFolder(t)
 	log, err := openStopped(dir)

@@ -6,5 +6,5 @@ import (
 	"go.uber.org/goleak"
 )
 
-// Run returns after the goroutines that it started.
+// TestMain checks that Run returns only after the goroutines that it started have exited.
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -153,7 +153,7 @@ func TestPartitionedLeaderDoesNotRead(t *testing.T) {
 	l.write("a", "old")
 	old := l.leader()
 	l.setCut(old, true)
-	// The node still takes itself for the leader. Reads that start now must not succeed.
+	// The node still believes that it is the leader. Reads that start now must not succeed.
 	stop, cancel := context.WithCancel(context.Background())
 	var group sync.WaitGroup
 	for range 4 {
@@ -370,7 +370,7 @@ func BenchmarkPropose(b *testing.B) {
 	}
 }
 
-// Nodes that stop together don't complain about each other.
+// Nodes that stop together do not log complaints about each other.
 func TestExpectStop(t *testing.T) {
 	for _, expected := range []bool{false, true} {
 		var out bytes.Buffer
@@ -401,7 +401,7 @@ func TestExpectStop(t *testing.T) {
 	}
 }
 
-// Followers learn of a commit that no entry follows, long before raft's own message.
+// Followers learn of a commit long before raft's own message, even if no further entry follows the commit.
 func TestFollowersLearnOfCommit(t *testing.T) {
 	l := newLab(t, func(c *cluster.Config) { c.CommitTimeout = time.Minute })
 	l.start("n1", "n2", "n3")

@@ -11,7 +11,7 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// members returns the ids that a node takes for the members.
+// members returns the IDs of the members according to this node.
 func (n *labNode) members(t testing.TB) (ids []string) {
 	t.Helper()
 	peers, err := n.Peers(ctx(t))
@@ -25,8 +25,8 @@ func (n *labNode) members(t testing.TB) (ids []string) {
 	return ids
 }
 
-// agree waits until all nodes have a new entry, and compares their members. A node learns of a
-// change of the members before it applies what follows.
+// agree waits until all nodes have a new entry, and then compares their member lists. A node learns of a
+// membership change before it applies later entries.
 func (l *lab) agree() {
 	l.t.Helper()
 	newest := l.write("agree", "1").Index
@@ -54,8 +54,8 @@ func newFullLab(t *testing.T) (*lab, map[string]*fullDisk) {
 	return l, disks
 }
 
-// A change of the membership that the leader's disk refuses is in force on all nodes or on none.
-// Otherwise, the leader could go on with a majority of its own.
+// A membership change that the leader's disk rejects takes effect on all nodes or on none. Otherwise, the
+// leader could continue with a majority of its own.
 func TestMembersOnFullDisk(t *testing.T) {
 	l, disks := newFullLab(t)
 	l.transfer("n1")
@@ -77,7 +77,8 @@ func TestMembersOnFullDisk(t *testing.T) {
 	}
 }
 
-// A follower whose disk refuses what replaces the end of its log has it when there is room again.
+// If a follower's disk rejects the entries that replace the end of its log, the follower stores them once
+// space is available again.
 func TestReplacedEndOnFullDisk(t *testing.T) {
 	l, disks := newFullLab(t)
 	l.write("a", "1")
@@ -94,7 +95,7 @@ func TestReplacedEndOnFullDisk(t *testing.T) {
 	})
 	l.leader(old)
 	l.write("b", "1")
-	// A second leader sends all that replaces the end in one message.
+	// A second leader sends all the replacement entries in one message.
 	next := slices.DeleteFunc([]string{"n1", "n2", "n3"}, func(id string) bool { return id == old || l.nodes[id].IsLeader() })[0]
 	l.transfer(next)
 	disks[old].reserve.Store(true)

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// A node that stops leaves a raft snapshot of a long log, so that its next start does
-// not apply the log again. After a short one it leaves none.
+// A stopping node takes a raft snapshot if its log is long, so that the next start does not replay the log.
+// It takes no snapshot of a short log.
 func TestSnapshotAtTheEnd(t *testing.T) {
 	l := newLab(t, nil)
 	snapshots := func() int {

@@ -11,8 +11,8 @@ import (
 	"github.com/posternhq/postern/controlplane/cluster"
 )
 
-// testDisk has the log of one node. Its writes hang or fail on command, and a power failure loses
-// those that hang.
+// testDisk holds the log of one node. Its writes hang or fail on command, and a power failure loses the
+// hanging writes.
 type testDisk struct {
 	cluster.LogStore
 
@@ -81,8 +81,8 @@ func (d *testDisk) SetUint64(key []byte, value uint64) error {
 	return d.write(func() error { return d.LogStore.SetUint64(key, value) })
 }
 
-// fail stops a node as a power failure does: others hear nothing from it any more, and it starts
-// again with what was on its disk.
+// fail stops a node as a power failure would: the other nodes hear nothing more from it, and it restarts
+// with the data that was on its disk.
 func (l *lab) fail(id string, d *testDisk) {
 	l.t.Helper()
 	l.setCut(id, true)
@@ -94,7 +94,8 @@ func (l *lab) fail(id string, d *testDisk) {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	// What the node goes on to answer until it stops is true, since the others have decided.
+	// Any response that the node still gives before it stops is correct, because the other nodes have
+	// decided.
 	if _, err := l.nodes[l.leader(id)].ReadView(ctx(l.t)); err != nil {
 		l.t.Fatal(err)
 	}
@@ -109,7 +110,7 @@ func (l *lab) fail(id string, d *testDisk) {
 	l.setCut(id, false)
 }
 
-// newDiskLab starts three nodes with a disk each, and writes something.
+// newDiskLab starts three nodes, each with its own disk, and writes some data.
 func newDiskLab(t *testing.T, tune func(*cluster.Config)) (*lab, map[string]*testDisk) {
 	disks := map[string]*testDisk{}
 	l := newLab(t, func(c *cluster.Config) {

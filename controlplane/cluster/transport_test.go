@@ -193,7 +193,7 @@ func (s switched) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, 
 	return s.tcp.Dial(to, timeout)
 }
 
-// A connection that reaches another node than the intended one is closed.
+// A connection that reaches a node other than the intended one is closed.
 func TestPreamble(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -29,8 +29,8 @@ func (s *failingStore) SetUint64(key []byte, value uint64) error {
 	return s.write(func() error { return s.LogStore.SetUint64(key, value) })
 }
 
-// A vote that is interrupted while raft saves it leaves none in its term: not one for the
-// candidate of an earlier term, whose log nobody has compared.
+// If raft is interrupted while saving a vote, the term has no vote. In particular, it has no vote for the
+// candidate of an earlier term, whose log was never compared.
 func TestInterruptedVote(t *testing.T) {
 	for left := range 3 {
 		inner, err := openBolt(filepath.Join(t.TempDir(), logName), nil)

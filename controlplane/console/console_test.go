@@ -31,7 +31,7 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// browser is a browser without script at a console whose services are real.
+// browser simulates a browser without JavaScript, connected to a console with real services.
 type browser struct {
 	testing.TB
 	http.Client
@@ -87,8 +87,8 @@ func (b *browser) read(answer *http.Response, status int) string {
 	return string(text)
 }
 
-// submit sends the form of a page that has a button, with what its fields have but for some, as a
-// browser without script does. It returns the page that follows.
+// submit submits the form that contains the given button, as a browser without JavaScript would. Fields
+// keep their values unless changed overrides them. It returns the resulting page.
 func (b *browser) submit(page, button string, changed url.Values) string {
 	b.Helper()
 	root, err := html.Parse(strings.NewReader(page))
@@ -117,7 +117,7 @@ func (b *browser) submit(page, button string, changed url.Values) string {
 	return ""
 }
 
-// valuesOf returns what a browser sends of a form that nobody has changed.
+// valuesOf returns the values that a browser sends for an unmodified form.
 func valuesOf(form *html.Node) url.Values {
 	values := url.Values{}
 	for n := range form.Descendants() {
@@ -165,7 +165,7 @@ func textOf(n *html.Node) string {
 	return strings.TrimSpace(b.String())
 }
 
-// TestPrivateAPI makes a private API without any script, with what the forms propose.
+// TestPrivateAPI creates a private API without JavaScript, using the forms' default values.
 func TestPrivateAPI(t *testing.T) {
 	b := open(t)
 	page := b.get("/console/")
@@ -193,7 +193,7 @@ func TestPrivateAPI(t *testing.T) {
 	}
 }
 
-// TestTwoRegions sends a form of a page that is open while another one has chosen another region.
+// TestTwoRegions submits a form from an open page after another page has selected a different region.
 func TestTwoRegions(t *testing.T) {
 	b := open(t)
 	b.Jar = must(cookiejar.New(nil))(t)
@@ -224,7 +224,7 @@ func must[T any](v T, err error) func(*testing.T) T {
 	}
 }
 
-// TestRefusal says in the words of the service why a form did nothing.
+// TestRefusal checks that a rejected form shows the service's own error message.
 func TestRefusal(t *testing.T) {
 	b := open(t)
 	for _, test := range []struct {
@@ -246,7 +246,7 @@ func TestRefusal(t *testing.T) {
 	}
 }
 
-// BenchmarkPages asks for pages where there are 1,000 APIs.
+// BenchmarkPages requests pages while 1,000 APIs exist.
 func BenchmarkPages(b *testing.B) {
 	site := open(b)
 	for i := range 1000 {

@@ -21,7 +21,7 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// edges returns edges with a version, of which the first have another one.
+// edges returns n edges at the given version, except that the leading edges have the versions in first.
 func edges(n int, version uint64, first ...uint64) (all []*adminv1.Place) {
 	for i := range n {
 		p := &adminv1.Place{Id: fmt.Sprintf("edge%d", i+1), Kind: "edge", State: "ready", Version: version}
@@ -33,8 +33,8 @@ func edges(n int, version uint64, first ...uint64) (all []*adminv1.Place) {
 	return all
 }
 
-// The first sentence says where a change is, and when it will be everywhere; the page asks for
-// news only as long as there are any to come.
+// The first sentence says how far a change has propagated and when it will be everywhere. The page polls
+// only while further updates are expected.
 func TestJourney(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		at := func(d time.Duration) time.Time { return time.Now().Add(d) }
@@ -75,7 +75,8 @@ func TestJourney(t *testing.T) {
 			}
 		}
 
-		// An edge that is gone may come back at any time, and one that refuses may never do.
+		// An unreachable edge may return at any time, and an edge that refuses the change may never accept
+		// it.
 		gone := edges(2, 42, 41)
 		gone[0].State = "unreachable"
 		if got := (&journey{Version: 42, Edges: gone}).renewal(); got != seldom {
@@ -125,7 +126,7 @@ func TestOverview(t *testing.T) {
 	}
 }
 
-// policies are a cluster whose policies deny some calls, and answer others with nothing.
+// policies is a cluster whose policies deny some calls. Other calls return empty responses.
 type policies struct {
 	grpc.ClientConnInterface
 	denied []string
@@ -142,7 +143,7 @@ func (p policies) Invoke(_ context.Context, method string, _, answer any, _ ...g
 	return nil
 }
 
-// The more pages are open, the longer each rests.
+// The more pages are open, the longer each page waits between updates.
 func TestRest(t *testing.T) {
 	c := New(Config{Conn: policies{denied: []string{"ListAuditEvents"}}, Done: t.Context(), Logger: slog.New(slog.DiscardHandler)})
 	for _, want := range []int{1, 6} {
@@ -155,7 +156,7 @@ func TestRest(t *testing.T) {
 	}
 }
 
-// Who may not see a part of a page reads why, and sees the rest.
+// A user who may not see part of a page is shown the reason, along with the rest of the page.
 func TestRefusedParts(t *testing.T) {
 	for _, test := range []struct {
 		path, denied string
@@ -177,8 +178,8 @@ func TestRefusedParts(t *testing.T) {
 	}
 }
 
-// While the cluster can't answer, an open page stays as it is, and one that is opened then tries
-// again by itself.
+// While the cluster is unavailable, an open page stays unchanged, and a newly opened page retries
+// automatically.
 func TestUnavailable(t *testing.T) {
 	for name, test := range map[string]struct {
 		method, path, renews string
@@ -212,7 +213,8 @@ func (s supervisor) Call(_ context.Context, _, _ string, _, out any) error {
 
 func (supervisor) DirFlag() string { return "" }
 
-// A fault of DNS that the supervisor has recorded is one, and two that are alike are two.
+// A DNS fault that both the cluster and the supervisor report is listed once, but two identical faults of
+// the supervisor are listed separately.
 func TestFaultsOfSupervisor(t *testing.T) {
 	status := supervisor(`{"members": [{"name": "n1", "state": "running", "ready": true}], "faults": [
 		{"id": "1", "fault": "dns ns2 down", "left_ms": 60000}, {"id": "2", "fault": "dns ns2 down", "renewed": true}, {"id": "3", "fault": "links edge1 n1 blackhole"}]}`)

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// silent are services that have nothing to say.
+// silent is a set of services that return no data.
 type silent struct{}
 
 func (silent) Invoke(context.Context, string, any, any, ...grpc.CallOption) error { return nil }

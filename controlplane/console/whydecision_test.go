@@ -7,7 +7,7 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// The lines of the statement that decided are marked, and no others.
+// Only the lines of the deciding statement are marked.
 func TestDecidingLines(t *testing.T) {
 	const document = "{\n  \"Statement\": [\n    {\"Sid\": \"a}\"}, {\n      \"Sid\": \"é\"\n    },\n    {}\n  ]\n}"
 	for _, tt := range []struct {

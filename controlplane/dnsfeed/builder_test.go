@@ -27,15 +27,15 @@ const (
 	vpceID  = "vpce-0b"
 )
 
-// world is a store with a Builder that follows it, and the resources that a
-// receiver would have.
+// world is a store, a Builder that follows the store, and the resources that a receiver would hold.
 type world struct {
 	t     *testing.T
 	store *state.Store
 	b     *Builder
 	has   map[string]*snapshot.Resource
-	last  []string // names in the last update, removals with a minus
-	full  bool
+	// last holds the names in the last update. Removed names have a minus sign.
+	last []string
+	full bool
 }
 
 func newWorld(t *testing.T) *world {
@@ -270,8 +270,7 @@ func TestChangesKeepTheIndexThatOrdersThem(t *testing.T) {
 	w.expect("settings", "-change/C1")
 }
 
-// A spent change leaves the feed, while its record remains. The settings say what
-// became of it.
+// A spent change is removed from the feed, but its record remains. The settings record its outcome.
 func TestSpentChanges(t *testing.T) {
 	w := newWorld(t)
 	w.update()
@@ -326,8 +325,7 @@ func TestSettings(t *testing.T) {
 	w.expect()
 }
 
-// Incremental updates, with any number of versions per step, give the same
-// result as a full one.
+// Incremental updates, with any number of versions per step, give the same result as a full update.
 func TestIncrementalEqualsFull(t *testing.T) {
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 0))

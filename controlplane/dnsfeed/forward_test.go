@@ -34,7 +34,7 @@ func ruleAssociation(i, rule int) *statev1.Record {
 	}}}
 }
 
-// The VPC gets its rules, with the VPC to which a target belongs.
+// The VPC receives its rules, including the VPC that each target belongs to.
 func TestForwardRules(t *testing.T) {
 	w := newWorld(t)
 	w.put(vpc(), resolverRule(1, "10.7.1.3"), ruleAssociation(1, 1))

@@ -39,7 +39,7 @@ func describe(api int, modified uint64) *statev1.Txn {
 	}
 }
 
-// Entries of 25 writes to some of 64 APIs, which nobody reads.
+// BenchmarkApply applies entries of 25 writes each to some of 64 APIs. The APIs are never read.
 func BenchmarkApply(b *testing.B) {
 	const apis, writes = 64, 25
 	var logs []*raft.Log

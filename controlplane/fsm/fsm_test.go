@@ -92,7 +92,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	if restored.View().Index() != 7 || restored.View().Hash() != store.View().Hash() {
 		t.Errorf("index %d, same hash: %v", restored.View().Index(), restored.View().Hash() == store.View().Hash())
 	}
-	// Restored records are decoded, those of the first replica were not.
+	// Restored records are decoded, whereas the first replica's records were not.
 	var again sink
 	if err := persist(t, fsm.New(restored, nil), &again); err != nil {
 		t.Fatal(err)

@@ -122,7 +122,7 @@ func TestEveryPlaceCounts(t *testing.T) {
 	})
 }
 
-// An unreachable edge blocks the barrier, which names it, until it is removed.
+// An unreachable edge blocks the barrier until the edge is removed. The barrier names the edge.
 func TestUnreachableEdgeBlocksUntilItIsRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBoard(t, edgePlace("e1", 0), edgePlace("e2", 0))
@@ -143,8 +143,8 @@ func TestUnreachableEdgeBlocksUntilItIsRemoved(t *testing.T) {
 	})
 }
 
-// With a staleness bound, an unreachable edge blocks until it denies all
-// requests, counted from its last contact.
+// With a staleness bound, an unreachable edge blocks the barrier until the edge starts denying all
+// requests. That time is measured from its last contact.
 func TestUnreachableEdgeWithABoundBlocksUntilItDenies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const bound = 10 * time.Second
@@ -160,7 +160,7 @@ func TestUnreachableEdgeWithABoundBlocksUntilItDenies(t *testing.T) {
 		if r := ends(t, c, true); r.at != left {
 			t.Errorf("reached after %v, want %v", r.at, left)
 		}
-		// The edge returns without the version. It may serve again, so it blocks.
+		// The edge reconnects without the version. It may serve requests again, so it blocks the barrier.
 		b.acks("e1", 1)
 		waits(t, b.start(2))
 		// A delayed report contains the time since the last contact.
@@ -211,7 +211,7 @@ func TestNackEndsTheWait(t *testing.T) {
 		b.report("n1", &clusterv1.PlaceReport{Place: "e1", Instance: "i", Index: 5, CleanIndex: 5, Connected: true,
 			Rejections: []*syncv1.Rejection{{Reason: "signature"}}})
 		ends(t, c, false)
-		// It asks for another one, so the next wait sees what becomes of that.
+		// The place requests another snapshot, so the next wait depends on the outcome of that snapshot.
 		time.Sleep(time.Second)
 		c = b.start(6)
 		waits(t, c)
@@ -220,8 +220,8 @@ func TestNackEndsTheWait(t *testing.T) {
 	})
 }
 
-// After a restart a place can lack what it had before, such as an address that
-// another program took.
+// After a restart, a place can lack a resource that it had before, such as an address that another program
+// has taken.
 func TestLostResourceEndsTheWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBoard(t, edgePlace("e1", 0))
@@ -303,7 +303,7 @@ func TestNewLeaderStartsOver(t *testing.T) {
 	})
 }
 
-// A leadership that was lost and won back unnoticed counts as a new one.
+// A leadership that was lost and regained unnoticed counts as a new leadership.
 func TestUnnoticedElectionCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const bound = time.Second

@@ -13,8 +13,8 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// An edge that dies keeps its series, with the version that it had, until an
-// operator removes it. A new leader reports it, too.
+// A dead edge keeps its metric series, with its last version, until an operator removes the edge. A new
+// leader also reports the edge.
 func TestDeadPlaceStaysInTheMetrics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBoard(t, edgePlace("alive", 0), edgePlace("dead", 0), edgePlace("never", 0))
@@ -44,12 +44,12 @@ func TestDeadPlaceStaysInTheMetrics(t *testing.T) {
 		expect("postern_publish_place_version", `postern_publish_place_version{place="alive"} 3
 postern_publish_place_version{place="dead"} 3
 postern_publish_place_version{place="never"} 0`)
-		// Without a write nobody is behind, but who is silent may be.
+		// Without a write no place is behind, but a silent place may be.
 		expect("postern_publish_place_stale_seconds", `postern_publish_place_stale_seconds{kind="edge",place="alive"} 2
 postern_publish_place_stale_seconds{kind="edge",place="dead"} 60
 postern_publish_place_stale_seconds{kind="edge",place="never"} 60`)
 
-		// An edge that answers, but stays at its version, is behind as well.
+		// An edge that responds but stays at its version is also behind.
 		b.put(edgePlace("alive", 0))
 		for range 30 {
 			b.acks("alive", 3)
@@ -74,7 +74,7 @@ postern_publish_place_version{place="dead"} 0`)
 	})
 }
 
-// A place that serves with a fault of its own says so, and blocks nobody.
+// A place that keeps serving despite a local fault reports the fault and does not block the barrier.
 func TestDegradedPlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBoard(t, edgePlace("e", 0))

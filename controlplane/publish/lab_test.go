@@ -186,7 +186,7 @@ func dial(addr string) (*grpc.ClientConn, error) {
 	return grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
 }
 
-// lead makes n the leader; with nil there is none.
+// lead makes n the leader. If n is nil, there is no leader.
 func (l *lab) lead(n *node) {
 	for _, other := range l.nodes {
 		if other != n {

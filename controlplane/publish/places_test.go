@@ -7,8 +7,8 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// A place that refused a whole snapshot opens its stream again, to get another one. What else
-// it lacks stays known until it says otherwise.
+// A place that refused a whole snapshot reopens its stream to get another snapshot. The other resources
+// that it lacks stay on record until it reports otherwise.
 func TestRefusalEndsWithItsStream(t *testing.T) {
 	for _, c := range []struct {
 		resource string

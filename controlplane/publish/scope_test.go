@@ -93,8 +93,7 @@ func TestLargeSnapshotComesInParts(t *testing.T) {
 	}
 }
 
-// Without a leader no node can confirm that a version is the newest, although
-// the stream stays active.
+// Without a leader, no node can confirm that a version is the newest, although the stream stays active.
 func TestFreshnessNeedsALeader(t *testing.T) {
 	l := newLab(t, 2)
 	l.commit(deployed("aaaaaaaaaa", "d1", allow))
@@ -107,7 +106,7 @@ func TestFreshnessNeedsALeader(t *testing.T) {
 	poll.Until(t, "it is not fresh without a leader", func() bool { return e.Freshness() > 200*time.Millisecond })
 	l.lead(l.nodes[1])
 	poll.Until(t, "it is fresh again", fresh)
-	// Nor can a lagging follower.
+	// A lagging follower cannot confirm the version either.
 	l.lead(l.nodes[0])
 	l.hold(l.nodes[1])
 	l.commit(deployed("aaaaaaaaaa", "d2", allow))
@@ -143,8 +142,7 @@ func TestNodesOfferTheSameSet(t *testing.T) {
 	}
 }
 
-// An edge receives one message for each change. What it lacks of freshness, it gets
-// with its heartbeats.
+// An edge receives one message for each change. Its heartbeats supply the remaining freshness information.
 func TestOneMessageForAChange(t *testing.T) {
 	l := newLab(t, 1)
 	l.commit(deployed("aaaaaaaaaa", "d0", allow))
@@ -179,8 +177,8 @@ func TestOneMessageForAChange(t *testing.T) {
 	}
 }
 
-// An edge that does not say that it knows a later kind of resource gets none of it, and
-// both kinds of edges reach each version.
+// An edge receives a newer kind of resource only if it announces support for that kind. Edges with and
+// without that support both reach each version.
 func TestEdgesGetOnlyKindsThatTheyKnow(t *testing.T) {
 	l := newLab(t, 1)
 	plan := func(id string) []*statev1.Record {

@@ -8,8 +8,8 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// An edge refuses a snapshot that is not what the cluster has, says so, and keeps the last
-// good one. When the fault has ended, it gets the newest.
+// An edge refuses a snapshot that does not match the cluster's state, reports the refusal, and keeps the
+// last good snapshot. After the fault ends, the edge receives the newest snapshot.
 func TestSpoiledSnapshots(t *testing.T) {
 	for text, reason := range map[string]string{
 		"snapshots edge-1 corrupt":      "does not have its hash",

@@ -64,7 +64,7 @@ func TestResumeSendsTheDifference(t *testing.T) {
 	l.commit(deployed("aaaaaaaa07", "d2", allow))
 	last := l.commit(nil, key(statev1.Type_TYPE_STAGE, "aaaaaaaa08/prod"))
 
-	// With the index of the last commit, the node answers once it has that commit.
+	// Given the index of the last commit, the node responds once it has that commit.
 	hello := &syncv1.Hello{Domain: syncv1.Domain_DOMAIN_EDGE, Carrier: "edge-1", Index: last, Hashes: map[string][]byte{}, SentAt: 1}
 	hello.Places = []*syncv1.PlaceInfo{{Id: "edge-1", Kind: "edge", Az: "us-west-2a", Instance: e.Instance()}}
 	got := map[string]bool{}
@@ -97,7 +97,7 @@ func TestResumeSendsTheDifference(t *testing.T) {
 		len(s.GetRemoved()) != 1 || s.GetRemoved()[0] != "vpc/vpc-gone" {
 		t.Fatalf("difference of one changed and one removed: %v", s)
 	}
-	// The same with a real edge.
+	// Repeat the check with a real edge.
 	e = l.joined("edge-1", at)
 	l.reached(0)
 	if a := e.table.Load().API("aaaaaaaa07"); a.Stage("prod").DeploymentID != "d2" || e.table.Load().API("aaaaaaaa08").Stage("prod") != nil {
@@ -128,7 +128,7 @@ func next(t *testing.T, s syncv1.EdgeSync_SubscribeClient) *syncv1.SubscribeResp
 	return resp
 }
 
-// A slow edge receives the newest version, not each one that it missed.
+// A slow edge receives the newest version, not every version that it missed.
 func TestSlowEdgeGetsOneSnapshotForManyChanges(t *testing.T) {
 	l := newLab(t, 1)
 	l.commit(deployed("aaaaaaaaaa", "d0", allow))
@@ -167,8 +167,8 @@ func TestVersionsWithoutNewsAreCollected(t *testing.T) {
 	}
 }
 
-// An edge that was silent for longer than its staleness bound may have been left out of a
-// wait. It is fresh again only at the version of that wait, even if nothing has changed.
+// An edge that was silent for longer than its staleness bound may have been left out of a wait. The edge is
+// fresh again only once it reaches the version of that wait, even if nothing has changed.
 func TestSilentEdgeReturnsAtANewVersion(t *testing.T) {
 	l := newLab(t, 1)
 	l.commit(deployed("aaaaaaaaaa", "d1", allow))
@@ -176,7 +176,8 @@ func TestSilentEdgeReturnsAtANewVersion(t *testing.T) {
 		{Id: "edge-1", Kind: "edge", Az: "us-west-2a", Instance: "0123456789abcdef0123456789abcdef", MaxStalenessMs: 1},
 	}}
 	stream := open(t, l.nodes[0], hello)
-	var has uint64 // it does not answer, so it is sent nothing newer
+	// The edge does not acknowledge, so it is sent no newer version.
+	var has uint64
 	for has == 0 {
 		has = next(t, stream).GetSnapshot().GetIndex()
 	}
@@ -222,8 +223,8 @@ func TestSilentEdgeReturnsAtANewVersion(t *testing.T) {
 	}
 }
 
-// A resource that does not compile is rejected by name. The other resources
-// stay in use, and so does its last good form.
+// A resource that does not compile is rejected by name. Its last good form stays in use, and so do the
+// other resources.
 func TestRejectedResourceStopsNoOther(t *testing.T) {
 	l := newLab(t, 1)
 	dir := t.TempDir()
@@ -252,11 +253,11 @@ func TestRejectedResourceStopsNoOther(t *testing.T) {
 		}
 	}
 	check(e)
-	// Unrelated versions are blocked as well until it is replaced.
+	// Unrelated versions are also blocked until the rejected resource is replaced.
 	if resp := l.wait(l.commit(deployed("cccccccccc", "d1", allow)), 10*time.Second); resp.GetReached() || !resp.GetDone() {
 		t.Fatalf("a rejection is still outstanding: %v", resp)
 	}
-	// The same after a restart without a control plane.
+	// The same holds after a restart without a control plane.
 	if err := e.stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -339,7 +340,7 @@ func TestDamagedCache(t *testing.T) {
 		if err := os.WriteFile(path, damage.data, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		// First without a control plane: nothing wrong is served.
+		// First, start without a control plane. The edge must not serve incorrect data.
 		asked := make(chan struct{}, 1)
 		alone := l.edge("edge-1", func(c *receive.Config) {
 			at(c)
@@ -424,8 +425,8 @@ func TestRemovedEdgeDenies(t *testing.T) {
 	}
 }
 
-// Another instance with the same id waits until the first one is removed. The
-// first one then denies all requests.
+// A second instance with the same ID waits until the first instance is removed. The first instance then
+// denies all requests.
 func TestAnotherInstanceIsRefused(t *testing.T) {
 	l := newLab(t, 1)
 	l.commit(deployed("aaaaaaaaaa", "d1", allow))
@@ -473,7 +474,7 @@ func TestLaggingNodeSendsNothingOlder(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// An edge that lost its disk receives nothing older than what it acknowledged either.
+	// Even an edge that lost its disk receives nothing older than the version that it acknowledged.
 	if err := os.Remove(filepath.Join(dir, "snapshot.cache")); err != nil {
 		t.Fatal(err)
 	}
@@ -551,8 +552,8 @@ func TestManualAcknowledgement(t *testing.T) {
 	l.reached(index)
 }
 
-// A place that acknowledges by itself tells what it lacks: by name and reason, and
-// only of the versions that lack it.
+// A place that acknowledges manually reports the resources that it lacks, by name and reason, and only for
+// the versions that lack them.
 func TestManualRejections(t *testing.T) {
 	l := newLab(t, 1)
 	first := l.commit(deployed("aaaaaaaaaa", "d1", allow))

@@ -15,9 +15,10 @@ import (
 
 // committed collects the reports of edges, as the state does.
 type committed struct {
-	mu     sync.Mutex
-	calls  map[string]int64 // by edge, run and sequence
-	losing int              // so many commits whose answers are lost
+	mu    sync.Mutex
+	calls map[string]int64 // by edge, run and sequence
+	// losing is the number of commits whose responses are lost.
+	losing int
 }
 
 func (c *committed) record(req *clusterv1.RecordUsageRequest) error {
@@ -43,7 +44,7 @@ func (c *committed) sum() (n int64) {
 	return n
 }
 
-// Edges learn how many they are, and their calls are recorded once, although an answer is
+// Edges learn how many edges there are. Their calls are recorded exactly once, even though a response is
 // lost and their node stops.
 func TestUsageOfEdges(t *testing.T) {
 	l := newLab(t, 2)

@@ -8,7 +8,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Hashers are shared, so what one large value needs must not stay.
+// Hashers are shared, so they must not retain the memory that one large value needed.
 func TestHashersStaySmall(t *testing.T) {
 	h := &hasher{}
 	for _, size := range []int{10, 2 * maxHashBuffer, 10} {

@@ -17,5 +17,5 @@ func (cfg Config) Enter(ctx context.Context, root state.Key) (leave func(), err 
 // Queues is the number of roots that have a queue.
 func (cfg Config) Queues() int { return len(cfg.roots.queues) }
 
-// AnswerLife is how long an answer to an invocation is kept.
+// AnswerLife is how long the response to an invocation is stored.
 const AnswerLife = answerLife

@@ -23,7 +23,7 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// attempts makes calls several times.
+// attempts sends the same call several times.
 type attempts struct {
 	t       *testing.T
 	cluster *servicetest.Cluster
@@ -90,7 +90,7 @@ func TestRepeatedCreateTakesEffectOnce(t *testing.T) {
 	if n := a.count(statev1.Type_TYPE_REST_API, ""); n != 1 {
 		t.Errorf("%d APIs", n)
 	}
-	// Another call, another request, another caller's answer.
+	// The stored response does not apply to another call, another request or another caller.
 	other := proto.CloneOf(req)
 	other.Name = new("twice")
 	for id, req := range map[string]*apigatewayv1.CreateRestApiRequest{"2": req, "1": other} {
@@ -124,7 +124,7 @@ func TestAttemptsAtTheSameTime(t *testing.T) {
 	}
 }
 
-// The repetition of a delete finds nothing to delete, and still succeeds.
+// A repeated delete finds nothing to delete, but still succeeds.
 func TestRepeatedDelete(t *testing.T) {
 	a := newAttempts(t)
 	made, _, err := try(a, "1", a.api.CreateRestApi, &apigatewayv1.CreateRestApiRequest{Name: new("gone")})
@@ -157,7 +157,7 @@ func TestKeptAnswersAreSealed(t *testing.T) {
 	}
 }
 
-// Answers are dropped by later writes, and by the leader when there are none.
+// Stored responses are deleted by later writes, or by the leader if there are no writes.
 func TestKeptAnswersAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAttempts(t)
@@ -180,7 +180,7 @@ func TestKeptAnswersAreBounded(t *testing.T) {
 	})
 }
 
-// A leader whose clock has jumped, or that is new, deletes no answer early.
+// A new leader, or a leader whose clock has jumped, does not delete stored responses early.
 func TestKeptAnswersAndClocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAttempts(t)
@@ -220,7 +220,7 @@ func TestKeptAnswersAndClocks(t *testing.T) {
 	})
 }
 
-// The answers that a leader of an earlier version kept are found too.
+// Responses stored by a leader of an earlier version are also found.
 func TestAnswersOfEarlierVersions(t *testing.T) {
 	a := newAttempts(t)
 	req := &apigatewayv1.CreateRestApiRequest{Name: new("once")}

@@ -8,8 +8,8 @@ import (
 	"github.com/posternhq/postern/controlplane/service"
 )
 
-// All pages together are the sorted list, whatever the order of the things is, and a page costs
-// one look at each.
+// The pages together form the sorted list, whatever the order of the input, and a page visits each item
+// once.
 func TestPage(t *testing.T) {
 	const all = 1000
 	for name, place := range map[string]func(i int) int{

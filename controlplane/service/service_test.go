@@ -59,8 +59,7 @@ func addOne(v *state.View) *statev1.Txn {
 
 func add(v *state.View) (*statev1.Txn, error) { return addOne(v), nil }
 
-// Writers of one root record queue: none is refused, and each builds on the commit
-// before it.
+// Writers of the same root record are queued. No writer is refused, and each builds on the previous commit.
 func TestWritersOfOneRootQueue(t *testing.T) {
 	c := servicetest.NewCluster()
 	var proposals atomic.Int64
@@ -98,8 +97,8 @@ func (c *counted) ReadView(ctx context.Context) (*state.View, error) {
 	return c.Cluster.ReadView(ctx)
 }
 
-// A writer that would wait too long for its turn is refused at once, without a question
-// to other nodes, and told when to come back. Writers of other resources are not.
+// A writer that would wait too long for its turn is refused immediately, without contacting other nodes,
+// and is told when to retry. Writers of other resources are not refused.
 func TestWritersBeyondPatienceAreRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &counted{Cluster: servicetest.NewCluster()}
@@ -265,8 +264,8 @@ var errNoLeader = errors.New("no leader")
 
 func (leaderless) ReadView(context.Context) (*state.View, error) { return nil, errNoLeader }
 
-// A node that restarts without the others has applied nothing yet. Its empty state is
-// no answer, not even a stale one.
+// A node that restarts without the other nodes has applied nothing yet. It must not serve its empty state,
+// even to a stale read.
 func TestStaleViewOfANodeThatKnowsNothing(t *testing.T) {
 	c := servicetest.NewCluster()
 	cfg := service.Config{Cluster: leaderless{c}}.WithDefaults()

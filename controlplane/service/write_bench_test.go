@@ -18,16 +18,15 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// deciding is a cluster that commits nothing, so that a benchmark sees only what it costs
-// to decide.
+// deciding is a cluster that commits nothing, so that a benchmark measures only the cost of deciding.
 type deciding struct{ *servicetest.Cluster }
 
 func (c deciding) Propose(context.Context, *statev1.Txn) (state.Result, error) {
 	return state.Result{Index: c.StaleView().Index() + 1}, nil
 }
 
-// BenchmarkDecide measures what the leader does for a write that another node forwards,
-// without the log: the checks, the decision, the audit event and the kept answer.
+// BenchmarkDecide measures the leader's work for a forwarded write, excluding the log: the checks, the
+// decision, the audit event and the stored response.
 func BenchmarkDecide(b *testing.B) {
 	cluster := servicetest.NewCluster()
 	cfg := service.Config{Cluster: cluster, Keyring: servicetest.Keyring(b)}

@@ -116,7 +116,7 @@ func (f *feed) apply(puts []*statev1.Record, deletes ...*statev1.Key) {
 	f.store.Apply(f.index, []*statev1.Txn{{Puts: puts, Deletes: deletes}})
 }
 
-// update follows the store and returns the names that changed, removals with a minus.
+// update catches up with the store and returns the names that changed. Removed names have a minus sign.
 func (f *feed) update() string {
 	changed, removed, full := f.builder.Update(f.store.View())
 	if full {
@@ -164,7 +164,8 @@ func TestStagesFollowTheirDeployments(t *testing.T) {
 	f.step("api/a", puts(restAPI("a", "PRIVATE")))
 	f.step("", puts(stage("a", "prod", "d1", nil))) // its deployment does not exist
 	f.step("api/a/stage/prod", puts(deployment("a", "d1", denyAll)))
-	f.step("", puts(restAPI("a", "PRIVATE"), deployment("a", "d2", denyAll))) // not pointed at
+	// No stage points to this deployment.
+	f.step("", puts(restAPI("a", "PRIVATE"), deployment("a", "d2", denyAll)))
 	f.step("api/a/stage/prod", puts(restAPI("a", "PRIVATE"), stage("a", "prod", "d2", func(s *apigatewayv1.Stage) {
 		s.Variables = &awsv1.StringMap{Entries: map[string]string{"v": "1"}}
 	})))
@@ -178,7 +179,7 @@ func TestStagesFollowTheirDeployments(t *testing.T) {
 			{ResourceId: "r2", Path: "/pets", HttpMethod: "POST", Method: method},
 		},
 	})
-	// The endpoint type needs no deployment.
+	// A change of the endpoint type takes effect without a deployment.
 	f.step("api/a", puts(restAPI("a", "REGIONAL")))
 	// A canary is offered only if both deployments exist.
 	canary := func(s *apigatewayv1.Stage) {
@@ -225,7 +226,7 @@ func TestEndpointsFollowTheirNetwork(t *testing.T) {
 	f.step("sg/sg-1 sg/sg-2", puts(eni("vpc-1", "eni-c", "10.7.0.9", "sg-1")))
 	// The rules of a group apply to its endpoints.
 	f.step("vpce/vpce-1", puts(group("vpc-1", "sg-1", rule("6", 443, 443, "0.0.0.0/0"))))
-	// So do the entries of a prefix list, once it exists.
+	// The entries of a prefix list also apply, once the list exists.
 	fromList := rule("6", 443, 443, "")
 	fromList.CidrIpv4, fromList.PrefixListId = nil, new("pl-1")
 	f.step("vpce/vpce-1", puts(group("vpc-1", "sg-1", fromList)))
@@ -243,7 +244,7 @@ func TestEndpointsFollowTheirNetwork(t *testing.T) {
 	// Another address, another octet.
 	f.step("settings vpce/vpce-1", puts(eni("vpc-1", "eni-1", "10.7.1.6")))
 	f.step("vpc/vpc-1 vpce/vpce-1", puts(vpc("vpc-1", "10.7.0.0/16", 9)))
-	// Without a resource that it refers to, the endpoint is withdrawn.
+	// The endpoint is withdrawn if a resource that it refers to is missing.
 	f.step("settings -vpce/vpce-1", nil, key(statev1.Type_TYPE_NETWORK_INTERFACE, "vpc-1/eni-1"))
 	f.step("settings vpce/vpce-1", puts(eni("vpc-1", "eni-1", "10.7.1.6")))
 	f.step("-sg/sg-1 -vpce/vpce-1", nil, key(statev1.Type_TYPE_SECURITY_GROUP, "vpc-1/sg-1"))

@@ -35,7 +35,7 @@ var testKeyring = sync.OnceValue(func() *pki.Keyring {
 	return k
 })
 
-// day is the current day in these tests, noon the time on it.
+// day is the current day in these tests, and noon is the current time on that day.
 const (
 	day  = int64(20_000)
 	noon = day*daySeconds + daySeconds/2
@@ -131,11 +131,11 @@ func TestCallersFollow(t *testing.T) {
 	// The keys of a user contain the user's name.
 	f.step("key/AKIA2 principal/AIDA1 -key/AKIA1", puts(userRecord("rob", "AIDA1", nil), keyRecord("AKIA2", "rob", nil)), named(statev1.Type_TYPE_USER, "bob"))
 	f.step("key/AKIA1", puts(keyRecord("AKIA1", "rob", nil)))
-	// A recreated role is a new one, and the old sessions are invalid.
+	// A recreated role is a different role, so the old sessions are invalid.
 	f.step("principal/AROA2 -key/ASIA1 -principal/AROA1", puts(roleRecord("dev", "AROA2", nil)))
 	f.step("-principal/AROA2", nil, named(statev1.Type_TYPE_ROLE, "dev"))
 
-	// Regions and days touch all keys.
+	// A change of the regions or the day affects all keys.
 	west := proto.CloneOf(restAPI("b", "PRIVATE"))
 	west.Key.Region = "eu-west-1"
 	f.step("api/b key/AKIA0 key/AKIA1 key/AKIA2", puts(west))

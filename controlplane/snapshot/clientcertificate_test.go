@@ -12,7 +12,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// A stage, and its canary, come with the certificate and the key that backends get.
+// A stage and its canary include the client certificate and key for calls to backends.
 func TestStagesHaveTheirClientCertificates(t *testing.T) {
 	f := newFeed(t)
 	f.builder = NewBuilder(Config{Keyring: testKeyring()})

@@ -35,9 +35,10 @@ func TestPermissionsOfFunctions(t *testing.T) {
 	}
 	put(own(statev1.Type_TYPE_REST_API, "a1"), &apigatewayv1.RestApi{})
 	for _, c := range []struct {
-		name                    string
-		called                  string // defaults to function
-		principal, condition    string // of the function's permission
+		name   string
+		called string // defaults to function
+		// principal and condition belong to the function's permission.
+		principal, condition    string
 		credentials, rolePolicy string
 		allowed                 bool
 	}{

@@ -11,8 +11,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// A client reaches the endpoint of a peered VPC as soon as both VPCs have the routes, and
-// no longer than the connection lasts.
+// A client can reach the endpoint of a peered VPC as soon as both VPCs have the routes, and only while the
+// peering connection exists.
 func TestClientsOfPeeredVPCsAreRouted(t *testing.T) {
 	in := func(r *statev1.Record, vpc string) *statev1.Record {
 		r.GetNetworkInterface().VpcId, r.GetNetworkInterface().SubnetId = &vpc, proto.String("subnet-"+vpc)
@@ -51,7 +51,7 @@ func TestClientsOfPeeredVPCsAreRouted(t *testing.T) {
 	want.RoutedClients = []*edgev1.Client{{Address: "10.1.0.4", BindAddress: "127.1.0.4", Reaches: []string{"10.2.0.4"}}}
 	expect(f, "vpc/vpc-2", &edgev1.Vpc{}, want)
 
-	// The route that the client's VPC loses counts for the endpoint's VPC.
+	// Removing a route from the client's VPC updates the endpoint's VPC.
 	f.step("vpc/vpc-2", withTable("vpc-1", "10.1.0.0/16", 1, "10.9.0.0/16"))
 	f.step("vpc/vpc-2", withTable("vpc-1", "10.1.0.0/16", 1, "10.2.0.4/32"))
 	f.step("vpc/vpc-2", nil, connection.GetKey())
@@ -59,7 +59,7 @@ func TestClientsOfPeeredVPCsAreRouted(t *testing.T) {
 	expect(f, "vpc/vpc-2", &edgev1.Vpc{}, want)
 }
 
-// A rule for a group of a peered VPC admits the group's members, as they come and go.
+// A rule that refers to a group in a peered VPC admits the group's current members.
 func TestGroupOfPeeredVPC(t *testing.T) {
 	r := rule("tcp", 443, 443, "sg-clients")
 	r.ReferencedGroupInfo.UserId, r.ReferencedGroupInfo.VpcId = proto.String(account), proto.String("vpc-1")

@@ -68,7 +68,7 @@ func TestAuditWindow(t *testing.T) {
 	}
 }
 
-// One entry can bring more events than are kept, before or after a wipe.
+// A single entry can contain more events than are kept, before or after a wipe.
 func TestAuditWindowOfOneEntry(t *testing.T) {
 	for _, wipe := range []bool{false, true} {
 		s := state.New()

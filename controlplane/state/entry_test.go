@@ -22,7 +22,7 @@ func encoded(t testing.TB, txns ...*statev1.Txn) []byte {
 	return data
 }
 
-// Entries have the same effect whether somebody has decoded them before or not.
+// An entry has the same effect whether or not it was decoded beforehand.
 func TestApplyEntry(t *testing.T) {
 	txns := []*statev1.Txn{
 		{Puts: []*statev1.Record{put(apiKey("a"))}, Audit: &statev1.AuditEvent{Operation: "make a"}},
@@ -50,7 +50,7 @@ func TestApplyEntry(t *testing.T) {
 	}
 }
 
-// Entries are refused when they arrive, not when somebody reads what stays encoded.
+// An invalid entry is rejected on arrival, not later when its encoded records are read.
 func FuzzDecodeEntry(f *testing.F) {
 	whole := &statev1.Txn{
 		Guards: []*statev1.Guard{guard(apiKey("a"), 0)}, Puts: []*statev1.Record{put(apiKey("b"))},
@@ -59,7 +59,7 @@ func FuzzDecodeEntry(f *testing.F) {
 	}
 	f.Add(encoded(f, whole, &statev1.Txn{}, whole))
 	f.Add(encoded(f, &statev1.Txn{Puts: []*statev1.Record{put(state.Key{Type: statev1.Type_TYPE_STAGE, ID: "a\x00"})}}))
-	// Fields of newer versions, and a message in two parts.
+	// Add seeds with fields from newer versions, and with a message in two parts.
 	newer := protowire.AppendVarint(protowire.AppendTag(nil, 99, protowire.VarintType), 1)
 	txn := encoded(f, whole)[2:]
 	txn = append(append(append([]byte{}, txn...), newer...), txn...)

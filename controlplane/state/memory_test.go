@@ -20,7 +20,7 @@ func heap() uint64 {
 	return m.HeapAlloc
 }
 
-// What remains of an entry doesn't keep all of it in memory.
+// The records that remain from an entry do not keep the whole entry in memory.
 func TestEntriesAreReleased(t *testing.T) {
 	s := state.New()
 	before := heap()
@@ -43,8 +43,8 @@ func TestEntriesAreReleased(t *testing.T) {
 	runtime.KeepAlive(s)
 }
 
-// Large records that were read take no more memory than before, whether they come from the log or
-// from a raft snapshot.
+// Reading large records does not increase their memory use, whether they come from the log or from a raft
+// snapshot.
 func TestReadRecordsAreReleased(t *testing.T) {
 	d := &statev1.Deployment{}
 	for i := range 300 {

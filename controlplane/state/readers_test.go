@@ -9,7 +9,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Views share their tables with the entry that is being applied, whose writes they never see.
+// Views share their tables with the entry that is being applied, but never see that entry's writes.
 func TestReadersDuringApply(t *testing.T) {
 	s := state.New()
 	done := make(chan struct{})

@@ -79,7 +79,7 @@ func TestSealedRecordsStaySealed(t *testing.T) {
 		t.Error("a raft snapshot would contain the secret")
 	}
 
-	// A tool without the key finds the content of functions, and passes all records on.
+	// A tool without the key can find the content of functions and pass on all records.
 	tool, restored := state.New(), state.NewWithKeyring(keys)
 	if err := copyInto(tool, node.View()); err != nil {
 		t.Fatal(err)
@@ -128,7 +128,7 @@ func TestResealingChangesNothingForReaders(t *testing.T) {
 	}
 }
 
-// Seal copies the fields of a transaction one by one, so it must learn of a new one.
+// Seal copies the fields of a transaction one by one, so it must be updated when a field is added.
 func TestSealKeepsAllFields(t *testing.T) {
 	txn := &statev1.Txn{
 		Guards:    []*statev1.Guard{guard(apiKey("a"), 1)},

@@ -368,7 +368,7 @@ func TestSettings(t *testing.T) {
 	}
 }
 
-// stream returns all records of a store, as a raft snapshot has them.
+// stream returns all records of a store in the form that a raft snapshot contains.
 func stream(s *state.Store) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		for r := range s.View().Encoded() {

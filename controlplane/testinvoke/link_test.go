@@ -11,7 +11,7 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// A test invocation goes through a VPC link as the calls of an edge do.
+// A test invocation goes through a VPC link just as an edge's calls do.
 func TestMethodWithLink(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, "hello from "+r.Host) }))
 	defer server.Close()

@@ -82,8 +82,8 @@ func TestServersHaveNamesAndAddresses(t *testing.T) {
 	}
 }
 
-// TestZones checks that a name goes into the zone that answers for it, and that a zone of
-// its own hides no other name.
+// TestZones checks that a name is added to the zone that answers for it, and that a zone created for the
+// name hides no other name.
 func TestZones(t *testing.T) {
 	l := newLab(t)
 	dns := route53.New(l.Config)
@@ -114,7 +114,7 @@ func TestZones(t *testing.T) {
 	if got := l.records("db.shop.example."); !slices.Equal(got, []string{"10.7.1.99"}) {
 		t.Errorf("the record of something else = %v", got)
 	}
-	// A zone of the user stays without servers.
+	// A user's zone remains after its servers are gone.
 	l.Now = l.Now.Add(life)
 	servicetest.Must(t, 0, l.Expire(context.Background(), true))
 	if got, err := dns.ListHostedZones(l.Ctx(), &route53v1.ListHostedZonesRequest{}); err != nil || len(got.GetHostedZones()) != 1 || got.GetHostedZones()[0].GetResourceRecordSetCount() != 3 {
@@ -122,7 +122,7 @@ func TestZones(t *testing.T) {
 	}
 }
 
-// TestZonesOfLostVPCs checks that the zones of servers don't outlive their VPCs for ever.
+// TestZonesOfLostVPCs checks that the zones of servers are eventually removed after their VPCs are gone.
 func TestZonesOfLostVPCs(t *testing.T) {
 	l := newLab(t)
 	for range 3 {
@@ -171,8 +171,8 @@ func TestRefusedServers(t *testing.T) {
 	}
 }
 
-// TestExpire checks that a server lives as long as it is kept, and that a new leader
-// gives all of them time to call.
+// TestExpire checks that a server exists as long as it is kept alive, and that a new leader gives all
+// servers time to call in.
 func TestExpire(t *testing.T) {
 	l := newLab(t)
 	server := l.keep(&adminv1.KeepServerRequest{Name: "orders"}).GetServer()
@@ -199,7 +199,8 @@ func TestExpire(t *testing.T) {
 	}
 }
 
-// TestExpireOthers checks that a server that can't be removed does not keep the others.
+// TestExpireOthers checks that a server that cannot be removed does not prevent the removal of other
+// servers.
 func TestExpireOthers(t *testing.T) {
 	l := newLab(t)
 	key := serverKey(service.CallerOf(l.Ctx()), l.vpc, "eni-0")

@@ -25,8 +25,7 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// gRPC clients can't choose their identity: only the node tells the services who
-// the caller is.
+// gRPC clients cannot choose their identity: only the node tells the services who the caller is.
 func TestClientsDoNotNameThemselves(t *testing.T) {
 	forged := envelope.Trusted
 	md := metadata.Pairs(envelope.Account, "111122223333")
@@ -54,7 +53,7 @@ func TestClientsDoNotNameThemselves(t *testing.T) {
 			t.Errorf("account %q", got)
 		}
 	}
-	// Nor is an empty name one: the services take it for the default, too.
+	// An empty region name also counts as no region: the services treat it as the default region.
 	md = metadata.Pairs(envelope.Region, "eu-west-1", envelope.Region, "")
 	if got := envelope.Get(origin(metadata.NewIncomingContext(t.Context(), md)), envelope.Region); got != envelope.DefaultRegion {
 		t.Errorf("region %q", got)
@@ -82,7 +81,8 @@ func (w *world) with(role pki.Role, id string) context.Context {
 	return peer.NewContext(w.t.Context(), &peer.Peer{AuthInfo: credentials.TLSInfo{State: state}})
 }
 
-// What the processes of a cluster may call by their certificates, and nobody without one.
+// TestCertificates checks the calls that a cluster's processes may make with their certificates, and that
+// callers without a certificate may not make.
 func TestCertificates(t *testing.T) {
 	w := newWorld(t)
 	w.put(&statev1.Record{

@@ -11,7 +11,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Tags are found for every type of resource that can have some, and for no other.
+// Tags are found for every resource type that supports tags, and for no other type.
 func TestEC2Tags(t *testing.T) {
 	w := newWorld(t)
 	put := func(kind statev1.Type, id string, r *statev1.Record) {
@@ -51,7 +51,7 @@ func TestEC2Tags(t *testing.T) {
 	}
 }
 
-// Whoever may not change a resource may not do it by the names of its associations either.
+// A caller who may not change a resource cannot change it through the IDs of its associations either.
 func TestEC2ResourcesByAssociation(t *testing.T) {
 	w := newWorld(t)
 	put := func(kind statev1.Type, id string, r *statev1.Record) {

@@ -171,7 +171,9 @@ func TestAuthenticate(t *testing.T) {
 		request *http.Request
 		body    string
 		service string
-		codes   [4]string // REST-JSON, EC2, query, REST-XML; empty: it is accepted
+		// codes holds the error codes for REST-JSON, EC2, query and REST-XML. It is empty if the request is
+		// accepted.
+		codes [4]string
 	}{
 		{"signed", good, "body", "apigateway", [4]string{}},
 		{"whatever service", good, "body", "", [4]string{}},
@@ -212,7 +214,7 @@ func TestAuthenticate(t *testing.T) {
 	}
 }
 
-// imported has methods of two authorization types, and an authorizer.
+// imported is an API definition with methods of two authorization types and an authorizer.
 const imported = `openapi: 3.0.1
 info: {title: Shop}
 paths: {/: {get: {responses: {200: {}}}, post: {security: [{signed: []}], responses: {200: {}}}}}

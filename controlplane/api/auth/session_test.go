@@ -78,7 +78,8 @@ func TestSessions(t *testing.T) {
 	want("deactivated", "AKIADEV", false)
 }
 
-// Without a leader, sessions go on by what the node knows, and none seems to be signed out.
+// Without a leader, sessions are checked against the node's local state, and no session appears to be
+// signed out.
 func TestSessionsWithoutLeader(t *testing.T) {
 	w := newWorld(t)
 	w.user()

@@ -15,9 +15,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// A call that asks for a stale answer is authenticated by what the node has, also
-// without a leader. A key that was revoked since can read what the node still has. It
-// can neither write, nor read a version from after its revocation.
+// A call that asks for a stale response is authenticated against the node's local state, even without a
+// leader. A key that has since been revoked can still read that state. The key can neither write nor read a
+// version from after its revocation.
 func TestStaleCalls(t *testing.T) {
 	w := newWorld(t)
 	w.user(statement("Allow", "ec2:*", "*", ""))

@@ -18,7 +18,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// A Deny on a resource holds for every way in which a request can name the resource.
+// A Deny on a resource applies however a request names the resource.
 func TestDenyHoldsForEveryName(t *testing.T) {
 	const (
 		here     = ":eu-west-1:" + account + ":"
@@ -101,7 +101,7 @@ func TestDenyHoldsForEveryName(t *testing.T) {
 		}
 	}
 
-	// A Deny on all other resources does not name the synonyms of the one that it leaves.
+	// A Deny on all other resources does not match the synonyms of the excluded resource.
 	others := `{"Statement":{"Effect":"Deny","Action":"*","NotResource":"arn:aws:s3:::b/*"}}`
 	if got := w.refusal(&s3v1.GetObjectRequest{Bucket: "b", Key: "k"}, everything, others); got != "" {
 		t.Errorf("NotResource refuses the resource that it lists: %s", got)

@@ -25,7 +25,7 @@ import (
 	route53v1 "github.com/posternhq/postern/proto/postern/route53/v1"
 )
 
-// services is a connection that records the call and returns a given answer.
+// services is a connection that records the call and returns a fixed response.
 type services struct {
 	method  string
 	request proto.Message
@@ -292,7 +292,7 @@ func TestOtherHandlers(t *testing.T) {
 	}
 }
 
-// A person who opens the address of the API in a browser gets to the console, and nobody else does.
+// A browser that opens the API's address is redirected to the console. Other clients are not.
 func TestBrowsersAreSentToTheConsole(t *testing.T) {
 	url := front(t, &services{}, func(c *Config) {
 		c.Console = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "pages") })
@@ -347,7 +347,8 @@ func TestGRPCOnTheSameListener(t *testing.T) {
 	}
 }
 
-// Whoever refuses a request without its body: a client of HTTP/2 has sent all when the answer ends.
+// Whichever handler rejects a request without reading its body, an HTTP/2 client has sent the whole request
+// by the time the response ends.
 func TestNoAnswerEndsBeforeTheRequest(t *testing.T) {
 	g, err := New(Config{Conn: &services{}, Extra: map[string]http.Handler{"/closes": http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_ = r.Body.Close()
@@ -429,8 +430,8 @@ func TestRoute53(t *testing.T) {
 	}
 }
 
-// The id in a tags request may contain encoded slashes. The service refuses such an
-// id by name, so it must get it.
+// The ID in a tags request may contain encoded slashes. The service names such an ID when it rejects it, so
+// the ID must reach the service.
 func TestRoute53Tags(t *testing.T) {
 	conn := &services{answer: &route53v1.ListTagsForResourceResponse{}}
 	url := front(t, conn) + "/2013-04-01/tags/hostedzone"
@@ -460,8 +461,8 @@ func TestRoute53Tags(t *testing.T) {
 	}
 }
 
-// If the name of another site resolves to loopback, the browser takes this listener
-// for that site. Only the Host header tells.
+// If another site's name resolves to loopback, the browser treats this listener as that site. Only the Host
+// header reveals the difference.
 func TestRebindingIsRefused(t *testing.T) {
 	conn := &services{}
 	url := front(t, conn, func(c *Config) { c.Console = http.NotFoundHandler() })

@@ -23,7 +23,7 @@ func TestServedOperationsAreAWSs(t *testing.T) {
 	}
 }
 
-// Every operation that AWS has and Postern lacks is answered in its service's protocol.
+// Every AWS operation that Postern lacks gets a response in its service's protocol.
 func TestLackingOperationsAreNamed(t *testing.T) {
 	g, err := New(Config{Conn: &services{}})
 	if err != nil {

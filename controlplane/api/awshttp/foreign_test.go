@@ -14,7 +14,7 @@ import (
 	ssmv1 "github.com/posternhq/postern/proto/postern/ssm/v1"
 )
 
-// forwardTo returns a Forwarder to a server that tells which host and path it got.
+// forwardTo returns a Forwarder to a server that reports the host and path that it received.
 func forwardTo(t *testing.T, target string) *forward.Forwarder {
 	t.Helper()
 	var all forward.Targets
@@ -75,7 +75,7 @@ func TestForeignRequestsArePassedOn(t *testing.T) {
 	}
 }
 
-// Postern serves what tools need to deploy, unless the user has a server that gets it.
+// Postern serves the services that deployment tools need, unless the user forwards them to another server.
 func TestServicesForDeployments(t *testing.T) {
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "elsewhere") }))
 	defer target.Close()
@@ -103,7 +103,7 @@ func TestServicesForDeployments(t *testing.T) {
 	}
 }
 
-// A web page of another site can't reach the target through its user's browser.
+// A web page on another site cannot reach the target through the user's browser.
 func TestWebPagesAreNotPassedOn(t *testing.T) {
 	g, err := New(Config{Conn: &services{}, Forward: forwardTo(t, "http://127.0.0.1:1")})
 	if err != nil {
@@ -117,7 +117,7 @@ func TestWebPagesAreNotPassedOn(t *testing.T) {
 	}
 }
 
-// A target that does not answer is named, in the protocol of the service.
+// If a target does not respond, the error names the target and uses the service's protocol.
 func TestMissingTargetIsNamed(t *testing.T) {
 	gone := httptest.NewServer(nil)
 	gone.Close()
@@ -139,8 +139,8 @@ func TestMissingTargetIsNamed(t *testing.T) {
 	}
 }
 
-// A server for a service of Postern's own gets no requests, which the log says. Version 2 of
-// API Gateway has the signing name of version 1.
+// A target for a service that Postern implements receives no requests, and the log reports this. API
+// Gateway version 2 has the same signing name as version 1.
 func TestUnusedTargetIsLogged(t *testing.T) {
 	var log bytes.Buffer
 	others := forwardTo(t, "http://127.0.0.1:1,ec2=http://127.0.0.1:1,s3=http://127.0.0.1:1,apigateway=http://127.0.0.1:1")
@@ -152,8 +152,8 @@ func TestUnusedTargetIsLogged(t *testing.T) {
 	}
 }
 
-// The server that has functions learns of the roles that Postern makes, not of users, nor of
-// roles that couldn't be made.
+// The server that hosts functions is told about the roles that Postern creates, but not about users or
+// about roles whose creation failed.
 func TestRolesAreRepeated(t *testing.T) {
 	var told []string
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -10,9 +10,9 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// TestRequestMembersAreKnown fails for a member that AWS's requests have and ours lack. A client
-// that sends it would get a success, and never learn that it was dropped. The services that are
-// missing here answer UnknownParameter.
+// TestRequestMembersAreKnown fails for a member that AWS's requests have and Postern's requests lack. A
+// client that sent the member would get a successful response and never learn that the member was dropped.
+// The services that are not listed here return UnknownParameter.
 func TestRequestMembersAreKnown(t *testing.T) {
 	text, err := os.ReadFile("../../../internal/aws/awsmodel/requests.txt")
 	if err != nil {

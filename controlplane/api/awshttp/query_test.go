@@ -286,8 +286,7 @@ func FuzzIAMQuery(f *testing.F) {
 			if tree.read(msg, "") != nil {
 				continue
 			}
-			// The constraint check comes after reading. Both must withstand any
-			// request.
+			// The constraint check follows decoding. Both steps must withstand any request.
 			if err := constraint.Validate(method, msg.Interface()); err != nil && !utf8.ValidString(err.Error()) {
 				t.Fatalf("%s: %q", method, err)
 			}

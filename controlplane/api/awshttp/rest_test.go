@@ -145,7 +145,7 @@ func TestRESTRequests(t *testing.T) {
 	}
 }
 
-// The answer to GetExport is a file. Its form is asked for in a header.
+// The response to GetExport is a file. A request header selects its format.
 func TestRESTFiles(t *testing.T) {
 	conn := &services{answer: &apigatewayv1.ExportResponse{
 		ContentType: str("application/octet-stream"), ContentDisposition: str(`attachment; filename="oas30_1.yaml"`), Body: []byte("openapi: 3.0.1\n"),
@@ -376,8 +376,7 @@ func FuzzJSON(f *testing.F) {
 			if readJSON(data, msg) != nil {
 				continue
 			}
-			// A message that was read can be marshalled and written, and reads as
-			// the same again.
+			// A decoded message can be marshaled and encoded, and decodes to the same message again.
 			if _, err := proto.Marshal(msg.Interface()); err != nil {
 				t.Fatalf("%T: %v", m, err)
 			}

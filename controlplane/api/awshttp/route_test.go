@@ -19,7 +19,7 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// What clients get for request lines that they send seldom, or by mistake.
+// TestRESTEdges checks the responses to request lines that clients send rarely or by mistake.
 func TestRESTEdges(t *testing.T) {
 	conn := &services{}
 	url := front(t, conn)
@@ -27,7 +27,7 @@ func TestRESTEdges(t *testing.T) {
 		method, target string
 		want           string // the RPC and its request, or the status and a part of the error
 	}{
-		// Ids are decoded once, and have no slash.
+		// IDs are decoded once and cannot contain a slash.
 		{"GET", "/restapis/a%20b", `GetRestApi rest_api_id:"a b"`},
 		{"GET", "/restapis/a+b", `GetRestApi rest_api_id:"a+b"`},
 		{"GET", "/restapis/%C3%A9", `GetRestApi rest_api_id:"é"`},
@@ -50,14 +50,14 @@ func TestRESTEdges(t *testing.T) {
 		{"PATCH", "/restapis", "403 Unable to determine"},
 		{"OPTIONS", "/restapis/abc", "403 Unable to determine"},
 		{"PUT", "/2013-04-01/hostedzone", "404 UnknownOperationException"},
-		// The query selects an operation only where AWS has two for a request line.
+		// The query selects an operation only where AWS has two operations for one request line.
 		{"POST", "/restapis?mode=import", "ImportRestApi"},
 		{"POST", "/restapis?mode=other", "CreateRestApi"},
 		{"POST", "/restapis?mode=", "CreateRestApi"},
 		{"POST", "/restapis?mode", "CreateRestApi"},
 		{"GET", "/restapis?mode=import", "GetRestApis"},
 		{"PUT", "/restapis/abc?mode=import", `PutRestApi rest_api_id:"abc" mode:"import"`},
-		// Lists repeat their parameter. Anything else may not.
+		// Only list parameters may be repeated.
 		{"DELETE", "/tags/a?tagKeys=1&tagKeys=2", `UntagResource resource_arn:"a" tag_keys:"1" tag_keys:"2"`},
 		{"GET", "/restapis?limit=1&limit=2", "400 The parameter limit may only be specified once"},
 		{"GET", "/restapis?position=1&position=1", "400 The parameter position may only be specified once"},
@@ -91,8 +91,8 @@ func TestRESTEdges(t *testing.T) {
 	}
 }
 
-// describe returns a .proto file with a service that has one operation. Its request and answer have an
-// id.
+// describe returns a .proto file with a service that has one operation. The operation's request and
+// response have an ID.
 func describe(protocol *awsv1.Protocol, operation string, rule *annotations.HttpRule) (protoreflect.FileDescriptor, error) {
 	service, method := &descriptorpb.ServiceOptions{}, &descriptorpb.MethodOptions{}
 	proto.SetExtension(service, awsv1.E_Protocol, protocol)
@@ -116,8 +116,7 @@ func describe(protocol *awsv1.Protocol, operation string, rule *annotations.Http
 	return file, protoregistry.GlobalTypes.RegisterMessage(dynamicpb.NewMessageType(file.Messages().Get(0)))
 }
 
-// shared has services that share their signing names: the second version of API Gateway with the first,
-// and RDS with DocumentDB.
+// shared returns services that share a signing name: API Gateway versions 1 and 2, and RDS and DocumentDB.
 var shared = sync.OnceValues(func() (all []row, err error) {
 	rest := &awsv1.Protocol{Kind: awsv1.Protocol_KIND_REST_JSON, SigningName: "apigateway", Version: "2018-11-29"}
 	query := &awsv1.Protocol{Kind: awsv1.Protocol_KIND_QUERY, SigningName: "rds", Version: "2014-10-31"}
@@ -127,7 +126,7 @@ var shared = sync.OnceValues(func() (all []row, err error) {
 	return append(slices.Clip(rows), row{id: "apigatewayv2", file: v2, unknown: rows[0].unknown}, row{id: "rds", file: rds}, row{id: "docdb", file: docdb}), errors.Join(err1, err2, err3)
 })
 
-// Services with the same signing name are told apart by what a request asks for.
+// Services with the same signing name are distinguished by the content of the request.
 func TestSharedSigningName(t *testing.T) {
 	rows, err := shared()
 	if err != nil {

@@ -153,7 +153,7 @@ func FuzzXML(f *testing.F) {
 			if _, err := proto.Marshal(msg.Interface()); err != nil {
 				t.Fatalf("%T: %v", m, err)
 			}
-			// Written like an answer, the message reads as the same again.
+			// When encoded like a response, the message decodes to the same message again.
 			name := string(msg.Descriptor().Name())
 			var text bytes.Buffer
 			text.WriteString("<" + name + ">")

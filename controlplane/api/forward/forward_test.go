@@ -29,7 +29,8 @@ import (
 
 const secret = "a secret"
 
-// store is a small S3: it verifies signatures, and has its buckets in host names or paths.
+// store is a minimal S3 server. It verifies signatures and accepts bucket names in the host name or the
+// path.
 type store struct {
 	mu      sync.Mutex
 	objects map[string][]byte
@@ -68,8 +69,8 @@ func serve(t *testing.T, h http.Handler) string {
 	return server.URL
 }
 
-// forwarder returns a Forwarder to a target, and the URL at which it serves all requests
-// as those of one service.
+// forwarder returns a Forwarder to target, and a URL at which the Forwarder treats every request as a
+// request for the given service.
 func forwarder(t *testing.T, service, target string) (*Forwarder, string) {
 	t.Helper()
 	var all Targets
@@ -98,7 +99,7 @@ func call(t *testing.T, r *http.Request) (status int, body string) {
 	return answer.StatusCode, string(data)
 }
 
-// The target finds the signatures valid: neither Host, path nor query has changed.
+// Signatures are still valid at the target, because the Host header, the path and the query are unchanged.
 func TestRequestsArriveAsSigned(t *testing.T) {
 	s3 := &store{objects: map[string][]byte{}}
 	f, front := forwarder(t, "s3", serve(t, s3))
@@ -142,11 +143,11 @@ func TestRequestsArriveAsSigned(t *testing.T) {
 			t.Errorf("GET %s at %s: %d %q", c.path, c.host, status, text)
 		}
 	}
-	// A client can have the whole answer a moment before it is counted.
+	// A client can receive the whole response a moment before the request is counted.
 	poll.Until(t, "8 requests are counted", func() bool { return testutil.ToFloat64(f.requests.WithLabelValues("s3", "200")) == 8 })
 }
 
-// Each part of a body goes on before the next one comes, in both directions.
+// Each part of a body is forwarded before the next part arrives, in both directions.
 func TestNothingIsHeld(t *testing.T) {
 	const parts = "abc"
 	arrived, seen := make(chan byte), make(chan bool)
@@ -213,7 +214,7 @@ func (p pipes) Accept() (net.Conn, error) {
 func (pipes) Close() error   { return nil }
 func (pipes) Addr() net.Addr { return &net.TCPAddr{} }
 
-// An answer may take any time, as that of a long poll.
+// A response may take arbitrarily long, as in a long poll.
 func TestLongPoll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := pipes{conns: make(chan net.Conn, 1)}
@@ -249,7 +250,7 @@ func TestNoAnswer(t *testing.T) {
 	}
 }
 
-// A target that passes requests back is told, instead of asked for ever.
+// If a target forwards requests back, it gets an error instead of an endless loop of requests.
 func TestLoop(t *testing.T) {
 	var f *Forwarder
 	var answers []error
@@ -300,7 +301,7 @@ func TestTargets(t *testing.T) {
 	}
 }
 
-// What is accepted can't change what clients have signed, and is read again from its text.
+// An accepted target cannot change the signed parts of a request, and its string form can be parsed again.
 func FuzzTargets(f *testing.F) {
 	f.Add("http://127.0.0.1:5000")
 	f.Add("s3=https://[::1]:9000/,http://a")

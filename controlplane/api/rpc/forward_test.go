@@ -78,7 +78,7 @@ func TestStaleWriteIsForwarded(t *testing.T) {
 	}
 }
 
-// deaf is a leader that accepts calls and never answers.
+// deaf is a leader that accepts calls and never responds.
 type deaf struct {
 	grpc.ClientConnInterface
 	asked chan struct{}
@@ -100,8 +100,8 @@ func (c *changing) IsLeader() bool                     { return false }
 func (c *changing) Leader() (id, address string)       { return "n", c.address.Load().(string) }
 func (c *changing) LeadershipChanged() <-chan struct{} { return c.changed }
 
-// If a leader hangs, a write that was sent to it ends soon after another node takes
-// over. Its outcome is unknown, so it must not be retried.
+// If a leader hangs, a write that was sent to it fails soon after another node takes over. The write's
+// outcome is unknown, so it must not be retried.
 func TestForwardedWriteEndsWithTheLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leadership := &changing{changed: make(chan struct{})}
@@ -129,8 +129,7 @@ func TestForwardedWriteEndsWithTheLeadership(t *testing.T) {
 	})
 }
 
-// elected is a follower that takes a dead node for the leader until it leads
-// itself.
+// elected is a follower that believes a dead node to be the leader until it becomes the leader itself.
 type elected struct {
 	dead  string
 	asked atomic.Int32

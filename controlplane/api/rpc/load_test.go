@@ -10,8 +10,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// storm starts calls at a rate for some time, on a node that answers each after took. It
-// returns how many were refused, and the longest time to wait that they were told.
+// storm starts calls at a fixed rate for some time, on a node that needs the duration took for each call.
+// It returns the numbers of started and refused calls, and the longest delay that a refused call was asked
+// to wait.
 func storm(l *load, each, lasts, took time.Duration, err error) (started, refused int, longest time.Duration) {
 	for end := time.Now().Add(lasts); time.Now().Before(end); time.Sleep(each) {
 		started++
@@ -52,7 +53,7 @@ func TestLoad(t *testing.T) {
 				if refused > 0 && wait < time.Second {
 					t.Errorf("told to wait %v", wait)
 				}
-				// The next day, nothing of it is left.
+				// A day later, the overload has no remaining effect.
 				time.Sleep(24 * time.Hour)
 				if _, refused, _ := storm(&l, time.Millisecond, 2*time.Second, 300*time.Millisecond, nil); refused > 0 {
 					t.Errorf("%d calls refused after the load had ended", refused)

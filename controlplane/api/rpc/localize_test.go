@@ -11,7 +11,7 @@ import (
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 )
 
-// IAM keeps the ARNs of the partition "aws", and its clients see those of their own.
+// IAM stores ARNs in the partition "aws", and clients see the ARNs in their own partition.
 func TestARNsOfOtherPartitions(t *testing.T) {
 	for _, c := range []struct{ region, partition string }{{"us-east-1", "aws"}, {"cn-north-1", "aws-cn"}, {"us-gov-west-1", "aws-us-gov"}} {
 		ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs(envelope.Region, c.region))

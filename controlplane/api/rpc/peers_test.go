@@ -16,8 +16,8 @@ import (
 	"github.com/posternhq/postern/internal/channel"
 )
 
-// All users of a node's connection share it. None of them may close it: the others
-// could never reach the node again.
+// The connection to a node is shared. No user may close it, or the other users could never reach the node
+// again.
 func TestPeersConnectionIsNotTheUsersToClose(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -43,17 +43,16 @@ func TestPeersConnectionIsNotTheUsersToClose(t *testing.T) {
 	}
 }
 
-// proxyTest tells the test below, run in a process of its own, the address of the
-// proxy. net/http reads the proxy variables once a process.
+// proxyTest is the environment variable that passes the proxy's address to the test below, which runs in
+// its own process because net/http reads the proxy variables only once per process.
 const proxyTest = "POSTERN_TEST_PROXY"
 
-// Nodes, edges and DNS servers call nodes directly, also where HTTPS_PROXY is set for
-// other programs.
+// Nodes, edges and DNS servers call nodes directly, even if HTTPS_PROXY is set for other programs.
 func TestPeersUseNoProxy(t *testing.T) {
 	if os.Getenv(proxyTest) != "" {
 		peers := NewPeers(insecure.NewCredentials())
 		defer peers.Close()
-		// Variables don't apply to loopback, so the node has a name, which nobody can resolve.
+		// The proxy variables do not apply to loopback addresses, so the node gets an unresolvable name.
 		conn, err := peers.Conn("node.invalid:4781")
 		if err != nil {
 			t.Fatal(err)

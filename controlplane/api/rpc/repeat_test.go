@@ -16,8 +16,10 @@ import (
 // leader has handled the next one.
 type breaking struct {
 	grpc.ClientConnInterface
-	after   int
-	earlier bool // the leader is of a version that doesn't say that it applies writes once
+	after int
+	// earlier is true if the leader runs an older version, which does not announce that it applies each
+	// write only once.
+	earlier bool
 }
 
 func (b *breaking) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) error {
@@ -33,8 +35,8 @@ func (b *breaking) Invoke(ctx context.Context, method string, args, reply any, o
 	return err
 }
 
-// A node repeats a forwarded write whose answer was lost, but only to a leader that
-// applies it once. A leader of an older version does not.
+// A node retries a forwarded write whose response was lost, but only if the leader applies each write only
+// once. A leader of an older version does not.
 func TestForwardedWriteIsRepeated(t *testing.T) {
 	for _, c := range []struct {
 		name  string

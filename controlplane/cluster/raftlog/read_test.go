@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// copied returns a copy of testdata/log: 2.log with entries 8 to 14, and 3.log with those up to
-// 20 of term 1, of which 18 to 20 are replaced by 18 and 19 of term 2 in the last write.
+// copied returns a copy of testdata/log. 2.log contains entries 8 to 14, and 3.log contains the entries up
+// to 20 of term 1. The last write replaces entries 18 to 20 with entries 18 and 19 of term 2.
 func copied(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -20,7 +20,7 @@ func copied(t *testing.T) string {
 	return dir
 }
 
-// summary says what a log has.
+// summary describes the contents of a log.
 func summary(l *Log) string {
 	if len(l.Entries) == 0 {
 		return "nothing"
@@ -42,7 +42,7 @@ func TestRead(t *testing.T) {
 	if err != nil || summary(l) != whole {
 		t.Fatalf("%s, %v", summary(l), err)
 	}
-	// A process was killed while it began another file.
+	// Simulate a process that was killed while it created the next file.
 	if err := os.WriteFile(filepath.Join(dir, "4.log.tmp"), []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func TestRead(t *testing.T) {
 	}
 }
 
-// What a crash has left of an entry is ignored.
+// A partial entry left by a crash is ignored.
 func TestIncompleteWrite(t *testing.T) {
 	dir := copied(t)
 	name := filepath.Join(dir, "3.log")
@@ -68,7 +68,8 @@ func TestIncompleteWrite(t *testing.T) {
 	}
 }
 
-// A changed byte anywhere is found, and named with its file, or does no harm. So is what is missing.
+// A changed byte at any position is either harmless or reported with the name of its file. The same applies
+// to missing data.
 func TestDamage(t *testing.T) {
 	dir := copied(t)
 	found := 0

@@ -14,7 +14,7 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// A stack can do nothing that whoever deploys it can't, whichever node gets the call.
+// A stack has no more permissions than the caller who deploys it, whichever node receives the call.
 func TestStacksHaveTheRightsOfTheirCallers(t *testing.T) {
 	keys := make(chan aws.Credentials, 1)
 	c := startTrio(t, func(cfg *controlplane.Config) {
@@ -60,7 +60,7 @@ func TestStacksHaveTheRightsOfTheirCallers(t *testing.T) {
 	}
 }
 
-// A rollback needs no permission for the settings of what it has deleted.
+// A rollback needs no permissions for the settings of resources that it has deleted.
 func TestRollbackNeedsNoMoreRights(t *testing.T) {
 	c := startTrio(t, func(cfg *controlplane.Config) {
 		cfg.Auth, cfg.RootKey = controlplane.AuthSigV4, func(_, _, _ string) {}

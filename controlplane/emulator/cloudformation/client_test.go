@@ -41,7 +41,7 @@ func parameters(pairs ...string) (all []*cloudformationv1.Parameter) {
 	return all
 }
 
-// deploy creates or updates a stack, which must end with a status.
+// deploy creates or updates a stack and checks that the stack ends in the status want.
 func (s stacks) deploy(name, template, want string, pairs ...string) {
 	s.Helper()
 	ctx, capabilities := within(s.T, time.Minute), []string{"CAPABILITY_NAMED_IAM", "CAPABILITY_AUTO_EXPAND"}
@@ -57,7 +57,7 @@ func (s stacks) deploy(name, template, want string, pairs ...string) {
 	s.ends(name, want)
 }
 
-// refuses checks that an error has all of some words.
+// refuses checks that the error message contains all the given words.
 func (s stacks) refuses(err error, words ...string) {
 	s.Helper()
 	if err == nil || slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(err.Error(), word) }) {
@@ -77,7 +77,7 @@ func (s stacks) must(_ any, err error) {
 	}
 }
 
-// execute makes and executes a change set of the stack shop, and returns the id of that.
+// execute creates and executes a change set for the stack shop, and returns the change set's ID.
 func (s stacks) execute(req *cloudformationv1.CreateChangeSetRequest) string {
 	s.Helper()
 	req.StackName, req.ChangeSetName = new("shop"), new("next")
@@ -87,7 +87,7 @@ func (s stacks) execute(req *cloudformationv1.CreateChangeSetRequest) string {
 	return made.GetStackId()
 }
 
-// drifted returns the properties of a stack's resources that aren't what its template says.
+// drifted returns the properties of a stack's resources that differ from the template.
 func (s stacks) drifted(name string) string {
 	s.Helper()
 	s.must(s.DetectStackDrift(s.Context(), &cloudformationv1.DetectStackDriftRequest{StackName: &name}))
@@ -105,7 +105,7 @@ func (s stacks) drifted(name string) string {
 	return strings.Join(paths, " ")
 }
 
-// physical returns the id that a resource of a stack has.
+// physical returns the physical ID of a stack's resource.
 func (s stacks) physical(stack, id string) string {
 	s.Helper()
 	answer, err := s.DescribeStackResource(s.Context(), &cloudformationv1.DescribeStackResourceRequest{StackName: &stack, LogicalResourceId: &id})
@@ -113,7 +113,7 @@ func (s stacks) physical(stack, id string) string {
 	return answer.GetStackResourceDetail().GetPhysicalResourceId()
 }
 
-// ends waits until the operation of a stack has ended, with a status.
+// ends waits until a stack's operation has finished, and checks that the status is want.
 func (s stacks) ends(name, want string) {
 	s.Helper()
 	if got := stackStatus(s.T, s.conn, name); got != want {
@@ -121,7 +121,7 @@ func (s stacks) ends(name, want string) {
 	}
 }
 
-// reasons returns those of a stack's events, the newest first.
+// reasons returns the status reasons of a stack's events, newest first.
 func (s stacks) reasons(name string) (all string) {
 	answer, _ := s.DescribeStackEvents(within(s.T, time.Minute), &cloudformationv1.DescribeStackEventsRequest{StackName: &name})
 	for _, e := range answer.GetStackEvents() {
@@ -141,7 +141,7 @@ func (s stacks) describe(name string) *cloudformationv1.Stack {
 	return answer.GetStacks()[0]
 }
 
-// delete deletes a stack, which must then have a status.
+// delete deletes a stack and checks that the resulting status is want.
 func (s stacks) delete(name, want string) {
 	s.Helper()
 	id := s.describe(name).GetStackId()
@@ -152,14 +152,15 @@ func (s stacks) delete(name, want string) {
 }
 
 var (
-	// bookkeeping are the records that tell what has happened, and not what there is.
+	// bookkeeping matches the record types that describe history rather than existing resources.
 	bookkeeping = regexp.MustCompile(`^TYPE_(STACK.*|CHANGE_SET|TOKEN|AUDIT_EVENT|DNS_CHANGE|PARAMETER_VERSION|SIGNING_DAY|SEALING|SETTINGS|IAM_ACCOUNT|ACCOUNT|API_KEY_VALUE|DEPLOYMENT)$`)
-	// incidental are the fields that tell when something was made, how often it has changed, or what was drawn for it.
+	// incidental matches the fields that hold timestamps, change counters or randomly generated values.
 	incidental = regexp.MustCompile(`(?i)\.(\w*(index|date|time|timestamp|modified|modifiedMs|revisionId|versionId)|\w*[a-z](?-i:At)|serial|version|sealed\w*|nameServers|delegationSet|callerReference|roleId|macAddress|defaultVersion|box|functionUrl|dnsSuffix|lastVersion|versions\.number|privateIpAddress\w*|privateDnsName|dnsEntr\w+|model\.id|cacheNamespace|list\.state)\b`)
 	drawn      = regexp.MustCompile(`\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|-[0-9a-f]{17}\b|-Inner-[A-Z2-7]{12}\b|\b2001:db8:[0-9a-f:]+|\b(AROA|ANPA|AIPA|AIDA|AGPA)\w+`)
 )
 
-// made returns all that the services keep, a line for each value, with logical ids for physical ones.
+// made returns everything that the services store, one line per value, with physical IDs replaced by
+// logical IDs.
 func (s stacks) made() (lines []string) {
 	s.Helper()
 	v, err := s.store.ReadView(within(s.T, time.Minute))
@@ -174,7 +175,8 @@ func (s stacks) made() (lines []string) {
 		names = append(names, [2]string{one.GetState().GetPhysicalId(), "<" + one.GetLogicalId() + ">"}, [2]string{attributes.RootResourceID, "<Root>"},
 			[2]string{attributes.RegionalDomainName, "<Regional>"}, [2]string{attributes.DistributionDomainName, "<Distribution>"})
 	}
-	for r := range v.All(statev1.Type_TYPE_RESOURCE) { // those of a definition are no resources of a stack
+	// The API resources that come from a definition are not stack resources.
+	for r := range v.All(statev1.Type_TYPE_RESOURCE) {
 		names = append(names, [2]string{r.GetResource().GetId(), "<" + r.GetResource().GetPath() + ">"})
 	}
 	slices.SortStableFunc(names, func(a, b [2]string) int { return cmp.Compare(len(b[0]), len(a[0])) })
@@ -215,7 +217,7 @@ func (s stacks) made() (lines []string) {
 	return lines
 }
 
-// has checks that the services keep the same as at another time.
+// has checks that the services store the same data as want, an earlier result of made.
 func (s stacks) has(when string, want []string) {
 	s.Helper()
 	more := map[string]int{}
@@ -230,7 +232,7 @@ func (s stacks) has(when string, want []string) {
 	}
 }
 
-// put makes a bucket or an object.
+// put creates a bucket or an object.
 func (s stacks) put(path, content string) {
 	s.Helper()
 	if status, body := s.send(http.MethodPut, path, "s3", content); status != http.StatusOK {
@@ -252,11 +254,12 @@ func (s stacks) send(method, path, service, content string) (status int, body st
 		s.Fatal(err)
 	}
 	defer resp.Body.Close()
-	text, _ := io.ReadAll(resp.Body) // what is missing fails the comparison
+	// A read error can be ignored, because a truncated body fails the comparison.
+	text, _ := io.ReadAll(resp.Body)
 	return resp.StatusCode, string(text)
 }
 
-// failWithoutRollback makes an update that must fail, and stays so.
+// failWithoutRollback runs an update that must fail and is not rolled back.
 func (s stacks) failWithoutRollback(name, template string) {
 	s.Helper()
 	s.must(s.UpdateStack(s.Context(), &cloudformationv1.UpdateStackRequest{StackName: &name, TemplateBody: &template, DisableRollback: new(true), Capabilities: []string{"CAPABILITY_NAMED_IAM"}}))

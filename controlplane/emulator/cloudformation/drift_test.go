@@ -32,8 +32,8 @@ Resources:
   Handle: {Type: AWS::CloudFormation::WaitConditionHandle}
 `
 
-// Only what somebody has changed behind the back of a stack has drifted, in whatever form its service
-// stores the rest.
+// Only properties that were changed outside the stack count as drift, regardless of the form in which a
+// service stores the other properties.
 func TestDrift(t *testing.T) {
 	conn := startTrio(t, nil).nodes[0].Conn()
 	client, ctx, name := cloudformationv1.NewCloudFormationClient(conn), within(t, time.Minute), new("shop")
@@ -92,7 +92,7 @@ func TestDrift(t *testing.T) {
 	}
 }
 
-// An update that waits for a signal is cancelled, and leaves what there was before.
+// Canceling an update that waits for a signal restores the previous state.
 func TestCancelUpdate(t *testing.T) {
 	conn := startTrio(t, nil).nodes[0].Conn()
 	client, ctx, name := cloudformationv1.NewCloudFormationClient(conn), within(t, time.Minute), new("shop")
@@ -142,7 +142,7 @@ func TestCancelUpdate(t *testing.T) {
 	}
 }
 
-// An API that somebody has made by hand becomes that of a stack, and stays what it was if that fails.
+// A manually created API can be imported into a stack, and is unchanged if the import fails.
 func TestImport(t *testing.T) {
 	conn := startTrio(t, nil).nodes[0].Conn()
 	client, ctx, name := cloudformationv1.NewCloudFormationClient(conn), within(t, time.Minute), new("shop")

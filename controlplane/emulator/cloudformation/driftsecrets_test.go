@@ -9,7 +9,7 @@ import (
 	ssmv1 "github.com/posternhq/postern/proto/postern/ssm/v1"
 )
 
-// A drift must not reveal a NoEcho parameter, nor the value that has replaced it.
+// Drift detection must reveal neither a NoEcho parameter nor the value that replaced it.
 func TestDriftHidesSecrets(t *testing.T) {
 	const template = `
 Parameters:

@@ -19,8 +19,8 @@ import (
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 )
 
-// Functions of custom resources and wait conditions have no credentials: they answer a stack by a URL
-// that nobody else has, also where signatures are checked, until the operation has ended.
+// The functions behind custom resources and wait conditions have no credentials. They respond to a stack
+// through a secret URL, which works until the operation ends, even if signatures are checked.
 func TestStacksGetAnswers(t *testing.T) {
 	keys := make(chan aws.Credentials, 1)
 	node := startTrio(t, func(cfg *controlplane.Config) {
@@ -104,7 +104,7 @@ Outputs:
 	}
 }
 
-// An answer that AWS would not take fails its resource, and so does none.
+// A response that AWS would reject fails its resource, and so does a missing response.
 func TestCustomResourceAnswersAreChecked(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	function := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

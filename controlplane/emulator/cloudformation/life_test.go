@@ -22,7 +22,7 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// An export stays while another stack imports it, under whatever name, and no longer.
+// An export is protected exactly as long as another stack imports it, under any name.
 func TestStackExports(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	const template = `
@@ -54,8 +54,8 @@ Outputs:
 	s.delete("base", "DELETE_COMPLETE")
 }
 
-// What a failed update has made in a new VPC is gone before that is deleted. The deletion policies are
-// those of the template that holds.
+// The resources that a failed update created in a new VPC are deleted before the VPC. The deletion policies
+// come from the template that is in effect.
 func TestStackReplacementRollsBack(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	const template = `
@@ -77,7 +77,8 @@ Resources:
 	}
 }
 
-// What an update has replaced is deleted before what it was in, also if the new template doesn't have that.
+// A resource that an update replaced is deleted before the resource that contained it, even if the new
+// template no longer has that container.
 func TestStackCleansUpInOrder(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	const template = "Resources: {%s: {Type: AWS::EC2::VPC, Properties: {CidrBlock: 10.0.0.0/16}}, Group: {Type: AWS::EC2::SecurityGroup, Properties: {GroupDescription: ours, VpcId: !Ref %[1]s}}}"
@@ -95,7 +96,8 @@ func TestStackCleansUpInOrder(t *testing.T) {
 	}
 }
 
-// A rule for what leaves a group takes the place of the one that allows everything, also as a resource of its own.
+// An egress rule replaces a security group's allow-all rule, even if the egress rule is a separate
+// resource.
 func TestStackEgressRule(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	const (
@@ -116,7 +118,7 @@ func TestStackEgressRule(t *testing.T) {
 	}
 }
 
-// Attributes are those that a resource has after its update.
+// A resource's attributes reflect its state after an update.
 func TestStackAttributesFollowAnUpdate(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	const template = `
@@ -129,7 +131,7 @@ Resources: {It: {Type: AWS::ApiGateway::DomainName, Properties: {DomainName: it.
 	}
 }
 
-// A resource can't be there beside its replacement under one name.
+// A resource and its replacement cannot coexist under the same name.
 func TestStackKeepsANamedResource(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	const template = "Resources: {It: {Type: AWS::IAM::InstanceProfile, Properties: {InstanceProfileName: %s, Path: %s, Roles: []}}}"
@@ -140,7 +142,7 @@ func TestStackKeepsANamedResource(t *testing.T) {
 	s.deploy("shop", fmt.Sprintf(template, "two", "/a/"), "UPDATE_COMPLETE")
 }
 
-// A change set is executed once.
+// A change set can be executed only once.
 func TestChangeSetIsSpent(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	s.ends(s.execute(&cloudformationv1.CreateChangeSetRequest{ChangeSetType: new("CREATE"), TemplateBody: new("Resources:" + aParameter)}), "CREATE_COMPLETE")
@@ -148,9 +150,10 @@ func TestChangeSetIsSpent(t *testing.T) {
 	s.refuses(err, "cannot be executed in its current execution status of [EXECUTE_COMPLETE]")
 }
 
-// Nobody has to wait for a signal that never comes.
+// Deleting a stack does not have to wait for a signal that never arrives.
 func TestStackIsDeletedWhileItIsCreated(t *testing.T) {
-	t.Parallel() // the deletion first waits whether the creation ends
+	// Run in parallel, because the deletion first waits to see whether the creation finishes.
+	t.Parallel()
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	template := "Resources:" + anAPI + `
   Handle: {Type: AWS::CloudFormation::WaitConditionHandle, DependsOn: Root}
@@ -245,7 +248,7 @@ func TestVersionOfAnUnchangedFunction(t *testing.T) {
 	}
 }
 
-// Stacks whose operations have failed without a rollback go on, and leave nothing behind.
+// Stacks whose operations failed without a rollback can continue, and leave nothing behind.
 func TestStackWithoutRollback(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	const group = "Resources:\n  It: {Type: AWS::Logs::LogGroup, Properties: {LogGroupName: %s}}"
@@ -278,7 +281,7 @@ func TestTwoCreationsAtOnce(t *testing.T) {
 	}
 }
 
-// Drift is also that of properties which the description of a resource lacks, or has in another form.
+// Drift detection also covers properties that a resource's description omits or returns in another form.
 func TestStackDrift(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	const template = "Resources:" + aDeployment + `
@@ -323,7 +326,7 @@ func TestStackDrift(t *testing.T) {
 	drifted("")
 }
 
-// A setting that gets another logical id stays, and goes back in a rollback.
+// A setting survives a change of its logical ID, and a rollback restores it.
 func TestStackRenamesASetting(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	const response = "Resources:" + anAPI + "\n  %s: {Type: AWS::ApiGateway::GatewayResponse, Properties: {RestApiId: !Ref Api, ResponseType: DEFAULT_4XX, StatusCode: %d}}"
@@ -344,7 +347,8 @@ func TestStackRenamesASetting(t *testing.T) {
 	has("420")
 }
 
-// A stack can always be deleted: by force, it leaves what its service keeps.
+// A stack can always be deleted: a forced deletion leaves behind the resources that their service refuses
+// to delete.
 func TestStackIsDeletedByForce(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	s.deploy("shop", "Resources:"+aParameter+"  Bucket: {Type: AWS::S3::Bucket, Properties: {BucketName: full}}", "CREATE_COMPLETE")
@@ -372,7 +376,7 @@ func TestChangeSetSaysWhatFollowsAFailure(t *testing.T) {
 	}
 }
 
-// Neither change sets nor deleted stacks pile up. A change of metadata alone is one.
+// Neither change sets nor deleted stacks accumulate. A change to metadata alone counts as a change.
 func TestStackHistoryIsBounded(t *testing.T) {
 	c := startTrio(t, nil)
 	s := stacksOn(t, c.leader(t, c.nodes...))
@@ -407,7 +411,7 @@ func TestStackHistoryIsBounded(t *testing.T) {
 	}
 }
 
-// The first page has all events of an operation, and the pages have each one once.
+// The first page contains all events of an operation, and each event appears on exactly one page.
 func TestPagesOfStackEvents(t *testing.T) {
 	if testing.Short() {
 		t.Skip("thousands of events are not for -short")
@@ -430,7 +434,8 @@ func TestPagesOfStackEvents(t *testing.T) {
 	}
 }
 
-// Cloud Control API finds what the tools ask for, and replaces nothing behind the back of a stack.
+// The Cloud Control API finds the resources that tools ask for, and never replaces a resource without its
+// stack's knowledge.
 func TestCloudControl(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	s.deploy("shop", "Resources:"+anAPI+aFunction+"\n  Url: {Type: AWS::Lambda::Url, Properties: {TargetFunctionArn: !GetAtt Function.Arn, AuthType: NONE}}", "CREATE_COMPLETE")
@@ -455,7 +460,7 @@ func TestCloudControl(t *testing.T) {
 	}
 }
 
-// An inclusion may be a list, and may stand among other transforms.
+// An include may be a list, and may appear among other transforms.
 func TestStackIncludes(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	for _, put := range [][2]string{{"", ""}, {"/list", "[a, b]"}, {"/top", "Mappings: {M: {k: {v: c}}}"}} {
@@ -470,14 +475,15 @@ Resources:`+aParameter, "CREATE_COMPLETE")
 	}
 }
 
-// An operation that can't be written down ends: no leader could do better.
+// An operation that is too large to store is ended, because no other leader could store it either.
 func TestStackThatIsTooLargeToKeep(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	template := "Resources:" + aVPC + "\nMappings: {A: {B: {C: " + strings.Repeat("x", 1000) + "}}}\nOutputs:"
 	for i := range 100 {
 		template += fmt.Sprintf("\n  O%d: {Value: !Sub ['%s', {a: !FindInMap [A, B, C]}]}", i, strings.Repeat("${a}", 160))
 	}
-	// The outputs stay below the limit on expansion. Together with the template, they exceed that on a write.
+	// The outputs stay below the expansion limit, but together with the template they exceed the size limit
+	// of a write.
 	template += "\n# " + strings.Repeat("x", 900_000)
 	s.execute(&cloudformationv1.CreateChangeSetRequest{ChangeSetType: new("CREATE"), Template: &template})
 	if s.ends("shop", "CREATE_FAILED"); !strings.Contains(s.reasons("shop"), "too large") {

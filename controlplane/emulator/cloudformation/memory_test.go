@@ -133,7 +133,7 @@ func (s *lossyStore) Propose(ctx context.Context, txn *statev1.Txn) (state.Resul
 	return state.Result{}, rpc.ErrUnknownOutcome
 }
 
-// memoryObjects holds the code of functions by its hash, and templates by their keys.
+// memoryObjects holds function code by hash and templates by key.
 type memoryObjects struct{ content sync.Map }
 
 // putTemplate stores a template and returns its URL.

@@ -10,7 +10,7 @@ import (
 	ssmv1 "github.com/posternhq/postern/proto/postern/ssm/v1"
 )
 
-// What a stack inside another one replaces stays until the outer one has succeeded.
+// A resource that a nested stack replaces is kept until the parent stack has succeeded.
 func TestNestedStacks(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	const inner = `
@@ -62,7 +62,7 @@ Resources:
 	s.has("deleted", nothing)
 }
 
-// A stack inside another one names that, tags its resources as its own, and may do what that may.
+// A nested stack refers to its parent, tags its resources as its own, and has the parent's permissions.
 func TestNestedStackKnowsItsParent(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	id := strings.Repeat("Long", 20)
@@ -89,7 +89,8 @@ func TestNestedStackKnowsItsParent(t *testing.T) {
 	}
 }
 
-// A rollback that fails inside a nested stack goes on without the resource that it is told to skip.
+// A rollback that fails inside a nested stack can be continued, skipping the resource that the request
+// names.
 func TestNestedRollbackContinues(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	s.put("/templates", "")
@@ -126,7 +127,7 @@ Resources:
 	s.has("rolled back", nothing)
 }
 
-// The protection of a root holds for the stacks inside it, but its own update can remove them.
+// The protection of a root stack covers its nested stacks, but an update of the root stack can remove them.
 func TestNestedStackIsProtected(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	s.put("/templates", "")
@@ -156,7 +157,8 @@ func TestNestedStackGetsAnOutput(t *testing.T) {
 	}
 }
 
-// CDK looks for the failure of a nested stack in its events since the last one of the outer stack that begins something with it.
+// CDK looks for a nested stack's failure in the events that follow the parent's last event that starts an
+// operation on the nested stack.
 func TestNestedFailureIsFound(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	s.put("/templates", "")
@@ -186,7 +188,8 @@ func TestNestedFailureIsFound(t *testing.T) {
 	}
 }
 
-// Without a rollback, a new nested stack keeps what it has made: the next update goes on with it, and a rollback deletes it.
+// Without a rollback, a new nested stack keeps the resources that it created. The next update continues
+// with them, and a rollback deletes them.
 func TestNestedCreationWithoutRollback(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	good := "Resources:" + declare("It", "SSM::Parameter", "Name: it, Type: String, Value: a")
@@ -213,7 +216,7 @@ func TestNestedCreationWithoutRollback(t *testing.T) {
 	s.delete("outer", "DELETE_COMPLETE")
 }
 
-// A change set lists what refers to the outputs of a nested stack that it changes.
+// A change set lists the resources that refer to the outputs of a nested stack that it changes.
 func TestChangeSetFollowsNestedOutputs(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	s.put("/templates", "")

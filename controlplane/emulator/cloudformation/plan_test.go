@@ -12,7 +12,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// What refers to a change changes, too; what refers to something else of the same resource doesn't.
+// A resource that refers to a changed value also changes. A resource that refers to another value of the
+// same resource does not.
 func TestPlanFollowsReferences(t *testing.T) {
 	const parameters = `
 Resources:

@@ -10,7 +10,7 @@ import (
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 )
 
-// A stack policy denies an update what it says, and nothing else.
+// A stack policy denies exactly the updates that it describes.
 func TestStackPolicy(t *testing.T) {
 	node := startTrio(t, nil).nodes[0]
 	client, ctx, name := cfnv1.NewCloudFormationClient(node.Conn()), within(t, time.Minute), new("shop")
@@ -58,7 +58,8 @@ func TestStackPolicy(t *testing.T) {
 	}
 }
 
-// A stack policy is checked when it comes. One that comes with an update holds when that has succeeded.
+// A stack policy is validated when it is submitted. A policy passed with an update takes effect after the
+// update succeeds.
 func TestStackPolicyIsChecked(t *testing.T) {
 	node := startTrio(t, nil).nodes[0]
 	client, ctx, name := cfnv1.NewCloudFormationClient(node.Conn()), within(t, time.Minute), new("shop")
@@ -96,7 +97,7 @@ func TestStackPolicyIsChecked(t *testing.T) {
 	}
 }
 
-// A policy that is set while an update goes on, or in the moment in which it ends, stays.
+// A policy that is set during an update, or just as the update ends, is preserved.
 func TestStackPolicyDuringAnUpdate(t *testing.T) {
 	node := startTrio(t, nil).nodes[0]
 	client, ctx, name := cfnv1.NewCloudFormationClient(node.Conn()), within(t, time.Minute), new("shop")

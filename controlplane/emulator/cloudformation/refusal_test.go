@@ -14,7 +14,7 @@ import (
 
 const aParameter = "\n  It: {Type: AWS::SSM::Parameter, Properties: {Name: it, Type: String, Value: x}}\n"
 
-// What AWS refuses before it makes anything is refused at once.
+// Requests that AWS rejects before creating any resource are rejected immediately.
 func TestStackIsRefused(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	if _, err := ssmv1.NewSSMClient(s.node.Conn()).PutParameter(t.Context(), &ssmv1.PutParameterRequest{Name: new("secret"), Type: new("SecureString"), Value: new("sesame")}); err != nil {
@@ -50,7 +50,8 @@ func TestStackIsRefused(t *testing.T) {
 	}
 }
 
-// One list has all that Postern lacks, also in nested stacks. A tag makes the stack do without.
+// A single list reports everything that Postern does not support, including in nested stacks. A tag makes
+// the stack skip the unsupported parts.
 func TestStackWithWhatPosternLacks(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	s.put("/templates", "")
@@ -79,14 +80,15 @@ Resources:
 	if want := "Left out: Postern has no AWS::SQS::Queue."; !strings.Contains(events.String(), want) {
 		t.Errorf("the events lack %q: %v, %v", want, events, err)
 	}
-	s.deploy("shop", template+aParameter, "UPDATE_COMPLETE") // which names no tags, and so keeps them
+	// This update specifies no tags, so the stack keeps its tags.
+	s.deploy("shop", template+aParameter, "UPDATE_COMPLETE")
 	status, body := s.send(http.MethodPost, "/", "cloudformation", "Action=UpdateStack&Version=2010-05-15&StackName=shop&Tags=&TemplateBody="+url.QueryEscape(template))
 	if status != http.StatusBadRequest || !strings.Contains(body, "Unrecognized resource types") {
 		t.Errorf("an empty list of tags has not removed them: %d %s", status, body)
 	}
 }
 
-// Skipping what Postern lacks must not accept what AWS would refuse.
+// Skipping unsupported parts must not make Postern accept a template that AWS would reject.
 func TestStackWithTypos(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	const (
@@ -126,7 +128,7 @@ func TestStackWithTypos(t *testing.T) {
 	s.ends("shop", "CREATE_COMPLETE")
 }
 
-// The references to what is left out have a form that Postern's own services take.
+// References to skipped resources have a format that Postern's own services accept.
 func TestStackInventsReferences(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	template := "Resources:" + anAPI + aRole + `
@@ -146,7 +148,7 @@ func TestStackInventsReferences(t *testing.T) {
 	s.ends("shop", "CREATE_COMPLETE")
 }
 
-// Rules may ask what the account has, and imports must exist.
+// Rules may query the account's resources, and imports must exist.
 func TestStackPrerequisites(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	s.deploy("net", `
@@ -210,7 +212,7 @@ func TestTemplateWithAnotherEncoding(t *testing.T) {
 	}
 }
 
-// A change set says that a secret changes, but neither from nor to what.
+// A change set reports that a secret changes, but reveals neither the old nor the new value.
 func TestChangeSetKeepsSecrets(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	const template = "Parameters: {Key: {Type: String, NoEcho: true}}\nResources:\n  It: {Type: AWS::SSM::Parameter, Properties: {Type: String, Value: !Ref Key}}\n  %s: {Type: AWS::ApiGateway::RestApi, Properties: {Name: !Ref Key}}"
@@ -223,7 +225,7 @@ func TestChangeSetKeepsSecrets(t *testing.T) {
 	}
 }
 
-// References may be to what a transform makes.
+// References may point to resources that a transform generates.
 func TestTemplateWithTransformIsValid(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	const template = "Outputs: {Api: {Value: !Ref ServerlessRestApi}}\nResources:" + aRole

@@ -84,7 +84,7 @@ func (l roleLab) hasRole(stack string, want *string) {
 	}
 }
 
-// parameterTemplate returns a template with a parameter of SSM.
+// parameterTemplate returns a template with an SSM parameter.
 func parameterTemplate(name, value string) *string {
 	return new("Resources:" + declare("P", "SSM::Parameter", fmt.Sprintf("Type: String, Name: /%s, Value: %s", name, value)))
 }
@@ -157,7 +157,8 @@ func TestServiceRole(t *testing.T) {
 			l.Errorf("drifted: %q", got)
 		}
 
-		// A failed update and its rollback have the new role, until another one is passed.
+		// A failed update and its rollback use the new role, which stays in use until another role is
+		// passed.
 		l.must(l.UpdateStack(l.deployer, &cfnv1.UpdateStackRequest{
 			StackName: name, TemplateBody: parameterTemplate(*name, "c"), RoleArn: powerless, DisableRollback: new(true),
 		}))
@@ -240,7 +241,7 @@ func TestServiceRole(t *testing.T) {
 	})
 }
 
-// A nested stack acts as the role of the stack around it, also after that has changed.
+// A nested stack uses its parent's role, even after that role has changed.
 func TestNestedStackInheritsRole(t *testing.T) {
 	l := stacksOn(t, startTrio(t, nil).nodes[0])
 	roles := roleLab{stacks: l, iam: iamv1.NewIAMClient(l.node.Conn())}

@@ -24,16 +24,17 @@ const (
   Zone: {Type: AWS::Route53::HostedZone, Properties: {Name: example.com}}`
 	anywhere = `IpProtocol: -1, CidrIp: 0.0.0.0/0, Description: all`
 	https    = `IpProtocol: tcp, FromPort: 443, ToPort: 443, CidrIp: 10.9.0.0/16`
-	// failsLast is found wrong only when all resources are made.
+	// failsLast is a template fragment that fails only after all resources have been created.
 	failsLast = "\nOutputs: {Wrong: {Value: !Split [a, !Ref AWS::StackName]}}"
 )
 
-// declare returns a resource of a template.
+// declare returns the template declaration of a resource.
 func declare(id, kind string, properties ...string) string {
 	return fmt.Sprintf("\n  %s: {Type: AWS::%s, Properties: {%s}}", id, kind, strings.Join(properties, ", "))
 }
 
-// contests have for one thing, such as the network ACL of a subnet, the ways in which a template can have it.
+// contests returns, for each contested item such as a subnet's network ACL, the different ways in which a
+// template can declare the item.
 func contests(s stacks) map[string][]string {
 	s.put("/templates", "")
 	nested := func(resources string, parameters ...string) string {
@@ -174,7 +175,7 @@ func contests(s stacks) map[string][]string {
 	}
 }
 
-// A rollback brings back what was there, also if the update has given that to another resource.
+// A rollback restores the previous state, even if the update gave the item to another resource.
 func TestRollbackOfContestedThings(t *testing.T) {
 	if testing.Short() {
 		t.Skip("some hundred deployments are not for -short")
@@ -203,7 +204,7 @@ func TestRollbackOfContestedThings(t *testing.T) {
 	}
 }
 
-// What a rollback has taken from a resource comes back also if the rollback has to be continued.
+// Whatever a rollback took from a resource is restored, even if the rollback has to be continued.
 func TestContinuedRollbackRepairs(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	iam := iamv1.NewIAMClient(s.node.Conn())
@@ -226,7 +227,7 @@ func TestContinuedRollbackRepairs(t *testing.T) {
 	s.has("continued", made)
 }
 
-// A rollback doesn't look up again what the former template has read from outside.
+// A rollback does not repeat the previous template's lookups of external values.
 func TestRollbackKeepsWhatWasLookedUp(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	put := func(value string) {
@@ -244,7 +245,7 @@ func TestRollbackKeepsWhatWasLookedUp(t *testing.T) {
 	s.has("rolled back", made)
 }
 
-// A rollback gives a group the rule that allows everything if, and only if, it had that before.
+// A rollback gives a security group the allow-all rule if and only if the group had that rule before.
 func TestRollbackOpensNoGroup(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	group := func(more ...string) string {
@@ -265,7 +266,7 @@ func TestRollbackOpensNoGroup(t *testing.T) {
 	}
 }
 
-// A resource whose change has failed still uses what it did.
+// A resource whose update failed still uses the resources that it used before.
 func TestStackIsDeletedAfterAFailedChange(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	template := func(group string) string {
@@ -278,13 +279,14 @@ func TestStackIsDeletedAfterAFailedChange(t *testing.T) {
 	s.delete("net", "DELETE_COMPLETE")
 }
 
-// A resource goes back after those that it depends on. If one of them comes back with other attributes, what refers to
-// them follows, also in a nested stack.
+// A resource is rolled back after its dependencies. If a dependency is restored with different attributes,
+// the references to them are updated, including in nested stacks.
 func TestRollbackFollowsReferences(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	ssm := ssmv1.NewSSMClient(s.node.Conn())
 	value := func(name string) string {
-		answer, _ := ssm.GetParameter(t.Context(), &ssmv1.GetParameterRequest{Name: &name}) // one that is missing fails the comparison
+		// The error can be ignored, because a missing parameter fails the comparison.
+		answer, _ := ssm.GetParameter(t.Context(), &ssmv1.GetParameterRequest{Name: &name})
 		return answer.GetParameter().GetValue()
 	}
 	var calls atomic.Int32
@@ -317,7 +319,8 @@ func TestRollbackFollowsReferences(t *testing.T) {
 	}
 }
 
-// After a failure without a rollback, the next deployment makes what is missing, with the values of the one that has failed.
+// After a failure without a rollback, the next deployment creates the missing resources, with the values of
+// the failed deployment.
 func TestStackIsDeployedAgain(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	template := func(policy, path string) string {
@@ -344,7 +347,7 @@ func TestStackIsDeployedAgain(t *testing.T) {
 	s.has("with the first template again", made)
 }
 
-// After a failure, each operation has an id in its events, and so has each rollback.
+// After a failure, the events carry an ID for each operation and for each rollback.
 func TestEventsNameTheirOperation(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	s.deploy("shop", "Resources:"+aVPC, "CREATE_COMPLETE")
@@ -366,7 +369,7 @@ func TestEventsNameTheirOperation(t *testing.T) {
 	}
 }
 
-// A definition replaces all parts of its API, also in a change that fails after that.
+// A definition replaces all parts of its API, even in a change that fails afterward.
 func TestRollbackOfHalfADefinition(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	s.deploy("shop", "Resources:"+anAPI, "CREATE_COMPLETE")
@@ -376,7 +379,8 @@ func TestRollbackOfHalfADefinition(t *testing.T) {
 	s.has("rolled back", made)
 }
 
-// One request deletes a stack also if its template doesn't say what uses what.
+// A single request deletes a stack even if its template does not declare the dependencies between
+// resources.
 func TestStackIsDeletedInAnyOrder(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	group, user := declare("Team", "IAM::Group", "GroupName: team"), declare("Ada", "IAM::User", "UserName: ada, Groups: [team]")

@@ -130,10 +130,11 @@ func TestStacksStoreNoSecrets(t *testing.T) {
 	}
 }
 
-// secrets matches the secrets of secretsTemplate, and the base64 of the custom resource's answer.
+// secrets matches the secrets of secretsTemplate, and the base64 encoding of the custom resource's
+// response.
 var secrets = regexp.MustCompile(`hush-[a-z-]+|eyJTdGF0dXMi`)
 
-// serveCustomResource serves the function "make", which gives the same answer to every event.
+// serveCustomResource serves the function "make", which returns the same response to every event.
 func serveCustomResource(s stacks, answer string) {
 	s.Helper()
 	function := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -21,8 +21,7 @@ import (
 	ssmv1 "github.com/posternhq/postern/proto/postern/ssm/v1"
 )
 
-// manyAPIs is a template with a number of APIs, of which the last has a method with an integration
-// type of one's choice.
+// manyAPIs returns a template with n APIs. The last API has a method with the given integration type.
 func manyAPIs(n int, integration string) string {
 	var b strings.Builder
 	b.WriteString("Resources:\n")
@@ -57,8 +56,8 @@ func apisOf(t *testing.T, conn grpc.ClientConnInterface) int {
 	return len(answer.GetItem())
 }
 
-// TestStackOutlivesLeader cuts off the leader in the middle of a deployment. The next one goes on, and
-// makes nothing twice.
+// TestStackOutlivesLeader cuts off the leader in the middle of a deployment. The next leader continues the
+// deployment and creates nothing twice.
 func TestStackOutlivesLeader(t *testing.T) {
 	c := startTrio(t, nil)
 	leader := c.leader(t, c.nodes...)
@@ -81,7 +80,7 @@ func TestStackOutlivesLeader(t *testing.T) {
 	c.wires.SetCut(leader.cfg.ID, false)
 }
 
-// A deployment that fails leaves what there was before.
+// A failed deployment restores the previous state.
 func TestStackRollsBack(t *testing.T) {
 	node := startTrio(t, nil).nodes[0]
 	client, ctx := cloudformationv1.NewCloudFormationClient(node.Conn()), within(t, time.Minute)
@@ -96,7 +95,7 @@ func TestStackRollsBack(t *testing.T) {
 			return err != nil
 		})
 	}
-	// A stage is there before its log is refused.
+	// The stage already exists when its log setting is rejected.
 	const halfMade = `
 Resources:
   Api: {Type: AWS::ApiGateway::RestApi, Properties: {Name: shop}}
@@ -161,7 +160,7 @@ Resources:
 	}
 }
 
-// The AWS CLI and sam sync send archives of up to 50 MB in the request, to whichever node.
+// The AWS CLI and sam sync send archives of up to 50 MB in the request, to any node.
 func TestLargeCodeInARequest(t *testing.T) {
 	c := startTrio(t, nil)
 	leader := c.leader(t, c.nodes...)

@@ -13,7 +13,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// overwriting returns a template with settings that a stack can take from another one, and resources that take them.
+// overwriting returns a template with settings that another stack can overwrite, and the resources that
+// overwrite them.
 func overwriting() (template, overwrites string) {
 	const logs = `AccessLogSetting: {DestinationArn: "arn:aws:logs:us-west-2:123456789012:log-group:a", Format: $context.requestId}`
 	apiRole := strings.Replace(trust, "lambda", "apigateway", 1)
@@ -55,7 +56,7 @@ func (s stacks) undoEntries() (n int) {
 	return n
 }
 
-// Each way back gives another stack the settings that a deployment has taken from it.
+// Every kind of rollback restores the settings that a deployment took from another stack.
 func TestRollbackPutsBackWhatOthersHad(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	template, overwrites := overwriting()
@@ -93,10 +94,12 @@ func TestRollbackPutsBackWhatOthersHad(t *testing.T) {
 	if n := s.undoEntries(); n > 0 {
 		t.Errorf("the undo log still has %d entries", n)
 	}
-	s.delete("base", "DELETE_COMPLETE") // by the id that its network ACL's association has got
+	// The deletion uses the new ID of the stack's network ACL association.
+	s.delete("base", "DELETE_COMPLETE")
 }
 
-// The parts that another stack has added to an API come back with their ids, which its deletion needs.
+// The parts that another stack added to an API are restored with their IDs, which that stack needs for its
+// deletion.
 func TestRollbackPutsBackPartsOfOthers(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	template := func(path string) string {
@@ -114,7 +117,7 @@ func TestRollbackPutsBackPartsOfOthers(t *testing.T) {
 	}
 }
 
-// A stage that an update has deleted comes back in its usage plans.
+// A stage that an update deleted is restored to its usage plans.
 func TestRollbackPutsAStageBackInItsPlans(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	template := func(stage string) string {
@@ -128,7 +131,7 @@ func TestRollbackPutsAStageBackInItsPlans(t *testing.T) {
 	s.deploy("shop", strings.Replace(template("live"), "Stage: dev", "Stage: live", 1), "UPDATE_COMPLETE")
 }
 
-// A deployment whose description is refused is gone, and the stage that it has taken over is as it was.
+// A deployment whose description is rejected is removed, and the stage that it took over is restored.
 func TestFailedDeploymentLeavesNothing(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	template := func(id, description string) string {
@@ -144,7 +147,7 @@ func TestFailedDeploymentLeavesNothing(t *testing.T) {
 	}
 }
 
-// What a cleanup has deleted by half is whole when a template has it again.
+// A resource that a cleanup partly deleted is complete again when a template declares it again.
 func TestLeftoverIsMadeAnew(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	iam := iamv1.NewIAMClient(s.node.Conn())
@@ -159,7 +162,7 @@ func TestLeftoverIsMadeAnew(t *testing.T) {
 	s.has("with the role again", made)
 }
 
-// A resource that a rollback retains keeps what it has set.
+// A resource that a rollback retains keeps the settings that it made.
 func TestRollbackLeavesWhatIsRetained(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	s.deploy("base", "Resources:"+declare("Role", "IAM::Role", "RoleName: worker", trust, "Policies: [{PolicyName: it, PolicyDocument: "+reading+"}]"), "CREATE_COMPLETE")
@@ -171,7 +174,8 @@ func TestRollbackLeavesWhatIsRetained(t *testing.T) {
 	}
 }
 
-// A setting that can't be put back fails the rollback, which says so, and goes on without it on request.
+// A setting that cannot be restored fails the rollback. The rollback reports the setting, and can be
+// continued without it.
 func TestRollbackNamesWhatItCannotPutBack(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	account := func(role string) string {
@@ -191,7 +195,7 @@ func TestRollbackNamesWhatItCannotPutBack(t *testing.T) {
 	s.ends("shop", "UPDATE_ROLLBACK_COMPLETE")
 }
 
-// The account keeps the ARN of a role that is gone. That is nothing to put back.
+// The account still stores the ARN of a deleted role. A rollback does not try to restore that ARN.
 func TestRollbackAfterADeletedLogRole(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	template := "Resources:" + declare("Role", "IAM::Role", strings.Replace(trust, "lambda", "apigateway", 1)) + declare("Account", "ApiGateway::Account", "CloudWatchRoleArn: !GetAtt Role.Arn")
@@ -200,7 +204,7 @@ func TestRollbackAfterADeletedLogRole(t *testing.T) {
 	s.deploy("shop", template+failsLast, "ROLLBACK_COMPLETE")
 }
 
-// A rollback leaves what was set by hand, and the update has not changed.
+// A rollback preserves manual settings that the update did not change.
 func TestRollbackLeavesWhatItHasNotChanged(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	client := apigatewayv1.NewApiGatewayClient(s.node.Conn())
@@ -226,7 +230,7 @@ func TestRollbackLeavesWhatItHasNotChanged(t *testing.T) {
 	}
 }
 
-// A rule that can't be made takes nothing from its group, also if no rollback follows.
+// A rule that cannot be created removes nothing from its group, even if no rollback follows.
 func TestFailedStepTakesNothing(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	group := func(more ...string) string {
@@ -242,7 +246,7 @@ func TestFailedStepTakesNothing(t *testing.T) {
 	}
 }
 
-// A step that fails leaves what earlier attempts have made, not what was there before those.
+// A failed step restores the state that earlier attempts produced, not the state before those attempts.
 func TestFailedStepLeavesEarlierAttempts(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	template := func(rule, body string) string {
@@ -259,7 +263,7 @@ func TestFailedStepLeavesEarlierAttempts(t *testing.T) {
 	}
 }
 
-// A nested stack goes back by itself if the outer one has nothing to go back to.
+// A nested stack rolls back on its own if its parent has no state to roll back to.
 func TestNestedStackHasItsOwnUndoLog(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	inner := func(description string) string {
@@ -279,7 +283,7 @@ func TestNestedStackHasItsOwnUndoLog(t *testing.T) {
 	s.has("after the rollback of the nested stack", made)
 }
 
-// A stage that an update has taken over goes back to its deployment, and is the same one.
+// A stage that an update took over returns to its previous deployment without being recreated.
 func TestRollbackHandsAStageBack(t *testing.T) {
 	s := stacksOn(t, startTrio(t, nil).nodes[0])
 	client := apigatewayv1.NewApiGatewayClient(s.node.Conn())
@@ -290,7 +294,8 @@ func TestRollbackHandsAStageBack(t *testing.T) {
 	api := s.physical("shop", "Api")
 	s.must(client.CreateDeployment(t.Context(), &apigatewayv1.CreateDeploymentRequest{RestApiId: api, StageName: new("live")}))
 	s.deploy("domain", "Resources:"+declare("Domain", "ApiGateway::DomainName", `DomainName: example.com, CertificateArn: "arn:aws:acm:us-east-1:123456789012:certificate/c"`)+
-		declare("Mapping", "ApiGateway::BasePathMapping", "DomainName: !Ref Domain, Stage: live, RestApiId: '"+api+"'"), "CREATE_COMPLETE") // which keeps it from being deleted
+		// The mapping prevents the stage from being deleted.
+		declare("Mapping", "ApiGateway::BasePathMapping", "DomainName: !Ref Domain, Stage: live, RestApiId: '"+api+"'"), "CREATE_COMPLETE")
 	made := s.made()
 	s.deploy("shop", template("live")+failsLast, "UPDATE_ROLLBACK_COMPLETE")
 	s.has("rolled back", made)

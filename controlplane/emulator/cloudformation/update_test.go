@@ -36,11 +36,11 @@ const (
 	managed = `arn:aws:iam::aws:policy/`
 )
 
-// fails is a resource that can't be made, after the one with the name It.
+// fails declares a resource whose creation fails. It depends on the resource named It.
 const fails = "\n  Wrong: {Type: AWS::ApiGateway::Resource, DependsOn: It, Properties: {RestApiId: none, ParentId: none, PathPart: x}}\n"
 
-// updates has for resource types the properties that they must have, sets of others, and a set that is
-// refused when a part of it has been done.
+// updates lists, for each resource type, the required properties, sets of optional properties, and a set
+// that is rejected after part of it has been applied.
 var updates = []struct {
 	kind, beside, needs string
 	may                 []string
@@ -163,14 +163,15 @@ var updates = []struct {
 	}, `Type: AAAA, TTL: 60, ResourceRecords: [nonsense]`},
 }
 
-// An update makes of a resource what a creation would, from whatever it was. One that fails leaves
-// everything as it was, and a deletion leaves nothing.
+// An update from any state produces the same resource as a creation would. A failed update changes nothing,
+// and a deletion leaves nothing behind.
 func TestStackUpdates(t *testing.T) {
 	if testing.Short() {
 		t.Skip("some hundred deployments are not for -short")
 	}
 	node := startTrio(t, nil).nodes[0]
-	first := stacksOn(t, node) // which makes what an account has from its first use
+	// This creates the resources that an account gets on first use.
+	first := stacksOn(t, node)
 	first.deploy("first", "Resources:"+aVPC+aFunction+anAPI, "CREATE_COMPLETE")
 	first.delete("first", "DELETE_COMPLETE")
 	for i, u := range updates {
@@ -182,7 +183,8 @@ func TestStackUpdates(t *testing.T) {
 			}
 			sets := u.may
 			nothing, created := s.made(), map[string][]string{}
-			t.Cleanup(func() { // so that one failure is not that of all later types
+			// Clean up, so that one failure does not make all later types fail.
+			t.Cleanup(func() {
 				_, _ = s.DeleteStack(within(first.T, time.Minute), &cloudformationv1.DeleteStackRequest{StackName: &name})
 				poll.Until(first.T, "the stack is gone", func() bool {
 					_, err := s.DescribeStacks(within(first.T, time.Minute), &cloudformationv1.DescribeStacksRequest{StackName: &name})

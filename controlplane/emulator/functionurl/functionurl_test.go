@@ -20,7 +20,7 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// host answers for all functions, and keeps the last event.
+// host responds for all functions and records the last event.
 type host struct {
 	service.TestInvoker
 	answer string

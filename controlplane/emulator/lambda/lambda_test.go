@@ -17,7 +17,7 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// kept is the code of functions by its hash, and S3.
+// kept stores function code by hash, and also stands in for S3.
 type kept map[string][]byte
 
 func (k kept) Keep(_ context.Context, archive []byte) ([]byte, error) {
@@ -80,8 +80,8 @@ func (l *lab) content(function string) string {
 	return string(code)
 }
 
-// A published version keeps its code, an alias leads to the version that it was given last, and the
-// function has what was deployed last.
+// A published version keeps its code, an alias points to the version that it was last given, and the
+// function has the most recently deployed code.
 func TestVersions(t *testing.T) {
 	l := newLab(t)
 	l.create("orders", "one")
@@ -101,7 +101,8 @@ func TestVersions(t *testing.T) {
 			t.Errorf("%s has the code %q, want %q", function, got, content)
 		}
 	}
-	for range 2 { // without a change, the same version is answered
+	// Without a change, the same version is returned.
+	for range 2 {
 		second, err := l.PublishVersion(t.Context(), publish)
 		if servicetest.Must(t, second, err).GetVersion() != "2" {
 			t.Errorf("the second version is %s", second.GetVersion())
@@ -121,7 +122,7 @@ func TestVersions(t *testing.T) {
 	}
 }
 
-// Variables hold passwords: the state has them encrypted.
+// Variables can hold passwords, so the state stores them encrypted.
 func TestVariablesAreSealed(t *testing.T) {
 	l := newLab(t)
 	l.create("orders", "one")
@@ -201,7 +202,7 @@ func TestPermissions(t *testing.T) {
 	servicetest.WantCode(t, err, "ResourceNotFoundException")
 }
 
-// Settings of the latest version are the same whether a client names it or not.
+// The settings of the latest version are the same whether or not a client names that version.
 func TestSettings(t *testing.T) {
 	l := newLab(t)
 	l.create("hello", "one")
@@ -216,7 +217,8 @@ func TestSettings(t *testing.T) {
 	servicetest.WantCode(t, err, "InvalidParameterValueException")
 }
 
-// A function runs without the layers that AWS publishes, and the list of layers has the newest version of each.
+// A function runs without the layers that AWS publishes, and the list of layers contains the newest version
+// of each layer.
 func TestLayers(t *testing.T) {
 	l := newLab(t)
 	var own string

@@ -36,7 +36,7 @@ func (l *lab) stream(name string) {
 	servicetest.Must(l.T, 0, err)
 }
 
-// put writes events, a millisecond after each other.
+// put writes events one millisecond apart.
 func (l *lab) put(stream string, messages ...string) {
 	l.Helper()
 	req := &logsv1.PutLogEventsRequest{LogGroupName: new("g"), LogStreamName: &stream}
@@ -95,7 +95,7 @@ func TestEvents(t *testing.T) {
 		t.Errorf("the streams are %v", names)
 	}
 
-	// What is older than the group keeps is gone.
+	// Events older than the group's retention period are gone.
 	_, err = l.PutRetentionPolicy(t.Context(), &logsv1.PutRetentionPolicyRequest{LogGroupName: new("g"), RetentionInDays: new(int32(2))})
 	servicetest.WantCode(t, err, "InvalidParameterException")
 	_, err = l.PutRetentionPolicy(t.Context(), &logsv1.PutRetentionPolicyRequest{LogGroupName: new("g"), RetentionInDays: new(int32(1))})

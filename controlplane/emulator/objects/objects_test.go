@@ -62,7 +62,8 @@ func newLab(t *testing.T) *lab {
 	return l
 }
 
-// do makes a request, and returns the answer. A wanted status is that of a success or the code of an error.
+// do sends a request and returns the response. want is either the status of a successful response or an
+// error code.
 func (l *lab) do(method, target, body, want string) *httptest.ResponseRecorder {
 	l.Helper()
 	w := httptest.NewRecorder()
@@ -178,7 +179,8 @@ func TestSettings(t *testing.T) {
 	l.do("GET", "http://localhost/one?website", "", "NoSuchWebsiteConfiguration")
 }
 
-// With versioning, other content has another version, and only the newest one is there. Tags change nothing else.
+// With versioning, different content gets a different version, and only the newest version is stored.
+// Setting tags changes nothing else.
 func TestVersionsAndTags(t *testing.T) {
 	l := newLab(t)
 	const file = "http://localhost/one/file"
@@ -202,7 +204,8 @@ func TestVersionsAndTags(t *testing.T) {
 	l.do("GET", file+"?tagging", "", "NoSuchKey")
 }
 
-// What can't be stored as a whole leaves nothing, and what no record names is deleted in time.
+// An upload that cannot be stored completely leaves nothing behind, and content that no record refers to is
+// eventually deleted.
 func TestNothingIsLeft(t *testing.T) {
 	l := newLab(t)
 	l.do("PUT", "http://localhost/one", "", "OK")

@@ -16,7 +16,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// A record that holds something with EC2's tags has a row, whose tags are found there.
+// Every record type that can have EC2 tags has a row, and the row finds the tags in the record.
 func TestEveryTaggedRecordHasARow(t *testing.T) {
 	tagged := func(m protoreflect.MessageDescriptor) bool {
 		f := m.Fields().ByName("tags")
@@ -61,10 +61,10 @@ func TestEveryTaggedRecordHasARow(t *testing.T) {
 	}
 }
 
-// associations have ids, but are no resources.
+// associations lists the ID prefixes that do not belong to resources.
 var associations = []string{"vpc-cidr-assoc", "subnet-cidr-assoc", "eipassoc", "rtbassoc", "aclassoc", "ela-attach", "eni-attach"}
 
-// Everything that the EC2 service gives an id has a row, and so have the operations that do.
+// Everything to which the EC2 service assigns an ID has a row, as do the operations that assign IDs.
 func TestEveryIDHasARow(t *testing.T) {
 	files, err := filepath.Glob("../../service/ec2/*.go")
 	if err != nil || len(files) == 0 {

@@ -27,8 +27,8 @@ func inline(names ...string) (list []*statev1.InlinePolicy) {
 	return list
 }
 
-// A user has its own policies and those of its groups, each once. The sources tell
-// when the policies have to be looked up again.
+// A user has its own policies and its groups' policies, without duplicates. The sources indicate when the
+// policies must be looked up again.
 func TestPolicies(t *testing.T) {
 	read, write, gone := PolicyARN(account, "/", "Read"), PolicyARN(account, "/", "Write"), PolicyARN(account, "/", "Gone")
 	v := view(t, managed("Read", "read"), managed("Write", "write"),

@@ -7,7 +7,7 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// Every policy of AWS can be evaluated for callers who have it.
+// Every AWS managed policy can be evaluated for callers to whom it is attached.
 func TestProvidedPolicies(t *testing.T) {
 	var c Compiler
 	n := 0

@@ -14,15 +14,17 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// offices is a VPC with a client, apis one with an endpoint.
+// lab contains two VPCs: offices has a client, and apis has an endpoint.
 type lab struct {
 	*servicetest.Lab
 	offices, apis string
-	group         string // of the endpoint
-	client        *ec2v1.NetworkInterface
-	endpoint      *ec2v1.NetworkInterface
-	connection    string
-	detail        string // of the last hop that path has returned
+	// group is the endpoint's security group.
+	group      string
+	client     *ec2v1.NetworkInterface
+	endpoint   *ec2v1.NetworkInterface
+	connection string
+	// detail is the detail of the last hop that path returned.
+	detail string
 }
 
 func newLab(t *testing.T) *lab {
@@ -81,7 +83,7 @@ func (l *lab) route(vpc, to string) {
 	servicetest.Must(l, 0, err)
 }
 
-// Each condition is missing once, in the order of the hops.
+// The test omits each condition in turn, in the order of the hops.
 func TestPathThroughPeering(t *testing.T) {
 	l := newLab(t)
 	l.want("nothing", "route-", 0)
@@ -130,7 +132,7 @@ func TestLongestPrefix(t *testing.T) {
 	l.want("a narrow route elsewhere", "route-", 0)
 }
 
-// An ACL stops a connection, or its answers, between subnets. Inside one it does not apply.
+// A network ACL can block a connection or its replies between subnets. It does not apply within a subnet.
 func TestNetworkACLs(t *testing.T) {
 	l := newLab(t)
 	near, far := "10.2.1.0/24", l.Subnet(l.apis, "10.2.2.0/24", "us-west-2b").GetSubnetId()

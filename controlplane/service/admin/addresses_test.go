@@ -7,8 +7,8 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// TestAddressesAsTheyAre checks that clients of a real network keep their addresses, and
-// that such a VPC can't be put on one machine.
+// TestAddressesAsTheyAre checks that clients on a real network keep their addresses, and that such a VPC
+// cannot be placed on a single machine.
 func TestAddressesAsTheyAre(t *testing.T) {
 	l := newLab(t)
 	set := func(to string) error {

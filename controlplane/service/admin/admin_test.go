@@ -48,13 +48,12 @@ func (o *oneNode) Leader() (string, string) {
 	return "", ""
 }
 
-// registered knows the places of the View. All of them show its index, once failing
-// is zero.
+// registered reports the places in the View. Once failing is zero, all places show the View's index.
 type registered struct {
 	failing  int
 	waited   []uint64
 	blocking []*adminv1.Place
-	// By place.
+	// rejections is keyed by place.
 	rejections map[string][]*adminv1.Rejection
 }
 
@@ -89,7 +88,7 @@ func newLab(t *testing.T) *lab {
 	return l
 }
 
-// ok returns the answer of a call that must succeed.
+// ok returns the response of a call that must succeed.
 func ok[T any](answer T, err error) T {
 	if err != nil {
 		panic(err)
@@ -307,8 +306,8 @@ func TestEnsureClient(t *testing.T) {
 	}
 }
 
-// TestClientsOfLostVPCs checks that on-premises clients go some time after the VPCs to which
-// they had routes.
+// TestClientsOfLostVPCs checks that on-premises clients are removed some time after the VPCs to which they
+// had routes.
 func TestClientsOfLostVPCs(t *testing.T) {
 	l := newLab(t)
 	var last *adminv1.EnsureClientResponse
@@ -333,8 +332,8 @@ func TestClientsOfLostVPCs(t *testing.T) {
 	}
 }
 
-// TestOtherAccounts checks that an authenticated caller can have clients only in its
-// own VPCs, and that no answer tells it about other accounts.
+// TestOtherAccounts checks that an authenticated caller can have clients only in its own VPCs, and that no
+// response reveals anything about other accounts.
 func TestOtherAccounts(t *testing.T) {
 	l := newLab(t)
 	cfg := l.Config
@@ -436,7 +435,8 @@ func TestWaitOutlastsElections(t *testing.T) {
 	}
 }
 
-// TestStatusWithoutLeader checks that status works when little else does.
+// TestStatusWithoutLeader checks that the status call still works without a leader, when few other calls
+// do.
 func TestStatusWithoutLeader(t *testing.T) {
 	l := newLab(t)
 	ok(l.RegisterPlaces(l.Ctx(), &adminv1.RegisterPlacesRequest{Places: []*adminv1.PlaceRegistration{edgePlace("e1", "a")}}))
@@ -450,7 +450,7 @@ func TestStatusWithoutLeader(t *testing.T) {
 	}
 }
 
-// answering stands for the edges and DNS servers of a cluster.
+// answering stands in for the edges and DNS servers of a cluster.
 type answering func(domain syncv1.Domain, q *syncv1.Query) *Asked
 
 func (f answering) Ask(_ context.Context, domain syncv1.Domain, q *syncv1.Query) (*Asked, error) {

@@ -15,7 +15,7 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// The way to an API depends on what the resolver of the client's VPC answers.
+// The path to an API depends on the answer from the resolver of the client's VPC.
 func TestExplainWayToAPI(t *testing.T) {
 	const public, private, domain = "public0001", "private001", ".execute-api.us-west-2.amazonaws.com"
 	l := newLab(t)
@@ -36,7 +36,7 @@ func TestExplainWayToAPI(t *testing.T) {
 	for _, row := range []struct {
 		name, target, asked string
 		answers             []*dnsv1.Result
-		// The result and last hop of each path.
+		// want holds the result and the last hop of each path.
 		want []string
 	}{
 		{"captured", public, public + domain, []*dnsv1.Result{a("10.1.0.4")}, []string{"false API " + public + " is public, and " + endpoint + " serves private APIs only: it answers 403. " +

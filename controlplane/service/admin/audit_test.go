@@ -58,7 +58,7 @@ func TestAuditOfWrites(t *testing.T) {
 		}
 	}
 
-	// A refused write makes no event.
+	// A refused write creates no event.
 	if _, err := l.DeleteVpc(ctx, &ec2v1.DeleteVpcRequest{VpcId: vpc.VpcId}); err == nil {
 		t.Error("deleted twice")
 	}

@@ -7,10 +7,11 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// VPCs may have the same addresses. The one that a client means is where its routes lead.
+// VPCs may have overlapping addresses. A client's routes determine which VPC an address refers to.
 func TestExplainSharedAddress(t *testing.T) {
 	l := newLab(t)
-	for range 4 { // the ids are random, and one of them is the first
+	// Repeat, because the IDs are random and either VPC may sort first.
+	for range 4 {
 		vpc := l.VPCWithDNS("10.1.0.0/16")
 		l.Endpoint(vpc, l.Subnet(vpc, "10.1.0.0/24", "us-west-2a").GetSubnetId())
 		answer := ok(l.ExplainConnection(l.Ctx(), &adminv1.ExplainConnectionRequest{Client: vpc, Target: "10.1.0.4"}))

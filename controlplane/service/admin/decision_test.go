@@ -63,8 +63,8 @@ func TestListDecisions(t *testing.T) {
 	}
 }
 
-// With authentication, an account sees the refusals of its own APIs, without the policies of
-// others.
+// With authentication, an account sees the refusals of its own APIs, but not the policies of other
+// accounts.
 func TestDecisionsOfOtherAccounts(t *testing.T) {
 	l := newLab(t)
 	const other, third = "444455556666", "777788889999"

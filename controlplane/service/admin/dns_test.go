@@ -25,8 +25,8 @@ func (l *lab) asked(answer answering) adminv1.AdminServer {
 	return New(Config{Config: l.Config, Membership: l.node, Places: l.places, Questions: answer})
 }
 
-// A newer change that was reordered is overtaken where an older change took effect
-// after it, until it is driven again.
+// A reordered change is reported as overtaken wherever an older change took effect after it, until it is
+// resubmitted.
 func TestTraceShowsWhatIsOvertaken(t *testing.T) {
 	l := newLab(t)
 	now := l.Config.Now()
@@ -55,7 +55,7 @@ func TestTraceShowsWhatIsOvertaken(t *testing.T) {
 			t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 	}
-	// The first is late at ns2 and ns3; the second may be overtaken at ns2.
+	// The first change is late at ns2 and ns3. The second change may be overtaken at ns2.
 	change("C1", -3*time.Minute, func(c *statev1.DnsChange) { c.Lag = []int64{0, int64(2 * time.Minute), int64(2 * time.Minute), 0} })
 	change("C2", -2*time.Minute, func(c *statev1.DnsChange) { c.ReorderedAt = 0b10 })
 	expect("C1 true/false true/false true/false true/false", "C2 true/false true/true true/false true/false")
@@ -111,8 +111,8 @@ func TestExplainName(t *testing.T) {
 	}
 }
 
-// If there are many changes, the DNS servers are asked about pending ones, then the
-// newest.
+// If there are many changes, the DNS servers are asked about the pending changes first, and then about the
+// newest changes.
 func TestFollowDnsChanges(t *testing.T) {
 	l := newLab(t)
 	const many = maxFollowed + 10
@@ -138,8 +138,8 @@ func TestFollowDnsChanges(t *testing.T) {
 	}
 }
 
-// A call that moves the DNS clock returns when the DNS servers that answer have
-// applied the change, or after a short time anyway.
+// A call that advances the DNS clock returns once the responsive DNS servers have applied the change, or
+// after a short timeout.
 func TestAdvanceIsFollowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
@@ -203,7 +203,7 @@ func TestTraceShowsRejections(t *testing.T) {
 	}
 }
 
-// The changes come in pages, the newest first, each from the oldest to the newest.
+// Pages of changes are returned newest first. Within a page, the changes run from oldest to newest.
 func TestTraceIsPaged(t *testing.T) {
 	l := newLab(t)
 	const many = maxTraced + 5

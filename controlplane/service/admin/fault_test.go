@@ -63,7 +63,7 @@ func TestDNSFaults(t *testing.T) {
 		t.Errorf("status says %v", got)
 	}
 
-	// The fault ends by the DNS clock. The next write then deletes its record.
+	// The fault expires according to the DNS clock. The next write then deletes its record.
 	ok(l.AdvanceDns(l.Ctx(), &adminv1.AdvanceDnsRequest{DurationMs: 59_999}))
 	if got := l.faults(); !strings.HasPrefix(got, "dns-down ") {
 		t.Errorf("a moment before its end: %s", got)

@@ -94,8 +94,7 @@ func (a *testAPI) mock(resource, verb string) {
 	}
 }
 
-// ops are patch operations written as "op path", "op path value" or
-// "copy path from".
+// ops parses patch operations written as "op path", "op path value" or "copy path from".
 func ops(list ...string) []*awsv1.PatchOperation {
 	var out []*awsv1.PatchOperation
 	for _, text := range list {
@@ -113,7 +112,7 @@ func ops(list ...string) []*awsv1.PatchOperation {
 	return out
 }
 
-// must returns the answer of a call, and ends the test if the call failed.
+// must returns the response of a call, and ends the test if the call failed.
 func must[T any](answer T, err error) func(testing.TB) T {
 	return func(t testing.TB) T {
 		t.Helper()

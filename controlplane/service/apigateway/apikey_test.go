@@ -22,8 +22,8 @@ func (a *testAPI) key(name, value string) *apigatewayv1.ApiKey {
 	return must(a.CreateApiKey(a.ctx, &apigatewayv1.CreateApiKeyRequest{Name: new(name), Value: new(value), Enabled: new(true)}))(a)
 }
 
-// The value of a key is in no record, and so in no log entry, snapshot, backup or audit
-// event, also when the request was made with a token and repeated.
+// No record contains the value of a key in the clear, and therefore no log entry, snapshot, backup or audit
+// event does. This holds even if the request had a token and was repeated.
 func TestValuesOfKeysAreSealed(t *testing.T) {
 	a := newTestAPI(t)
 	ctx := metadata.NewIncomingContext(a.ctx, metadata.Pairs("idempotency_key", "once"))

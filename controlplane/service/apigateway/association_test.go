@@ -10,9 +10,8 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// An association and a change of its endpoint that are based on the same View
-// must not both commit. Otherwise the alias would keep an address that the
-// endpoint has lost.
+// An association and a change of its endpoint that are based on the same View must not both commit.
+// Otherwise, the alias would keep an address that the endpoint has lost.
 func TestAssociationRacesWithEndpoint(t *testing.T) {
 	type race struct {
 		*servicetest.Lab

@@ -88,8 +88,8 @@ func TestMethodsNeedTheirAuthorizer(t *testing.T) {
 	}
 }
 
-// Authorizers and gateway responses are part of a deployment, of a copy, and of what is
-// deleted with the API.
+// Authorizers and gateway responses are included in a deployment and in a copy, and are deleted with the
+// API.
 func TestContentOfAnAPI(t *testing.T) {
 	a := newTestAPI(t)
 	authorizer := a.authorizer("tokens")

@@ -62,7 +62,7 @@ func TestClientCertificates(t *testing.T) {
 	}
 }
 
-// The private key is sealed, and what edges get belongs together.
+// The private key is sealed, and edges receive a matching certificate and key.
 func TestKeysOfCertificatesAreSealed(t *testing.T) {
 	c, keyring := servicetest.NewCluster(), servicetest.Keyring(t)
 	api := New(service.Config{Cluster: c, Keyring: keyring})

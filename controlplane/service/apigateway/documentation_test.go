@@ -99,7 +99,8 @@ func TestImportDocumentationParts(t *testing.T) {
 	}
 }
 
-// A stage's export has the documentation of its version, whatever became of the parts since.
+// A stage's export contains the documentation of the stage's version, regardless of later changes to the
+// parts.
 func TestDocumentationVersions(t *testing.T) {
 	a := newTestAPI(t)
 	a.mock(a.root, "GET")
@@ -135,7 +136,7 @@ func TestDocumentationVersions(t *testing.T) {
 	if got := summary(exported("")); got != "published" {
 		t.Errorf("summary %v", got)
 	}
-	// An answer is kept for repetitions of the call, so it must not have the parts.
+	// The response is stored for retries of the call, so it must not contain the parts.
 	updated := must(a.UpdateDocumentationVersion(a.ctx, &apigatewayv1.UpdateDocumentationVersionRequest{
 		RestApiId: a.id, DocumentationVersion: "v1", PatchOperations: ops("replace /description first"),
 	}))(t)
@@ -164,7 +165,8 @@ func TestDocumentationVersions(t *testing.T) {
 	}
 }
 
-// Definitions bring their documentation along, and take it away when they overwrite an API.
+// Importing a definition imports its documentation, and overwriting an API removes the previous
+// documentation.
 func TestImportWithDocumentation(t *testing.T) {
 	a := newTestAPI(t)
 	definition := strings.Replace(documentation, "{", `{"info": {"title": "Shop"}, "paths": {}, `, 1)
@@ -206,7 +208,7 @@ func TestImportWithDocumentation(t *testing.T) {
 	}
 }
 
-// Neither repeated imports nor the export of a part that is about all methods go beyond limits.
+// Neither repeated imports nor the export of a part that applies to all methods exceed the limits.
 func TestMuchDocumentation(t *testing.T) {
 	a := newTestAPI(t)
 	merge := func(from int) error {

@@ -248,7 +248,7 @@ func TestBasePathMappings(t *testing.T) {
 	}
 }
 
-// A domain name can't become one that does not serve the APIs mapped to it.
+// A domain name cannot be changed so that it no longer serves the APIs mapped to it.
 func TestPrivateAPIsAtDomainNames(t *testing.T) {
 	a := newTestAPI(t)
 	a.id = must(a.CreateRestApi(a.ctx, &apigatewayv1.CreateRestApiRequest{Name: new("inside"), EndpointConfiguration: private()}))(t).GetId()

@@ -12,8 +12,8 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// TestEveryStoredFieldIsServedOrNamed fails when a new field can be stored that neither
-// an edge acts on nor a warning names.
+// TestEveryStoredFieldIsServedOrNamed fails if a new field can be stored, but no edge acts on it and no
+// warning mentions it.
 func TestEveryStoredFieldIsServedOrNamed(t *testing.T) {
 	servicetest.WantGaps(t, gaps, "../../..", `
 		EndpointConfiguration types vpc_endpoint_ids
@@ -127,7 +127,7 @@ func TestGapsAreNamedWhenSavedAndWhenDeployed(t *testing.T) {
 		_, err := a.CreateRestApi(ctx, &apigatewayv1.CreateRestApiRequest{Name: new("copy"), CloneFrom: &a.id})
 		return err
 	}), deployed...)
-	// Another setting of the stage deploys nothing.
+	// Changing another setting of the stage deploys nothing.
 	wantPrefixes(t, a.warnings(func(ctx context.Context) error {
 		_, err := a.UpdateStage(ctx, &apigatewayv1.UpdateStageRequest{RestApiId: a.id, StageName: "test", PatchOperations: ops("replace /tracingEnabled false")})
 		return err
@@ -159,7 +159,7 @@ func TestGapsOfOneMessage(t *testing.T) {
 	}
 }
 
-// AWS says nothing about these, and people search for hours.
+// AWS gives no warning about these templates, and users spend hours looking for the problem.
 func TestDoubtfulTemplates(t *testing.T) {
 	of := func(text string) *awsv1.NullableStringMap {
 		return &awsv1.NullableStringMap{Entries: map[string]*awsv1.NullableString{"application/json": {Value: &text}, "text/xml": {}}}

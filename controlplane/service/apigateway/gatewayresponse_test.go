@@ -30,7 +30,7 @@ func TestGatewayResponsePatches(t *testing.T) {
 		_, err := patch("DEFAULT_4XX", c.op)
 		servicetest.WantError(t, err, c.kind, c.err)
 	}
-	// A customized default is what other types of its family give.
+	// A customized default response applies to the other types of its family.
 	if _, err := patch("DEFAULT_4XX", "add /responseParameters/gatewayresponse.header.Access-Control-Allow-Origin '*'"); err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,7 @@ func TestGatewayResponsePatches(t *testing.T) {
 	if r := get("INTEGRATION_TIMEOUT"); len(r.GetResponseParameters().GetEntries()) != 0 {
 		t.Errorf("INTEGRATION_TIMEOUT is %v", r)
 	}
-	// A # means nothing in these templates.
+	// A # has no special meaning in these templates.
 	if _, err := patch("UNAUTHORIZED", "add /responseTemplates/text~1html <p_style='color:#ifa'>"); err != nil {
 		t.Error(err)
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// shop has most of what a definition can say about an API.
+// shop is a definition that uses most of the features available for describing an API.
 const shop = `openapi: 3.0.1
 info: {title: Shop, version: "1.0", description: Sells things}
 x-options: &options
@@ -90,7 +90,7 @@ func (a *testAPI) put(id, mode, definition string) *apigatewayv1.RestApi {
 	return must(a.PutRestApi(a.ctx, &apigatewayv1.PutRestApiRequest{RestApiId: id, Mode: &mode, Body: []byte(definition)}))(a)
 }
 
-// content returns what an API consists of, with names and paths in place of ids.
+// content returns the contents of an API, with names and paths in place of IDs.
 func (a *testAPI) content(id string) *statev1.Deployment {
 	a.Helper()
 	found := must(findAPI(a.cluster.Store.View(), service.CallerOf(a.ctx), id, nil))(a)
@@ -138,7 +138,8 @@ func TestExportsAreImportedAgain(t *testing.T) {
 		t.Errorf("%d resources", n)
 	}
 	must(a.CreateDeployment(a.ctx, &apigatewayv1.CreateDeploymentRequest{RestApiId: first.GetId(), StageName: new("prod")}))(t)
-	a.put(first.GetId(), "overwrite", "swagger: '2.0'\n") // an export is of what is deployed
+	// This does not affect the export, which contains the deployed API.
+	a.put(first.GetId(), "overwrite", "swagger: '2.0'\n")
 	for _, kind := range []string{"oas30", "swagger"} {
 		for _, accepts := range []string{"application/json", "application/yaml"} {
 			export := must(a.GetExport(a.ctx, &apigatewayv1.GetExportRequest{
@@ -205,7 +206,7 @@ func TestPutRestApi(t *testing.T) {
 	}
 }
 
-// A merge leaves what other methods use, even if its name is there twice.
+// A merge preserves the items that other methods use, even if an item's name occurs twice.
 func TestMergeKeepsWhatIsUsed(t *testing.T) {
 	a := newTestAPI(t)
 	a.mock(a.root, "GET")
@@ -316,7 +317,7 @@ func TestImportedOperationsAreChecked(t *testing.T) {
 	}
 }
 
-// A warning about what an import leaves as it is comes once.
+// A warning about something that an import leaves unchanged appears only once.
 func TestImportRepeatsNoWarning(t *testing.T) {
 	a := newTestAPI(t)
 	made := must(a.CreateRestApi(a.ctx, &apigatewayv1.CreateRestApiRequest{Name: new("old"), SecurityPolicy: new("TLS_1_0")}))(t)

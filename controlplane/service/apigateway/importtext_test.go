@@ -7,7 +7,8 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// A misspelt member is worth a warning, and so an error with failonwarnings. No responses are not.
+// A misspelled member causes a warning, and therefore an error with failonwarnings. Missing responses cause
+// no warning.
 func TestUnexpectedMembers(t *testing.T) {
 	a := newTestAPI(t)
 	for name, c := range map[string]struct{ definition, want string }{
@@ -39,7 +40,7 @@ func TestUnexpectedMembers(t *testing.T) {
 	}
 }
 
-// Terraform and checks for drift compare the text of models and the members of authorizers.
+// Terraform and drift detection compare the text of models and the members of authorizers.
 func TestImportedPartsAreWrittenLikeAWSs(t *testing.T) {
 	a := newTestAPI(t)
 	id := a.importAPI(`{"swagger": "2.0", "definitions": {"user": {"description": "one", "type": "object", "additionalProperties": {}, "properties": {

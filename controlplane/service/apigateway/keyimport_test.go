@@ -100,7 +100,7 @@ func TestImportApiKeys(t *testing.T) {
 		t.Errorf("the usage plan has the keys %v", members)
 	}
 
-	// The same value is the same key, and of several rows the last one counts.
+	// Rows with the same value refer to the same key, and the last such row wins.
 	again := must(run(true, header+"Old,"+firstValue+",\nSecond,"+secondValue+",\nNew,"+firstValue+","+plan+"\n"))(t)
 	if len(again.GetIds()) != 2 || again.GetIds()[1] != made.GetIds()[0] {
 		t.Errorf("imported again: %v, before: %v", again, made)

@@ -10,7 +10,7 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// The template of a model turns a body of that form into itself.
+// The template generated for a model maps a body that fits the model to itself.
 func TestModelTemplate(t *testing.T) {
 	a := newTestAPI(t)
 	for _, m := range []struct{ name, schema string }{

@@ -9,7 +9,8 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// Settings that AWS added lately are kept, through an export and an import too, or refused by name.
+// Settings that AWS added recently are either preserved, including through an export and an import, or
+// rejected by name.
 func TestNewSettingsAreKept(t *testing.T) {
 	const policy = "SecurityPolicy_TLS13_1_3_2025_09"
 	a := newTestAPI(t)

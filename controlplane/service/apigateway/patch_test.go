@@ -18,7 +18,8 @@ import (
 func TestMatchPath(t *testing.T) {
 	for _, c := range []struct {
 		row, path string
-		want      string // arguments joined by a blank; "-": no match
+		// want holds the arguments joined by spaces, or "-" if nothing matches.
+		want string
 	}{
 		{"/name", "/name", ""},
 		{"/name", "/names", "-"},

@@ -13,12 +13,13 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// builder makes a random API by single calls, as Terraform does.
+// builder creates a random API through individual calls, as Terraform does.
 type builder struct {
 	*testAPI
 	*rand.Rand
-	authorizers, validators []string          // ids
-	paths                   map[string]string // of resources, by id
+	authorizers, validators []string // ids
+	// paths maps resource IDs to paths.
+	paths map[string]string
 }
 
 func (b *builder) chance(percent int) bool { return b.IntN(100) < percent }
@@ -26,7 +27,7 @@ func (b *builder) one(list ...string) string {
 	return list[b.IntN(len(list))]
 }
 
-// word returns texts that JSON, YAML and templates treat in special ways.
+// word returns strings that JSON, YAML and templates treat specially.
 func (b *builder) word() string {
 	return b.one("a", "yes", "007", "null", "é ü", "x: y", "- z", "a\nb\n", " lead", "{b}", "~1", "\\", "*", "$input.json('$')", "1e3")
 }
@@ -37,7 +38,8 @@ func functionURI(name string) string {
 
 func (b *builder) build() {
 	b.Helper()
-	for _, name := range []string{"Empty", "Error"} { // definitions have neither descriptions nor spaces of models
+	// Definitions preserve neither the descriptions nor the whitespace of models.
+	for _, name := range []string{"Empty", "Error"} {
 		must(b.DeleteModel(b.ctx, &apigatewayv1.DeleteModelRequest{RestApiId: b.id, ModelName: name}))(b)
 	}
 	for n := range b.IntN(3) {
@@ -130,7 +132,7 @@ func (b *builder) method(resource, verb string) {
 	must(b.PutIntegrationResponse(b.ctx, response))(b)
 }
 
-// What single calls have made is the same after an export and an import, in every form.
+// An API built through individual calls is unchanged by an export and an import, in every format.
 func TestRandomAPIsAreExportedAndImported(t *testing.T) {
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

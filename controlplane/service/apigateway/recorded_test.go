@@ -103,7 +103,7 @@ type replay struct {
 	bound map[string]string
 	// last maps the kind of a placeholder such as <the restApiId> to its newest value.
 	last map[string]string
-	// deployments in the order of their creation.
+	// deployments lists the deployments in order of creation.
 	deployments []string
 }
 
@@ -125,7 +125,8 @@ func (r *replay) step(calls []recordedCall, want map[string]any) string {
 	for _, c := range calls {
 		answer, err = r.call(c)
 	}
-	delete(want, "message") // of the HTTP body; Error.Message is the same
+	// This is the message of the HTTP body, which equals Error.Message.
+	delete(want, "message")
 	if err != nil {
 		answer = map[string]any{"Error": r.errorOf(err)}
 		answer["ResponseMetadata"] = map[string]any{"HTTPHeaders": map[string]any{}, "HTTPStatusCode": float64(statusOf(err))}
@@ -254,7 +255,8 @@ func (r *replay) value(name string) string {
 		v = "http://127.0.0.1:8080/"
 	case strings.HasPrefix(name, "<name:"):
 		v = "name" + strings.Trim(name[6:], ">")
-	case len(r.deployments) > 0: // an id that no answer has shown yet: the newest deployment
+	case len(r.deployments) > 0:
+		// No response has shown this ID yet, so use the newest deployment.
 		v = r.deployments[len(r.deployments)-1]
 	default:
 		v = r.last["<the restApiId>"]

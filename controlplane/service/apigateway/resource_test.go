@@ -13,7 +13,7 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// path creates the missing resources of a path and returns the id of the last.
+// path creates the missing resources of a path and returns the ID of the last resource.
 func (a *testAPI) path(path string) string {
 	a.Helper()
 	list, err := a.GetResources(a.ctx, &apigatewayv1.GetResourcesRequest{RestApiId: a.id, Limit: new(int32(500))})

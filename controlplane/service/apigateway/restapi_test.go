@@ -53,7 +53,7 @@ func putEndpoint(t *testing.T, c *servicetest.Cluster, account, id, address stri
 		})
 }
 
-// dnsRecords returns the changes of names in the state, as "name before > after", by name.
+// dnsRecords returns the name changes in the state as "name before > after", ordered by name.
 func dnsRecords(c *servicetest.Cluster) []string {
 	var out []string
 	for r := range c.Store.View().All(statev1.Type_TYPE_DNS_CHANGE) {
@@ -385,7 +385,8 @@ func TestIdempotencyKey(t *testing.T) {
 	if diff := servicetest.Diff(first, second); diff != "" {
 		t.Errorf("the answers differ:\n%s", diff)
 	}
-	if n := len(slices.Collect(a.cluster.Store.View().All(statev1.Type_TYPE_REST_API))); n != 2 { // and that of newTestAPI
+	// The count includes the API that newTestAPI created.
+	if n := len(slices.Collect(a.cluster.Store.View().All(statev1.Type_TYPE_REST_API))); n != 2 {
 		t.Errorf("%d APIs", n)
 	}
 	// A method has no id, but without an idempotency key a second put is refused.

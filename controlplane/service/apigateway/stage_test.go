@@ -31,7 +31,8 @@ func (a *testAPI) deploy(stage string) string {
 	return d.GetId()
 }
 
-// TestMethodsWithoutIntegration checks that a refused deployment names them.
+// TestMethodsWithoutIntegration checks that a refused deployment names the methods that have no
+// integration.
 func TestMethodsWithoutIntegration(t *testing.T) {
 	a := newTestAPI(t)
 	a.mock(a.root, "GET")
@@ -102,7 +103,7 @@ func TestCreateDeploymentRefusals(t *testing.T) {
 	}
 }
 
-// A deployment does not follow later changes of the API; a new one updates the stage.
+// A deployment is unaffected by later changes to the API. A new deployment updates the stage.
 func TestDeploymentIsFrozen(t *testing.T) {
 	a := newTestAPI(t)
 	a.mock(a.root, "GET")
@@ -400,7 +401,8 @@ func TestAccount(t *testing.T) {
 		t.Errorf("defaults %v", defaults)
 	}
 	a.putRole("logs", 0)
-	for range 2 { // the second writes a record that exists
+	// The second iteration writes an existing record.
+	for range 2 {
 		after, err := a.UpdateAccount(a.ctx, &apigatewayv1.UpdateAccountRequest{PatchOperations: ops("replace /cloudwatchRoleArn arn:aws:iam::123456789012:role/logs")})
 		if err != nil {
 			t.Fatal(err)
@@ -457,8 +459,8 @@ func TestChangesKeepTheirFaults(t *testing.T) {
 	}
 }
 
-// A deployment resubmits a reordered change although it is INSYNC, since an
-// older one may have replaced it.
+// A deployment resubmits a reordered change even though it is INSYNC, because an older change may have
+// replaced it.
 func TestDeploymentKicksReorderedChanges(t *testing.T) {
 	a := newTestAPI(t)
 	f := &statev1.DnsFault{Id: "dns-reorder", Kind: propagation.FaultReorder}

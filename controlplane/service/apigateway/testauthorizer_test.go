@@ -16,7 +16,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// testInvoker answers instead of backends, and keeps what it was asked.
+// testInvoker responds in place of the backends, and records the requests.
 type testInvoker struct {
 	service.TestInvoker
 	asked   service.TestInvocation

@@ -11,7 +11,7 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// Templates and functions see the headers by the names that the caller gave.
+// Templates and functions see header names as the caller wrote them.
 func TestInvokeShowsHeaderNames(t *testing.T) {
 	a := newTestAPI(t)
 	a.ApiGatewayServer = New(service.Config{Cluster: a.cluster, Now: time.Now})

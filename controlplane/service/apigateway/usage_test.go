@@ -16,8 +16,8 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// The reports of edges are counted once, whatever is repeated, and edges learn when a quota
-// is used up.
+// Each report from an edge is counted once, even if it is repeated, and edges learn when a quota is used
+// up.
 func TestRecordUsage(t *testing.T) {
 	a := newTestAPI(t)
 	plan, key := a.plan("p").GetId(), a.key("k", secretValue).GetId()
@@ -103,7 +103,7 @@ func TestRecordUsage(t *testing.T) {
 	}
 }
 
-// What remains of a day's quota can be set, and later changes of the plan leave it alone.
+// The remainder of a day's quota can be set, and later changes to the plan do not affect it.
 func TestUsage(t *testing.T) {
 	a := newTestAPI(t)
 	plan, key := a.plan("p").GetId(), a.key("k", secretValue).GetId()
@@ -128,7 +128,7 @@ func TestUsage(t *testing.T) {
 	if _, err := a.UpdateUsagePlan(a.ctx, &apigatewayv1.UpdateUsagePlanRequest{UsagePlanId: plan, PatchOperations: ops("replace /quota/limit 5000")}); err != nil {
 		t.Fatal(err)
 	}
-	// Whether midnight has passed in between: the last day with an entry is that of the call.
+	// Midnight may have passed in the meantime. The last day with an entry is the day of the call.
 	day := must(time.Parse(time.DateOnly, set2.GetStartDate()))(t)
 	days := must(get(&key, day.AddDate(0, 0, -1), day))(t).GetValues()[key].GetDays()
 	if len(days) != 2 || !slices.Equal(days[0].GetCounts(), []int64{0, 5000}) || !slices.Equal(days[1].GetCounts(), []int64{0, 200}) {

@@ -104,7 +104,8 @@ func TestUsagePlanPatches(t *testing.T) {
 	_, err = a.DeleteUsagePlan(a.ctx, &apigatewayv1.DeleteUsagePlanRequest{UsagePlanId: plan.GetId()})
 	servicetest.WantError(t, err, apierr.KindInvalid, "Cannot delete Usage Plan "+plan.GetId()+" because there are API Stages associated with it, including "+prod)
 
-	// A deleted stage leaves its plans, so that a new one of its name does not inherit their keys.
+	// A deleted stage is removed from its plans, so that a new stage with the same name does not inherit
+	// their keys.
 	if _, err := a.DeleteStage(a.ctx, &apigatewayv1.DeleteStageRequest{RestApiId: a.id, StageName: "prod"}); err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +121,7 @@ func TestUsagePlanPatches(t *testing.T) {
 	}
 }
 
-// One key opens a stage through one plan only.
+// A key can grant access to a stage through only one plan.
 func TestKeysOfPlans(t *testing.T) {
 	a := newTestAPI(t)
 	a.mock(a.root, "GET")

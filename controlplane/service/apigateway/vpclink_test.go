@@ -45,7 +45,7 @@ func TestVPCLinks(t *testing.T) {
 	if len(all.GetItem()) != 1 || all.GetItem()[0].GetTags().GetEntries()["a"] != "1" {
 		t.Errorf("all: %v", all)
 	}
-	// What is no network load balancer is noticed afterwards, as on AWS.
+	// A target that is not a network load balancer is detected only after the link is created, as on AWS.
 	other := a.link("arn:aws:elasticloadbalancing:us-west-2:123456789012:loadbalancer/app/orders/50dc6c495c0c9188")
 	failed := must(a.GetVpcLink(a.ctx, &apigatewayv1.GetVpcLinkRequest{VpcLinkId: other.GetId()}))(t)
 	if failed.GetStatus() != "FAILED" || failed.GetStatusMessage() != "NLB ARN is malformed" {
@@ -90,8 +90,8 @@ func TestRefusedVPCLinks(t *testing.T) {
 	servicetest.WantError(t, err, apierr.KindNotFound, unknown)
 }
 
-// A link stays while a stage serves a method through it, also one that a variable names. The
-// deployment says what is missing for its calls.
+// A link cannot be deleted while a stage serves a method through it, even if a stage variable names the
+// link. The deployment reports what calls through the link still need.
 func TestDeleteVPCLinkInUse(t *testing.T) {
 	a := newTestAPI(t)
 	id := a.link(balancerARN).GetId()

@@ -163,7 +163,8 @@ func TestGetChangeAndKick(t *testing.T) {
 	if again := l.ledger.Retry(l.View(), key); len(again) != 0 {
 		t.Errorf("a change in sync is kicked: %v", again)
 	}
-	if n, own := l.ledger.Pending(key); n != 1 || own != 0 { // those of other APIs are dropped when there are many
+	// The changes of other APIs are dropped when there are many.
+	if n, own := l.ledger.Pending(key); n != 1 || own != 0 {
 		t.Errorf("the ledger holds %d changes, %d of them of this API, want that of the other API", n, own)
 	}
 	_, err := route53.GetChange(l.Ctx(), &route53v1.GetChangeRequest{Id: "CNOTHING"})
@@ -172,7 +173,8 @@ func TestGetChangeAndKick(t *testing.T) {
 	servicetest.WantCode(t, err, "NoSuchChange")
 }
 
-// A deployment costs what the changes of its own API cost, however many others are under way.
+// The cost of a deployment depends only on the changes of its own API, however many other changes are in
+// progress.
 func TestRetryVisitsOwnChanges(t *testing.T) {
 	l := newNameLab(t)
 	l.Profile("aws")

@@ -77,8 +77,8 @@ func TestForget(t *testing.T) {
 	servicetest.WantCode(t, err, "NoSuchChange")
 }
 
-// By the clock of a leader that jumped ahead, name servers show changes that they will show
-// in an hour only. Forgetting by that clock would take the name away until then.
+// If the leader's clock has jumped ahead, the name servers appear to show changes that they will show only
+// an hour later. Forgetting changes by that clock would remove the name until then.
 func TestForgetAfterTheClockJumped(t *testing.T) {
 	l := newNameLab(t)
 	l.Profile("fast")
@@ -99,12 +99,13 @@ func TestForgetAfterTheClockJumped(t *testing.T) {
 	if _, err := dnschange.Forget(l.Context(), steady); err != nil {
 		t.Fatal(err)
 	}
-	l.Now = start.Add(passed) // that of the name servers
+	// Return to the time of the name servers.
+	l.Now = start.Add(passed)
 	l.WantResolve(name, "127.0.0.1")
 }
 
-// What a frozen or slow DNS clock has not reached is not forgotten, nor is a change
-// that waits for a lost one.
+// A change that a frozen or slow DNS clock has not reached is not forgotten, and neither is a change that
+// waits for a lost change.
 func TestForgetByTheDNSClock(t *testing.T) {
 	l := newNameLab(t)
 	frozen := &statev1.Settings{DnsProfile: "aws", DnsSeed: 1, DnsClock: &statev1.DnsClock{DnsTime: l.Now.UnixNano(), WallTime: l.Now.UnixNano()}}
@@ -126,7 +127,7 @@ func TestForgetByTheDNSClock(t *testing.T) {
 	}
 }
 
-// A state of an earlier release shrinks in bounded writes.
+// The state of an earlier release shrinks in writes of bounded size.
 func TestForgetMany(t *testing.T) {
 	l := newNameLab(t)
 	const many = 2*dnschange.SpentKept + 123
@@ -155,8 +156,8 @@ func TestForgetMany(t *testing.T) {
 	}
 }
 
-// The lost removal of an API's names is repeated, because nobody can deploy the API
-// again. Changes of what exists wait for their deployment.
+// A lost removal of an API's names is resubmitted, because the API can never be deployed again. Changes for
+// existing APIs wait for their next deployment.
 func TestOrphansArrive(t *testing.T) {
 	l := newNameLab(t)
 	l.Profile("aws")

@@ -9,7 +9,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// The range is used up to its last address, and then nobody looks for a free one for ever.
+// The range is used up to its last address, and the search for a free address then terminates.
 func TestPublicAddresses(t *testing.T) {
 	address := func(i int) *statev1.Record {
 		id := fmt.Sprintf("eipalloc-%017x", i)

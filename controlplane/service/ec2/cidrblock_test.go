@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// A VPC gets further ranges, subnets in them, and local routes to them.
+// A VPC can have additional ranges, with subnets in them and local routes to them.
 func TestRangesOfVPC(t *testing.T) {
 	l := newLab(t)
 	ctx := l.Ctx()
@@ -69,7 +69,7 @@ func TestRangesOfVPC(t *testing.T) {
 	servicetest.Must(t, 0, remove(second.GetAssociationId()))
 }
 
-// An IPv6-only subnet can be made and deleted, and no interface can be in it.
+// An IPv6-only subnet can be created and deleted, but cannot contain a network interface.
 func TestIPv6OnlySubnet(t *testing.T) {
 	l := newLab(t)
 	ctx := l.Ctx()

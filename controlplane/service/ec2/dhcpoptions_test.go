@@ -40,7 +40,7 @@ func TestDhcpOptions(t *testing.T) {
 	servicetest.WantCode(t, remove(id), "InvalidDhcpOptionID.NotFound")
 	servicetest.WantCode(t, associate(id), "InvalidDhcpOptionID.NotFound")
 
-	// The default set has no record before it is tagged, and is the same afterwards.
+	// The default set has no record until it is tagged, and is otherwise unchanged by tagging.
 	def := vpc.GetDhcpOptionsId()
 	describe := func() *ec2v1.DhcpOptions {
 		answer, err := l.DescribeDhcpOptions(l.Ctx(), &ec2v1.DescribeDhcpOptionsRequest{DhcpOptionsIds: []string{def}})
@@ -54,7 +54,8 @@ func TestDhcpOptions(t *testing.T) {
 	if len(after.GetTags()) != 1 {
 		t.Errorf("tags %v", after.GetTags())
 	}
-	after = proto.CloneOf(after) // it belongs to the state
+	// Clone the message, because it belongs to the state.
+	after = proto.CloneOf(after)
 	after.Tags = nil
 	if diff := servicetest.Diff(before, after); diff != "" {
 		t.Error(diff)

@@ -10,8 +10,8 @@ import (
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
-// Every filter that EC2 documents for an operation can be used, and no other one.
-// testdata/filters.py writes the list from AWS's service model.
+// An operation accepts exactly the filters that EC2 documents for it. testdata/filters.py generates the
+// list from AWS's service model.
 func TestDocumentedFilters(t *testing.T) {
 	l := newLab(t)
 	text, err := os.ReadFile("testdata/filters.txt")

@@ -10,9 +10,8 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// TestEveryStoredFieldIsServedOrNamed fails when a new field can be stored that neither
-// an edge or DNS server acts on nor a warning names. There are no clients with IPv6
-// addresses, so IPv6 ranges are only described.
+// TestEveryStoredFieldIsServedOrNamed fails if a new field can be stored, but no edge or DNS server acts on
+// it and no warning mentions it. No client has an IPv6 address, so IPv6 ranges are only described.
 func TestEveryStoredFieldIsServedOrNamed(t *testing.T) {
 	servicetest.WantGaps(t, gaps, "../../..", `
 		Vpc                     vpc enable_dns_support loopback_octet private_zone_id

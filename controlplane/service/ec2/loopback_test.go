@@ -9,8 +9,8 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// TestRealAddressesAreUnique checks that on a real network, where an address alone tells
-// the endpoint, no other VPC can take it, even of another account.
+// TestRealAddressesAreUnique checks that on a real network, where the address alone identifies an endpoint,
+// no other VPC can take the address, even a VPC of another account.
 func TestRealAddressesAreUnique(t *testing.T) {
 	l := newLab(t)
 	l.Cluster.Put(l.T, &statev1.Record{Key: state.SettingsKey().Proto(), Value: &statev1.Record_Settings{Settings: &statev1.Settings{Addresses: "as-is"}}})

@@ -72,7 +72,7 @@ func TestNetworkAclAssociations(t *testing.T) {
 	_, err = l.ReplaceNetworkAclAssociation(l.Ctx(), &ec2v1.ReplaceNetworkAclAssociationRequest{AssociationId: new("aclassoc-00000000"), NetworkAclId: &own})
 	servicetest.WantCode(t, err, "InvalidAssociationID.NotFound", "The association ID 'aclassoc-00000000' does not exist")
 
-	// A deleted subnet leaves no association, an ACL of the user's keeps its VPC.
+	// A deleted subnet leaves no association behind. A user-created ACL prevents the deletion of its VPC.
 	for _, s := range []string{a, b} {
 		_, err = l.DeleteSubnet(l.Ctx(), &ec2v1.DeleteSubnetRequest{SubnetId: &s})
 		servicetest.Must(t, 0, err)

@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// The accepter has another account and region than the requester.
+// The accepter is in a different account and region from the requester.
 func TestPeeringAcrossAccounts(t *testing.T) {
 	l := newLab(t)
 	const far, region = "222222222222", "eu-west-1"
@@ -51,14 +51,14 @@ func TestPeeringAcrossAccounts(t *testing.T) {
 	if !servicetest.Must(t, changed, err).GetRequesterPeeringConnectionOptions().GetAllowDnsResolutionFromRemoteVpc() {
 		t.Errorf("options %v", changed)
 	}
-	// A side's tags are its own.
+	// Each side of the connection has its own tags.
 	_, err = l.CreateTags(there, &ec2v1.CreateTagsRequest{ResourceIds: []string{id}, Tags: []*ec2v1.Tag{{Key: new("side"), Value: new("far")}}})
 	servicetest.Must(t, 0, err)
 	found, err := l.DescribeVpcPeeringConnections(here, &ec2v1.DescribeVpcPeeringConnectionsRequest{})
 	if p := servicetest.Must(t, found, err).GetVpcPeeringConnections(); len(p) != 1 || len(p[0].GetTags()) != 0 {
 		t.Errorf("the requester sees %v", p)
 	}
-	// A deleted VPC takes the connection with it, on both sides.
+	// Deleting a VPC deletes the connection on both sides.
 	_, err = l.DeleteVpc(here, &ec2v1.DeleteVpcRequest{VpcId: &vpc})
 	servicetest.Must(t, 0, err)
 	_, err = l.DescribeVpcPeeringConnections(there, &ec2v1.DescribeVpcPeeringConnectionsRequest{VpcPeeringConnectionIds: []string{id}})
@@ -92,8 +92,8 @@ func TestPeeringFails(t *testing.T) {
 	}
 }
 
-// A request that nobody accepted in time does not hold the VPC, and one under way conflicts with
-// the deletion of either VPC.
+// A request that was not accepted in time does not block the deletion of the VPC. A request in progress
+// conflicts with the deletion of either VPC.
 func TestPeeringHoldsVPC(t *testing.T) {
 	l := newLab(t)
 	const far = "222222222222"

@@ -69,7 +69,7 @@ func TestManagedPrefixLists(t *testing.T) {
 	servicetest.Must(t, 0, modify(&ec2v1.ModifyManagedPrefixListRequest{MaxEntries: new(int32(9)), PrefixListName: new("offices")}))
 	want(2, "10.2.0.0/16 10.3.0.0/16 new")
 
-	// A rule uses the list, and counts as many times as the list may have entries.
+	// A rule that uses the list counts as many rules as the list's maximum number of entries.
 	group := l.group(l.VPC("10.1.0.0/16").GetVpcId(), "web")
 	from := func(list string) *ec2v1.IpPermission {
 		p := tcp(443, 443)
@@ -100,7 +100,7 @@ func TestManagedPrefixLists(t *testing.T) {
 	servicetest.WantCode(t, drop(), "InvalidPrefixListID.NotFound")
 }
 
-// The lists of AWS exist in every region, and nobody can change them.
+// The AWS-managed lists exist in every region and cannot be changed.
 func TestServicePrefixLists(t *testing.T) {
 	l := newLab(t)
 	name := []*ec2v1.Filter{{Name: new("prefix-list-name"), Values: []string{"com.amazonaws.us-west-2.s3"}}}

@@ -16,7 +16,7 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// api stores an API without the service of APIs.
+// api stores an API directly, without the API Gateway service.
 func (l *lab) api(region, id, kind string, disabled bool) {
 	l.Helper()
 	l.Cluster.Put(l.T, &statev1.Record{
@@ -28,7 +28,8 @@ func (l *lab) api(region, id, kind string, disabled bool) {
 	})
 }
 
-// Private DNS hides the public APIs of its region from a VPC. Whoever enables it is told which.
+// Private DNS hides the region's public APIs from a VPC. The caller who enables it gets a warning that
+// names those APIs.
 func TestPrivateDNSWarns(t *testing.T) {
 	l := newLab(t)
 	vpc := l.VPCWithDNS("10.1.0.0/16")

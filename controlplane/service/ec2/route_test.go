@@ -14,8 +14,7 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// tables returns the route tables of a VPC as text: "main" or its number of subnets, and
-// its routes.
+// tables describes each route table of a VPC: "main" or the number of its subnets, followed by its routes.
 func (l *lab) tables(vpc string) map[string]string {
 	l.Helper()
 	answer, err := l.DescribeRouteTables(l.Ctx(), &ec2v1.DescribeRouteTablesRequest{
@@ -86,7 +85,7 @@ func TestRouteTables(t *testing.T) {
 	must(l.ReplaceRouteTableAssociation(l.Ctx(), &ec2v1.ReplaceRouteTableAssociationRequest{AssociationId: new(reach.MainAssociation(main)), RouteTableId: &other}))
 	l.wantTables(vpc, map[string]string{main: subnet + " " + local + " 192.168.0.0/16" + out, other: "main " + local + " 0.0.0.0/0" + out})
 
-	// A subnet takes its association with it, a gateway leaves a blackhole.
+	// Deleting a subnet removes its association. Deleting a gateway leaves a blackhole route.
 	must(l.DeleteSubnet(l.Ctx(), &ec2v1.DeleteSubnetRequest{SubnetId: &subnet}))
 	must(l.DetachInternetGateway(l.Ctx(), &ec2v1.DetachInternetGatewayRequest{InternetGatewayId: &igw, VpcId: &vpc}))
 	must(l.DeleteRoute(l.Ctx(), &ec2v1.DeleteRouteRequest{RouteTableId: &main, DestinationCidrBlock: new("192.168.0.0/16")}))
@@ -155,7 +154,7 @@ func TestRoutesRefused(t *testing.T) {
 	}
 }
 
-// A NAT gateway takes an interface and the elastic address until it is deleted.
+// A NAT gateway occupies a network interface and the elastic IP address until it is deleted.
 func TestNATGateway(t *testing.T) {
 	l := newLab(t)
 	vpc := l.VPC("10.1.0.0/16").GetVpcId()
@@ -194,7 +193,7 @@ func TestNATGateway(t *testing.T) {
 	servicetest.Must(t, 0, err)
 }
 
-// Everything that routes traffic has tags, inside and outside VPCs, and the main table too.
+// All routing resources support tags, both inside and outside VPCs. This includes the main route table.
 func TestTagsOfRouting(t *testing.T) {
 	l := newLab(t)
 	vpc := l.VPC("10.1.0.0/16").GetVpcId()
@@ -220,7 +219,7 @@ func TestTagsOfRouting(t *testing.T) {
 	}
 }
 
-// network makes one of everything that routes traffic, each with a tag.
+// network creates one routing resource of each kind, each with a tag.
 func (l *lab) network(vpc, subnet string) {
 	l.Helper()
 	ctx, must := l.Ctx(), func(_ any, err error) { l.Helper(); servicetest.Must(l, 0, err) }

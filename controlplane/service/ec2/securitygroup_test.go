@@ -81,7 +81,7 @@ func TestSecurityGroups(t *testing.T) {
 	servicetest.WantCode(t, create("wéb", "x"), "InvalidParameterValue")
 	servicetest.WantCode(t, create("x", "é"), "InvalidParameterValue")
 
-	// Without a VPC, the group is in the default one, where names can be used as ids.
+	// Without a VPC ID, the group is created in the default VPC, where names can be used as IDs.
 	answer, err := l.CreateSecurityGroup(l.Ctx(), &ec2v1.CreateSecurityGroupRequest{GroupName: new("web"), GroupDescription: new("x")})
 	inDefault := servicetest.Must(t, answer, err).GetGroupId()
 	named, err := l.DescribeSecurityGroups(l.Ctx(), &ec2v1.DescribeSecurityGroupsRequest{GroupNames: []string{"web"}})

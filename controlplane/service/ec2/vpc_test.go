@@ -52,7 +52,7 @@ func TestDefaultVPC(t *testing.T) {
 	if _, err := l.DescribeVpcs(l.Ctx(), &ec2v1.DescribeVpcsRequest{}); err != nil || l.View().Index() != index {
 		t.Errorf("a second read wrote (%v)", err)
 	}
-	// Another region and another account have their own.
+	// Other regions and other accounts have their own default VPCs.
 	for _, ctx := range []context.Context{servicetest.As(t.Context(), servicetest.Account, "eu-west-1"), servicetest.As(t.Context(), "222222222222", servicetest.Region)} {
 		other, err := l.DescribeVpcs(ctx, &ec2v1.DescribeVpcsRequest{})
 		if vs := servicetest.Must(t, other, err).GetVpcs(); len(vs) != 1 || vs[0].GetVpcId() == vpcs[0].GetVpcId() {

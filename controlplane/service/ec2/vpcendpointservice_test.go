@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// An endpoint for another service than execute-api looks as on AWS, but has no DNS.
+// An endpoint for a service other than execute-api looks the same as on AWS, but has no DNS.
 func TestEndpointsOfOtherServices(t *testing.T) {
 	l := newLab(t)
 	vpc := l.VPCWithDNS("10.1.0.0/16")

@@ -111,8 +111,7 @@ func TestFlowLogs(t *testing.T) {
 	servicetest.WantCode(t, err, "MissingParameter")
 }
 
-// A VPN gateway is the target of routes, and route tables propagate its routes, while it is
-// attached.
+// While a VPN gateway is attached, it can be the target of routes, and route tables propagate its routes.
 func TestVPNGateway(t *testing.T) {
 	l := newLab(t)
 	ctx := l.Ctx()

@@ -20,8 +20,8 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// If an access key is deleted while a call is in flight, the call fails. Above all,
-// it must not be taken for a call of the root user, which has no name either.
+// If an access key is deleted while a call is in flight, the call fails. In particular, the call must not
+// be mistaken for a call by the root user, who has no name either.
 func TestKeyGoneMeanwhile(t *testing.T) {
 	i := newTestIAM(t)
 	key := i.user(home, "alice", allowAll)
@@ -57,7 +57,7 @@ func TestAccessKeys(t *testing.T) {
 	i := newTestIAM(t)
 	first := i.user(home, "alice", "")
 	ctx := i.with(first)
-	// Without a name a request is about the caller.
+	// A request without a user name refers to the caller.
 	second := must2(i.CreateAccessKey(ctx, &iamv1.CreateAccessKeyRequest{}))(t).GetAccessKey()
 	if second.GetUserName() != "alice" || len(second.GetAccessKeyId()) != 20 || len(second.GetSecretAccessKey()) != 40 || second.GetStatus() != "Active" {
 		t.Errorf("made %v", second)

@@ -54,7 +54,7 @@ func TestGroups(t *testing.T) {
 		refused(t, err, want)
 	}
 
-	// A user that is added while the group is being renamed has its new name, too.
+	// A user who is added while the group is being renamed also gets the group's new name.
 	i.must(i.RemoveUserFromGroup(ctx, &iamv1.RemoveUserFromGroupRequest{GroupName: new("Devs"), UserName: new("bob")}))
 	rival := *i
 	rival.IAMServer = New(i.config())
@@ -85,7 +85,7 @@ func TestGroups(t *testing.T) {
 	refused(t, err, "DeleteConflict: must remove users from group first")
 }
 
-// The policies of a group apply to all users in it, and count as uses.
+// A group's policies apply to all its users, and count as being in use.
 func TestGroupPolicies(t *testing.T) {
 	i := newTestIAM(t)
 	ctx := i.root(home)

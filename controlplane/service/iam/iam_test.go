@@ -51,7 +51,7 @@ func (i *testIAM) config() service.Config {
 	return service.Config{Cluster: i.cluster, Keyring: i.keyring, Now: func() time.Time { return i.now }, Guarded: true}
 }
 
-// second returns the error of a call whose answer does not matter.
+// second returns the error of a call whose response does not matter.
 func second(_ any, err error) error { return err }
 
 // root returns the context of a request by an account's root user.
@@ -98,7 +98,7 @@ func refused(t *testing.T, err error, want string) {
 	}
 }
 
-// must2 is must for calls that are written as its argument.
+// must2 is like must, but returns the response of the call that is passed as its argument.
 func must2[T any](answer T, err error) func(t *testing.T) T {
 	return func(t *testing.T) T {
 		t.Helper()

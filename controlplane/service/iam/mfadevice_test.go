@@ -14,7 +14,7 @@ import (
 	stsv1 "github.com/posternhq/postern/proto/postern/sts/v1"
 )
 
-// phone computes the codes of a device, by its own clock.
+// phone computes the codes of an MFA device, using its own clock.
 type phone struct {
 	i      *testIAM
 	serial *string
@@ -112,7 +112,7 @@ func TestMFADevices(t *testing.T) {
 	refused(t, two.enable("bob", two.code(-1), two.code(0)), "LimitExceeded: Cannot exceed quota for MFADevicesPerUser: 8")
 }
 
-// A user that gets a device while it is being deleted stays.
+// A user is not deleted if a device is assigned to the user during the deletion.
 func TestDeviceForDeletedUser(t *testing.T) {
 	i := newTestIAM(t)
 	i.must(i.CreateUser(i.root(home), &iamv1.CreateUserRequest{UserName: new("alice")}))
@@ -132,8 +132,8 @@ func TestDeviceForDeletedUser(t *testing.T) {
 
 const wrongCode = "AccessDenied: MultiFactorAuthentication failed with invalid MFA one time pass code. "
 
-// A code is valid once, during its time step and one step before and after, by the
-// device's clock as two codes have set it.
+// A code is valid once, during its time step and one step before and after. Time steps follow the device's
+// clock, as synchronized by two codes.
 func TestCodesOfADevice(t *testing.T) {
 	i := newTestIAM(t)
 	alice, bob := i.user(home, "alice", ""), i.user(home, "bob", "")
@@ -145,7 +145,8 @@ func TestCodesOfADevice(t *testing.T) {
 		_, err := i.sts.GetSessionToken(i.with(key), &stsv1.GetSessionTokenRequest{SerialNumber: serial, TokenCode: code})
 		return err
 	}
-	refused(t, show(alice, p.serial, p.code(-1)), wrongCode) // it enabled the device
+	// This code was already used to enable the device.
+	refused(t, show(alice, p.serial, p.code(-1)), wrongCode)
 	refused(t, show(alice, p.serial, p.code(2)), wrongCode)
 	if err := show(alice, p.serial, p.code(0)); err != nil {
 		t.Error(err)
@@ -154,7 +155,8 @@ func TestCodesOfADevice(t *testing.T) {
 	if err := show(alice, p.serial, p.code(1)); err != nil {
 		t.Error(err)
 	}
-	refused(t, show(alice, p.serial, p.code(0)), wrongCode) // older than one that was used
+	// This code is older than a code that was already used.
+	refused(t, show(alice, p.serial, p.code(0)), wrongCode)
 	i.now = i.now.Add(time.Minute)
 	if err := show(alice, p.serial, p.code(0)); err != nil {
 		t.Error(err)
@@ -181,7 +183,7 @@ func TestCodesOfADevice(t *testing.T) {
 	}
 }
 
-// Codes can't be found by trying them all.
+// Codes cannot be found by brute force.
 func TestGuessesAreFew(t *testing.T) {
 	i := newTestIAM(t)
 	alice := i.user(home, "alice", "")
@@ -203,8 +205,8 @@ func TestGuessesAreFew(t *testing.T) {
 	}
 }
 
-// MFA shows in the credentials of a user that were obtained with it, and in the
-// request that assumes a role with it, but not in the role's credentials.
+// MFA is recorded in user credentials that were obtained with it, and in the request that assumes a role
+// with it, but not in the role's credentials.
 func TestMultiFactorAuthIsRemembered(t *testing.T) {
 	i := newTestIAM(t)
 	alice := i.user(home, "alice", "")
@@ -242,7 +244,7 @@ func TestMultiFactorAuthIsRemembered(t *testing.T) {
 	refused(t, err, "AccessDenied: is not authorized to perform: sts:AssumeRole")
 }
 
-// No record contains a seed in the clear, and a seed opens only for its own device.
+// No record contains a seed in the clear, and a seed can be unsealed only for its own device.
 func TestSeedsAreSealed(t *testing.T) {
 	i := newTestIAM(t)
 	p := i.phone("one")
@@ -261,8 +263,7 @@ func TestSeedsAreSealed(t *testing.T) {
 	}
 }
 
-// Valid codes cost no guesses. Codes that are checked at the same time count one
-// each.
+// Valid codes do not count as guesses. Codes that are checked concurrently count as one guess each.
 func TestGuesses(t *testing.T) {
 	var g guesses
 	now := time.Unix(1_700_000_000, 0)
@@ -282,7 +283,7 @@ func TestGuesses(t *testing.T) {
 	}
 }
 
-// This is what Terraform asks about a device, and the tags of devices.
+// TestMFADeviceTags covers the calls that Terraform makes for a device, and the tags of devices.
 func TestMFADeviceTags(t *testing.T) {
 	i := newTestIAM(t)
 	ctx := i.root(home)

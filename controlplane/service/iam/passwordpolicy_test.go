@@ -14,7 +14,7 @@ func TestPasswordPolicy(t *testing.T) {
 	const none = "NoSuchEntity: The Password Policy with domain name 111122223333 cannot be found."
 	refused(t, second(i.GetAccountPasswordPolicy(ctx, &iamv1.GetAccountPasswordPolicyRequest{})), none)
 	i.must(i.UpdateAccountPasswordPolicy(ctx, &iamv1.UpdateAccountPasswordPolicyRequest{MaxPasswordAge: new(int32(90)), RequireNumbers: new(true)}))
-	// The second update leaves out what the first one set, which resets it.
+	// The second update omits the values that the first update set, which resets them.
 	i.must(i.UpdateAccountPasswordPolicy(ctx, &iamv1.UpdateAccountPasswordPolicyRequest{PasswordReusePrevention: new(int32(3)), RequireSymbols: new(true)}))
 	want := &iamv1.PasswordPolicy{
 		MinimumPasswordLength: new(int32(6)), RequireSymbols: new(true), RequireNumbers: new(false), RequireUppercaseCharacters: new(false),

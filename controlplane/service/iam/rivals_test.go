@@ -8,8 +8,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// If another request commits between the decision and the commit of a request, that
-// request is decided again.
+// If a rival request commits between a request's decision and its commit, the request is decided again.
 func TestRivals(t *testing.T) {
 	alice, devs := new("alice"), new("devs")
 	arn := new("arn:aws:iam::111122223333:policy/p")
@@ -113,8 +112,7 @@ func TestRivals(t *testing.T) {
 			i.user(home, "alice", "")
 			i.must(i.CreatePolicy(ctx, &iamv1.CreatePolicyRequest{PolicyName: new("p"), PolicyDocument: new(allowAll)}))
 			i.must(i.CreateGroup(ctx, &iamv1.CreateGroupRequest{GroupName: devs}))
-			// The rival has its own service: writers that share one wait for each
-			// other.
+			// The rival has its own service, because writers that share a service wait for each other.
 			rival := *i
 			rival.IAMServer = New(i.config())
 			i.cluster.Before = func() {

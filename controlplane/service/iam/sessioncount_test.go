@@ -11,8 +11,8 @@ import (
 	stsv1 "github.com/posternhq/postern/proto/postern/sts/v1"
 )
 
-// A principal that has begun too many sessions has to wait until one expires.
-// Others do not.
+// A principal that has started too many sessions must wait until one of them expires. Other principals are
+// unaffected.
 func TestSessionsAreBounded(t *testing.T) {
 	i := newTestIAM(t)
 	alice, bob := i.with(i.user(home, "alice", allowAll)), i.with(i.user(home, "bob", allowAll))

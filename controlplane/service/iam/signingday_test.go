@@ -8,8 +8,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// The day is written only if a key needs it. It is set back only if the difference
-// is too large for a clock that is a little fast.
+// The day is written only if a key needs it. The day is set back only if a slightly fast clock cannot
+// explain the difference.
 func TestDayTxn(t *testing.T) {
 	const today, second = 20_000, 24 * 60 * 60
 	key := &statev1.Record{Key: identity.AccessKeyKey("AKIA1").Proto(), Value: &statev1.Record_AccessKey{AccessKey: &statev1.AccessKey{CreatedAt: today*second + 7}}}

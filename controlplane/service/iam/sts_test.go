@@ -38,9 +38,8 @@ func trust(principal, action, condition string) string {
 	return fmt.Sprintf(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":%q},"Action":%q%s}]}`, principal, action, condition)
 }
 
-// The trust policy always takes part in the decision on AssumeRole. The caller's
-// own policies do if the trust policy does not name the caller, or if it belongs to
-// another account.
+// The trust policy is always evaluated for AssumeRole. The caller's own policies are also evaluated if the
+// trust policy does not name the caller or belongs to another account.
 func TestAssumeRoleIsDecided(t *testing.T) {
 	const (
 		alice    = "arn:aws:iam::111122223333:user/alice"
@@ -132,8 +131,8 @@ func TestAssumeRoleIsDecided(t *testing.T) {
 	refused(t, err, "AccessDenied: Roles may not be assumed by root accounts.")
 }
 
-// A role that assumes another one passes on its transitive tags and its source
-// identity, for an hour at most. A session policy limits what it may do.
+// A role that assumes another role passes on its transitive tags and its source identity. The new session
+// lasts at most an hour, and a session policy limits its permissions.
 func TestRoleChaining(t *testing.T) {
 	i := newTestIAM(t)
 	ctx := i.root(home)
@@ -246,7 +245,8 @@ func TestOldSessionsLeave(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for range maxCleared + 10 { // more than one write deletes
+	// Create more sessions than one write deletes.
+	for range maxCleared + 10 {
 		begin(900)
 	}
 	long := begin(3600)
@@ -281,8 +281,8 @@ func TestTimeTextIsOrdered(t *testing.T) {
 	}
 }
 
-// Where nobody is authenticated, the caller is a user who may assume roles, also with a
-// session of its own. Its access keys are the root user's: it has no record for them.
+// Without authentication, the caller is a user who may assume roles, even from a session of its own. The
+// caller has no record for access keys, so its keys are the root user's.
 func TestAnyone(t *testing.T) {
 	i := newTestIAM(t)
 	cfg := i.config()

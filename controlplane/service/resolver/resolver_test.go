@@ -14,7 +14,7 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// lab is the service beside an EC2 service, with a VPC that has two subnets.
+// lab is the Resolver service together with an EC2 service and a VPC that has two subnets.
 type lab struct {
 	*servicetest.Lab
 	resolverv1.Route53ResolverServer
@@ -104,7 +104,7 @@ func TestEndpoint(t *testing.T) {
 	_, err = l.DisassociateResolverEndpointIpAddress(l.Ctx(), remove)
 	servicetest.WantCode(t, err, "InvalidRequestException", "Resolver endpoint needs to have at least 2 IP addresses")
 
-	// The addresses are taken in the subnet, and free again after the endpoint.
+	// The addresses are in use in the subnet until the endpoint is deleted.
 	_, err = l.DeleteSubnet(l.Ctx(), &ec2v1.DeleteSubnetRequest{SubnetId: &l.subnets[1]})
 	servicetest.WantCode(t, err, "DependencyViolation")
 	deleted, err := l.DeleteResolverEndpoint(l.Ctx(), &resolverv1.DeleteResolverEndpointRequest{ResolverEndpointId: &id})
@@ -181,7 +181,7 @@ func TestRulesAndAssociations(t *testing.T) {
 	_, err = associate(same.GetId())
 	servicetest.WantCode(t, err, "InvalidRequestException", "Cannot associate rules with same domain name with same VPC. Conflict with resolver rule '"+rule.GetId()+"'")
 
-	// Deletions go from the association to the endpoint.
+	// Deletion must proceed in order, from the association to the endpoint.
 	_, err = l.DeleteResolverEndpoint(l.Ctx(), &resolverv1.DeleteResolverEndpointRequest{ResolverEndpointId: &out})
 	servicetest.WantCode(t, err, "InvalidRequestException")
 	_, err = l.DeleteResolverRule(l.Ctx(), &resolverv1.DeleteResolverRuleRequest{ResolverRuleId: rule.Id})

@@ -9,7 +9,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Operations decide on a View alone: without a cluster, nothing is written until the test does.
+// Operations decide from a View alone. Without a cluster, nothing is written until the test writes it.
 func TestDecisionsNeedNoCluster(t *testing.T) {
 	s := New(service.Config{}).(*server)
 	c := service.Caller{Account: "111111111111", Region: "us-west-2"}

@@ -22,7 +22,7 @@ import (
 	"github.com/posternhq/postern/test/servicetest"
 )
 
-// zoneLab is a Route 53 service beside an EC2 service.
+// zoneLab is a Route 53 service together with an EC2 service.
 type zoneLab struct {
 	*servicetest.Lab
 	route53v1.Route53Server
@@ -613,8 +613,8 @@ func TestTestDNSAnswer(t *testing.T) {
 	}
 }
 
-// Concurrent writes to a zone, and concurrent creations of the same name, do
-// not overwrite each other, on any node.
+// Concurrent writes to a zone, and concurrent creations of the same name, do not overwrite each other on
+// any node.
 func TestZoneWritersCollide(t *testing.T) {
 	l := newZoneLab(t)
 	id := l.makeZone("example.com", "")
@@ -636,7 +636,8 @@ func TestZoneWritersCollide(t *testing.T) {
 	servicetest.WantCode(t, err, "DelegationSetNotAvailable")
 }
 
-// What name servers could not use never comes to them, and what Route 53 takes does.
+// Values and names that the name servers could not use never reach them, and those that Route 53 accepts
+// do.
 func TestValuesAndNamesAsPeopleWriteThem(t *testing.T) {
 	l := newZoneLab(t)
 	id := l.makeZone("example.com", "")

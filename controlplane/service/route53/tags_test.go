@@ -95,8 +95,7 @@ func TestTagLimits(t *testing.T) {
 	l.mustTag(zone, "k1", strings.Repeat("é", maxTagKey)+"="+strings.Repeat("é", maxTagValue))
 }
 
-// Tag operations take ids without a prefix. Policies allow or deny them by the id as
-// it is in the request.
+// Tag operations take IDs without a prefix. Policies match the ID exactly as it appears in the request.
 func TestTaggedResources(t *testing.T) {
 	l := newZoneLab(t)
 	zone := l.makeZone("example.com", "")

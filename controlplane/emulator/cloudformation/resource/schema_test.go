@@ -15,7 +15,7 @@ import (
 
 var database = flag.String("database", "", "the db.json.gz of @aws-cdk/aws-service-spec, from which to write types.json anew")
 
-// Every row has a type of AWS in types.json, and the properties that it names exist.
+// Every row corresponds to an AWS type in types.json, and the properties that the row names exist.
 func TestTypes(t *testing.T) {
 	if *database != "" {
 		if err := writeTypes(*database); err != nil {
@@ -107,7 +107,8 @@ func writeTypes(database string) error {
 	return os.WriteFile("types.json", []byte("{\n"+strings.Join(lines, ",\n")+"\n}\n"), 0o644)
 }
 
-// What templates write as text gets the type of its property, and what no property is named.
+// Values that a template writes as strings are converted to the type of their property, and unknown
+// properties are reported by name.
 func TestTyped(t *testing.T) {
 	s := SchemaOf("AWS::ApiGateway::Stage")
 	got, strange, err := s.Typed(values{"RestApiId": json.Number("7"), "Stagename": "x", "TracingEnabled": "true", "MethodSettings": []any{values{"ThrottlingRateLimit": "10", "Rate": "1"}}})

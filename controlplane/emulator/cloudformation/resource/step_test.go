@@ -16,7 +16,7 @@ import (
 	_ "github.com/posternhq/postern/proto/postern/ssm/v1"
 )
 
-// The operations that follow from the name of a type exist, and the names in its row do, too.
+// The operations derived from a type's name exist, and so do the names in the type's row.
 func TestOperations(t *testing.T) {
 	for kind, row := range rows {
 		s := &Step{kind: kind, row: row, physical: "x"}
@@ -52,7 +52,7 @@ func TestOperations(t *testing.T) {
 	}
 }
 
-// A node that repeats the step of another one must repeat its calls, or it makes a second resource.
+// A node that repeats another node's step must make the same calls, or it would create a second resource.
 func TestNamesAreRepeated(t *testing.T) {
 	name := func(operation, id string) string {
 		return (&Step{operation: Operation{ID: operation}, id: id}).random()

@@ -13,7 +13,7 @@ import (
 	"github.com/posternhq/postern/controlplane/service"
 )
 
-// recorder is a service that notes the names of its calls, and refuses those with a name.
+// recorder is a service that records the names of its calls and rejects the calls with a given name.
 type recorder struct {
 	grpc.ClientConnInterface
 	refuses string
@@ -27,8 +27,8 @@ func (r *recorder) Invoke(_ context.Context, method string, _, _ any, _ ...grpc.
 	return nil
 }
 
-// Another leader takes a step again without repeating the calls that have succeeded. So a step that is cut
-// short must not undo them, as one does that fails.
+// A new leader retries a step without repeating the calls that succeeded. An interrupted step must
+// therefore not undo those calls, although a failed step does.
 func TestStepThatIsTakenAgain(t *testing.T) {
 	for want, lost := range map[string]error{
 		"CreateRole": apierr.New(apierr.KindUnavailable, "", "no leader"),

@@ -26,7 +26,7 @@ func templates(t testing.TB) map[string]object {
 	return all
 }
 
-// replaceEach calls do once for each place in a value, with odd in that place.
+// replaceEach calls do once for each position in v, with the value at that position replaced by odd.
 func replaceEach(v, odd any, do func()) {
 	switch v := v.(type) {
 	case list:
@@ -65,7 +65,7 @@ func expandSafely(t *testing.T, template object) {
 	}
 }
 
-// TestMisshapen puts values of each type where a template has another one.
+// TestMisshapen substitutes values of each type where a template has a value of another type.
 func TestMisshapen(t *testing.T) {
 	for name, template := range templates(t) {
 		if strings.HasPrefix(name, "errors") {

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestRefused has what AWS's translator expands and this package doesn't: it says so, with resource and property.
+// TestRefused covers input that AWS's translator expands and this package does not. The error must say so,
+// and name the resource and the property.
 func TestRefused(t *testing.T) {
 	const function = "A: {Type: AWS::Serverless::Function, Properties: {Handler: a, Runtime: b, InlineCode: c, "
 	for _, c := range []struct{ name, resources, want string }{
@@ -23,7 +24,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// TestDeployment wants another id if something changed that callers of the API would notice, and only then.
+// TestDeployment checks that the ID changes if and only if callers of the API would notice the change.
 func TestDeployment(t *testing.T) {
 	id := func(path, name string) string {
 		made, err := Expand(decode(t, `Resources: {F: {Type: AWS::Serverless::Function, Properties: {Handler: a, Runtime: b, InlineCode: c, FunctionName: `+name+`,

@@ -8,7 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// decode reads YAML as the values that encoding/json has with UseNumber.
+// decode parses YAML into the types that encoding/json produces with UseNumber.
 func decode(t testing.TB, text string) object {
 	t.Helper()
 	var v object

@@ -111,7 +111,7 @@ func TestExpansionStopsAtLimits(t *testing.T) {
 	}
 }
 
-// TestLargestLoopIsAccepted expands a loop to as many resources as AWS allows, in most of 1 MB.
+// TestLargestLoopIsAccepted expands a loop to as many resources as AWS allows, which take up most of 1 MB.
 func TestLargestLoopIsAccepted(t *testing.T) {
 	err := prepare(`{"Transform":"AWS::LanguageExtensions","Resources":{"Fn::ForEach::A":["A",`+numbers(maxResources)+
 		`,{"R${A}":{"Type":"AWS::CloudFormation::WaitConditionHandle","Metadata":{"m":"`+strings.Repeat("x", 1800)+`"}}}]}}`, "")

@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// Mistakes have CloudFormation's own words.
+// Errors use CloudFormation's own messages.
 func TestMistakes(t *testing.T) {
 	const parameter = "Type: AWS::SSM::Parameter, Properties: {Type: String, Value: "
 	const one = "Resources: {A: {Type: X}}\n"
@@ -71,7 +71,7 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
-// values of functions, of which those with an error have its text.
+// functionValues holds the expected value of each function, or the error message if the function fails.
 var functionValues = map[string]string{
 	"!Ref Stage":                         `"prod"`,
 	"!Ref Zones":                         `["a","b"]`,
@@ -147,7 +147,7 @@ Resources:
 	}
 }
 
-// No template may panic.
+// No template may cause a panic.
 func FuzzTemplate(f *testing.F) {
 	for text := range functionValues {
 		f.Add("Resources: {A: {Type: AWS::SSM::Parameter, Properties: {Value: " + text + "}}}")
@@ -164,7 +164,7 @@ func FuzzTemplate(f *testing.F) {
 	})
 }
 
-// Resources come in the order in which AWS, which makes them in parallel, would begin with them.
+// Resources are ordered as AWS, which creates them in parallel, would start them.
 func TestOrder(t *testing.T) {
 	parsed, err := Parse(`Resources:
   Api: {Type: X}

@@ -20,8 +20,8 @@ var startOfError = regexp.MustCompile(` (Resource with|Transforming resource wit
 
 var deploymentHash = regexp.MustCompile(`(Deployment|RestApi deployment id: )[0-9a-f]{10,40}\b`)
 
-// comparable leaves out what has no meaning: the order of tags, statements and errors, a list of one
-// where one would do, and the hash in a deployment's id, which is ours.
+// comparable removes insignificant differences: the order of tags, statements and errors, a one-element
+// list in place of a single value, and the hash in a deployment's ID, which is specific to Postern.
 func comparable(t *testing.T, v any) any {
 	t.Helper()
 	raw, err := json.Marshal(v)
@@ -76,7 +76,8 @@ func scopeOfText(t *testing.T, text string) *Scope {
 
 func nothingIncluded(_, _ string) (string, error) { return "", apierr.NotFound("no such object") }
 
-// What has its logical id from SAM keeps it, and so do the types of what Postern leaves out: stacks are made of them.
+// The logical IDs that SAM generates are preserved, and so are the types of the resources that Postern
+// skips, because stacks consist of them.
 func TestServerlessKeepsIDs(t *testing.T) {
 	s := scopeOfText(t, `
 Transform: AWS::Serverless-2016-10-31
@@ -100,7 +101,8 @@ Resources:
 	}
 }
 
-// What AWS does before and after its translator: language extensions, conditions, and values that are none.
+// TestServerlessWithFunctions covers the steps that AWS performs before and after its translator: language
+// extensions, conditions and absent values.
 func TestServerlessWithFunctions(t *testing.T) {
 	const function = "Type: AWS::Serverless::Function, Properties: {Handler: a, Runtime: b, InlineCode: c"
 	s := scopeOfText(t, `
@@ -129,8 +131,9 @@ Resources:
 	}
 }
 
-// TestServerless compares with what AWS's translator made of each template (serverless/testdata/translate.py),
-// as its conditions make it: first as they are, then with those that compare a with a being false.
+// TestServerless compares each template with the output of AWS's translator
+// (serverless/testdata/translate.py) after evaluating the conditions: first unchanged, then with the
+// conditions that compare a with a set to false.
 func TestServerless(t *testing.T) {
 	files, err := filepath.Glob("../serverless/testdata/*.yaml")
 	if err != nil || len(files) == 0 {

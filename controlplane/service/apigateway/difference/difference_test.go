@@ -93,7 +93,7 @@ func TestOf(t *testing.T) {
 	}
 }
 
-// Blanks, the order of keys and the time that is the default change nothing.
+// Whitespace, the order of keys and an explicit default TTL do not count as differences.
 func TestEqualTexts(t *testing.T) {
 	of := func(schema string, ttl *int32) *statev1.Deployment {
 		return &statev1.Deployment{
@@ -114,7 +114,7 @@ func TestEqualTexts(t *testing.T) {
 	}
 }
 
-// So does the order of keys in models that have no name of their own.
+// The order of keys in unnamed models does not count as a difference either.
 func TestEqualSchemasInPlace(t *testing.T) {
 	const definition = `openapi: 3.0.1
 paths:

@@ -88,7 +88,7 @@ func TestDescriptionsAreDocumentation(t *testing.T) {
 	}; !slices.Equal(lines, want) {
 		t.Errorf("got  %q\nwant %q", lines, want)
 	}
-	// They are there again after an export, also of an API without the extension.
+	// The descriptions reappear in an export, even in an export without the extension.
 	v, err := Write(got.Content, Export{Stage: "prod", Documentation: &statev1.DocumentationVersion{Parts: got.Documentation}})
 	if err != nil {
 		t.Fatal(err)

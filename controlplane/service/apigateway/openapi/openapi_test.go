@@ -30,7 +30,7 @@ func read(t testing.TB, definition []byte) *API {
 	return d.API(Options{APIID: apiID})
 }
 
-// forms writes a definition in all forms that there are.
+// forms writes a definition in every supported format.
 func forms(t testing.TB, c *content, documented ...*apigatewayv1.DocumentationPart) map[string][]byte {
 	t.Helper()
 	var documentation *statev1.DocumentationVersion
@@ -62,7 +62,7 @@ func plain(c *content) {
 	}
 }
 
-// What is exported and imported again is the same API.
+// Exporting an API and importing it again yields the same API.
 func TestThereAndBack(t *testing.T) {
 	for seed := range uint64(60) {
 		r := maker{rand.New(rand.NewPCG(seed, 0))}
@@ -86,7 +86,7 @@ func TestThereAndBack(t *testing.T) {
 	}
 }
 
-// written is a definition as people write them.
+// written is a definition in the style in which people write them by hand.
 const written = `openapi: 3.0.0
 info: {title: Shop, version: 2}
 servers: [{url: 'https://{x}/v1', variables: {basePath: {default: /a/b}}, x-amazon-apigateway-endpoint-configuration: {vpcEndpointIds: [vpce-0a]}}]
@@ -140,7 +140,7 @@ func FuzzDefinition(f *testing.F) {
 				t.Errorf("%s (-imported +imported again)\n%s\n%s", name, cmp.Diff(first.Content, second.Content, protocmp.Transform()), definition)
 			}
 		}
-		// Documentation changes what it is about: a model's description is in its schema.
+		// Documentation modifies the item that it describes: a model's description is part of its schema.
 		for name, definition := range forms(t, first.Content, first.Documentation...) {
 			if diff := cmp.Diff(first.Documentation, read(t, definition).Documentation, protocmp.Transform()); diff != "" {
 				t.Errorf("%s, documentation (-imported +imported again)\n%s\n%s", name, diff, definition)
@@ -149,8 +149,8 @@ func FuzzDefinition(f *testing.F) {
 	})
 }
 
-// lossy reports whether an API has what definitions don't say: resources without anything in them,
-// and validators that do not exist, which the service refuses.
+// lossy reports whether an API contains something that a definition cannot express: empty resources, or
+// nonexistent validators, which the service rejects.
 func lossy(a *API) bool {
 	validators := map[string]bool{}
 	for _, m := range a.Content.GetRequestValidators() {
@@ -173,7 +173,7 @@ func lossy(a *API) bool {
 	return false
 }
 
-// References and aliases make a small definition stand for a large one.
+// References and aliases let a small definition expand to a large one.
 func TestWorkIsBounded(t *testing.T) {
 	shared := "x-all:\n  get:\n    responses: {200: {}}\n    parameters: &all\n" + strings.Repeat("    - {name: a, in: query}\n", 1000)
 	paths := func(item string) string {
@@ -191,7 +191,7 @@ func TestWorkIsBounded(t *testing.T) {
 	if _, err := Parse([]byte(paths("{get: {parameters: *all}}")), account, region); err == nil || !strings.Contains(err.Error(), "aliases repeat more than") {
 		t.Errorf("aliases: %v", err)
 	}
-	// To find a member, all others are passed.
+	// Finding a member requires skipping all the other members.
 	large := "openapi: 3.0.1\nx-a:\n  name: a\n  "
 	for i := range 5000 {
 		large += fmt.Sprintf("x%d: 1\n  ", i)

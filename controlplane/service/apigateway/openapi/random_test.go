@@ -11,13 +11,13 @@ import (
 
 const apiID = "abcdefghij"
 
-// maker makes random APIs in the form in which they are read.
+// maker generates random APIs in the form that reading a definition produces.
 type maker struct{ *rand.Rand }
 
 func (r maker) one(list ...string) string { return list[r.IntN(len(list))] }
 func (r maker) maybe() bool               { return r.IntN(2) == 0 }
 
-// word returns a text with signs that are special in JSON, YAML, URLs or JSON pointers.
+// word returns a string with characters that are special in JSON, YAML, URLs or JSON pointers.
 func (r maker) word() string {
 	return r.one("a", "B2", "yes", "1.0", "007", "null", "é ü", "x: y", "- z", "#", "a\nb\n", " lead", "trail ", "\ttab", "'q'", `"dq"`, "{b}", "~", "a/b", "\\", "*", "&x", "%", "2026-01-01", "0x1F", "a\r\nb", "\u2028", "$ref", "line\n  indented\n\nend")
 }
@@ -243,7 +243,8 @@ func (r maker) integration(path string) *apigatewayv1.Integration {
 	return in
 }
 
-// documentation returns parts about some of what an API has. That of models changes their schemas.
+// documentation returns documentation parts for some elements of an API. Documenting a model changes its
+// schema.
 func (r maker) documentation(c *content) []*apigatewayv1.DocumentationPart {
 	var out []*apigatewayv1.DocumentationPart
 	for _, l := range entities(c) {

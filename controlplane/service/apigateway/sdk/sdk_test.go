@@ -48,7 +48,7 @@ func TestMethods(t *testing.T) {
 	}
 }
 
-// unpacked writes the library to a folder, and returns the path of the client.
+// unpacked writes the library to a directory and returns the path of the client.
 func unpacked(t *testing.T) string {
 	t.Helper()
 	archive, err := JavaScript(pets)
@@ -69,7 +69,7 @@ func unpacked(t *testing.T) string {
 	return filepath.Join(dir, folder, "apigClient.js")
 }
 
-// The library sends what was asked for, with a signature that gateways accept.
+// The library sends the intended request, with a signature that gateways accept.
 func TestClientOnNode(t *testing.T) {
 	node := optional.Tool(t, "node")
 	client := unpacked(t)
