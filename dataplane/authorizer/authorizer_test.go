@@ -42,8 +42,7 @@ func TestCompileSaysWhatIsWrong(t *testing.T) {
 	}
 }
 
-// Without a cache, the function of a REQUEST authorizer may decide about requests that don't
-// say who they are.
+// Without a cache, the function of a REQUEST authorizer may decide requests that carry no identity.
 func TestIdentify(t *testing.T) {
 	request := func(a *apigatewayv1.Authorizer) {
 		a.Type, a.IdentitySource = proto.String("REQUEST"), proto.String("method.request.header.Auth, method.request.querystring.k")
@@ -96,8 +95,8 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// Requests of one caller at the same time share a call; errors are not kept; another
-// authorizer or identity never gets an answer meant for this one.
+// Concurrent requests from one caller share a call, and errors are not cached. A cached response is never
+// used for another authorizer or identity.
 func TestAnswers(t *testing.T) {
 	var answers Answers
 	p, now := plan(func(*apigatewayv1.Authorizer) {}), time.Unix(1000, 0)

@@ -107,7 +107,7 @@ func TestPrincipalOf(t *testing.T) {
 	}
 }
 
-// The first policy that denies decides, or else the first one that allows.
+// The first policy that denies decides. If no policy denies, the first policy that allows decides.
 func TestDecide(t *testing.T) {
 	document := func(effect, action string) *edgev1.NamedPolicy {
 		return &edgev1.NamedPolicy{Document: `{"Statement":{"Effect":"` + effect + `","Action":"` + action + `","Resource":"*"}}`}

@@ -89,7 +89,7 @@ func TestStageCompiles(t *testing.T) {
 	}
 }
 
-// A stage alone does not make an API; the order of arrival does not matter.
+// A stage alone does not create an API, and the order of arrival does not matter.
 func TestAPIComesAndGoes(t *testing.T) {
 	table := next1(t, nil, 1, []delivery.Resource{stageOf(t, "a", "prod", "d1", "")})
 	if table.API("a") != nil {
@@ -112,8 +112,8 @@ func TestAPIComesAndGoes(t *testing.T) {
 	}
 }
 
-// An update compiles only the changed resources. Both tables share the others,
-// and the previous table is not modified.
+// An update compiles only the changed resources. The old and new tables share the other resources, and the
+// old table is not modified.
 func TestTablesShareWhatDidNotChange(t *testing.T) {
 	before := next1(t, nil, 1, []delivery.Resource{
 		apiOf(t, "a", "PRIVATE"), stageOf(t, "a", "prod", "d1", allow), stageOf(t, "a", "beta", "d1", allow),

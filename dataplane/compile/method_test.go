@@ -15,7 +15,7 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// throttled is a method setting with limits; negative ones are not set.
+// throttled returns a method setting with limits. A negative limit is left unset.
 func throttled(rate float64, burst int32) *apigatewayv1.MethodSetting {
 	s := &apigatewayv1.MethodSetting{}
 	if rate > -2 {

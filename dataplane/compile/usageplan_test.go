@@ -12,7 +12,7 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// Plans and keys arrive, change and go in any order.
+// Plans and keys can be added, changed and removed in any order.
 func TestUsagePlanKeysFollowUpdates(t *testing.T) {
 	stage := &Stage{APIID: "api1", Account: "1", Region: "r", Name: "prod"}
 	encode := func(m proto.Message) []byte {
@@ -31,9 +31,10 @@ func TestUsagePlanKeysFollowUpdates(t *testing.T) {
 	}})}
 	var table *Table
 	for i, step := range []struct {
-		name    string
-		update  delivery.Update
-		opens   string // the values that open the stage
+		name   string
+		update delivery.Update
+		// opens lists the key values that grant access to the stage.
+		opens   string
 		problem string
 	}{
 		{"key before its plan", delivery.Update{Changed: []delivery.Resource{key("a", "one")}}, "", ""},

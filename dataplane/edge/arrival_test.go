@@ -22,7 +22,7 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// tellArrival makes GET /pets answer with the origin of the request, from $context.
+// tellArrival makes GET /pets respond with the request's origin, taken from $context.
 func tellArrival(w *world) *world {
 	for i := range w.stages {
 		in := w.route(i, "GET", "/pets").Method.MethodIntegration
@@ -129,8 +129,8 @@ func TestSpoofing(t *testing.T) {
 	})
 }
 
-// Behind a trusted load balancer the PROXY header determines the origin; if it
-// is missing or malformed, there is no answer at all.
+// Behind a trusted load balancer, the PROXY header determines the origin. If the header is missing or
+// malformed, there is no response at all.
 func TestTrustedProxyHeader(t *testing.T) {
 	w := tellArrival(newWorld())
 	w.vpces[2].IngressCidrs = []string{"10.62.0.0/24"}
@@ -148,7 +148,8 @@ func TestTrustedProxyHeader(t *testing.T) {
 	if got, want := arrivalIn(r.must(c)), "200   198.51.100.7"; got != want {
 		t.Errorf("the call came from %q, want %q", got, want)
 	}
-	// The load balancer's own connections, and those of clients without an address.
+	// These headers describe the load balancer's own connections and the connections of clients without an
+	// address.
 	for name, before := range map[string]string{
 		"health check":            string(proxyproto.SIGV2) + "\x20\x00\x00\x00",
 		"health check, version 1": "PROXY UNKNOWN\r\n",
@@ -197,7 +198,7 @@ func proxyHeaderTwice(t *testing.T) string {
 	return string(b)
 }
 
-// silentTo checks that a connection is neither answered nor closed.
+// silentTo checks that a connection gets no response and is not closed.
 func silentTo(t *testing.T, r *running, from, to, before, why string) {
 	t.Helper()
 	held := r.gauge("postern_edge_silent_connections_count")
@@ -338,7 +339,7 @@ func TestHTTP2OnThePublicSide(t *testing.T) {
 	}
 }
 
-// The source addresses that policies see, by setting.
+// TestSourceIP checks the source address that policies see under each setting.
 func TestSourceIP(t *testing.T) {
 	allowFrom := func(key, value string) string {
 		return `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"*","Condition":{"IpAddress":{"` + key + `":"` + value + `"}}}}`
@@ -372,8 +373,8 @@ func TestSourceIP(t *testing.T) {
 	}
 }
 
-// The ways to call a private API (API Gateway Developer Guide, "Invoke a private
-// API"), as far as the edge sees them.
+// TestInvocationForms covers the ways to call a private API (API Gateway Developer Guide, "Invoke a private
+// API"), as far as they are visible to the edge.
 func TestInvocationForms(t *testing.T) {
 	r := start(t, tellArrival(newWorld()), nil)
 	id := http.Header{"X-Apigw-Api-Id": {privateAPI}}
@@ -395,8 +396,8 @@ func TestInvocationForms(t *testing.T) {
 			t.Errorf("host %s, SNI %s: came from %q", c.host, c.sni, got)
 		}
 	}
-	// The same API through the other endpoint of the VPC, by the first one's alias: the
-	// endpoint of arrival counts, not the one in the name.
+	// Call the same API through the VPC's second endpoint, using the first endpoint's alias. The endpoint
+	// at which the request arrives counts, not the endpoint in the name.
 	c := privateCall()
 	c.to, c.host = eniA2, privateAPI+"-"+vpceA+".execute-api.us-west-2.amazonaws.com"
 	if got, want := arrivalIn(r.must(c)), "200 "+vpceA2+" "+vpcA+" 10.61.0.50"; got != want {

@@ -23,7 +23,7 @@ import (
 
 const petsURL = "https://" + privateHost + "/prod/pets"
 
-// installed compiles a world into an edge without listeners.
+// edge compiles a world into an edge without listeners.
 func (w *world) edge(t testing.TB) *Edge {
 	t.Helper()
 	e, _, _ := decision(t, w)
@@ -108,8 +108,8 @@ func TestSignatureErrors(t *testing.T) {
 	}
 }
 
-// An edge receives neither inactive nor deleted keys. The evidence doesn't claim to
-// know which it was, and names the key.
+// An edge receives neither inactive nor deleted keys. The evidence names the key, but does not claim to
+// know whether the key is inactive or deleted.
 func TestEvidenceOfUnknownKey(t *testing.T) {
 	w := newWorld()
 	w.signedMethods()
@@ -161,8 +161,7 @@ type broken struct{}
 
 func (broken) Read([]byte) (int, error) { return 0, io.ErrUnexpectedEOF }
 
-// A removed key is invalid from the next version on, and so is one whose
-// owner's policies are missing.
+// A removed key is invalid from the next version on, and so is a key whose owner's policies are missing.
 func TestRevocation(t *testing.T) {
 	w := newWorld()
 	w.signedMethods()
@@ -216,7 +215,7 @@ func (d *during) Read(p []byte) (int, error) {
 	return d.Reader.Read(p)
 }
 
-// A body can take long to arrive: the caller is determined again at its end.
+// A body can take a long time to arrive, so the caller is determined again at the end of the body.
 func TestRevokedWhileTheBodyComes(t *testing.T) {
 	w := newWorld()
 	w.signedMethods()
@@ -257,8 +256,7 @@ func TestExpiredWhileTheBodyComes(t *testing.T) {
 	})
 }
 
-// An edge whose state is too old denies requests, including those whose body
-// began to arrive before.
+// An edge whose state is too old denies requests, including requests whose body began to arrive earlier.
 func TestStaleWhileTheBodyComes(t *testing.T) {
 	w := newWorld()
 	w.signedMethods()
@@ -279,7 +277,7 @@ func TestStaleWhileTheBodyComes(t *testing.T) {
 	}
 }
 
-// There is a common limit for all bodies whose signatures are being checked.
+// All bodies whose signatures are being checked share one memory limit.
 func TestBodyMemory(t *testing.T) {
 	w := newWorld()
 	w.signedMethods()
@@ -309,8 +307,8 @@ func TestBodyMemory(t *testing.T) {
 	}
 }
 
-// A signature is valid for one path: although signing removes dot segments and
-// empty ones, it must not be valid for another route.
+// A signature is valid for only one path. Signing removes dot segments and empty segments, but that must
+// not make the signature valid for another route.
 func TestSignedForOneRoute(t *testing.T) {
 	w := newWorld()
 	w.signedMethods()
@@ -365,10 +363,11 @@ func TestSignedReachesBackend(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		by   signer
-		host string // signed and sent; dialled is the endpoint's interface
+		// host is the host that is signed and sent. The client dials the endpoint's interface.
+		host string
 		path string
 		body string
-		// change modifies the request before it is signed, after does so afterwards.
+		// change modifies the request before it is signed, and after modifies the signed request.
 		change, after func(c *call, r *http.Request)
 		presigned     bool
 	}{
@@ -454,7 +453,7 @@ func TestSignedChunks(t *testing.T) {
 	}
 }
 
-// An Authorization header without a signature stays: it may be for the backend.
+// An Authorization header that contains no signature is forwarded, because it may be meant for the backend.
 func TestHideSignature(t *testing.T) {
 	for value, want := range map[string]string{"Bearer x": "Bearer x", "AWS4-HMAC-SHA256 Credential=x": ""} {
 		r := &http.Request{Header: http.Header{"Authorization": {value}}}
@@ -464,7 +463,7 @@ func TestHideSignature(t *testing.T) {
 	}
 }
 
-// Methods with AWS_IAM have the caller in their context, others don't.
+// Only methods with AWS_IAM have the caller in their context.
 func TestCallerContext(t *testing.T) {
 	w := newWorld()
 	w.signedMethods()

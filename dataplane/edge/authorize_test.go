@@ -13,9 +13,9 @@ import (
 
 var public = &vpce.Arrival{Source: viaA.Source}
 
-// Tables A and B of the API Gateway Developer Guide, "How API Gateway resource
-// policies affect authorization workflow", cell by cell: identity policy, resource
-// policy, result. A private API adds a policy of its endpoint that allows.
+// TestTables checks each cell (identity policy, resource policy, result) of tables A and B in the API
+// Gateway Developer Guide, "How API Gateway resource policies affect authorization workflow". For a private
+// API, the test adds an endpoint policy that allows the call.
 func TestTables(t *testing.T) {
 	const allow, implicit, explicit = 200, 403, -403
 	for name, table := range map[string]struct {
@@ -63,7 +63,8 @@ func TestTables(t *testing.T) {
 	}
 }
 
-// Allowed callers, and the messages to denied ones, which follow AWS's wording.
+// TestAuthorize checks which callers are allowed, and that the messages to denied callers follow AWS's
+// wording.
 func TestAuthorize(t *testing.T) {
 	const (
 		tail    = " is not authorized to perform: execute-api:Invoke on resource: arn:aws:execute-api:us-west-2:********9012:priv000001/prod/GET/pets"
@@ -83,9 +84,10 @@ func TestAuthorize(t *testing.T) {
 		return `{"Version":"2012-10-17","Statement":[` + strings.Join(clauses, ",") + `]}`
 	}
 	for _, tt := range []struct {
-		name   string
-		world  func(w *world) signer
-		caller string // with suffix: the message to the caller; empty: allowed
+		name  string
+		world func(w *world) signer
+		// caller and suffix form the message to the caller. If caller is empty, the call is allowed.
+		caller string
 		suffix string
 	}{
 		{name: "user without policies", world: func(w *world) signer {
@@ -210,7 +212,7 @@ func TestAuthorize(t *testing.T) {
 	}
 }
 
-// The condition keys for each kind of caller.
+// TestCallerConditions checks the condition keys for each kind of caller.
 func TestCallerConditions(t *testing.T) {
 	w := newWorld()
 	w.signedMethods()
@@ -263,10 +265,10 @@ func TestCallerConditions(t *testing.T) {
 	}
 }
 
-// An endpoint with a policy reads the Authorization header of methods without
-// authorization (API Gateway Developer Guide, "Use VPC endpoint policies for private
-// APIs in API Gateway"): a signature in it must be valid. The endpoint policy
-// sees the caller; for the API it stays anonymous.
+// An endpoint with a policy reads the Authorization header even for methods without authorization (API
+// Gateway Developer Guide, "Use VPC endpoint policies for private APIs in API Gateway"), and a signature in
+// that header must be valid. The endpoint policy sees the caller, but the caller stays anonymous to the
+// API.
 func TestEndpointPolicyOfSignedCaller(t *testing.T) {
 	const bobOnly = `{"AWS":"arn:aws:iam::` + account + `:user/bob"}`
 	w := newWorld()
@@ -371,7 +373,7 @@ func TestSignedDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// The same request with and without a signature, side by side.
+// BenchmarkDecideSigned compares the same request with and without a signature.
 func BenchmarkDecideSigned(b *testing.B) {
 	for _, auth := range []string{"NONE", "AWS_IAM"} {
 		b.Run(auth, func(b *testing.B) {

@@ -54,9 +54,10 @@ func TestTokenAuthorizer(t *testing.T) {
 		token        string
 		answer       string
 		failed       bool
-		calls        int32 // of the function, for this request
-		status       int
-		body         string
+		// calls is the number of function calls for this request.
+		calls  int32
+		status int
+		body   string
 	}{
 		{"no token", "GET", "/pets", "", "", false, 0, 401, `{"message":"Unauthorized"}`},
 		{"token of another form", "GET", "/pets", "Basic a", "", false, 0, 401, `{"message":"Unauthorized"}`},
@@ -97,8 +98,8 @@ func TestTokenAuthorizer(t *testing.T) {
 	}
 }
 
-// The resource policy of a private API is enough if the authorizer's is silent, and what the
-// authorizer returns reaches the backend.
+// The resource policy of a private API is sufficient if the authorizer's policy is silent, and the
+// authorizer's output reaches the backend.
 func TestRequestAuthorizer(t *testing.T) {
 	var asked, event map[string]any
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -13,9 +13,9 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// BenchmarkRequest compares an edge, with policy and MOCK integration, with a
-// bare net/http server that has the same TLS settings and writes the same body.
-// The clients of both are the same, and share the machine with them.
+// BenchmarkRequest compares an edge that has a policy and a MOCK integration with a bare net/http server
+// that has the same TLS settings and writes the same body. Both servers have identical clients, which run
+// on the same machine.
 func BenchmarkRequest(b *testing.B) {
 	w := newWorld()
 	w.stages[0].Policy = `{"Version":"2012-10-17","Statement":[` +

@@ -41,8 +41,7 @@ func (d *drawn) policy() string {
 	if d.IntN(2) == 0 {
 		return string(d.Document())
 	}
-	// Conditions on the keys that programs are bound to, which the generator
-	// rarely makes.
+	// Add conditions on the keys that programs are bound to, because the generator rarely produces them.
 	statements := []string{`{"Effect":"Allow","Principal":"*","Action":"*","Resource":"*"}`}
 	for range 1 + d.IntN(3) {
 		key, values := "aws:SourceVpc", []string{"vpc-1", "vpc-2", "vpc-3"}
@@ -114,7 +113,7 @@ func (d *drawn) move() {
 	d.settings = &edgev1.Settings{SourceIpOnPrivate: d.pick("absent", "eni", "client")}
 }
 
-// call is a random request and where it comes from.
+// call returns a random request and its origin.
 func (d *drawn) call() (*vpce.Arrival, *http.Request) {
 	host := d.pick("abcde12345", "abcde12345", "fghij67890")
 	path := "/" + d.pick("prod", "dev") + "/" + d.pick("pets", "GET", "x")
@@ -224,8 +223,7 @@ func TestBoundDecidesAlike(t *testing.T) {
 	}
 }
 
-// Requests of authenticated callers are not decided by programs that are bound
-// to anonymous ones.
+// Programs that are bound to anonymous callers do not decide the requests of authenticated callers.
 func TestBoundIsForAnonymousCallers(t *testing.T) {
 	w := newWorld()
 	const bob = "arn:aws:iam::" + account + ":user/bob"
@@ -277,7 +275,7 @@ func TestManyWays(t *testing.T) {
 		}
 	}
 	all(q)
-	// Every 1024th request that misses replaces an entry, so measure fewer.
+	// Every 1024th cache miss replaces an entry, so measure fewer requests than that.
 	if n := testing.AllocsPerRun(5, func() { all(q) }); n != 0 {
 		t.Errorf("deciding allocates %v times", n)
 	}

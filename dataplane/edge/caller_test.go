@@ -25,8 +25,9 @@ const otherAccount = "444455556666"
 // signer holds a client's credentials; it signs requests like the AWS SDK.
 type signer struct {
 	id, secret, token string
-	region, service   string // of the scope; empty: as they should be
-	ago               time.Duration
+	// region and service override the credential scope. If they are empty, the correct values are used.
+	region, service string
+	ago             time.Duration
 }
 
 // sign signs a client's request.
@@ -153,7 +154,7 @@ func (w *world) signedMethods() {
 	}
 }
 
-// document is a policy of one statement; principal is empty for one of a caller.
+// document returns a policy with one statement. For a caller's own policy, principal is empty.
 func document(effect, principal string, condition ...string) string {
 	return `{"Version":"2012-10-17","Statement":` + clause(effect, principal, condition...) + `}`
 }

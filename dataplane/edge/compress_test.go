@@ -54,7 +54,7 @@ func plain(t *testing.T, e encoding, text string) string {
 	return string(b)
 }
 
-// Compressed requests need no setting of the API.
+// Compressed requests work without any API setting.
 func TestCompressedRequest(t *testing.T) {
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -76,7 +76,8 @@ func TestCompression(t *testing.T) {
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
-			return // of a request that was broken off, maybe after the next has begun
+			// This request was aborted, and the next request may already have begun.
+			return
 		}
 		got, header = string(body), r.Header
 		switch r.URL.Path {
@@ -130,7 +131,7 @@ func TestCompression(t *testing.T) {
 	if res := r.must(c); res.header.Get("Content-Encoding") != "br" || res.body != long {
 		t.Errorf("a coded answer was coded again: %s", res.header.Get("Content-Encoding"))
 	}
-	// The edge's own answers stay as they are.
+	// The edge's own responses are not compressed.
 	c.method, c.path = "GET", "/prod/nothing"
 	if res := r.must(c); res.status != 403 || res.header.Get("Content-Encoding") != "" {
 		t.Errorf("got %d, encoding %q", res.status, res.header.Get("Content-Encoding"))

@@ -187,8 +187,8 @@ func TestContext(t *testing.T) {
 	}
 }
 
-// A response that breaks off is logged as such, and a format that repeats what a client sent
-// can't make a line of any length.
+// A truncated response is logged as truncated, and a format that repeats client input cannot produce
+// arbitrarily long lines.
 func TestLogOfWhatGoesWrong(t *testing.T) {
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", "5000")
@@ -219,8 +219,7 @@ func TestLogOfWhatGoesWrong(t *testing.T) {
 	}
 }
 
-// Outside of private APIs there is no endpoint, and a stage without a canary has no value
-// that says so.
+// Only private APIs have an endpoint, and a stage without a canary has no value for the canary variable.
 func TestContextOutside(t *testing.T) {
 	w := newWorld()
 	w.accessLog("$context.identity.sourceIp $context.identity.vpceId $context.isCanaryRequest")
@@ -232,7 +231,7 @@ func TestContextOutside(t *testing.T) {
 	}
 }
 
-// The methods of a stage can log by themselves; what they don't log costs nothing.
+// Logging can be enabled for individual methods of a stage, and disabled logging costs nothing.
 func TestExecutionLog(t *testing.T) {
 	w := newWorld()
 	token := "Bearer 0123456789abcdef"

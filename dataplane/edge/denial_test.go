@@ -21,7 +21,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the files under testdata")
 
-// Every response that the edge itself writes, as it is on the wire.
+// TestDenials checks the wire format of every response that the edge itself generates.
 func TestDenials(t *testing.T) {
 	deny := func(condition string) string {
 		return `{"Version":"2012-10-17","Statement":[` +

@@ -40,7 +40,8 @@ const domainARN = "arn:aws:execute-api:" + region + ":" + account + ":/domainnam
 
 func TestDomainNames(t *testing.T) {
 	w := withDomains(newWorld())
-	w.stages[0].DisableExecuteApiEndpoint = true // closes the API's own names only
+	// This disables only the API's own names.
+	w.stages[0].DisableExecuteApiEndpoint = true
 	r := start(t, w, nil)
 	for _, c := range []struct {
 		name     string
@@ -68,7 +69,7 @@ func TestDomainNames(t *testing.T) {
 			}
 		})
 	}
-	// Only the associated endpoint knows the private name, not even its certificate.
+	// Only the associated endpoint knows the private name. Elsewhere, not even its certificate is served.
 	for name, c := range map[string]call{
 		"another endpoint": {from: clientA, to: eniA2}, "another VPC": {from: clientB, to: eniB}, "the public side": {from: "127.0.0.1", to: "127.0.0.1"},
 	} {
@@ -83,8 +84,8 @@ func TestDomainNames(t *testing.T) {
 	}
 }
 
-// A private name needs a policy that allows the endpoint, and so does the endpoint's own
-// policy, besides what both say of the API.
+// A call to a private name must be allowed by the name's policy and by the endpoint's policy, in addition
+// to the policy checks for the API.
 func TestPoliciesOfPrivateDomainNames(t *testing.T) {
 	document := func(effect, resource, condition string) string {
 		return `{"Effect":"` + effect + `","Principal":"*","Action":"execute-api:Invoke","Resource":"` + resource + `"` + condition + `}`

@@ -112,7 +112,7 @@ func nullable(s string) *awsv1.NullableStringMap {
 	return &awsv1.NullableStringMap{Entries: map[string]*awsv1.NullableString{"application/json": {Value: proto.String(s)}}}
 }
 
-// mock is a method whose MOCK integration answers with a status.
+// mock returns a method whose MOCK integration responds with the given status.
 func mock(status int) *apigatewayv1.Method {
 	code := fmt.Sprint(status)
 	return &apigatewayv1.Method{
@@ -186,7 +186,7 @@ func (w *world) update(t testing.TB, index uint64) delivery.Update {
 	return u
 }
 
-// running is an edge that serves.
+// running is an edge that is serving requests.
 type running struct {
 	*Edge
 	t     testing.TB
@@ -309,7 +309,7 @@ type call struct {
 	before string // bytes sent before TLS
 }
 
-// privateCall is a good call of the private API from VPC A.
+// privateCall returns a valid call to the private API from VPC A.
 func privateCall() call {
 	return call{from: clientA, to: eniA, host: privateHost, method: "GET", path: "/prod/pets"}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// An endpoint policy sees a caller whose Authorization header is no signature as anonymous.
+// An endpoint policy treats a caller as anonymous if the Authorization header is not a signature.
 func TestEndpointPolicyOfOtherTokens(t *testing.T) {
 	const bobOnly = `{"AWS":"arn:aws:iam::` + account + `:user/bob"}`
 	for _, c := range []struct {
@@ -29,7 +29,8 @@ func TestEndpointPolicyOfOtherTokens(t *testing.T) {
 	}
 }
 
-// Calls have the account and region of their API, and signed calls say that no service makes them.
+// Calls carry the account and region of their API, and signed calls state that they are not made by a
+// service.
 func TestGlobalConditionKeys(t *testing.T) {
 	for _, c := range []struct {
 		key, value        string

@@ -23,7 +23,7 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// serveFrom has the edge answer a request of an endpoint without a network.
+// serveFrom makes the edge serve a request from an endpoint, without a network.
 func serveFrom(e *Edge, a *vpce.Arrival, r *http.Request) answered {
 	w := answered{httptest.NewRecorder()}
 	e.ServeHTTP(w, r.WithContext(listen.WithArrival(r.Context(), func() *vpce.Arrival { return a })))
@@ -32,7 +32,7 @@ func serveFrom(e *Edge, a *vpce.Arrival, r *http.Request) answered {
 
 type answered struct{ *httptest.ResponseRecorder }
 
-// decision is the id in the answer, empty if there is none.
+// decision returns the decision ID in the response, or "" if there is none.
 func (a answered) decision() string {
 	return strings.Join(a.Header()["x-postern-decision"], "")
 }
@@ -59,10 +59,11 @@ func TestFindDecision(t *testing.T) {
 		`{"Sid":"OnlyB","Effect":"Deny","Principal":"*","Action":"execute-api:Invoke","Resource":"*","Condition":{"StringNotEquals":{"aws:SourceVpce":"` + vpceB + `"}}}]}`
 	const silent = `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"*","Condition":{"StringEquals":{"aws:UserAgent":"nobody"}}}}`
 	for _, test := range []struct {
-		name   string
-		world  func(w *world)
-		call   func(c *call)
-		want   *edgev1.Decision // some of it
+		name  string
+		world func(w *world)
+		call  func(c *call)
+		// want holds a subset of the expected fields.
+		want   *edgev1.Decision
 		proofs []*edgev1.PolicyEvidence
 	}{
 		{name: "explicit deny", world: func(w *world) { w.stages[0].Policy = only },
@@ -174,7 +175,7 @@ func TestLongValues(t *testing.T) {
 	}
 }
 
-// Only the newest denials are kept; for others, the answer says what the edge holds.
+// Only the newest denials are kept. For other denials, the response says what the edge still holds.
 func TestDenialsAreBounded(t *testing.T) {
 	const room = 16
 	w := newWorld()
@@ -263,7 +264,7 @@ func TestRefusalIsLogged(t *testing.T) {
 	}
 }
 
-// What is kept of a request can always be marshalled, whatever the client sent.
+// The stored details of a request can always be marshaled, whatever the client sent.
 func FuzzDenial(f *testing.F) {
 	f.Add(privateHost, "/prod/pets", "GET", "curl/8")
 	f.Add("h\xff", "/prod/\xfe", "G\xffT", "\xff")

@@ -9,8 +9,8 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// Templates see the client's address also where there is no backend, and so do the API's own
-// answers to refused requests.
+// Templates see the client's address even without a backend, and so do the API's gateway responses to
+// refused requests.
 func TestForwardedIsVisibleWithoutABackend(t *testing.T) {
 	w := newWorld()
 	withMethod(w, "/address", &apigatewayv1.Integration{

@@ -24,8 +24,8 @@ import (
 
 const pets = "arn:aws:lambda:us-west-2:123456789012:function:pets"
 
-// functional adds /fn/{id}, a proxy integration of a function, and /custom, whose answers
-// are chosen by the function's error message.
+// functional adds /fn/{id}, which is a function proxy integration, and /custom, whose response is selected
+// by the function's error message.
 func functional(w *world, at string) *world {
 	w.settings = &edgev1.Settings{Functions: map[string]string{"pets": at}}
 	uri := func(name string) *string {
@@ -52,7 +52,7 @@ func functional(w *world, at string) *world {
 	return w
 }
 
-// backend is a server of functions that answers what the test says.
+// backend is a function server that returns the responses that the test specifies.
 type backend struct {
 	event  map[string]any
 	header http.Header
@@ -129,7 +129,7 @@ func TestFunctionEvent(t *testing.T) {
 	}
 }
 
-// Functions of APIs that aren't private learn the trace, port and protocol.
+// Functions of non-private APIs receive the trace, the port and the protocol.
 func TestPublicFunctionEvent(t *testing.T) {
 	b := &backend{status: 200}
 	server := httptest.NewServer(b)
@@ -156,7 +156,7 @@ func TestPublicFunctionEvent(t *testing.T) {
 	}
 }
 
-// Functions look headers up by the names that their clients write.
+// Functions look up headers by the names as the client wrote them.
 func TestHeaderNamesInEvents(t *testing.T) {
 	b := &backend{status: 200, answer: `{"statusCode":200}`}
 	server := httptest.NewServer(b)
@@ -277,7 +277,7 @@ func TestFunctionAnswers(t *testing.T) {
 	}
 }
 
-// What a client says about itself is kept for those who trust it, but the address that the
+// The addresses that a client claims are preserved for backends that trust them, but the address that the
 // gateway saw comes last.
 func TestForwarded(t *testing.T) {
 	var seen http.Header

@@ -36,7 +36,8 @@ func gatewayResponse(kind, status, template string, parameters ...string) *apiga
 // refusing adds a method for each way in which a request can be refused.
 func refusing(t *testing.T, w *world) {
 	slow := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(io.Discard, r.Body) // else the server doesn't notice that the client has gone
+		// Read the body, or the server does not notice that the client has gone.
+		_, _ = io.Copy(io.Discard, r.Body)
 		<-r.Context().Done()
 	}))
 	t.Cleanup(slow.Close)
@@ -81,7 +82,8 @@ func refusing(t *testing.T, w *world) {
 	valid.RequestValidatorId, valid.RequestParameters = proto.String("valid1"), &awsv1.BoolMap{Entries: map[string]bool{"method.request.querystring.q": true}}
 }
 
-// Every type of gateway response that an edge can give, customized and not.
+// TestGatewayResponses checks every type of gateway response that an edge can send, with and without
+// customization.
 func TestGatewayResponses(t *testing.T) {
 	w := newWorld()
 	refusing(t, w)
@@ -160,7 +162,7 @@ func TestGatewayResponses(t *testing.T) {
 			t.Errorf("%s is not tested", kind)
 		}
 	}
-	// AWS ignores what an API says about requests that are too large.
+	// AWS ignores an API's customized response for requests that are too large.
 	r = httptest.NewRequest("POST", petsURL, strings.NewReader(""))
 	r.ContentLength = integration.MaxBody + 1
 	if res := serveFrom(own, viaA, r); res.Code != 413 || res.Body.String() != `{"message":"Request Too Long"}` {
@@ -168,8 +170,8 @@ func TestGatewayResponses(t *testing.T) {
 	}
 }
 
-// What an API without an answer of a type gives: that of the family, with the type's own
-// status unless the family has one.
+// If an API defines no response of a type, it uses the response of the type's family. The status is the
+// type's own, unless the family's response sets one.
 func TestGatewayResponseOfTheFamily(t *testing.T) {
 	w := newWorld()
 	refusing(t, w)

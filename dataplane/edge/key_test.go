@@ -63,7 +63,7 @@ func TestAPIKeys(t *testing.T) {
 			t.Errorf("%s: got %d %s, want %d", c.name, res.status, res.body, c.status)
 		}
 	}
-	// A key that was taken out of its plan opens nothing, although the plan stays.
+	// A key that was removed from its plan grants no access, even though the plan still exists.
 	w.planKeys = w.planKeys[1:]
 	r.install(w)
 	call := privateCall()

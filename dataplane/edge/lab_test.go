@@ -18,7 +18,7 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// Edges of a laboratory give a client the answers of one edge, whichever gets its calls.
+// Edges that share a Lab respond like a single edge, whichever of them receives a client's calls.
 func TestLab(t *testing.T) {
 	var asked atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -40,7 +40,8 @@ func TestLab(t *testing.T) {
 	lab, edges := new(Lab), [2]*Edge{}
 	for i := range edges {
 		edges[i], _, _ = newEdge(t, func(c *Config) { c.Lab = lab })
-		edges[i].usage.Throttles.Share(len(edges)) // as the control plane tells it
+		// The control plane normally supplies this number.
+		edges[i].usage.Throttles.Share(len(edges))
 		table, rejected := compile.Compile(nil, w.update(t, 1))
 		if len(rejected) > 0 {
 			t.Fatal(rejected)
@@ -67,8 +68,8 @@ func TestLab(t *testing.T) {
 	}
 }
 
-// Whoever gets a 5xx of the edge finds out why: in the log, in that of the stage, and in a
-// header, which tells strangers no more than where to look.
+// The reason for a 5xx response from the edge appears in the edge's log, in the stage's log and in a
+// header. For strangers, the header says only where to look.
 func TestFailuresAreExplained(t *testing.T) {
 	b := &backend{status: 200}
 	server := httptest.NewServer(b)
@@ -81,7 +82,8 @@ func TestFailuresAreExplained(t *testing.T) {
 			})
 			for _, c := range []struct{ path, answer, why string }{
 				{"/fn/1", `{"body":{"id":1}}`, "body must be a string"},
-				{"/fn/1", `{"statusCode":"ok\nso"}`, "is not a number"}, // another mistake is told at once
+				// A different error is reported immediately.
+				{"/fn/1", `{"statusCode":"ok\nso"}`, "is not a number"},
 				{"/nowhere", ``, "postern function serve"},
 			} {
 				b.answer = c.answer

@@ -17,12 +17,12 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// orderModel is the model of the order that the templates' benchmark has.
+// orderModel is the model of the order that the template benchmark uses.
 const orderModel = `{"type": "object", "required": ["id", "items"], "properties": {"id": {"type": "string", "maxLength": 40}, "total": {"type": "number"},
 "items": {"type": "array", "minItems": 1, "items": {"type": "object", "required": ["sku", "count"], "properties": {"count": {"type": "integer", "minimum": 0}}}}}}`
 
-// laden returns an edge, and a request that uses much of what it offers: an API key with a
-// limit, a body that is checked, and templates both ways.
+// laden returns an edge and a request that uses many of its features: an API key with a limit, body
+// validation, and request and response templates.
 func laden(t testing.TB) (e *Edge, head *http.Request, body []byte) {
 	t.Helper()
 	body, err := os.ReadFile("../mapping/template/testdata/order.json")
@@ -73,7 +73,7 @@ func (d *discarded) Header() http.Header         { return d.header }
 func (d *discarded) WriteHeader(status int)      { d.status = status }
 func (d *discarded) Write(p []byte) (int, error) { return len(p), nil }
 
-// BenchmarkLaden is the edge's own part of such a request, without TLS and HTTP.
+// BenchmarkLaden measures the edge's own work for the request from laden, without TLS and HTTP.
 func BenchmarkLaden(b *testing.B) {
 	e, head, body := laden(b)
 	in := bytes.NewReader(body)

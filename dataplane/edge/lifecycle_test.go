@@ -38,7 +38,7 @@ func TestNothingBeforeTheFirstTable(t *testing.T) {
 	}
 }
 
-// waits reports whether the edge runs, but does not listen before its first table.
+// waits reports whether the edge is running but not yet listening, because it has no table.
 func waits(e *Edge) func() bool {
 	return func() bool {
 		err := e.listen.Ready()
@@ -46,8 +46,8 @@ func waits(e *Edge) func() bool {
 	}
 }
 
-// An edge that loads its table refuses connections, so that clients and load balancers
-// go to another one. It never denies a call that it allows a moment later.
+// While an edge loads its table, it refuses connections, so that clients and load balancers try another
+// edge. It never denies a call that it would allow a moment later.
 func TestPublicListenerOpensWithTheFirstTable(t *testing.T) {
 	needLoopback(t)
 	e, pool, port := newEdge(t, nil)
@@ -65,8 +65,8 @@ func TestPublicListenerOpensWithTheFirstTable(t *testing.T) {
 	}
 }
 
-// An edge that starts after it was removed from the cluster denies everything: if it
-// refused connections, it would look as if it had failed.
+// An edge that starts after its removal from the cluster denies all requests. If it refused connections, it
+// would appear to have failed.
 func TestPublicListenerOfARemovedEdge(t *testing.T) {
 	needLoopback(t)
 	e, pool, port := newEdge(t, nil)
@@ -81,8 +81,8 @@ func TestPublicListenerOfARemovedEdge(t *testing.T) {
 	}
 }
 
-// The address is in use when the first table arrives: the process must not stay without
-// its listener.
+// If the address is in use when the first table arrives, the process must not keep running without its
+// listener.
 func TestPublicListenerThatCantOpen(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -131,8 +131,8 @@ func TestCanary(t *testing.T) {
 	}
 }
 
-// An API without stages, alone in its region, still gets a certificate, so that
-// clients get an answer.
+// An API without stages that is alone in its region still gets a certificate, so that clients get a
+// response.
 func TestRegionOfAnAPIWithoutStage(t *testing.T) {
 	w := newWorld()
 	r := start(t, w, nil)
@@ -229,7 +229,8 @@ func TestListenersFollowTheTable(t *testing.T) {
 		&edgev1.Eni{Id: "eni-new", Az: region + "a", Address: "10.61.1.10", BindAddress: "127.61.1.10"},
 		&edgev1.Eni{Id: "eni-else", Az: region + "b", Address: "10.61.2.10", BindAddress: "127.61.2.10"})
 	r.install(w)
-	// Install returns when the address accepts: an edge acknowledges after it.
+	// Install returns only once the address accepts connections, because an edge acknowledges right
+	// afterward.
 	if !dials("127.61.1.10") {
 		t.Error("a new interface is not bound when Install returns")
 	}
@@ -260,7 +261,8 @@ func TestConnectionOfADeletedEndpoint(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer res.Body.Close()
-		_, _ = io.Copy(io.Discard, res.Body) // else the connection is not used again
+		// Read the body, or the connection is not reused.
+		_, _ = io.Copy(io.Discard, res.Body)
 		return res.StatusCode
 	}
 	if s := get(); s != 200 {
@@ -273,7 +275,7 @@ func TestConnectionOfADeletedEndpoint(t *testing.T) {
 	}
 }
 
-// client keeps its connections.
+// client returns an HTTP client that reuses its connections.
 func (r *running) client(from, to string) *http.Client {
 	transport := &http.Transport{
 		TLSClientConfig:     &tls.Config{RootCAs: r.pool, ServerName: privateHost},
@@ -286,8 +288,8 @@ func (r *running) client(from, to string) *http.Client {
 	return &http.Client{Transport: transport, Timeout: 10 * time.Second}
 }
 
-// Guarantee 4: each request is decided by a single version, whatever is installed
-// meanwhile, and the response includes it. Guarantee 3: versions don't go back.
+// Guarantee 4: each request is decided by a single version, whatever is installed meanwhile, and the
+// response includes that version. Guarantee 3: versions never decrease.
 func TestSwapUnderLoad(t *testing.T) {
 	w := newWorld()
 	r := start(t, w, nil)
@@ -327,8 +329,8 @@ func TestSwapUnderLoad(t *testing.T) {
 	load.Wait()
 }
 
-// An edge that stops answers requests in flight and waiting connections; the
-// other edge at the same address continues.
+// A stopping edge serves its in-flight requests and waiting connections. The other edge at the same address
+// keeps running.
 func TestDrain(t *testing.T) {
 	w := newWorld()
 	first := start(t, w, nil)
@@ -371,13 +373,13 @@ func TestDrain(t *testing.T) {
 	poll.Until(t, "50 more requests are answered", func() bool { return done.Load() > before+50 })
 	stop.Store(true)
 	load.Wait()
-	// A connection may fall between the last accept and the close, of each client one.
+	// Each client may lose one connection that arrives between the last accept and the close.
 	if n := failed.Load(); n > clients {
 		t.Errorf("%d of %d connections failed while an edge stopped", n, done.Load())
 	}
 }
 
-// No request of a client that keeps using its connection is lost while an edge stops.
+// A client that keeps using its connection loses no request while an edge stops.
 func TestDrainOfConnectionsInUse(t *testing.T) {
 	needLoopback(t)
 	e, pool, port := newEdge(t, nil)
@@ -443,7 +445,7 @@ func TestDecideDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// decision is an edge with a request to decide.
+// decision returns an edge and a request for it to decide.
 func decision(t testing.TB, w *world) (*Edge, *request, *http.Request) {
 	e := bare(t)
 	table, rejected := compile.Compile(nil, w.update(t, 1))

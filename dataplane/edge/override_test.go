@@ -9,8 +9,8 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// What a request template sets in $context.responseOverride reaches the response, and the
-// response template can read it.
+// Values that a request template sets in $context.responseOverride reach the response, and the response
+// template can read them.
 func TestResponseOverrideInRequestTemplate(t *testing.T) {
 	for template, want := range map[string]string{
 		"": "",

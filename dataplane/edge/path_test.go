@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A second slash before or after the stage counts for nothing, also for a policy: it must not
-// be a way around one.
+// A second slash before or after the stage is ignored. Policies ignore it too, so that it cannot be used to
+// bypass a policy.
 func TestDoubleSlashes(t *testing.T) {
 	b := &backend{status: 200, answer: `{}`}
 	server := httptest.NewServer(b)
@@ -22,9 +22,10 @@ func TestDoubleSlashes(t *testing.T) {
 		{"Effect":"Deny","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*/*/fn/secret"}]}`
 	r := start(t, w, nil)
 	for _, c := range []struct {
-		path        string
-		status      int
-		event, told string // paths of the event and its context, as recorded on AWS
+		path   string
+		status int
+		// event and told are the paths in the event and in its context, as recorded on AWS.
+		event, told string
 	}{
 		{"/prod/fn/1", 200, "/fn/1", "/prod/fn/1"},
 		{"//prod/fn/1", 200, "/fn/1", "/prod/fn/1"},
@@ -52,8 +53,8 @@ func TestDoubleSlashes(t *testing.T) {
 	}
 }
 
-// The method that X-HTTP-Method-Override names is the one that policies and routes see. A
-// signature covers the one that was sent.
+// Policies and routes see the method that X-HTTP-Method-Override names. A signature covers the method that
+// was actually sent.
 func TestMethodOverride(t *testing.T) {
 	w := newWorld()
 	anna := w.user(account, "anna", `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"execute-api:Invoke","Resource":"*"}}`)
@@ -85,7 +86,7 @@ func TestMethodOverride(t *testing.T) {
 	}
 }
 
-// Where nothing is, AWS complains about an Authorization header that is no signature.
+// If no route matches, AWS complains about an Authorization header that is not a signature.
 func TestAstray(t *testing.T) {
 	w := newWorld()
 	anna := w.user(account, "anna")
@@ -108,8 +109,8 @@ func TestAstray(t *testing.T) {
 	}
 }
 
-// Required parameters tell capitals from small letters in the names of headers, unless the
-// client could not choose them: with HTTP/2 all are small.
+// The names of required headers are case-sensitive, unless the client could not choose the case: in HTTP/2,
+// all names are lower case.
 func TestLettersOfRequiredHeaders(t *testing.T) {
 	w := validated(newWorld(), "http://127.0.0.1:1")
 	w.stages[1].RequestValidators = w.stages[0].RequestValidators

@@ -37,8 +37,8 @@ func proxied(w *world, backend string) *world {
 	return w
 }
 
-// From the client's TLS to the backend and back, with the gateway's own answers
-// where the backend has none.
+// TestProxied follows requests from the client's TLS connection to the backend and back. The gateway sends
+// its own response if the backend sends none.
 func TestProxied(t *testing.T) {
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
@@ -89,8 +89,8 @@ func TestProxied(t *testing.T) {
 	}
 }
 
-// A POST that the backend may have processed is not repeated. The client gets 504, and
-// the operator learns why at the log level that edges have by default.
+// A POST that the backend may have processed is not retried. The client gets a 504, and the edge logs the
+// reason at its default log level.
 func TestBackendThatBreaksAPost(t *testing.T) {
 	var received atomic.Int32
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -141,7 +141,7 @@ func TestChunkedBodyOverTheLimit(t *testing.T) {
 	}
 }
 
-// The same if the backend has sent the header of its response, but no body yet.
+// The body is also cut off if the backend has already sent its response header, but no body yet.
 func TestChunkedBodyOverTheLimitAfterTheHead(t *testing.T) {
 	answering, sent := make(chan struct{}), make(chan struct{})
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

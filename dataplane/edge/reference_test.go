@@ -50,8 +50,7 @@ type trialCaller struct {
 
 func (x *trial) chance(percent int) bool { return x.g.IntN(100) < percent }
 
-// document returns a random policy, or one that allows more, so that requests
-// get further.
+// document returns a random policy, or a more permissive policy so that requests get further.
 func (x *trial) document(principals bool) []byte {
 	who := ""
 	if principals {
@@ -164,8 +163,7 @@ func (x *trial) caller(account, name, id, user string) {
 	x.callers = append(x.callers, c)
 }
 
-// verdict returns the reference evaluator's verdict on all policies of one
-// kind, taken as one.
+// verdict returns the reference evaluator's combined verdict on all policies of one kind.
 func (x *trial) verdict(q *policy.Query, identity bool, documents ...[]byte) policy.Verdict {
 	sum := policy.Verdict{Attached: true, Decision: policy.Decision{Statement: -1}}
 	for _, effect := range []policy.Effect{policy.ExplicitDeny, policy.Allow} {

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// watched notes that it was read to its end.
+// watched records whether it was read to the end.
 type watched struct {
 	io.Reader
 	sent atomic.Bool
@@ -28,8 +28,9 @@ func (b *watched) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Whoever answers, and whether or not that needs the body: the client has sent it when the
-// answer begins, and gets the whole answer. A hundred requests share a connection of HTTP/2.
+// The client has sent its whole body by the time the response begins, and receives the whole response. This
+// holds whichever component responds, and whether or not that component needs the body. A hundred requests
+// share one HTTP/2 connection.
 func TestNoAnswerBeforeTheRequestEnds(t *testing.T) {
 	long := strings.Repeat("x", 100<<10)
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -89,8 +90,8 @@ func TestNoAnswerBeforeTheRequestEnds(t *testing.T) {
 	}
 }
 
-// A client that asks before it sends a body learns of a refusal at once. It would wait for
-// ever here.
+// A client that asks for permission before sending a body is refused immediately. In this test, the client
+// would otherwise wait forever.
 func TestRefusalBeforeTheBody(t *testing.T) {
 	w := newWorld()
 	w.stages[1].Routes = w.stages[0].Routes // the public API

@@ -10,7 +10,7 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// TestServersInVPCs calls an API whose backend has a private name, which two VPCs have.
+// TestServersInVPCs calls an API whose backend has a private name that exists in two VPCs.
 func TestServersInVPCs(t *testing.T) {
 	w := proxied(newWorld(), "http://Orders.internal:8080")
 	for _, vpc := range w.vpcs {
@@ -23,7 +23,7 @@ func TestServersInVPCs(t *testing.T) {
 	r := start(t, w, nil)
 	c := privateCall()
 	c.path = "/prod/proxy/x"
-	// The source is the first address + 1 of the VPC, as it is on this machine.
+	// The source is the VPC's first address plus one, as mapped on this machine.
 	if got := r.must(c); got.status != 200 || got.body != vpcA+" Orders.internal:8080 127.61.0.1" {
 		t.Errorf("through an endpoint in the first VPC: %d %s", got.status, got.body)
 	}
@@ -32,7 +32,7 @@ func TestServersInVPCs(t *testing.T) {
 		t.Errorf("through an endpoint in the second VPC: %d %s", got.status, got.body)
 	}
 
-	// Outside both, the name could mean either.
+	// Outside both VPCs, the name is ambiguous.
 	stage := w.stages[1]
 	stage.Routes = w.stages[0].Routes
 	r = start(t, w, nil)
@@ -40,7 +40,7 @@ func TestServersInVPCs(t *testing.T) {
 	if got := r.must(c); got.status != 500 {
 		t.Errorf("on the public side: %d %s", got.status, got.body)
 	}
-	// The name is that of a server without the port.
+	// The name belongs to a server that does not listen on the port.
 	for _, vpc := range w.vpcs {
 		vpc.Servers[0].Ports[0].Port = 80
 	}
@@ -50,7 +50,7 @@ func TestServersInVPCs(t *testing.T) {
 	if got := r.must(c); got.status != 504 || got.body != refusals[backendNetwork].body {
 		t.Errorf("a port on which the program does not listen: %d %s", got.status, got.body)
 	}
-	// Servers of other accounts have no names here.
+	// The names of other accounts' servers do not resolve here.
 	for _, vpc := range w.vpcs {
 		vpc.Account = "444455556666"
 	}

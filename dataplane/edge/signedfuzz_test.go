@@ -12,9 +12,8 @@ import (
 	"github.com/posternhq/postern/internal/aws/sigv4"
 )
 
-// A modified request must not verify, unless only parts changed that signatures
-// don't cover by AWS's rules. A mutation replaces bytes of the request as it is
-// on the wire.
+// A modified request must not verify, unless the change affects only parts that AWS's rules exclude from
+// the signature. A mutation replaces bytes of the request in its wire format.
 func FuzzSignedRequest(f *testing.F) {
 	w := newWorld()
 	w.signedMethods()
@@ -51,7 +50,8 @@ func FuzzSignedRequest(f *testing.F) {
 		}
 		after, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(changed)))
 		if err != nil {
-			return // no server would take it for a request
+			// No server would accept these bytes as a request.
+			return
 		}
 		same := covered(t, before) == covered(t, after)
 		after.Body.Close()
@@ -71,8 +71,7 @@ func FuzzSignedRequest(f *testing.F) {
 	})
 }
 
-// covered is what a signature covers: method, path, parameters, signed headers
-// and body.
+// covered returns the parts that a signature covers: method, path, parameters, signed headers and body.
 func covered(t *testing.T, r *http.Request) string {
 	t.Helper()
 	var b bytes.Buffer

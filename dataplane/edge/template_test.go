@@ -68,15 +68,15 @@ func TestMockEchoes(t *testing.T) {
 	})
 	r := start(t, w, nil)
 	c := privateCall()
-	// The body is larger than what edges stream without reading it.
+	// The body is large enough that an edge would normally stream it without reading it.
 	c.method, c.path, c.body = "POST", "/prod/echo", `{"padding": "`+strings.Repeat("x", 100<<10)+`", "name": "Ada"}`
 	if res := r.must(c); res.status != 200 || res.body != `{"hello": "Ada", "from": "10.61.0.50"}` {
 		t.Errorf("got %d %s", res.status, res.body)
 	}
 }
 
-// TestTemplateThatFails checks that a template that can't be rendered answers with 500, and
-// that the log says why.
+// TestTemplateThatFails checks that a template that cannot be rendered causes a 500 response, and that the
+// log says why.
 func TestTemplateThatFails(t *testing.T) {
 	w := newWorld()
 	withMethod(w, "/broken", &apigatewayv1.Integration{

@@ -9,7 +9,7 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// The limit of an account holds for all its APIs in a region.
+// An account's limit applies to all its APIs in a region.
 func TestAccountLimit(t *testing.T) {
 	w := newWorld()
 	w.settings = &edgev1.Settings{AccountLimit: "0.001:2"}
@@ -22,8 +22,8 @@ func TestAccountLimit(t *testing.T) {
 	}
 }
 
-// An exhausted throttle stays so when something else changes, and a table with another
-// limit doesn't fill it.
+// An exhausted throttle stays exhausted when something else changes, and a table with a different limit
+// does not refill it.
 func TestThrottleOutlivesTables(t *testing.T) {
 	w := newWorld()
 	limit := func(rate float64, burst int32) {

@@ -15,7 +15,7 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// only allows calls through one endpoint, by an explicit deny for all others.
+// only returns a policy that allows calls through one endpoint and explicitly denies all other endpoints.
 func only(endpoint string) string {
 	return `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"*"},` +
 		`{"Effect":"Deny","Principal":"*","Action":"execute-api:Invoke","Resource":"*","Condition":{"StringNotEquals":{"aws:SourceVpce":"` + endpoint + `"}}}]}`
@@ -58,20 +58,22 @@ func TestTryPolicy(t *testing.T) {
 		call(viaA, "/prod/pets")
 	}
 	call(viaB, "/prod/pets/7")
-	call(viaB, "/prod/nothing") // no policy is asked
+	// No policy is evaluated for this call.
+	call(viaB, "/prod/nothing")
 
 	throughA := &edgev1.Call{Method: "GET", Path: "/prod/pets", Endpoint: vpceA, Vpc: vpcA, Source: viaA.Source.String()}
 	throughB := &edgev1.Call{Method: "GET", Path: "/prod/pets/7", Endpoint: vpceB, Vpc: vpcB, Source: "10.62.0.7"}
 	same(t, tryOn(t, e, only(vpceB)), &edgev1.TrialResult{Requests: 4, NewlyAllowed: 1, NewlyRefused: 3, AllowedExample: throughB, RefusedExample: throughA})
 	same(t, tryOn(t, e, allowAll), &edgev1.TrialResult{Requests: 4, NewlyAllowed: 1, AllowedExample: throughB})
 	same(t, tryOn(t, e, only(vpceA)), &edgev1.TrialResult{Requests: 4})
-	same(t, tryOn(t, e, ""), &edgev1.TrialResult{Requests: 4, NewlyRefused: 3, RefusedExample: throughA}) // a private API needs one
+	// A private API requires a policy.
+	same(t, tryOn(t, e, ""), &edgev1.TrialResult{Requests: 4, NewlyRefused: 3, RefusedExample: throughA})
 	if _, err := e.TryPolicy(&edgev1.PolicyTrial{ApiId: privateAPI, Stage: "prod", Policy: "{"}); err == nil {
 		t.Error("a broken policy is tried")
 	}
 }
 
-// What an endpoint's policy refuses, no resource policy can allow.
+// No resource policy can allow a request that the endpoint's policy denies.
 func TestTryPolicyBehindAnEndpoint(t *testing.T) {
 	w := newWorld()
 	w.stages[0].Policy, w.vpces[0].Policy = only(vpceB), only(vpceB)
@@ -80,7 +82,8 @@ func TestTryPolicyBehindAnEndpoint(t *testing.T) {
 	same(t, tryOn(t, e, allowAll), &edgev1.TrialResult{Requests: 1})
 }
 
-// The caller's own policies are not asked once the resource policy denies, so nobody knows.
+// The caller's own policies are not evaluated once the resource policy denies, so the outcome under another
+// policy is unknown.
 func TestTryPolicySigned(t *testing.T) {
 	w := newWorld()
 	w.signedMethods()
@@ -132,7 +135,7 @@ func TestListDecisions(t *testing.T) {
 	}
 }
 
-// Remembering requests costs no memory once there are some.
+// Recording requests does not allocate once some requests have been recorded.
 func TestNoteDoesNotAllocate(t *testing.T) {
 	w := newWorld()
 	e, q, r := decision(t, w)
@@ -160,7 +163,7 @@ func BenchmarkNote(b *testing.B) {
 	}
 }
 
-// Policies are tried while requests are served, and tables replaced.
+// Policies can be tried while requests are served and tables are replaced.
 func TestTryPolicyWhileServing(t *testing.T) {
 	w := newWorld()
 	w.stages[0].Policy = only(vpceA)
@@ -185,7 +188,7 @@ func TestTryPolicyWhileServing(t *testing.T) {
 	}
 }
 
-// A public API works without a policy, so its first one can only refuse.
+// A public API works without a policy, so its first policy can only cause refusals.
 func TestTryFirstPolicy(t *testing.T) {
 	e := newWorld().edge(t)
 	a := &vpce.Arrival{Source: netip.MustParseAddr("203.0.113.9")}

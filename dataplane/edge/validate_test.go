@@ -14,7 +14,7 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// validated makes methods check their requests, some against models that refer to others.
+// validated makes methods validate their requests, in some cases against models that refer to other models.
 func validated(w *world, backend string) *world {
 	proxied(w, backend)
 	s := w.stages[0]

@@ -10,8 +10,8 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// TestVPCLink calls a backend through a load balancer that a setting places. Whoever has not
-// set it reads in the answer what is missing.
+// TestVPCLink calls a backend through a load balancer whose address comes from a setting. If the setting is
+// missing, the response says so.
 func TestVPCLink(t *testing.T) {
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.Host+r.URL.Path) }))
 	defer backend.Close()

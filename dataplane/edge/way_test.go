@@ -17,8 +17,8 @@ import (
 	"github.com/posternhq/postern/dataplane/vpce"
 )
 
-// Regardless of its content, a request is only allowed if the API is served on the
-// side that it came from, and the policies allow the endpoint that it came through.
+// Regardless of its content, a request is allowed only if the API is served on the side where the request
+// arrived, and the policies allow the endpoint that it came through.
 func FuzzDecide(f *testing.F) {
 	f.Add(true, privateHost, "", "/prod/pets", "GET", "", "")
 	f.Add(true, publicHost, privateAPI, "/prod/pets/7?x", "GET", "Bearer x", "10.0.0.1")

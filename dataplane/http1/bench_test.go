@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// BenchmarkRequest answers the same request with and without net/http, over TLS connections
-// that stay open. The client costs the same in both.
+// BenchmarkRequest serves the same request with and without net/http, over persistent TLS connections. The
+// client's cost is the same in both cases.
 func BenchmarkRequest(b *testing.B) {
 	const (
 		request = "GET /test/pets/7?type=cat HTTP/1.1\r\nHost: abc123.execute-api.us-west-2.amazonaws.com\r\n" +

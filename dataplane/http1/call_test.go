@@ -34,7 +34,7 @@ var responses = []string{
 	"",
 }
 
-// read returns a response, its body, and what is left after it.
+// read returns a response, its body, and the bytes that follow the response.
 func read(from io.Reader, method string, read func(*bufio.Reader, *http.Request) (*http.Response, error)) (res *http.Response, body, rest, failed string) {
 	in := bufio.NewReader(from)
 	res, err := read(in, &http.Request{Method: method})
@@ -67,7 +67,7 @@ func FuzzResponse(f *testing.F) {
 	})
 }
 
-// A request has the same lines as from net/http.
+// A request is written with the same lines that net/http writes.
 func TestWriteRequest(t *testing.T) {
 	for _, c := range []struct {
 		method, url, host, body string

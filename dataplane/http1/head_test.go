@@ -11,7 +11,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 )
 
-// What is plain to this package must mean the same to net/http.
+// A request that this package treats as plain must have the same meaning in net/http.
 func FuzzRequest(f *testing.F) {
 	for _, head := range plainHeads {
 		f.Add([]byte(head))
@@ -70,7 +70,8 @@ var plainHeads = []string{
 	"DELETE /orders HTTP/1.1\r\n" + host + "Connection: close\r\nx_y: 1\r\n\r\nGET / HTTP/1.1\r\n",
 }
 
-// oddHeads are for net/http: some are wrong, and some need more of the protocol.
+// oddHeads are request heads that are left to net/http: some are invalid, and some need more of the
+// protocol.
 var oddHeads = []string{
 	"GET / HTTP/1.0\r\n" + host + "\r\n",
 	"GET / HTTP/1.1\r\n\r\n",

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// The names of each request are known as the client wrote them, whoever reads the request.
+// The header names of each request are available as the client wrote them, whichever server reads the
+// request.
 func TestWrittenNames(t *testing.T) {
 	b := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)

@@ -29,7 +29,8 @@ type both struct {
 	odd          atomic.Int32 // connections that went to net/http
 }
 
-// between is the listener of the server behind. It accepts what a Server gives back.
+// between is the listener of the fallback net/http server. It accepts the connections that a Server hands
+// back.
 type between struct {
 	net.Listener
 	rest chan net.Conn
@@ -42,7 +43,7 @@ func (l between) Accept() (net.Conn, error) {
 	return nil, net.ErrClosed
 }
 
-// run lets the Server have all connections first.
+// run passes all connections to the Server first.
 func (b *both) run(l between) {
 	defer close(l.rest)
 	var serving sync.WaitGroup
@@ -90,7 +91,7 @@ func serve(t testing.TB, h http.HandlerFunc) *both {
 	return b
 }
 
-// sessions save most handshakes.
+// sessions caches TLS sessions to avoid most full handshakes.
 var sessions = tls.NewLRUClientSessionCache(0)
 
 func dial(t *testing.T, s *httptest.Server) *tls.Conn {
@@ -104,12 +105,13 @@ func dial(t *testing.T, s *httptest.Server) *tls.Conn {
 	return conn
 }
 
-// exchange sends bytes and returns the answers, up to the end of the connection or the given
-// number.
+// exchange sends bytes and returns the responses, until the connection ends or the given number of
+// responses has arrived.
 func exchange(t *testing.T, s *httptest.Server, sent string, methods ...string) (answers []string) {
 	t.Helper()
 	conn := dial(t, s)
-	_, _ = io.WriteString(conn, sent) // fails if the server ends the connection before
+	// The write fails if the server closes the connection first.
+	_, _ = io.WriteString(conn, sent)
 	in := bufio.NewReader(conn)
 	for _, method := range methods {
 		res, err := http.ReadResponse(in, &http.Request{Method: method})
@@ -123,8 +125,8 @@ func exchange(t *testing.T, s *httptest.Server, sent string, methods ...string) 
 	return answers
 }
 
-// What a handler does has the same answer as with net/http, byte for byte but for the order
-// of the headers.
+// A handler produces the same response as with net/http, byte for byte, except for the order of the
+// headers.
 func TestAnswersOfNetHTTP(t *testing.T) {
 	long := strings.Repeat("0123456789", 5000)
 	set := func(w http.ResponseWriter, pairs ...string) {
@@ -237,7 +239,7 @@ func TestAnswersOfNetHTTP(t *testing.T) {
 	}
 }
 
-// An answer that breaks off does not look whole, however much of it was written.
+// An aborted response does not look complete, however much of it was written.
 func TestBrokenAnswers(t *testing.T) {
 	for _, length := range []int{1, 3000, 100000} {
 		b := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -256,7 +258,7 @@ func TestBrokenAnswers(t *testing.T) {
 	}
 }
 
-// Everything else has net/http's answer, after plain requests too.
+// All other requests get net/http's response, even after plain requests.
 func TestOddRequests(t *testing.T) {
 	b := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
@@ -266,7 +268,8 @@ func TestOddRequests(t *testing.T) {
 	huge := "GET / HTTP/1.1\r\n" + host + "X: " + strings.Repeat("x", 20<<10) + "\r\n\r\n"
 	for _, head := range append(oddHeads, huge) {
 		if strings.Contains(head, "262145") {
-			continue // its body does not come
+			// This request's body never arrives.
+			continue
 		}
 		for _, sent := range []string{head, first + head, first + head + first} {
 			conns := b.odd.Load()
@@ -281,8 +284,8 @@ func TestOddRequests(t *testing.T) {
 	}
 }
 
-// A slow request learns that its client has gone, and one whose client sends the next request
-// meanwhile does not.
+// A slow handler is notified when its client disconnects, but not when the client sends the next request in
+// the meantime.
 func TestClientThatLeaves(t *testing.T) {
 	began, ended := make(chan struct{}, 1), make(chan error, 1)
 	b := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -339,7 +342,7 @@ func TestSlowRequests(t *testing.T) {
 	}
 }
 
-// Shutdown closes connections without a request, and waits for the others.
+// Shutdown closes idle connections and waits for active connections.
 func TestShutdown(t *testing.T) {
 	began, release := make(chan struct{}), make(chan struct{})
 	b := serve(t, nil)
@@ -397,7 +400,7 @@ func TestShutdown(t *testing.T) {
 	<-group[1]
 }
 
-// A client that begins a request and does not end it is not waited for.
+// The server does not wait indefinitely for a client that starts a request and never finishes it.
 func TestTimeouts(t *testing.T) {
 	b := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		_, err := io.ReadAll(r.Body)

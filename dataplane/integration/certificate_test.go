@@ -41,7 +41,7 @@ func clientCertificate(t *testing.T, name string) *edgev1.ClientCertificate {
 	return &edgev1.ClientCertificate{Certificate: certificate, PrivateKey: der}
 }
 
-// Each stage shows its own certificate, also if their calls go to the same backend by turns.
+// Each stage presents its own certificate, even if the stages take turns calling the same backend.
 func TestClientCertificates(t *testing.T) {
 	b := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name := "nobody"

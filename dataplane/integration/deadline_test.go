@@ -15,8 +15,8 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// A kept connection has the deadline of an earlier call. It ends neither a call that may take
-// longer, nor one that has to end sooner too late.
+// A reused connection still has the deadline of an earlier call. That deadline must neither cut short a
+// call with a later deadline nor prolong a call with an earlier deadline.
 func TestDeadlinesOfKeptConnections(t *testing.T) {
 	hold := make(chan time.Duration, 1)
 	var conns atomic.Int32
@@ -73,7 +73,7 @@ func TestDeadlinesOfKeptConnections(t *testing.T) {
 	}
 }
 
-// The context of a call is a context like others to those who wait for it.
+// To code that waits on it, the context of a call behaves like any other context.
 func TestLimit(t *testing.T) {
 	client, leave := context.WithCancel(t.Context())
 	for name, c := range map[string]struct {
@@ -107,8 +107,8 @@ func TestLimit(t *testing.T) {
 	}
 }
 
-// The time of an integration is the backend's: that of a slow client doesn't count, but that of a
-// backend that takes no more does.
+// The integration timeout measures the backend's time. Time spent waiting for a slow client does not count,
+// but time spent waiting for a backend that stops reading does.
 func TestSlowUpload(t *testing.T) {
 	const timeout, part = 300 * time.Millisecond, smallBody
 	reading := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -122,10 +122,11 @@ func TestSlowUpload(t *testing.T) {
 	defer close(stopped)
 	for _, c := range []struct {
 		backend string
-		length  int64 // -1: not announced
-		pause   time.Duration
-		parts   int
-		want    Fault
+		// length is -1 if the length is not announced.
+		length int64
+		pause  time.Duration
+		parts  int
+		want   Fault
 	}{{reading.URL, 3 * part, timeout, 3, None}, {reading.URL, -1, timeout, 3, None}, {stuck.URL, -1, 0, 1 << 20, Timeout}} {
 		p, in := proxyTo(t, c.backend)
 		in.Timeout = timeout

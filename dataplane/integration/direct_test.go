@@ -20,7 +20,7 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// scripted is a backend that answers each request with the next of these bytes.
+// scripted is a backend that responds to each request with the next scripted response.
 type scripted struct {
 	*httptest.Server
 	mu    sync.Mutex
@@ -145,7 +145,7 @@ func TestBadAnswers(t *testing.T) {
 	}
 }
 
-// A call ends when its client is gone or its time is over, and its connection with it.
+// A call ends, and its connection is closed, when the client disconnects or the call times out.
 func TestCallsEndWithTheirContext(t *testing.T) {
 	released := make(chan struct{})
 	b := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -167,8 +167,8 @@ func TestCallsEndWithTheirContext(t *testing.T) {
 	<-released
 }
 
-// A backend may close a connection after its answer without having said so. That must have arrived
-// before the connection carries a request that can't be repeated.
+// A backend may close a connection after its response without announcing it. The close must have had time
+// to arrive before the connection carries a request that cannot be retried.
 func TestConnectionsSettle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &direct{once: onceTimeout}
@@ -197,7 +197,7 @@ func TestConnectionsSettle(t *testing.T) {
 	})
 }
 
-// Idle connections are closed at their time, also if no call follows.
+// Idle connections are closed when they expire, even if no further call is made.
 func TestIdleConnectionsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &direct{once: onceTimeout}
@@ -254,7 +254,7 @@ func (c *heldConn) release() error {
 	return err
 }
 
-// TLS may have read more than it has returned. That is seen, and asking harms nothing.
+// TLS may have read more data than it has returned. The check detects such data and has no side effects.
 func TestDry(t *testing.T) {
 	b := httptest.NewUnstartedServer(nil)
 	b.StartTLS()

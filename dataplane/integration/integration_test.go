@@ -53,15 +53,17 @@ func newBackend(t *testing.T) *backend {
 type front struct {
 	in        *apigatewayv1.Integration
 	variables map[string]string
-	path      string // of the resource
-	raw       string // as called, with query
-	method    string
-	header    http.Header
-	host      string
-	body      io.Reader
-	length    int64
-	config    Config
-	binary    []string
+	// path is the resource's path.
+	path string
+	// raw is the path as called, including the query.
+	raw    string
+	method string
+	header http.Header
+	host   string
+	body   io.Reader
+	length int64
+	config Config
+	binary []string
 }
 
 func integrationOf(kind, uri string) *apigatewayv1.Integration {
@@ -189,9 +191,9 @@ func TestHTTPProxyPassesEverything(t *testing.T) {
 	}
 }
 
-// A segment that the policy saw as one must not become two in the backend's
-// URL: if the uri has a character that is not valid in URLs, net/url decodes
-// the whole path.
+// A path segment that the policy saw as a single segment must not become two segments in the backend's URL.
+// The risk is that net/url decodes the whole path if the URI contains a character that is not valid in
+// URLs.
 func TestPathIsNotDecodedBesideOddLiterals(t *testing.T) {
 	for _, literal := range []string{"/plain/", "/a b/", "/été/", "/a|b/", `/a"b/`, "/a%2Fb|/"} {
 		b := newBackend(t)
@@ -575,7 +577,8 @@ func TestContentHandling(t *testing.T) {
 	} {
 		for _, kind := range []string{"HTTP", "HTTP_PROXY"} {
 			if kind == "HTTP_PROXY" && test.side == "response" && test.handling != "" {
-				continue // has no integration response to say so
+				// This case has no integration response that could request the conversion.
+				continue
 			}
 			f := front{in: integrationOf(kind, b.URL), binary: []string{"image/PNG"}, method: "POST", header: http.Header{}}
 			f.in.IntegrationResponses = map[string]*apigatewayv1.IntegrationResponse{"200": {StatusCode: proto.String("200")}}

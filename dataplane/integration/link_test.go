@@ -16,7 +16,7 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// linked calls a backend through a VPC link, and returns what it answers.
+// linked calls a backend through a VPC link and returns the backend's response.
 func linked(t *testing.T, p *Pool, uri string, at []loadbalancer.Address, servers Servers) (string, Fault, error) {
 	t.Helper()
 	in := integrationOf("HTTP_PROXY", uri)
@@ -82,8 +82,8 @@ func portOfServer(s *httptest.Server) string {
 	return port
 }
 
-// The certificate is that of the URI's host. A connection that was verified for one host
-// carries no calls to another one at the same address.
+// The certificate must match the URI's host. A connection that was verified for one host is not used for
+// another host at the same address.
 func TestLinkVerifiesTheHostOfTheURI(t *testing.T) {
 	server := httptest.NewTLSServer(named("secure")) // for example.com
 	defer server.Close()
@@ -111,7 +111,7 @@ func (s oneServer) Server(host string, port uint16) (Server, bool, error) {
 	return s.is, true, nil
 }
 
-// A program with an address in a VPC can stand for the load balancer.
+// A program with an address in a VPC can stand in for the load balancer.
 func TestLinkToServerInVPC(t *testing.T) {
 	server := httptest.NewServer(named("program"))
 	defer server.Close()

@@ -22,8 +22,7 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// lateNetwork is the host's network, in which the end of a connection can be noticed
-// too late.
+// lateNetwork is the host's network, except that a closed connection can be noticed too late.
 type lateNetwork struct {
 	netx.Network
 	conns []*lateConn
@@ -39,8 +38,8 @@ func (n *lateNetwork) Dial(ctx context.Context, network, address string, opts ..
 	return late, nil
 }
 
-// delay makes the present connections notice nothing before the next write: that is the
-// moment at which a backend's idle timeout loses a request.
+// delay makes the existing connections notice nothing until their next write. This simulates the moment at
+// which a backend's idle timeout loses a request.
 func (n *lateNetwork) delay() {
 	for _, c := range n.conns {
 		c.late.Store(true)
@@ -49,9 +48,10 @@ func (n *lateNetwork) delay() {
 
 type lateConn struct {
 	*net.TCPConn
-	late  atomic.Bool
-	once  sync.Once
-	wrote chan struct{} // closed by the first write that is late
+	late atomic.Bool
+	once sync.Once
+	// wrote is closed by the first write after delay.
+	wrote chan struct{}
 }
 
 func (c *lateConn) Write(p []byte) (int, error) {
@@ -70,7 +70,7 @@ func (c *lateConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// SyscallConn hides what has arrived, too.
+// SyscallConn also hides the data that has arrived.
 func (c *lateConn) SyscallConn() (syscall.RawConn, error) {
 	raw, err := c.TCPConn.SyscallConn()
 	return &lateRawConn{raw, c}, err
@@ -97,7 +97,8 @@ type closer struct {
 	got   []string // method and body length of each request
 	after map[int]string
 	idle  chan struct{} // closed when idle connections may be closed
-	conns atomic.Int32  // closed ones
+	// conns counts the closed connections.
+	conns atomic.Int32
 }
 
 const (
@@ -297,8 +298,8 @@ func TestIdempotentRequestIsSentAgain(t *testing.T) {
 	}
 }
 
-// TestAnswerWithoutReading has backends that answer, and close the connection while the body is
-// on its way.
+// TestAnswerWithoutReading uses backends that respond and close the connection while the request body is
+// still being sent.
 func TestAnswerWithoutReading(t *testing.T) {
 	for _, secure := range []bool{false, true} {
 		for _, size := range []int{10, 150 << 10, 9 << 20} {
@@ -318,8 +319,8 @@ func TestAnswerWithoutReading(t *testing.T) {
 	}
 }
 
-// TestStreamIsNotKept checks that a long body passes on a connection that works, though
-// only its beginning can be kept.
+// TestStreamIsNotKept checks that a long body is delivered over a working connection, even though only its
+// beginning can be buffered.
 func TestStreamIsNotKept(t *testing.T) {
 	b := newCloser(t, false, nil)
 	c := newCaller(t, b)

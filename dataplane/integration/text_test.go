@@ -10,13 +10,15 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Large bodies pass while they are read, except those that begin with binary data.
+// Large bodies are streamed, unless they begin with binary data.
 func TestLargeBodiesAsText(t *testing.T) {
 	b := newBackend(t)
-	text := strings.Repeat("né €𝄞 ", 9<<10) // characters lie across all buffers
+	// Multibyte characters straddle all buffer boundaries.
+	text := strings.Repeat("né €𝄞 ", 9<<10)
 	for _, c := range []struct {
 		name, in, want string
-		known, sized   bool // whether the length is, before and after
+		// known and sized report whether the length is known before and after the conversion.
+		known, sized bool
 	}{
 		{"valid", text, text, true, true},
 		{"valid, of unknown length", text, text, false, false},
@@ -41,7 +43,7 @@ func TestLargeBodiesAsText(t *testing.T) {
 			if b.got.body != c.want || (b.got.length >= 0) != c.sized {
 				t.Errorf("the backend got %d bytes, %d announced; want %d", len(b.got.body), b.got.length, len(c.want))
 			}
-			// A response may change its length on the way.
+			// The conversion may change the length of a response.
 			said := w.Header().Get("Content-Length")
 			if w.Body.String() != c.want || said != "" && said != strconv.Itoa(len(c.want)) {
 				t.Errorf("the client got %d bytes, %q announced; want %d", w.Body.Len(), said, len(c.want))

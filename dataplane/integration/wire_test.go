@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// Everything that can be mapped reaches the backend, also what net/http has uses of its own for.
+// Every header that can be mapped reaches the backend, including the headers that net/http treats
+// specially.
 func TestMappedHeadersOnTheWire(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

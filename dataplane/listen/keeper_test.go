@@ -105,8 +105,8 @@ func TestKeeper(t *testing.T) {
 	}
 }
 
-// An edge is not ready with a certificate that clients refuse, because a clock was wrong when it was
-// signed. It replaces it when the clock is right.
+// An edge is not ready while clients would reject its certificate because a clock was wrong at signing
+// time. The edge replaces the certificate once the clock is right.
 func TestKeeperAfterWrongClock(t *testing.T) {
 	t.Cleanup(func() { clock.Adjust(0, 1) })
 	ca, err := pki.LoadOrCreateCA(t.TempDir())

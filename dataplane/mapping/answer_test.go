@@ -8,8 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// No value of a function's headers is lost, however their names are written. Those of
-// multiValueHeaders come first, and a pair that is in both comes once.
+// No value of a function's headers is lost, whatever the case of their names. Values from multiValueHeaders
+// come first, and a name and value that occur in both maps appear once.
 func TestHeadersOfAnswers(t *testing.T) {
 	for _, c := range []struct {
 		answer string
@@ -38,7 +38,7 @@ func TestBinaryAnswers(t *testing.T) {
 	if err != nil || string(reply.Body) != "hi" {
 		t.Errorf("got %q, %v", reply.Body, err)
 	}
-	// AWS answers 500 then, and 502 for what is malformed.
+	// AWS responds with 500 in this case, and with 502 for a malformed reply.
 	if _, err = i.proxyReply(in, []byte(`{"body":"no base64!","isBase64Encoded":true}`), map[string][]string{}); err == nil || errors.Is(err, ErrFunction) {
 		t.Errorf("got %v", err)
 	}
@@ -53,7 +53,7 @@ type nothing struct{}
 
 func (nothing) ContextValue(string) (string, bool) { return "", false }
 
-// Handlers of authorizers look into the maps without asking whether there is one.
+// Authorizer handlers index the maps without checking that the maps exist.
 func TestEmptyMapsOfAuthorizers(t *testing.T) {
 	text, err := AuthorizerEvent(&Input{Context: nothing{}}, "arn", nil)
 	var event map[string]any

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestMalformedReplies checks that authors of handlers learn what to change.
+// TestMalformedReplies checks that the errors tell handler authors what to change.
 func TestMalformedReplies(t *testing.T) {
 	for _, c := range []struct{ answer, want string }{
 		{`"ok"`, `expected an object with statusCode, headers and body, not "\"ok\""`},

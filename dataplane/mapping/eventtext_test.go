@@ -19,7 +19,7 @@ func (i identity) MarshalJSON() ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// Events are what encoding/json makes of their structs, byte for byte.
+// Events are encoded exactly as encoding/json encodes their structs.
 func TestEventText(t *testing.T) {
 	odd := "a\"b\\c\n\x00\x7f<&>é\u2028\xff"
 	full := head{

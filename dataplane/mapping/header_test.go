@@ -10,7 +10,8 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// What becomes of each header, as observed on AWS. "" is a cell that was not observed.
+// headerRules records what happens to each header, as observed on AWS. "" marks a cell that was not
+// observed.
 var headerRules = []struct {
 	name                                                   string
 	visible, httpProxy, event, http, function, responseOut string
@@ -160,7 +161,7 @@ func TestHeaderRules(t *testing.T) {
 	}
 }
 
-// A function can put JSON into the message of its error, for the headers of the response.
+// A function can put JSON in its error message to supply response headers.
 func TestFieldsOfAnErrorMessage(t *testing.T) {
 	i := Compile(&apigatewayv1.Integration{Type: new(AWS), HttpMethod: new("POST"), Uri: new(functionURI),
 		IntegrationResponses: map[string]*apigatewayv1.IntegrationResponse{"200": {StatusCode: new("200"), ResponseParameters: stringMap(

@@ -45,7 +45,7 @@ func inParts(body string, size int, sized bool) string {
 	}
 }
 
-// However a body is divided, its text is the same.
+// A body converts to the same text however it is split into parts.
 func FuzzTextInParts(f *testing.F) {
 	f.Add([]byte("né €𝄞 \xff\xe2\x82 \xed\xa0\x80 \xf0\x9d\x84"), uint8(1))
 	f.Add([]byte("\xf4\x90\x80\x80\xc0\x80"), uint8(3))
@@ -60,8 +60,8 @@ func FuzzTextInParts(f *testing.F) {
 	})
 }
 
-// Templates can't read a binary body. If everything is binary, this also fails preflight
-// requests, which have no body, until the integration converts to text.
+// Templates cannot read a binary body. If all media types are binary, even preflight requests, which have
+// no body, fail until the integration converts to text.
 func TestTemplateOfABinaryBody(t *testing.T) {
 	for _, c := range []struct {
 		name, contentType, handling string

@@ -70,7 +70,8 @@ func TestDocument(t *testing.T) {
 	})
 }
 
-// checkNormal: the normal form is JSON that says the same, and its own normal form.
+// checkNormal checks that the normal form is equivalent JSON, and that normalizing it again changes
+// nothing.
 func checkNormal(t *testing.T, doc *policy.Document, normal []byte) {
 	t.Helper()
 	again, err := policy.Parse(normal)
@@ -90,7 +91,7 @@ func checkNormal(t *testing.T, doc *policy.Document, normal []byte) {
 	if back, err := policy.Unwrap(wire); err != nil || back != string(normal) {
 		t.Errorf("escaped form %s unwraps to %s, %v", wire, back, err)
 	}
-	// What Terraform does with the escaped form: quote it, read it as a JSON string.
+	// Terraform quotes the escaped form and reads it as a JSON string. Do the same.
 	var decoded string
 	if err := json.Unmarshal([]byte(`"`+wire+`"`), &decoded); err != nil || decoded != string(normal) {
 		t.Errorf("escaped form %s is not the inside of a JSON string: %v", wire, err)
@@ -189,8 +190,8 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// FuzzParse: Parse handles any input, and what it accepts can be printed,
-// checked, compiled and evaluated.
+// FuzzParse checks that Parse handles any input, and that accepted documents can be printed, checked,
+// compiled and evaluated.
 func FuzzParse(f *testing.F) {
 	f.Add([]byte(sourceEndpoint))
 	f.Add([]byte(everyFamily))

@@ -22,9 +22,9 @@ var (
 	firstSeed = flag.Uint64("seed", 0, "seed of the first of them")
 )
 
-// TestAgainstReference compares Eval, unbound and bound, with the reference
-// evaluator on generated policies and requests. A failure prints its seed, which
-// FuzzEval takes too. -documents and -seed say how many and which.
+// TestAgainstReference compares Eval, unbound and bound, with the reference evaluator on generated policies
+// and requests. A failure prints its seed, which FuzzEval also accepts. The flags -documents and -seed
+// select how many documents are generated, and which.
 func TestAgainstReference(t *testing.T) {
 	var next atomic.Uint64
 	var total [policy.ExplicitDeny + 1]atomic.Int64
@@ -62,7 +62,7 @@ func FuzzEval(f *testing.F) {
 	})
 }
 
-// compareSeed may be called by several goroutines: it fails without ending the test.
+// compareSeed may be called from several goroutines, so it reports failures without ending the test.
 func compareSeed(t *testing.T, seed uint64, effects map[policy.Effect]int) {
 	t.Helper()
 	g := policytest.New(seed)
@@ -138,7 +138,7 @@ func knownOf(g *policytest.Generator, q *policy.Query, arn string) *policy.Known
 		switch {
 		case !some():
 		case ok && key == policy.KeyCurrentTime && strings.Contains(values[0], "+"):
-			// A Request has the time in UTC, which is a different text.
+			// A Request holds the time in UTC, which yields a different string.
 		case ok && len(values) == 1:
 			k.Set(key, values[0])
 		case !ok && key != policy.KeyEpochTime && (q.Principal == "" || key < policy.KeyPrincipalARN):
@@ -173,7 +173,7 @@ func request(t testing.TB, q *policy.Query) *policy.Request {
 	return r
 }
 
-// hotRequest is a request through an endpoint as an edge makes it.
+// hotRequest returns a request through an endpoint, as an edge builds it.
 func hotRequest() *policy.Request {
 	r := &policy.Request{
 		Action:   "execute-api:Invoke",
@@ -283,8 +283,7 @@ func BenchmarkEval(b *testing.B) {
 	}
 }
 
-// TestGlobIsNotExponential: patterns that take a backtracking matcher
-// exponential time.
+// TestGlobIsNotExponential uses patterns on which a backtracking matcher takes exponential time.
 func TestGlobIsNotExponential(t *testing.T) {
 	for _, pattern := range []string{
 		strings.Repeat("*a", 3000) + "b",
@@ -348,8 +347,8 @@ func TestCompileIsBounded(t *testing.T) {
 		compile(t, doc)
 		took := time.Since(start)
 		runtime.ReadMemStats(&after)
-		// Ten times the documented limit, as the machine may be busy and the race
-		// detector on.
+		// Allow ten times the documented limit, because the machine may be busy and the race detector may
+		// be on.
 		if took > 200*time.Millisecond {
 			t.Errorf("%s: %v", name, took)
 		}

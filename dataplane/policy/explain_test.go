@@ -235,7 +235,7 @@ func explainSeed(t *testing.T, seed uint64, identity bool) (near int) {
 	return near
 }
 
-// TestExplainGenerated: generated policies and requests, as FuzzExplain has them.
+// TestExplainGenerated explains generated policies and requests, as FuzzExplain does.
 func TestExplainGenerated(t *testing.T) {
 	near := 0
 	for seed := range uint64(1200) {

@@ -11,8 +11,8 @@ import (
 	"github.com/posternhq/postern/test/reference"
 )
 
-// TestNeverIsNever: a statement that Validate says can never match because of
-// its conditions applies to no generated request, by the reference evaluator.
+// TestNeverIsNever checks Validate's claim that a statement can never match because of its conditions:
+// according to the reference evaluator, the statement must apply to no generated request.
 func TestNeverIsNever(t *testing.T) {
 	found := 0
 	for seed := range uint64(4000) {

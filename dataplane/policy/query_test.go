@@ -16,7 +16,8 @@ func TestQueryReadsWhatItWrites(t *testing.T) {
 	if err := json.Unmarshal([]byte(text), &q); err != nil {
 		t.Fatal(err)
 	}
-	q.Context["c"] = nil // as absent as an empty list
+	// A nil value counts as absent, like an empty list.
+	q.Context["c"] = nil
 	out, err := json.Marshal(&q)
 	if err != nil || string(out) != text {
 		t.Errorf("written as %s (%v), read from %s", out, err, text)

@@ -12,8 +12,9 @@ import (
 
 func TestParsePrincipal(t *testing.T) {
 	for _, tt := range []struct {
-		arn  string
-		want policy.Principal // ARN is that of the caller; empty Type: refused
+		arn string
+		// want.ARN is the caller's ARN. An empty Type means that the caller is rejected.
+		want policy.Principal
 	}{
 		{"arn:aws:iam::111122223333:root", policy.Principal{Type: policy.TypeAccount, Account: "111122223333", UserID: "111122223333"}},
 		{"arn:aws:iam::111122223333:user/a/b/bob", policy.Principal{Type: policy.TypeUser, Account: "111122223333", UserName: "bob"}},
@@ -52,7 +53,7 @@ func TestParsePrincipal(t *testing.T) {
 	}
 }
 
-// TestRolePath: where a session's role is known with its path, the path counts.
+// TestRolePath checks that the path of a session's role counts if the path is known.
 func TestRolePath(t *testing.T) {
 	prog := compile(t, `{"Statement":{"Effect":"Allow","Principal":{"AWS":"arn:aws:iam::1:role/service/dev"},"Action":"*","Resource":"*"}}`)
 	session := policy.Principal{Type: policy.TypeAssumedRole, ARN: "arn:aws:sts::1:assumed-role/dev/s", Account: "1"}
@@ -167,8 +168,7 @@ func TestSetResource(t *testing.T) {
 	}
 }
 
-// TestLongAction: an action that is longer than the scratch space for its
-// lower-case form.
+// TestLongAction uses an action that is longer than the scratch space for its lower-case form.
 func TestLongAction(t *testing.T) {
 	name := strings.Repeat("Long", 50)
 	prog := compile(t, `{"Statement":{"Effect":"Allow","Principal":"*","Action":"execute-api:`+name+`","Resource":"*"}}`)

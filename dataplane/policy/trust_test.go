@@ -12,7 +12,8 @@ func TestTrustPolicy(t *testing.T) {
 		action    string
 		want      Effect
 		delegated bool
-		problem   string // of ParseTrust
+		// problem is the expected error from ParseTrust.
+		problem string
 	}{
 		{name: "a user", doc: `{"Statement":{"Effect":"Allow","Principal":{"AWS":"` + user + `"},"Action":"sts:AssumeRole"}}`, want: Allow},
 		{name: "an account", doc: `{"Statement":{"Effect":"Allow","Principal":{"AWS":"111122223333"},"Action":["sts:TagSession","sts:AssumeRole"]}}`, want: Allow, delegated: true},

@@ -131,7 +131,7 @@ func evalBoth(t *testing.T, doc, lines string) string {
 	return out + "\n"
 }
 
-// parseQuery reads a request of one key=value a line.
+// parseQuery parses a request with one key=value pair per line.
 func parseQuery(t *testing.T, lines string) *policy.Query {
 	t.Helper()
 	q := &policy.Query{Resource: apiARN + "/prod/GET/pets", Context: map[string]policy.Values{}}

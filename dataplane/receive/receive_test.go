@@ -19,8 +19,8 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// server is a fake control plane: it sends two snapshots, of which the second
-// has a resource that does not compile, and then a removal.
+// server is a fake control plane. It sends two snapshots and then a removal. The second snapshot contains a
+// resource that does not compile.
 type server struct {
 	syncv1.UnimplementedEdgeSyncServer
 	answers chan *syncv1.SubscribeRequest

@@ -70,8 +70,8 @@ func TestRouter(t *testing.T) {
 	})
 }
 
-// parseRoutes reads lines of "VERB path", - for no verb. The value of each
-// route is its line.
+// parseRoutes parses lines of the form "VERB path", where "-" means no verb. The value of each route is its
+// line.
 func parseRoutes(lines string) []route.Route[string] {
 	var routes []route.Route[string]
 	for line := range strings.Lines(lines) {
@@ -112,8 +112,8 @@ func newNaive(routes []route.Route[string]) *naive {
 	return n
 }
 
-// rank returns how well a resource matches: a digit for each segment, 0
-// literal, 1 parameter, 2 greedy; false if it does not match.
+// rank returns how well a resource matches, as one digit per segment: 0 for a literal, 1 for a parameter
+// and 2 for a greedy parameter. It returns false if the resource does not match.
 func rank(resource, path string) (string, bool) {
 	path = strings.TrimSuffix(path, "/")
 	if resource == "/" {
@@ -165,8 +165,8 @@ func (n *naive) match(path, verb string) (string, bool) {
 	return best, bestRank != "9"
 }
 
-// FuzzRouter compares the router with the naive one on routes and requests
-// made of few words, so that they meet often.
+// FuzzRouter compares the router with the naive router. Routes and requests use few words, so that they
+// often match.
 func FuzzRouter(f *testing.F) {
 	f.Add([]byte("\x00\x01\x02\x03\x04\x05"), "/a/b/c")
 	f.Add([]byte("GET /a/{x}"), "//a/")

@@ -15,7 +15,7 @@ func TestAccepts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The tags of a pet have to differ, which only the library checks.
+	// A pet's tags must be unique, which only the library checks.
 	for body, want := range map[string]bool{
 		`{"name": "Tomé", "age": 3, "kind": "cat"}`:                    true,
 		` { "age":0.5,"name":"Tom","mother":{"name":"Mia","age":9} } `: true,
@@ -41,7 +41,7 @@ func TestAccepts(t *testing.T) {
 	}
 }
 
-// What is accepted fits in the library's eyes, too: random schemas and bodies.
+// For random schemas and bodies, the library also considers every accepted body valid.
 func TestAcceptsOnlyWhatFits(t *testing.T) {
 	rounds := 5000
 	if testing.Short() {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Only the formats of draft 4 are conditions (JSON Schema Validation, draft 4, 7.3).
+// Only the formats of draft 4 are enforced (JSON Schema Validation, draft 4, 7.3).
 func TestFormats(t *testing.T) {
 	const wrong = "<no value of any format>"
 	for format, condition := range map[string]bool{
@@ -22,7 +22,7 @@ func TestFormats(t *testing.T) {
 	}
 }
 
-// What later drafts changed or added has no effect, wherever it stands.
+// Changes and additions from later drafts have no effect, wherever they appear.
 func TestDraft4(t *testing.T) {
 	const other = `"$schema": "http://json-schema.org/draft-07/schema#", "$id": "x"`
 	for _, c := range []struct {

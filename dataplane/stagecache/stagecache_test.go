@@ -18,7 +18,8 @@ func TestCaches(t *testing.T) {
 	if !has(s, "1", now) || has(s, "2", now) || has(s, "1", now.Add(time.Minute)) || c.Bytes() != 0 {
 		t.Error("a response must be there until it is too old")
 	}
-	for i := range 12 { // of about 1 KB
+	// Each entry takes about 1 KB.
+	for i := range 12 {
 		put(s, strconv.Itoa(i), 1000-overhead)
 		put(s, strconv.Itoa(i), 1000-overhead) // again
 		c.Get(s, "0", now)
@@ -36,7 +37,8 @@ func TestCaches(t *testing.T) {
 		t.Error("a flushed cache has something")
 	}
 	put(&flushed, "new", 1)
-	put(s, "late", 1) // by a request that began before
+	// This entry comes from a request that began earlier.
+	put(s, "late", 1)
 	if has(&flushed, "late", now) || has(s, "new", now) || !has(&flushed, "new", now) {
 		t.Error("requests before and after a flush must not share responses")
 	}

@@ -35,7 +35,7 @@ func TestFormat(t *testing.T) {
 	}
 }
 
-// Whatever a client sends, its value stays one value in one line.
+// Whatever a client sends, its value remains a single value on a single line.
 func FuzzFormat(f *testing.F) {
 	f.Add("curl/8", "$context.a")
 	f.Add("\"}\n{\"forged\":\"", "$context.b-")

@@ -48,7 +48,7 @@ func TestLogsSelect(t *testing.T) {
 	}
 }
 
-// Whoever reads on misses nothing, or learns how much.
+// A reader that follows the log either misses nothing or learns how much it missed.
 func TestLogsFollow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l Logs

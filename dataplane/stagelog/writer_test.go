@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 )
 
-// slow is a destination that takes nothing while its gate is closed.
+// slow is a destination that blocks writes while its gate is closed.
 type slow struct {
 	gate  chan struct{}
 	wrote strings.Builder
@@ -39,7 +39,7 @@ func newWriter(t *testing.T, to *slow) *Writer {
 	return w
 }
 
-// A destination that takes nothing holds nobody, and the log says what it lacks.
+// A blocked destination does not block callers, and the log reports what was dropped.
 func TestWriterNeverWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		to := &slow{gate: make(chan struct{})}
@@ -97,7 +97,7 @@ func TestWriterCountsFailures(t *testing.T) {
 	})
 }
 
-// A pipe that nobody reads must not keep the process from ending.
+// A pipe that nobody reads must not prevent the process from exiting.
 func TestWriterEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		to := &slow{gate: make(chan struct{})}

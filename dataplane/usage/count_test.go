@@ -13,7 +13,7 @@ import (
 
 var client = Client{Plan: "plan", Key: "key"}
 
-// taken returns how many of n calls at one time are within the quota.
+// taken returns how many of n simultaneous calls are within the quota.
 func taken(m *Meter, q *Quota, use *edgev1.QuotaUse, at time.Time, n int) (ok int) {
 	for range n {
 		if m.Take(client, q, use, at) {
@@ -70,7 +70,7 @@ func TestReports(t *testing.T) {
 	if first.GetSequence() != 1 || len(first.GetCalls()) != 1 || first.GetCalls()[0].GetCount() != 100 {
 		t.Fatalf("the first report: %v", first)
 	}
-	// The edge counts on, and repeats its report.
+	// The edge keeps counting, and repeats its report.
 	if taken(&m, q, nil, now, 300); wakes != 1 {
 		t.Errorf("%d wakes, want 1", wakes)
 	}
@@ -87,8 +87,8 @@ func TestReports(t *testing.T) {
 	}
 }
 
-// What was not reported when an edge was stopped is sent after its next start, but only
-// once, and the number of edges is still known.
+// Usage that was unreported when an edge stopped is sent exactly once after the next start, and the number
+// of edges is still known.
 func TestRestart(t *testing.T) {
 	dir := t.TempDir()
 	start := func() *Meter {
@@ -151,7 +151,7 @@ func TestIdleClientsAreForgotten(t *testing.T) {
 // sweepTo makes the next new client start a sweep.
 func (m *Meter) sweepTo(n int) { m.Counts.sweepAt = n }
 
-// Each call is in exactly one report, whatever happens at the same time.
+// Each call appears in exactly one report, regardless of concurrent activity.
 func TestConcurrentCounts(t *testing.T) {
 	var m Meter
 	var group sync.WaitGroup

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// begin is any time.
+// begin is an arbitrary start time.
 var begin = time.Unix(1700000000, 0)
 
-// calls returns how many of n calls at one time are allowed.
+// calls returns how many of n simultaneous calls are allowed.
 func calls(t *Throttles, key string, limit Limit, at time.Time, n int) (allowed int) {
 	for range n {
 		if t.Allow(key, limit, at) {
@@ -52,8 +52,8 @@ func TestLimitsChangeWithoutRefilling(t *testing.T) {
 	}
 }
 
-// Edges have equal shares of a limit. Nobody gets a new allowance when their number changes,
-// and something passes everywhere, however small the burst is.
+// Edges get equal shares of a limit. No edge gets a new allowance when the number of edges changes, and
+// every edge admits some calls, however small the burst is.
 func TestSharedLimits(t *testing.T) {
 	var ts Throttles
 	const key = "api/prod/res/GET"

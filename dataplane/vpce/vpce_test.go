@@ -97,8 +97,7 @@ func TestArrivalOfADirectConnection(t *testing.T) {
 	}
 }
 
-// An interface that is not ready yet does not answer, as if the packets had
-// been dropped.
+// An interface that is not ready yet does not respond, as if the packets had been dropped.
 func TestLateInterfaceIsSilent(t *testing.T) {
 	f := &fake{at: netip.MustParseAddr("127.0.0.1"), id: "vpce-1", admits: func(netip.Addr) bool { return true }, late: true}
 	l, _ := listen(t, func(c *Config) { c.Directory = f })
@@ -133,8 +132,8 @@ func TestHeaderOfATrustedPeer(t *testing.T) {
 		t.Errorf("arrival %+v", got)
 	}
 
-	// A header without an endpoint on an endpoint's interface, then one with an
-	// unknown endpoint.
+	// On an endpoint's interface, send a header without an endpoint, and then a header with an unknown
+	// endpoint.
 	for n, first := range []string{header(t, "10.9.9.9", ""), header(t, "10.9.9.9", "vpce-2")} {
 		dial(t, l, first)
 		conn, err := l.Accept()
@@ -154,7 +153,7 @@ func TestHeaderOfATrustedPeer(t *testing.T) {
 	}
 }
 
-// A load balancer whose header names no endpoint has the address of one.
+// If a load balancer's header names no endpoint, the address identifies the endpoint.
 func TestAddressOfATrustedPeer(t *testing.T) {
 	l, _ := listen(t, func(c *Config) {
 		c.Trusted = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
@@ -266,14 +265,14 @@ func tlv(kind byte, value string) string {
 	return string(binary.BigEndian.AppendUint16([]byte{kind}, uint16(len(value)))) + value
 }
 
-// summed fills in the checksum of a header whose last field is for it.
+// summed fills in the checksum of a header whose last field is the checksum field.
 func summed(header string) string {
 	b := []byte(header)
 	binary.BigEndian.PutUint32(b[len(b)-4:], crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)))
 	return string(b)
 }
 
-// The headers that load balancers send.
+// TestHeaders covers the headers that load balancers send.
 func TestHeaders(t *testing.T) {
 	const (
 		tcp4 = "\x0a\x09\x09\x09" + "\x0a\x00\x00\x01" + "\x04\xd2\x01\xbb"
@@ -332,8 +331,8 @@ func TestHeaders(t *testing.T) {
 	}
 }
 
-// A health check is a connection of the load balancer itself: it is admitted, or not,
-// by its own addresses.
+// A health check is the load balancer's own connection, so its own addresses determine whether it is
+// admitted.
 func TestHealthCheckOfATrustedPeer(t *testing.T) {
 	trust := func(c *Config) { c.Trusted = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} }
 	loopback := netip.MustParseAddr("127.0.0.1")
@@ -369,8 +368,8 @@ func TestHealthCheckOfATrustedPeer(t *testing.T) {
 	}
 }
 
-// FuzzHeader feeds the PROXY header path. What it accepts must name a source or
-// leave it to the connection, and must have begun as the protocol does.
+// FuzzHeader fuzzes the parsing of PROXY headers. An accepted header must begin as the protocol specifies,
+// and must either name a source or defer to the connection's source.
 func FuzzHeader(f *testing.F) {
 	good := header(f, "10.9.9.9", "vpce-01d622316a7df47f9")
 	f.Add([]byte(good))

@@ -19,7 +19,7 @@ func text(t *testing.T, v any) string {
 	return string(out)
 }
 
-// TestRead has the results of Jayway JsonPath; missing stands for no result.
+// TestRead compares with the results of Jayway JsonPath. The value missing stands for no result.
 func TestRead(t *testing.T) {
 	document, err := Parse(store)
 	if err != nil {
@@ -115,7 +115,7 @@ func TestCompileMistakes(t *testing.T) {
 	}
 }
 
-// TestParse has the results of json-smart.
+// TestParse compares with the results of json-smart.
 func TestParse(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{`a=1&b=2`, "a=1&b=2"}, {`{a: b c, 'd': 'e', }`, "{a=b c, d=e}"}, {`[1,,2,]`, "[1,2]"}, {`[a b, c]`, `["a b","c"]`},
@@ -157,7 +157,7 @@ func TestMap(t *testing.T) {
 	}
 }
 
-// A room that has seen a document of a size has memory for the next one.
+// A room that has held a document has enough memory for the next document of the same size.
 func TestRoom(t *testing.T) {
 	var r Room
 	text := `{"a": [1, {"b": "c", "d": "e"}, "f"], "g": {"h": [true], "i": "j"}}`
@@ -177,8 +177,8 @@ func TestRoom(t *testing.T) {
 	}
 }
 
-// FuzzParse checks that what encoding/json accepts means the same here, and that the
-// result can be printed and read again.
+// FuzzParse checks that input accepted by encoding/json has the same meaning here, and that the result can
+// be printed and parsed again.
 func FuzzParse(f *testing.F) {
 	for _, text := range []string{store, `[1.5e3,"\ud83d\ude00",{"":null}]`, `{a:b}`, `a=b`, `{"a":"b\`, `"\u00e9"`} {
 		f.Add(text)
@@ -205,7 +205,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// FuzzPath checks that any path compiles or fails, and that reading ends.
+// FuzzPath checks that any path either compiles or returns an error, and that reading terminates.
 func FuzzPath(f *testing.F) {
 	for _, path := range []string{"$.store.book[?(@.p < $.e && !(@.t in ['A']))].t", "$..*", "$['a','b'][0:2][-1]", "$.l.sum()", "$[?(@.a =~ /x/i)]"} {
 		f.Add(path)

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// FuzzTemplate checks that any text is a template or has an error with a place in it, and
-// that rendering it ends.
+// FuzzTemplate checks that any input is either a valid template or causes an error with a position in the
+// input, and that rendering terminates.
 func FuzzTemplate(f *testing.F) {
 	file, err := os.Open("testdata/velocity.jsonl")
 	if err != nil {

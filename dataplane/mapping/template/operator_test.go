@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Short integers are calculated apart, with the same results.
+// Short integers are calculated by separate code, which must give the same results.
 func TestShortIntegers(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	numbers := []int64{math.MinInt32, -1, 0, 1, math.MaxInt32}

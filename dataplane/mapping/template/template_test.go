@@ -144,7 +144,7 @@ func TestOverrides(t *testing.T) {
 	}
 }
 
-// TestMistakes checks that errors say where and what to write instead.
+// TestMistakes checks that errors give the position and say what to write instead.
 func TestMistakes(t *testing.T) {
 	for _, c := range []struct{ template, want string }{
 		{"{\n  #if($a == 1)x\n}", "line 2, column 3: #if has no #end"},
@@ -182,7 +182,7 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
-// TestLimits checks that templates from strangers end, and that their errors say why.
+// TestLimits checks that untrusted templates terminate, and that their errors give the reason.
 func TestLimits(t *testing.T) {
 	long := "#set($s = 'xxxxxxxxxxxxxxxx')#foreach($i in [1..40])#set($s = \"$s$s\")#end"
 	for _, c := range []struct{ name, template, want string }{
@@ -227,7 +227,7 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// TestRecorded renders the templates that AWS was recorded to render.
+// TestRecorded renders the templates whose output was recorded on AWS.
 func TestRecorded(t *testing.T) {
 	type step struct {
 		Calls []struct {
@@ -263,7 +263,7 @@ func TestRecorded(t *testing.T) {
 				if json.Unmarshal(s.Answer, &want) != nil {
 					want = string(s.Answer)
 				}
-				// The backend answers with the request's body as the member json.
+				// The backend returns the request's body in the member json.
 				got, err := render(templates[c.URL[strings.LastIndexByte(c.URL, '/')+1:]], input(`{"json":`+string(c.Body)+`}`))
 				if err != nil || got != want {
 					t.Errorf("%s: %q, %v; AWS answered %q", c.URL, got, err, want)
@@ -292,7 +292,7 @@ func TestLiteral(t *testing.T) {
 	}
 }
 
-// TestConcurrent renders one template in many goroutines, which -race watches.
+// TestConcurrent renders one template in many goroutines, for the race detector.
 func TestConcurrent(t *testing.T) {
 	tpl, err := Parse(`#macro(m $x)[$x]#end#define($d)$context.stage#end#foreach($i in $input.path('$.l'))#m($i)$d#set($t = "$!t$i")#end$t`)
 	if err != nil {
@@ -311,7 +311,7 @@ func TestConcurrent(t *testing.T) {
 	group.Wait()
 }
 
-// The memory of a document serves the next rendering, unless an override keeps a part of it.
+// A document's memory is reused for the next rendering, unless an override retains part of the document.
 func TestOverridesOutliveTheDocument(t *testing.T) {
 	first := input(`{"a": {"name": "first", "list": ["x", {"y": "z"}]}}`)
 	render := func(text string, in *Input) string {

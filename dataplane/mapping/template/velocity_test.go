@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// body is what $input has in the expected outputs.
+// body is the content of $input for the expected outputs.
 const body = `{"l":[{"a":"x/y"},{"a":2}],"s":"a/b\"q","u":{"k":["/"],"z":1,"b":null},"n":12,` +
 	`"f":1.50,"t":true,"e":"","big":12345678901234567890,"nul":null}`
 

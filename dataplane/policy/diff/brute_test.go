@@ -11,8 +11,8 @@ import (
 	"github.com/posternhq/postern/test/reference"
 )
 
-// world is a small universe: policies with few different words, and all
-// requests with these words.
+// world is a small universe that consists of policies with few distinct words, and all requests made of
+// those words.
 type world struct {
 	*rand.Rand
 	requests []*policy.Query
@@ -94,7 +94,7 @@ func (w *world) statement() map[string]any {
 	return s
 }
 
-// pair returns a policy and another one that usually differs only a little.
+// pair returns two policies that usually differ only slightly.
 func (w *world) pair() (old, new []byte) {
 	var list []any
 	for range 1 + w.IntN(3) {
@@ -125,8 +125,8 @@ func (w *world) pair() (old, new []byte) {
 	return old, document()
 }
 
-// TestBruteForce tries all requests of small worlds: policies that decide one
-// differently must not be called equal, and a difference must have a witness.
+// TestBruteForce tries all requests of small worlds. Policies that decide any request differently must not
+// be reported as equal, and a difference must have a witness.
 func TestBruteForce(t *testing.T) {
 	counts := map[string]int{}
 	for seed := range *pairs {

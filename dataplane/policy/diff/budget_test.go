@@ -81,7 +81,7 @@ func BenchmarkCompare(b *testing.B) {
 	}
 }
 
-// TestSharedStatements: what two policies have in common costs little, in any order.
+// TestSharedStatements checks that statements shared by two policies are cheap to compare, in any order.
 func TestSharedStatements(t *testing.T) {
 	const n = 400
 	doc := func(change int, backwards bool) []byte {

@@ -123,7 +123,7 @@ func checkDecisions(t testing.TB, r diff.Result, old, new policy.Effect) {
 	}
 }
 
-// checkWitnesses replays the witnesses by both evaluators.
+// checkWitnesses replays the witnesses with both evaluators.
 func checkWitnesses(t testing.TB, old, new []byte, r diff.Result) {
 	t.Helper()
 	for name, w := range map[string]*diff.Witness{"allowed": r.NewlyAllowed, "denied": r.NewlyDenied, "explicit": r.NewlyExplicit, "silent": r.NewlySilent} {

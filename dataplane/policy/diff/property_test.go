@@ -10,8 +10,8 @@ import (
 	"github.com/posternhq/postern/test/policytest"
 )
 
-// rewrite is a policy's JSON after f has changed its statements in a way that
-// must not matter.
+// rewrite returns a policy's JSON after f has changed the statements in a way that must not affect
+// decisions.
 func rewrite(t testing.TB, doc []byte, f func(list []any) []any) []byte {
 	t.Helper()
 	var m map[string]any
@@ -70,7 +70,7 @@ func TestEqual(t *testing.T) {
 	for seed := range *pairs {
 		g := policytest.New(*firstPair + seed)
 		doc := g.Document()
-		// A budget that was never spent on policies of this size.
+		// Policies of this size have never exhausted the budget.
 		o := diff.Options{Under: apiARN + "/"}
 		for name, other := range map[string][]byte{
 			"itself, with spaces": append([]byte(" "), doc...),

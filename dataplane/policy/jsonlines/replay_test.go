@@ -38,7 +38,7 @@ func TestReplayErrors(t *testing.T) {
 	}
 }
 
-// repeated gives the same text again and again, without holding it more than once.
+// repeated yields the same text repeatedly, while storing only one copy.
 type repeated struct {
 	text string
 	left int // bytes

@@ -79,8 +79,8 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-// TestOrder: many lines, read in any pieces, are answered in their order, as
-// the reference evaluator answers them.
+// TestOrder checks that many lines, read in arbitrary pieces, are answered in order and agree with the
+// reference evaluator.
 func TestOrder(t *testing.T) {
 	var in, want bytes.Buffer
 	g := policytest.New(1)
@@ -94,7 +94,8 @@ func TestOrder(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if q, err = policy.ParseQuery(request); err != nil { // what is no UTF-8 has changed
+		// Parse the query again, because encoding has changed any invalid UTF-8.
+		if q, err = policy.ParseQuery(request); err != nil {
 			t.Fatal(err)
 		}
 		fmt.Fprintf(&in, "{\"id\":%d,\"policy\":%s,\"request\":%s}\n", i, doc, request)
@@ -133,7 +134,7 @@ func TestAnswersAtOnce(t *testing.T) {
 	}()
 	dec := json.NewDecoder(outR)
 	for i := range 50 {
-		// The line's end, and the beginning of the next one with it.
+		// Send the end of the line together with the beginning of the next line.
 		if _, err := fmt.Fprintf(inW, "{\"id\":%d}\n ", i); err != nil {
 			t.Fatal(err)
 		}
@@ -194,7 +195,7 @@ type brokenWriter struct{ err error }
 
 func (w brokenWriter) Write([]byte) (int, error) { return 0, w.err }
 
-// TestPoliciesAreForgotten: what is compiled does not grow with the input.
+// TestPoliciesAreForgotten checks that the set of compiled policies does not grow with the input.
 func TestPoliciesAreForgotten(t *testing.T) {
 	var p policies
 	big := bytes.Repeat([]byte("x"), maxCompiled/2)
