@@ -9,12 +9,13 @@ import (
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 )
 
-// What each name of an API or endpoint resolves to, from the internet and from VPCs
-// with and without private DNS (docs/dns.md, "Servers and names").
+// TestAnswers checks what each name of an API or endpoint resolves to, from the internet and from VPCs with
+// and without private DNS (docs/dns.md, "Servers and names").
 func TestAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, "instant")
-		l.profile = "aws" // caches as on AWS, while the changes below show at once
+		// Cache as on AWS. The changes below still become visible immediately.
+		l.profile = "aws"
 		l.settings()
 		regional := vpce + "-abcdefgh." + vpceZone
 		zonal := vpce + "-abcdefgh-us-west-2a." + vpceZone
@@ -92,7 +93,7 @@ func TestAnswers(t *testing.T) {
 			}
 		}
 
-		// Upper case matches, and is repeated in the answer.
+		// An upper-case name matches, and the answer preserves its case.
 		{
 			m := l.ask(internet, "P1P2p3p4p5-VPCE-0123456789abcdef0.Execute-API.us-west-2.amazonaws.com.", dns.TypeA)
 			if got := say(m); got != enis {
@@ -127,7 +128,7 @@ func TestAnswers(t *testing.T) {
 			l.expect(with, apiName, "REFUSED")
 			l.expect(with, regional, "REFUSED")
 		}
-		// A private zone answers from its instant on.
+		// A private zone answers from its start time onward.
 		{
 			l.vpc(9, func(v *dnsv1.Vpc) {
 				privateDNS("10.9.1.10")(v)

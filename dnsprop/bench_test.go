@@ -10,9 +10,8 @@ import (
 	"github.com/posternhq/postern/internal/delivery"
 )
 
-// BenchmarkHandle measures a query from its packet to the packet of its response,
-// without sockets, with as many goroutines as processors. -cpu 1,2 shows how they
-// affect each other.
+// BenchmarkHandle measures a query from the request packet to the response packet, without sockets, using
+// one goroutine per CPU. -cpu 1,2 shows how the goroutines affect each other.
 func BenchmarkHandle(b *testing.B) {
 	s, err := New(Config{ID: "bench", Network: newMemNet()})
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 )
 
-// TestAddressesAsTheyAre checks that, where addresses are not translated, the address of
-// the public resolver answers a client as the resolver of its VPC does.
+// TestAddressesAsTheyAre checks that, without address translation, the public resolver's address gives a
+// client the same answers as the resolver of the client's VPC.
 func TestAddressesAsTheyAre(t *testing.T) {
 	l := newLab(t, "instant")
 	private := func(id, cidr, address string) {

@@ -14,7 +14,8 @@ func TestClientsAreKeptApart(t *testing.T) {
 	s := serving(t, nil)
 	authorities, _ := s.Addresses()
 	names := []string{apiName, "nobody." + apiZone, "many." + apiZone}
-	const each = 40 // together fewer than a socket holds
+	// In total, this is fewer packets than a socket can buffer.
+	const each = 40
 	var conns []net.Conn
 	for range names {
 		conn, err := net.Dial("udp", authorities[0])
@@ -33,7 +34,8 @@ func TestClientsAreKeptApart(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, packet := range [][]byte{b, b[:5]} { // the second is none
+			// The second packet is not a valid query.
+			for _, packet := range [][]byte{b, b[:5]} {
 				if _, err := conn.Write(packet); err != nil {
 					t.Fatal(err)
 				}

@@ -39,7 +39,7 @@ func TestClockSpeedAndFreeze(t *testing.T) {
 	})
 }
 
-// What was cached by a clock that was ahead is not kept as much longer.
+// Entries that were cached while the clock was ahead do not live longer after the clock is set back.
 func TestClockSetBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, "aws")

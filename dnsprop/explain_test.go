@@ -63,7 +63,7 @@ func answered(r *dnsv1.Result) string {
 	return fields[len(fields)-1]
 }
 
-// The explanations during the fifteen-minute NXDOMAIN.
+// TestExplainPlantedNXDOMAIN checks the explanations during the fifteen-minute NXDOMAIN.
 func TestExplainPlantedNXDOMAIN(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, "aws")
@@ -90,7 +90,8 @@ func TestExplainPlantedNXDOMAIN(t *testing.T) {
 		if p := l.explain(aliasName, "A", "vpc-8/us-west-2a"); len(p.GetOutcomes()) != 1 || p.GetOutcomes()[0].GetLinks()[0].GetSource() != dnsv1.Source_SOURCE_AUTHORITY {
 			t.Errorf("the other zone has a cache of its own: %v", p)
 		}
-		// Between the first and the last authority, a resolver can get either answer.
+		// After the first authority has the change and before the last one does, a resolver can get either
+		// answer.
 		l.until(first)
 		expect(early, "10.7.1.10 from authority; for ever")
 		p := l.explain(aliasName, "A", "resolver")
@@ -178,8 +179,8 @@ func TestExplanationIsBounded(t *testing.T) {
 	})
 }
 
-// An older change that arrives later replaces a reordered one, until a new attempt
-// of that.
+// An older change that arrives later replaces a reordered change, until the reordered change is
+// resubmitted.
 func TestOvertaken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, "aws")
@@ -254,8 +255,8 @@ func TestExplainRefuses(t *testing.T) {
 	})
 }
 
-// An explanation must equal the answer, and stay correct until the instant that it
-// gives, when the answer changes. This is checked with random histories.
+// For random histories, an explanation must match the answer and stay correct until the time that it gives,
+// at which point the answer must change.
 func TestExplainIsExact(t *testing.T) {
 	moved, seeds := 0, 9
 	if testing.Short() {
@@ -404,8 +405,8 @@ func explainRandomly(t *testing.T, seed uint64) (moved int) {
 	return moved
 }
 
-// inShort and heard convert an explained and a received answer to the same text.
-// timeless leaves out how long the answer may be cached.
+// inShort converts an explained answer to the same string that heard produces for a received answer. If
+// timeless is set, the string omits how long the answer may be cached.
 func inShort(r *dnsv1.Result, timeless bool) string {
 	if r.GetRcode() == "" {
 		return "silence"

@@ -96,17 +96,21 @@ func TestFlood(t *testing.T) {
 type flood struct {
 	t     *testing.T
 	seeds [][]byte
-	open  chan struct{}   // closed when the flood begins
-	most  int64           // even
-	next  [2]atomic.Int64 // how many packets were generated, by UDP and by TCP
-	over  atomic.Int64    // packets that are done
-	half  chan struct{}   // closed when half of the packets are done
-	all   chan struct{}   // closed when all are
+	open  chan struct{} // closed when the flood begins
+	// most is an even number.
+	most int64
+	next [2]atomic.Int64 // how many packets were generated, by UDP and by TCP
+	over atomic.Int64    // packets that are done
+	half chan struct{}   // closed when half of the packets are done
+	// all is closed when all packets are done.
+	all chan struct{}
 
-	mu     sync.Mutex
-	rcodes map[int]int // that came back
-	back   [2]int      // how many did, by UDP and by TCP
-	tc     int         // truncated responses
+	mu sync.Mutex
+	// rcodes counts the responses by rcode.
+	rcodes map[int]int
+	// back counts the responses over UDP and over TCP.
+	back   [2]int
+	tc     int // truncated responses
 	failed int
 }
 
@@ -119,8 +123,8 @@ const (
 	byTCP = 1
 )
 
-// take returns the number of the next packet, even for UDP and odd for TCP; false
-// when the flood is over.
+// take returns the number of the next packet, which is even for UDP and odd for TCP. It returns false when
+// the flood is over.
 func (n *flood) take(by int) (int64, bool) {
 	number := 2*n.next[by].Add(1) - 2 + int64(by)
 	return number, number < n.most
@@ -136,7 +140,7 @@ func (n *flood) done() {
 	}
 }
 
-// packet returns the packet with a number, the same in every run.
+// packet returns the packet with the given number. The packet is the same in every run.
 func (n *flood) packet(number int64) []byte {
 	rng := rand.New(rand.NewPCG(42, uint64(number)))
 	if rng.IntN(10) == 0 {
@@ -365,9 +369,11 @@ func (p *floodPackets) Close() error {
 type floodStreams struct {
 	*flood
 	address string
-	slots   chan struct{} // of open ones: more are refused, and that is not what is tested
-	closed  chan struct{}
-	once    sync.Once
+	// slots limits the open connections, because the server refuses additional connections and that is not
+	// under test.
+	slots  chan struct{}
+	closed chan struct{}
+	once   sync.Once
 }
 
 func (l *floodStreams) Accept() (net.Conn, error) {
@@ -440,7 +446,8 @@ func (c *floodStream) Read(b []byte) (int, error) {
 			size += int(number % 5)
 		}
 		c.frames = append(binary.BigEndian.AppendUint16(nil, uint16(size)), packet...)
-		if size != len(packet) { // what follows is read as it falls
+		// The length is wrong, so the following bytes are parsed at arbitrary boundaries.
+		if size != len(packet) {
 			c.ids = nil
 		} else if c.ids != nil && len(packet) >= 2 {
 			c.ids[binary.BigEndian.Uint16(packet)] = true

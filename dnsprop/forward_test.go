@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// Servers repeat questions in their own ways.
+// Servers differ in how they echo the question.
 func TestForwarderAccepts(t *testing.T) {
 	for _, c := range []struct {
 		name  string

@@ -66,7 +66,7 @@ func hasOPT(packet []byte) bool {
 	return m.Unpack(packet) == nil && m.IsEdns0() != nil
 }
 
-// seedPackets returns valid and invalid queries as a start.
+// seedPackets returns valid and invalid queries for the seed corpus.
 func seedPackets(tb testing.TB) (out [][]byte) {
 	pack := func(m *dns.Msg) []byte {
 		b, err := m.Pack()

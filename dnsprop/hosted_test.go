@@ -25,8 +25,8 @@ var (
 	private2 = &statev1.ZoneRef{Id: "ZINNER", Name: "corp.example.com.", Private: true}
 )
 
-// rr is a set of a hosted zone in one line: "www 300 A 10.0.0.1,10.0.0.2",
-// "www ALIAS A target.", "www - A" for none. Names are relative to the zone, @ is its apex.
+// rr parses a record set of a hosted zone from one line, such as "www 300 A 10.0.0.1,10.0.0.2", "www ALIAS
+// A target.", or "www - A" for no set. Names are relative to the zone, and @ is the zone's apex.
 func rr(zone *statev1.ZoneRef, line string) *statev1.RecordChange {
 	words := strings.SplitN(line, " ", 4)
 	name := zone.GetName()
@@ -71,7 +71,7 @@ func hostedRecords(zone *statev1.ZoneRef, lines ...string) (records []*statev1.R
 	return records
 }
 
-// opening returns the sets with which a zone begins.
+// opening returns the initial record sets of a zone.
 func opening(lines ...string) []string {
 	return append([]string{"@ 900 SOA " + soaValue, "@ 172800 NS ns1.dns.postern.internal.,ns2.dns.postern.internal."}, lines...)
 }
@@ -84,7 +84,7 @@ func associated(zones ...*statev1.ZoneRef) func(*dnsv1.Vpc) {
 	}
 }
 
-// tell returns an answer record by record, with the rcode if it is not NOERROR.
+// tell formats an answer record by record, including the rcode unless it is NOERROR.
 func tell(m *dns.Msg) string {
 	if m == nil || len(m.Answer) == 0 {
 		return say(m)
@@ -130,10 +130,11 @@ func TestHostedZoneAnswers(t *testing.T) {
 		l.hosted("instant", &statev1.ZoneRef{Id: "ZNESTED", Name: "dev.example.com."}, opening("www 60 A 192.0.2.77")...)
 		const web = "A 60 192.0.2.2 | A 60 192.0.2.3"
 		for _, row := range []struct {
-			name         string
-			qname        string
-			qtype        uint16
-			want, resolv string // at an authority; at resolvers, if it is another
+			name  string
+			qname string
+			qtype uint16
+			// want is the answer at an authority. resolv is the answer at resolvers, if that differs.
+			want, resolv string
 		}{
 			{"the apex", "", dns.TypeA, "A 300 192.0.2.1", ""},
 			{"a name in capitals", "WEB.", dns.TypeA, web, ""},
@@ -204,7 +205,7 @@ func TestHostedZoneAnswers(t *testing.T) {
 			}
 			l.expect(internet, q, "SERVFAIL")
 		}
-		// The addresses of name servers below the delegation come with it.
+		// The referral includes the addresses of the name servers below the delegation.
 		var glue []string
 		for _, rr := range l.ask(ns(1), "x.own.example.com.", dns.TypeA).Extra {
 			if rr.Header().Rrtype != dns.TypeOPT {
@@ -217,14 +218,14 @@ func TestHostedZoneAnswers(t *testing.T) {
 		if m := l.ask(ns(1), "web.example.com.", dns.TypeA); !m.Authoritative {
 			t.Error("an answer without authority")
 		}
-		// Loops end.
+		// Resolving a loop terminates.
 		if got := say(l.ask(internet, "loop1.example.com.", dns.TypeA)); got != "SERVFAIL" {
 			t.Errorf("a circle: %s", got)
 		}
 		if m := l.ask(ns(1), "loop1.example.com.", dns.TypeA); m.Rcode != dns.RcodeSuccess || len(m.Answer) == 0 {
 			t.Errorf("a circle at an authority: %v", m)
 		}
-		// Route 53 transfers its zones to nobody.
+		// Route 53 does not allow zone transfers.
 		if m := l.ask(ns(1), "example.com.", dns.TypeAXFR); m.Rcode != dns.RcodeRefused {
 			t.Errorf("transfer: %v", m)
 		}
@@ -233,7 +234,7 @@ func TestHostedZoneAnswers(t *testing.T) {
 		if got := say(l.ask(ns(1), "nothing2.example.com.", dns.TypeA)); got != "NXDOMAIN 30" {
 			t.Errorf("after another SOA: %s", got)
 		}
-		// When the zone ends, everything in it ends, too.
+		// Deleting the zone also removes everything in it.
 		l.hosted("instant", public1, "@ - SOA", "@ - NS")
 		l.expect(ns(1), "web.example.com.", "REFUSED")
 		l.expect(internet, "web.example.com.", "192.0.2.2,192.0.2.3 60") // cached
@@ -302,7 +303,7 @@ func TestPrivateHostedZones(t *testing.T) {
 		l.expect(one, "www.example.com.", "192.0.2.1 60")
 		l.vpc(8, func(v *dnsv1.Vpc) { associated(private1)(v); v.EnableDnsSupport = false })
 		l.expect(one, "www.example.com.", "REFUSED")
-		// An association begins at its instant, and ends at once.
+		// An association takes effect at its scheduled time, and ends immediately.
 		l.vpc(9, func(v *dnsv1.Vpc) {
 			associated(private1)(v)
 			v.HostedZones[0].From = l.now().Add(time.Minute).UnixNano()
@@ -312,14 +313,14 @@ func TestPrivateHostedZones(t *testing.T) {
 		l.expect(none, "www.example.com.", "10.0.0.1 60")
 		l.vpc(9, nil)
 		l.expect(none, "www.example.com.", "192.0.2.1 60")
-		// A private zone that has ended does not hide public names.
+		// A deleted private zone does not hide public names.
 		l.hosted("instant", private1, "@ - SOA", "@ - NS")
 		l.vpc(8, nil)
 		l.expect(one, "www.example.com.", "192.0.2.1 60")
 	})
 }
 
-// A new zone, and a change in it, reach each authority at its own instant.
+// A new zone, and a change to it, reach each authority at a different time.
 func TestHostedZonePropagates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, "aws")
@@ -338,7 +339,8 @@ func TestHostedZonePropagates(t *testing.T) {
 		l.expect(ns(first+1), "www.example.com.", "192.0.2.1 60")
 		l.expect(ns(last+1), "www.example.com.", "REFUSED")
 		l.pick = last
-		l.expect(internet, "www.example.com.", "192.0.2.1 60") // the resolver goes on to one that has it
+		// The resolver moves on to an authority that has the zone.
+		l.expect(internet, "www.example.com.", "192.0.2.1 60")
 		if _, resolver := l.versions(); resolver >= c.GetIndex() {
 			t.Error("the resolver has the change before all authorities do")
 		}
@@ -375,7 +377,8 @@ func liveHosted(t *testing.T, seed uint64) {
 	l.seed = seed
 	l.vpc(8, associated(private1))
 	endpoint := vpce + "-x." + vpceZone
-	content := map[string]map[string]string{} // of each zone: "name type" to the line that set it
+	// For each zone, content maps "name type" to the line that set it.
+	content := map[string]map[string]string{}
 	own := ""
 	for _, z := range []*statev1.ZoneRef{public1, private1} {
 		content[z.GetId()] = map[string]string{}
@@ -467,7 +470,7 @@ func liveHosted(t *testing.T, seed uint64) {
 		}
 		check()
 		if rng.IntN(12) == 0 {
-			// Wait exactly until the version says that all have it.
+			// Wait exactly until the version indicates that all caches have the change.
 			if _, version := l.versions(); version < l.index {
 				<-awaitVersion(l, l.index)
 			}
@@ -479,8 +482,8 @@ func liveHosted(t *testing.T, seed uint64) {
 	}
 }
 
-// oracle answers from a content by a slow and simple implementation of the rules, which
-// follows aliases and CNAMEs one by one.
+// oracle answers from a zone's content with a slow, simple implementation of the rules, which follows
+// aliases and CNAMEs one by one.
 func oracle(zone map[string]string, own, name, rtype string, links int) string {
 	if links > 8 {
 		return "circle"
@@ -560,7 +563,7 @@ func oracleForm(m *dns.Msg) string {
 	return "nothing"
 }
 
-// Names may have all printable characters, also those that need a backslash.
+// Names may contain any printable character, including those that need a backslash.
 func TestNamesWithSpecialCharacters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, "instant")

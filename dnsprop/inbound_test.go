@@ -16,7 +16,7 @@ func forward(domain string, from int64, targets ...*dnsv1.ForwardTarget) *dnsv1.
 	return &dnsv1.ForwardRule{Id: "rslvr-rr-" + domain, Domain: domain, From: from, Targets: targets}
 }
 
-// corporate is a server that gives every name one address.
+// corporate starts a server that resolves every name to the same address.
 func (l *lab) corporate(at, address string) {
 	l.net.peers[at] = func(c net.Conn) {
 		defer c.Close()
@@ -63,7 +63,7 @@ func TestForwardRules(t *testing.T) {
 		l.expect(ruled, "www.example.com.", "10.0.0.1 0") // a private zone below the domain of the rule
 		l.expect(same, "www.example.com.", "192.0.2.1 60")
 		l.expect(inVPC(7, 1), "host.corp.test.", "REFUSED")
-		// The inbound endpoint knows the private names of its VPC, for VPCs and for others.
+		// The inbound endpoint resolves the private names of its VPC, both for VPCs and for other clients.
 		l.expect(ruled, "abc."+apiZone, "10.7.1.10 0")
 		l.expect(vantage{"127.7.1.53:4753", "127.0.0.1"}, "abc."+apiZone, "10.7.1.10 0")
 		l.expect(ruled, "x.late.free.test.", "REFUSED")
@@ -72,7 +72,7 @@ func TestForwardRules(t *testing.T) {
 	})
 }
 
-// Rules that lead in a circle end in a failure, not in queries without end.
+// Rules that form a cycle cause a failure, not an endless series of queries.
 func TestForwardingInACircle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, "instant")
@@ -85,7 +85,7 @@ func TestForwardingInACircle(t *testing.T) {
 	})
 }
 
-// A target that doesn't answer leaves time for the next one.
+// A target that does not respond leaves time to try the next target.
 func TestSecondTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, "instant")

@@ -147,15 +147,15 @@ func TestFullUpdateOfTheSame(t *testing.T) {
 	})
 }
 
-// While nothing becomes visible, an update costs what its own changes cost, however many
-// are under way.
+// While no change becomes visible, the cost of an update depends only on its own changes, however many
+// other changes are in progress.
 func TestUpdatesVisitNewChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, "aws")
 		for i := range 100 {
 			l.set(fmt.Sprintf("api%d.%s", i, apiZone), "127.0.0.1")
 		}
-		// While they are hidden, a visit would meet nil and panic.
+		// While the changes are hidden, visiting one would dereference nil and panic.
 		hidden := slices.Repeat([]*underway{{}}, 100)
 		swap := func() {
 			l.srv.mu.Lock()
@@ -174,8 +174,8 @@ func TestUpdatesVisitNewChanges(t *testing.T) {
 	})
 }
 
-// Before the first snapshot nothing is known, so a name can neither be denied nor be
-// somebody else's: both would be cached.
+// Before the first snapshot, the server knows nothing. It must neither deny that a name exists nor treat
+// the name as foreign, because either answer would be cached.
 func TestBeforeTheFirstSnapshot(t *testing.T) {
 	s, err := New(Config{ID: "dns-1", Network: newMemNet(), Forward: "192.0.2.53:53"})
 	if err != nil {

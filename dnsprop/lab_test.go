@@ -37,7 +37,8 @@ const (
 
 // lab is a running server that the test changes like a control plane.
 type lab struct {
-	ahead   atomic.Int64 // of the server's wall clock, in nanoseconds
+	// ahead is how far the server's wall clock is ahead, in nanoseconds.
+	ahead   atomic.Int64
 	cache   resolver.Options
 	cleared time.Time // when faults were last cleared, on the DNS clock
 	t       *testing.T
@@ -48,8 +49,10 @@ type lab struct {
 	clock   propagation.Clock
 	regions []string
 	seed    uint64
-	era     uint64                       // 0: the control plane forgets no changes
-	twin    *lab                         // gets the same snapshots, but forgets nothing; nil: there is none
+	// If era is 0, the control plane forgets no changes.
+	era uint64
+	// twin, if not nil, receives the same snapshots but forgets nothing.
+	twin    *lab
 	serials uint64                       // for forgotten changes
 	faults  []*statev1.DnsFault          // in force
 	custom  *statev1.DnsProfile          // the content of profile, unless it is built in
@@ -363,7 +366,7 @@ func (l *lab) versions() (authorities [propagation.Authorities]uint64, resolver 
 	return authorities, vs[len(authorities)].Index
 }
 
-// until sleeps to an instant of the DNS clock.
+// until sleeps until the given time on the DNS clock.
 func (l *lab) until(instant time.Time) {
 	wall, ok := l.clock.Wall(instant)
 	if !ok {
@@ -388,7 +391,8 @@ func awaitVersion(l *lab, index uint64) <-chan struct{} {
 	go func() {
 		defer close(done)
 		for range l.srv.Notify() {
-			l.srv.mu.Lock() // not Versions: the server must move by itself
+			// Do not call Versions here, because the server must advance by itself.
+			l.srv.mu.Lock()
 			version := l.srv.tracker.versions[propagation.Authorities]
 			l.srv.mu.Unlock()
 			if version >= index {

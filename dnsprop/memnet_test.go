@@ -16,7 +16,8 @@ type memNet struct {
 	mu      sync.Mutex
 	packets map[string]*memPackets
 	streams map[string]*memStreams
-	peers   map[string]func(net.Conn) // who is dialled, by address
+	// peers holds the handlers of dialed connections, by address.
+	peers map[string]func(net.Conn)
 }
 
 func newMemNet() *memNet {

@@ -15,7 +15,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// newNamedLab is a lab with named resolvers, by the texts of the flag.
+// newNamedLab returns a lab with named resolvers, which are given as values of the flag.
 func newNamedLab(t *testing.T, profile string, texts ...string) *lab {
 	t.Helper()
 	l := newLab(t, profile)
@@ -117,9 +117,9 @@ func TestNamedResolversHaveTheirOwnVersion(t *testing.T) {
 	})
 }
 
-// The entries of a named resolver in a VPC for a user's private zone count for its
-// own version, and those of the VPC's resolver for the version of the public one.
-// A public zone of the same name is independent.
+// A named resolver in a VPC has its own version, which counts its cache entries for a user's private zone.
+// The entries of the VPC's resolver count toward the public resolver's version. A public zone with the same
+// name is independent.
 func TestPrivateZonesHoldVersionsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newNamedLab(t, "aws", "corp:vpc=vpc-8", "office")

@@ -18,9 +18,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// oddServer has names with 1, 3 and 200 addresses, one whose change is in the
-// future, users' zones, and a VPC with private ones. Its clock stands still. Addresses
-// are reversed, not shuffled.
+// oddServer returns a server that has names with 1, 3 and 200 addresses, a name whose change is in the
+// future, users' zones, and a VPC with private zones. Its clock is stopped, and it reverses addresses
+// instead of shuffling them.
 func oddServer(t testing.TB) *Server {
 	t.Helper()
 	s, err := New(Config{

@@ -70,8 +70,8 @@ func times(n int, names ...string) []string {
 	return out
 }
 
-// Each of the four authorities notifies its secondary of exactly the zones
-// whose serials increase there, at its own instant.
+// Each of the four authorities notifies its secondary of exactly the zones whose serials increase at that
+// authority, at the time when they increase.
 func TestNotify(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		secondary := &listener{broken: []byte("noise")}
@@ -126,7 +126,7 @@ func TestNotifyGivesUp(t *testing.T) {
 				if want := times(4*notifyTries, apiZone, vpceZone); name == "deaf" && !slices.Equal(heard, want) {
 					t.Fatalf("%d messages, want %d", len(heard), len(want))
 				}
-				// It is back, and is notified of the next change.
+				// The secondary is back, and is notified of the next change.
 				secondary.mu.Lock()
 				secondary.deaf = false
 				secondary.mu.Unlock()

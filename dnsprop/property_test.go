@@ -16,14 +16,13 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// This checks the guarantees of versions, and that forgetting changes affects no
-// answer, with random histories of Postern's own
-// names, of users' zones, public and private, and of VPCs. It includes all faults,
-// restarts, and a clock that is advanced, accelerated, slowed and stopped. At
-// version N, no place answers with data older than the changes committed up to N.
-// No place ever answers with data that was not committed. Serials and versions
-// never decrease. Once the last instant and the longest TTL have passed, every
-// place has everything.
+// TestVersionsAreExact checks the guarantees of versions, and that forgetting changes affects no answer. It
+// uses random histories of Postern's own names, of users' public and private zones, and of VPCs. The
+// histories include all faults, restarts, and a clock that is advanced, accelerated, slowed and stopped.
+//
+// At version N, no place answers with data older than the changes committed up to N. No place ever answers
+// with data that was not committed. Serials and versions never decrease. Once the last instant and the
+// longest TTL have passed, every place has all changes.
 func TestVersionsAreExact(t *testing.T) {
 	seeds := uint64(12)
 	if testing.Short() {
@@ -48,11 +47,13 @@ type life struct {
 	versions  map[string]uint64 // by place
 	serials   map[string]uint32 // by place and zone
 	addresses int
-	answers   int // that were checked
-	forgot    int // changes
+	// answers counts the answers that were checked.
+	answers int
+	// forgot counts the changes that were forgotten.
+	forgot int
 }
 
-// witness is a place that is asked.
+// witness is a place that the test queries.
 type witness struct {
 	name    string
 	at      vantage
@@ -62,7 +63,7 @@ type witness struct {
 	ttl     time.Duration // the longest time for which its answer may be cached
 }
 
-// owner is a name as the public sees it, or a VPC with the private zone.
+// owner is a name as seen either by the public or by a VPC with the private zone.
 type owner struct {
 	private bool
 	name    string
@@ -263,7 +264,8 @@ func (f *life) check() {
 		}
 		for _, name := range f.names {
 			if w.caches && f.rng.IntN(3) > 0 {
-				continue // leave some to their caches
+				// Skip some witnesses, and leave their caches untouched.
+				continue
 			}
 			f.checkAnswer(w, name, versions[w.version])
 			if !w.caches {
@@ -295,8 +297,7 @@ func (f *life) checkTwin(w *witness, name string) {
 	}
 }
 
-// checkAnswer asks for one name, and determines from which commits the answer can
-// be.
+// checkAnswer queries one name and determines which commits the answer could come from.
 func (f *life) checkAnswer(w *witness, name string, version uint64) {
 	f.pick = f.rng.IntN(propagation.Authorities)
 	m := f.ask(w.at, name, dns.TypeA)
@@ -313,7 +314,8 @@ func (f *life) checkAnswer(w *witness, name string, version uint64) {
 	}
 	f.answers++
 	got := ""
-	newest := 0 // commit that the answer can be from
+	// newest is the newest commit that the answer could come from.
+	newest := 0
 	if len(m.Answer) > 0 {
 		got, newest = m.Answer[0].(*dns.A).A.String(), -1
 		most := 0.0 // in the client's seconds
@@ -324,7 +326,8 @@ func (f *life) checkAnswer(w *witness, name string, version uint64) {
 			f.t.Fatalf("%s says %q of %s, which may be kept for %v at most", w.name, say(m), name, most)
 		}
 	}
-	must := 0 // commit that a place at its version shows at least
+	// must is the oldest commit that a place may show at its version.
+	must := 0
 	all := f.committed[f.seen(w, name)]
 	for i, c := range all {
 		if c.address == got {
@@ -384,7 +387,8 @@ func (f *life) converge() {
 			}
 		}
 	}
-	time.Sleep(time.Hour) // versions may say so later: until a cache is asked, it might be serving what is stale
+	// The versions may catch up later, because a cache might be serving stale data until it is queried.
+	time.Sleep(time.Hour)
 	for _, v := range f.srv.Versions() {
 		if v.Index != f.index {
 			f.t.Errorf("in the end %s is at version %d of %d", v.Place, v.Index, f.index)

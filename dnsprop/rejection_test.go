@@ -25,8 +25,8 @@ func (l *lab) shows(place string) PlaceVersion {
 	return PlaceVersion{}
 }
 
-// A VPC whose resolver can't have its address is missing from the versions of the
-// resolvers that answer for it, until the address is free.
+// A VPC whose resolver cannot bind its address is missing from the versions of the resolvers that answer
+// for the VPC, until the address is free.
 func TestMissingAddressIsToldAndTriedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, "instant")
@@ -71,8 +71,8 @@ func TestMissingAddressIsToldAndTriedAgain(t *testing.T) {
 	})
 }
 
-// What a first snapshot lacks may have been there for long, so no version is whole.
-// A newer form, or a removal, settles a rejection.
+// A resource that is missing from the first snapshot may have existed for a long time, so no version is
+// complete. A newer form of the resource, or its removal, settles a rejection.
 func TestRejectionsAreSettled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, "instant")

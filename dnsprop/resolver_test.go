@@ -15,7 +15,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// extended are the extended errors of an answer, by the names that RFC 8914 gives them.
+// extended returns the extended errors of an answer, by their names in RFC 8914.
 func (l *lab) extended(at vantage, name string) string {
 	l.t.Helper()
 	packet, err := new(dns.Msg).SetQuestion(name, dns.TypeA).SetEdns0(1232, false).Pack()

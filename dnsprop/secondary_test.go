@@ -211,8 +211,8 @@ func TestRealSecondary(t *testing.T) {
 	}
 }
 
-// Over UDP, an authority returns its serial, so that the secondary asks again over TCP
-// (RFC 1995, 2). A resolver refuses transfers on both.
+// Over UDP, an authority returns its serial, so that the secondary asks again over TCP (RFC 1995, 2). A
+// resolver refuses transfers over both protocols.
 func TestTransfersByWay(t *testing.T) {
 	s := serving(t, nil)
 	authorities, public := s.Addresses()

@@ -37,7 +37,7 @@ func TestSimulationIsTheServer(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		edit func(*simulate.Config)
-		// rcodes that must be among the answers, for the case to mean something.
+		// rcodes lists the codes that must occur among the answers for the case to be meaningful.
 		rcodes []string
 	}{
 		{"aws", func(*simulate.Config) {}, []string{"NOERROR", "NXDOMAIN"}},

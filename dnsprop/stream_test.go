@@ -43,8 +43,8 @@ func readFrame(t *testing.T, r io.Reader) *dns.Msg {
 	return m
 }
 
-// A response that takes time does not delay those behind it, and still arrives
-// if the client has closed its side.
+// A slow response does not delay later responses, and still arrives if the client has closed its side of
+// the connection.
 func TestResponsesLeaveWhenReady(t *testing.T) {
 	packets, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {

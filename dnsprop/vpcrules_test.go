@@ -13,10 +13,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Private zones of endpoints and users that overlap: the most specific zone answers,
-// without fallback to public names (Route 53 Developer Guide, "Considerations when
-// working with a private hosted zone"). TestPrivateHostedZones tests users' zones
-// alone, TestAnswers the names of APIs and endpoints.
+// If private zones of endpoints and users overlap, the most specific zone answers, without fallback to
+// public names (Route 53 Developer Guide, "Considerations when working with a private hosted zone").
+// TestPrivateHostedZones covers users' zones alone, and TestAnswers covers the names of APIs and endpoints.
 func TestMostSpecificPrivateZoneAnswers(t *testing.T) {
 	above := &statev1.ZoneRef{Id: "ZABOVE", Name: "amazonaws.com.", Private: true}
 	below := &statev1.ZoneRef{Id: "ZBELOW", Name: apiName, Private: true}

@@ -45,7 +45,7 @@ func (w *world) at() int64 {
 	return w.set.At(w.wall)
 }
 
-// put commits a change of a name, some time ago.
+// put commits a change to a name, dated ago in the past.
 func (w *world) put(profile, name string, ago time.Duration, addresses ...string) {
 	w.t.Helper()
 	w.putTTL(60, profile, name, ago, addresses...)
@@ -87,8 +87,9 @@ type secondary struct {
 	t       *testing.T
 	serial  uint32
 	records map[string]bool // in presentation form, without the SOA record
-	whole   int             // transfers of the whole zone
-	steps   int
+	// whole counts the full zone transfers.
+	whole int
+	steps int
 }
 
 func (s *secondary) follow(a *Authority) {
@@ -218,7 +219,8 @@ func TestSecondariesFollow(t *testing.T) {
 				before := s.serial
 				s.follow(a)
 				if s.serial != before {
-					s.check(a, names) // otherwise its TTLs may be those of before
+					// Otherwise, the secondary may still have the earlier TTLs.
+					s.check(a, names)
 				}
 			}
 		}
@@ -252,7 +254,7 @@ func TestTransferIsRefused(t *testing.T) {
 			t.Errorf("%s: %+v", name, refusal)
 		}
 	}
-	// Only this many transfers run at once; the next one can start when one has ended.
+	// The number of concurrent transfers is limited. Another transfer can start once one has ended.
 	var ends []func()
 	for range maxTransfers {
 		_, end, refusal := a.Transfer(message.TransferQuery{Zone: apex, Source: loopback})
@@ -270,9 +272,8 @@ func TestTransferIsRefused(t *testing.T) {
 	}
 }
 
-// Two secondaries have the same serial with different TTLs, because a setting
-// changed and changed back between their transfers. Neither may receive a
-// difference.
+// Two secondaries have the same serial but different TTLs, because a setting changed and changed back
+// between their transfers. Neither may receive an incremental transfer.
 func TestAmbiguousSerial(t *testing.T) {
 	w := newWorld(t)
 	a := w.authority(0)

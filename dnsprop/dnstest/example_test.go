@@ -51,7 +51,7 @@ func ExampleLab_Commit() {
 	// NXDOMAIN 240 CNAME api.example.com.
 }
 
-// Each authority has an instant of its own.
+// A change reaches each authority at a different time.
 func ExampleChange_Arrives() {
 	lab := dnstest.New(dnstest.Profile("aws"), dnstest.Seed(7), dnstest.PublicZone("example.com"))
 	defer lab.Close()

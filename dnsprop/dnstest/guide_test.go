@@ -38,7 +38,7 @@ ask public api.example.com. A = 60 A 10.0.0.1
 `)
 }
 
-// TestPage checks that the Go of docs/dns.md is what stands above.
+// TestPage checks that the Go code in docs/dns.md matches the code above.
 func TestPage(t *testing.T) {
 	page, err := os.ReadFile("../../docs/dns.md")
 	if err != nil {
@@ -60,7 +60,7 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// TestScenarios checks that what the list of scenarios names is there.
+// TestScenarios checks that everything named in the list of scenarios exists.
 func TestScenarios(t *testing.T) {
 	page, err := os.ReadFile("testdata/README.md")
 	if err != nil {

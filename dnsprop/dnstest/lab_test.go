@@ -14,8 +14,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-// In a bubble, the clock is that of the bubble, and the Lab does not keep it from
-// moving.
+// In a synctest bubble, the Lab uses the bubble's clock and does not prevent it from advancing.
 func TestLiveInABubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := Start(t, Live(10), Profile("aws"), PublicZone("example.com"))
@@ -49,7 +48,7 @@ func TestLiveInABubble(t *testing.T) {
 	})
 }
 
-// Sockets of every place, on UDP and TCP, also after a restart.
+// TestAddr checks the UDP and TCP sockets of every place, before and after a restart.
 func TestAddr(t *testing.T) {
 	l := Start(t, Profile("instant"), PublicZone("example.com"), Resolver("corp:ttl-min=5m"))
 	v := l.VPC("shop", "a", "b")

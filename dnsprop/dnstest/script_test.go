@@ -39,8 +39,7 @@ func TestScripts(t *testing.T) {
 	}
 }
 
-// A check with another result is reported with its line, and so is an invalid
-// statement.
+// A check that gets an unexpected result is reported with its line number, and so is an invalid statement.
 func TestScriptsFail(t *testing.T) {
 	p, err := play("lab zone=example.com\n\nask ns1 a.example.com. A = 60 A 10.0.0.1\nask ns1 a.example.com. A = NXDOMAIN 900\n")
 	if err != nil {
@@ -90,10 +89,10 @@ func TestScriptsFail(t *testing.T) {
 	}
 }
 
-// FuzzScript plays any text. It must end. The script rewritten with its results must
-// pass.
+// FuzzScript runs arbitrary text as a script. The script must terminate, and must pass once it is rewritten
+// with its own results.
 func FuzzScript(f *testing.F) {
-	// Short ones, because minimizing long ones takes too long.
+	// The seeds are short, because minimizing long scripts takes too long.
 	for _, script := range []string{
 		"lab zone=a.\ncommit c\n+ a. 9 A 10.0.0.1\nask ns1 a. A = x\nat c.ns2 - 1s\nask authorities a. A = x\nvisible public c = no",
 		"lab profile=fast seed=2 resolver=r:ttl=5\nzone a.\n$ORIGIN a.\ncommit c profile=instant\n+ @ MX 1 b\n- d A\nsettle\nask r b TXT = x",

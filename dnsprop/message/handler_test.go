@@ -21,7 +21,7 @@ func handler(r responder) *Handler {
 	return &Handler{Responder: r, Logger: slog.New(slog.DiscardHandler)}
 }
 
-// facts answers with a number of addresses.
+// facts returns a responder that answers with the given number of addresses.
 func facts(addresses int) responder {
 	return func(q Query) Reply {
 		f := Facts{Apex: "example.", Exists: true, TTL: 60, Serial: 3, SOATTL: 900, Minimum: 900}

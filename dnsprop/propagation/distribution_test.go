@@ -32,8 +32,8 @@ func TestQuantiles(t *testing.T) {
 	}
 }
 
-// The quantiles of a distribution are those of the measurements, as exactly as
-// their number allows.
+// The quantiles of a distribution match the quantiles of the measurements, as closely as the number of
+// measurements allows.
 func TestEmpiricalFollowsItsData(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var delays []time.Duration
@@ -47,8 +47,7 @@ func TestEmpiricalFollowsItsData(t *testing.T) {
 		}
 		for i := range 100 {
 			q := (float64(i) + 0.5) / 100
-			// The value is between its neighbours, at most one step of the condensed
-			// form away.
+			// The value lies between its neighbors, at most one step of the condensed form away.
 			low := sorted[int(max(q-1.0/Steps, 0)*float64(len(sorted)-1))]
 			high := sorted[min(int((q+1.0/Steps)*float64(len(sorted)-1))+1, len(sorted)-1)]
 			if got := e.Quantile(q); got < low || got > high {

@@ -98,8 +98,8 @@ func anyChange(t *rapid.T) *statev1.DnsChange {
 	}
 }
 
-// A new attempt never delays a change at any authority, and makes a lost one
-// visible unless it is lost itself. No change shows before its commit.
+// A new attempt never delays a change at any authority, and makes a lost change visible unless the attempt
+// is lost too. No change is visible before its commit.
 func TestAttemptsNeverDelay(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := anyChange(t)

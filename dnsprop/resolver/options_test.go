@@ -8,9 +8,10 @@ import (
 
 func TestParseOptions(t *testing.T) {
 	for _, tt := range []struct {
-		text  string
-		want  Options
-		again string // String, if it is not the text
+		text string
+		want Options
+		// again is the result of String, if that differs from the input.
+		again string
 	}{
 		{text: ""},
 		{text: "ttl-min=300", want: Options{TTL: Bounds{Min: 5 * time.Minute}}},

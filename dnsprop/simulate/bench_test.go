@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// BenchmarkRun simulates a million clients on one processor. It reports events, which
-// are clients' queries, per second, and all allocated bytes per resolver or, if there
-// is only one, per client.
+// BenchmarkRun simulates a million clients on one CPU. It reports events (client queries) per second, and
+// the total bytes allocated per resolver, or per client if there is only one resolver.
 func BenchmarkRun(b *testing.B) {
 	for _, bench := range []struct {
 		name string

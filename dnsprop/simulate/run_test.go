@@ -85,8 +85,8 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-// The fifteen-minute NXDOMAIN: clients that ask before the name exists get
-// NXDOMAIN until the negative TTL ends, and no others do.
+// The fifteen-minute NXDOMAIN: only the clients that ask before the name exists get NXDOMAIN until the
+// negative TTL expires.
 func TestEarlyQueryPlantsAbsence(t *testing.T) {
 	cfg := scenario()
 	cfg.Begin = -time.Minute

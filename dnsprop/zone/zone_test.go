@@ -221,8 +221,8 @@ func TestAgainstModel(t *testing.T) {
 }
 
 func modelSays(all []*Change, name string, authority int, at int64) string {
-	// Versions older than the newest settled one no longer apply. Of that and newer ones,
-	// the last to arrive shows.
+	// Versions older than the newest settled version no longer apply. Among the remaining versions, the
+	// last to arrive is visible.
 	own := func(name string) (best Version) {
 		var floor Version
 		var here []Version
