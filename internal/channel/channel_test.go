@@ -31,8 +31,8 @@ func serve(t *testing.T, ln net.Listener, size int) {
 	t.Cleanup(server.Stop)
 }
 
-// Every client receives what a server can send: a refused answer is that of a call
-// that took effect.
+// Every client accepts the largest response that a server can send, because a rejected response would
+// belong to a call that has already taken effect.
 func TestLargeAnswers(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -70,7 +70,7 @@ func TestEndpoints(t *testing.T) {
 	}
 }
 
-// Orchestrators and Prometheus call from other machines; profiles are not for them.
+// Orchestrators and Prometheus call from other machines, and must not have access to profiles.
 func TestFromElsewhere(t *testing.T) {
 	s := New(Config{Gatherer: prometheus.NewRegistry(), Ready: func() error { return nil }})
 	get := func(path, from string, header http.Header) int {

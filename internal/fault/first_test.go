@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Connections are refused to the first requests alone, and open ones break.
+// Only the first requests have their connections refused, and open connections break.
 func TestFirstRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSet("edge1")
@@ -21,7 +21,8 @@ func TestFirstRefused(t *testing.T) {
 			t.Errorf("an open connection: %v", err)
 		}
 		for i, refused := range []bool{true, true, false, false} {
-			if i == 1 { // neither another fault nor a renewal begins the count again
+			// Neither another fault nor a renewal restarts the count.
+			if i == 1 {
 				s.Put(must(t, "backend n2:1 refuse first 2", "disk edge1 hang")...)
 			}
 			conn, err := n.Dial(t.Context(), "tcp", "n2:1")
@@ -36,7 +37,7 @@ func TestFirstRefused(t *testing.T) {
 	})
 }
 
-// Requests on one connection are counted, and what TLS says before them is not.
+// Requests on one connection are counted, but the TLS handshake before them is not.
 func TestFirstSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSet("edge1")

@@ -19,7 +19,7 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// pipes is a network with fake time: everything dialled leads to the test.
+// pipes is a network with fake time in which every dialed connection leads to the test.
 type pipes struct {
 	netx.Network
 	servers chan net.Conn
@@ -76,7 +76,8 @@ func TestDelay(t *testing.T) {
 			"link n1 n2 rate 2B":         {500 * time.Millisecond, 0},
 		} {
 			s.Put(must(t, text)...)
-			// At an instant at which nothing arrives: else it could come after the end below.
+			// Renew at a time when nothing arrives. Otherwise, the renewal could come after the end of the
+			// fault below.
 			renew := time.AfterFunc(1700*time.Millisecond, func() { s.Put(must(t, text)...) })
 			out, in := time.Duration(0), time.Duration(0)
 			if want[0] < Lease {
@@ -94,7 +95,7 @@ func TestDelay(t *testing.T) {
 	})
 }
 
-// A stream keeps its order and its pace: what is sent together arrives together.
+// A stream keeps its order and its pace: data that is sent together arrives together.
 func TestJitter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSet("n1")
@@ -148,7 +149,7 @@ func TestBlackhole(t *testing.T) {
 				t.Errorf("arrived after %v", at)
 			}
 		}
-		// Deadlines hold for whoever waits in vain, and while somebody waits.
+		// Deadlines apply to blocked calls, even if they are set while a call is blocked.
 		s.Put(must(t, "links n1 n2 blackhole")...)
 		began = time.Now()
 		client.SetReadDeadline(time.Now().Add(time.Second))
@@ -164,7 +165,7 @@ func TestBlackhole(t *testing.T) {
 		if n, err := client.Write(make([]byte, 2*queueLimit)); !errors.Is(err, os.ErrDeadlineExceeded) || n != queueLimit || time.Since(began) != 2500*time.Millisecond {
 			t.Errorf("write: %d, %v after %v", n, err, time.Since(began))
 		}
-		// Who closes doesn't wait, but the other end learns of it when the fault ends.
+		// Close does not block, but the other end learns of it only when the fault ends.
 		if err := client.Close(); err != nil {
 			t.Error(err)
 		}
@@ -236,8 +237,8 @@ func TestDial(t *testing.T) {
 	})
 }
 
-// real returns both ends of a TCP connection on loopback. One of them is n1's, with
-// the set: that which dialled, or that which accepted from a client.
+// real returns both ends of a TCP connection on loopback. The end mine belongs to n1 and uses the set. It
+// is the dialing end if dials is set, and otherwise the end that accepted a client.
 func real(t *testing.T, s *Set, dials bool) (mine, other net.Conn) {
 	t.Helper()
 	plain, faulty := netx.Host(), Network(netx.Host(), s)
@@ -300,8 +301,8 @@ func TestCut(t *testing.T) {
 	}
 }
 
-// Whatever changes on the way, a stream loses and reorders nothing, also after half of it
-// has ended, and leaves nothing behind.
+// However the faults change, a stream neither loses nor reorders data, even after a half-close, and leaves
+// nothing behind.
 func TestChangingFaults(t *testing.T) {
 	before := goleak.IgnoreCurrent()
 	for _, dials := range []bool{true, false} {
@@ -379,7 +380,8 @@ func TestCutAnswer(t *testing.T) {
 			t.Errorf("read %d bytes, %v", n, err)
 		}
 	}()
-	time.Sleep(time.Millisecond) // the test is right without this, too, but then tests less
+	// The test is also correct without this sleep, but covers less.
+	time.Sleep(time.Millisecond)
 	s.Put(must(t, "backend "+mine.RemoteAddr().String()+" cut 10B")...)
 	other.Write([]byte("a long answer"))
 	<-waiting
@@ -465,7 +467,7 @@ func TestPackets(t *testing.T) {
 	}
 }
 
-// Without a fault of its own, a connection costs no allocation.
+// A connection that no fault applies to does not allocate.
 func TestNoAllocations(t *testing.T) {
 	s := NewSet("n1")
 	mine, other := real(t, s, true)

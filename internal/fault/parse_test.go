@@ -46,7 +46,7 @@ func TestParse(t *testing.T) {
 			t.Errorf("%s is printed as %s", text, got)
 		}
 	}
-	// Other ways to write the same.
+	// These are alternative spellings of the same faults.
 	for text, want := range map[string]string{
 		"  link n1 , n2  n3 rate 1.5mb": "link n1,n2 n3 rate 1500KB",
 		"disk n1,n1 flip 100%":          "disk n1 flip",
@@ -59,7 +59,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// An error names the word and what it could be.
+// An error names the invalid word and the possible alternatives.
 func TestParseErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                         "what is faulty is missing: backend, certificate, clock, disk, dns, endpoints, link, links, process or snapshots",
@@ -156,7 +156,7 @@ func TestRoundTrip(t *testing.T) {
 	})
 }
 
-// What Parse accepts, it prints in a form that means the same.
+// A fault that Parse accepts is printed in an equivalent form.
 func FuzzParse(f *testing.F) {
 	for _, text := range []string{
 		"link leader followers delay 100ms 20ms", "links n1,az a clients loss 1e-3%", "clock n1 jump -1h", "disk edges of n2 flip 0x1p-2%",

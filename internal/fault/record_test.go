@@ -6,7 +6,7 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// The record of a fault says what the fault says.
+// The record of a fault has the same meaning as the fault.
 func TestRecorded(t *testing.T) {
 	for _, text := range []string{"dns ns1 down", "dns all servfail", "dns a.example lag 5m", "dns *.example lost", "dns a.example@ns3 down", "dns *.b.example@ns1 lag 1s",
 		"endpoints all late 30s", "endpoints us-west-2a late 30s", "endpoints us-west-2 late 30s", "endpoints cn-north-1 late 1m"} {

@@ -136,7 +136,8 @@ func TestClock(t *testing.T) {
 	})
 }
 
-// The handler answers what is in force after a change, and changes nothing for others.
+// The handler responds with the faults in force after a change, and changes nothing for callers without the
+// secret.
 func TestHandler(t *testing.T) {
 	s := NewSet("n1")
 	server := httptest.NewServer(http.StripPrefix("", s.Handler("secret")))

@@ -21,7 +21,7 @@ import (
 	"github.com/posternhq/postern/test/optional"
 )
 
-// A listener with a door alone gets its address when the user adds it.
+// A listener that has only a door binds its address once the user adds the address.
 func TestAddressAddedLater(t *testing.T) {
 	if !bindable(odd) {
 		optional.Missing(t, "127/8 is not on loopback")
@@ -73,7 +73,7 @@ func TestAddressAddedLater(t *testing.T) {
 	}
 }
 
-// What dead processes leave behind is removed, and does not occupy addresses.
+// Sockets left behind by dead processes are removed and do not occupy addresses.
 func TestSocketsOfDeadProcesses(t *testing.T) {
 	d := oneAddress(t)
 	dead := func(dir, name string) string {
@@ -108,7 +108,7 @@ func TestSocketsOfDeadProcesses(t *testing.T) {
 	}
 }
 
-// Another user could have made the folder, to learn or change what is sent.
+// Another user could have created the directory in order to read or modify the traffic.
 func TestFolderOfOthers(t *testing.T) {
 	d := oneAddress(t)
 	listen(t, d, "127.7.1.4:443")
@@ -123,7 +123,7 @@ func TestFolderOfOthers(t *testing.T) {
 	}
 }
 
-// A client at a door that sends no valid header, or nothing at all, delays nobody.
+// A client at a door that sends an invalid header, or nothing at all, does not delay other clients.
 func TestStrangersAtTheDoor(t *testing.T) {
 	d := oneAddress(t)
 	ln := listen(t, d, "127.7.1.4:443")
@@ -157,8 +157,8 @@ func TestStrangersAtTheDoor(t *testing.T) {
 	}
 }
 
-// closeUnderLoad connects all the time while listeners are closed. A client that got a
-// connection must get its answer, too.
+// closeUnderLoad connects continuously while listeners are closed. A client that gets a connection must
+// also get its response.
 func closeUnderLoad(t *testing.T, n Network, address string) {
 	t.Helper()
 	const rounds, clients = 20, 8

@@ -18,8 +18,8 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// One port serves gRPC straight, and everything else by HTTP: HTTP/1, HTTP/2 without TLS,
-// and gRPC calls that came through a proxy.
+// One port serves gRPC directly, and everything else through HTTP: HTTP/1, HTTP/2 without TLS, and gRPC
+// calls that came through a proxy.
 func TestSplitGRPC(t *testing.T) {
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -69,7 +69,7 @@ func TestSplitGRPC(t *testing.T) {
 		}
 	}
 
-	// The first request of a client of HTTP says nothing about the next ones.
+	// An HTTP client's first request says nothing about its later requests.
 	speaks := new(http.Protocols)
 	speaks.SetUnencryptedHTTP2(true)
 	both := &http.Client{Transport: &http.Transport{Protocols: speaks}}
@@ -102,7 +102,7 @@ func TestSplitGRPC(t *testing.T) {
 	}
 	answers("straight", nil)
 	answers("beside", metadata.Pairs("x-forwarded-for", "192.0.2.1"))
-	// A node that stops has connections whose first call is yet to come.
+	// A stopping node can have connections that have not yet made their first call.
 	straight.GracefulStop()
 	answers("beside", nil)
 }

@@ -19,7 +19,7 @@ import (
 // oneAddress returns the network of a host that has only 127.0.0.1 on loopback.
 func oneAddress(t *testing.T) *doors {
 	t.Helper()
-	// A socket's path is short, and that of t.TempDir is not.
+	// Socket paths must be short, and the path from t.TempDir is too long.
 	dir, err := os.MkdirTemp("/tmp", "postern-test-")
 	if err != nil {
 		t.Fatal(err)
@@ -286,8 +286,8 @@ func TestPackets(t *testing.T) {
 		if _, _, err := server.ReadFrom(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
 			t.Errorf("read after Close: %v", err)
 		}
-		// Nobody listens: the system says so after a packet. Those sent before the
-		// client knows of it may be lost.
+		// The system reports that nobody is listening only after a packet is sent. Packets sent before the
+		// client learns of this may be lost.
 		client, b := clients[0], make([]byte, 1)
 		for {
 			client.Write([]byte("anybody?"))

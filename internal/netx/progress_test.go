@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// A peer is given up after a silence, and not because a transfer is long.
+// A connection is abandoned when the peer is silent, not when a transfer takes long.
 func TestSilenceIsMeasuredInBytes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
@@ -39,7 +39,7 @@ func TestSilenceIsMeasuredInBytes(t *testing.T) {
 	})
 }
 
-// Time in which this process does not listen is no silence of the peer.
+// Time during which this process is not listening does not count as silence of the peer.
 func TestPausedSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began, over := time.Now(), make(chan time.Duration, 2)

@@ -437,7 +437,7 @@ func TestFilesInOtherEncodings(t *testing.T) {
 	}
 }
 
-// A new cluster takes over the keys of another one, and keeps those that it has.
+// A new cluster adopts the keys of another cluster, and keeps its existing keys.
 func TestCopyKeys(t *testing.T) {
 	from, to := t.TempDir(), filepath.Join(t.TempDir(), "new")
 	if err := CopyKeys(to, from); err == nil || len(Missing(to)) != 3 {

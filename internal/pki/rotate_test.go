@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// At each step of a rotation, everybody trusts whatever certificate others have.
+// At each step of a rotation, every process trusts the certificates of all other processes.
 func TestRotation(t *testing.T) {
 	dir := t.TempDir()
 	ca, err := LoadOrCreateCA(dir)

@@ -7,7 +7,7 @@ import (
 	"github.com/posternhq/postern/internal/clock"
 )
 
-// What was made while the clock was wrong is replaced when it is right again.
+// Certificates that were created while the clock was wrong are replaced once the clock is right again.
 func TestWrongClock(t *testing.T) {
 	const day = 24 * time.Hour
 	for _, jump := range []time.Duration{5 * time.Hour, 3 * day, -3 * day, -11 * 365 * day} {
@@ -47,7 +47,7 @@ func TestWrongClock(t *testing.T) {
 	}
 }
 
-// An edge takes snapshots of a node whose clock was behind when it got its certificate.
+// An edge accepts snapshots from a node whose clock was behind when the node got its certificate.
 func TestSignerFromThePast(t *testing.T) {
 	t.Cleanup(func() { clock.Adjust(0, 1) })
 	ca := newCA(t)

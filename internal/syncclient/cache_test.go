@@ -41,8 +41,7 @@ func verifySignature(domain int32, index uint64, setHash, signature, _ []byte) e
 	return nil
 }
 
-// testSeal is a Sealer with named keys, of which the last one seals. It only
-// obscures the data.
+// testSeal is a Sealer with named keys, and seals with the last key. It only obscures the data.
 type testSeal []string
 
 func (k testSeal) Seal(plain []byte, place string) (string, []byte) {
@@ -118,7 +117,7 @@ func (o *origin) full() *syncv1.Snapshot {
 	return o.snapshot(true, slices.Sorted(maps.Keys(o.set)), nil)
 }
 
-// mirror is the owner of a client, with its resources in use and those that it rejects.
+// mirror is the owner of a client. It holds the resources in use and the rejected resources.
 type mirror struct {
 	index    uint64
 	set      map[string]string
@@ -183,7 +182,7 @@ func take(t testing.TB, c *Client, parts ...*syncv1.Snapshot) {
 	}
 }
 
-// restart opens the folder again and returns the client with the restored resources.
+// restart reopens the directory and returns the client with the restored resources.
 func restart(t testing.TB, dir string, rejects func(string) bool) (*Client, *mirror) {
 	t.Helper()
 	m := &mirror{rejects: rejects}
@@ -545,8 +544,8 @@ func checkReplay(t *testing.T, data []byte) {
 	}
 }
 
-// A place that acknowledges by itself must not show the restored version before it
-// was given all of it.
+// A place that acknowledges manually must not show the restored version before it has received all of that
+// version.
 func TestRestoredVersionComesWithAllItHas(t *testing.T) {
 	dir := t.TempDir()
 	bad := func(body string) bool { return body == "bad" }

@@ -9,9 +9,9 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// A damaged frame in the middle of the file had been synced, and the following
-// version acknowledged, so the version before it must not be served again. A
-// damaged frame at the end may be a torn write, which was not acknowledged.
+// A damaged frame in the middle of the file was synced, and the following version was acknowledged, so the
+// version before the frame must not be served again. A damaged frame at the end may be a torn write, which
+// was not acknowledged.
 func TestDamageThatCantBeATornWrite(t *testing.T) {
 	for damaged, want := range map[int]uint64{1: 0, 2: 0, 3: 0, 4: 4} {
 		dir := t.TempDir()

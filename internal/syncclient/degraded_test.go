@@ -12,12 +12,13 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// A client that can't write its cache serves, tells the server why it is degraded,
-// and writes the whole cache once the disk allows it.
+// A client that cannot write its cache keeps serving, tells the server why it is degraded, and rewrites the
+// whole cache once the disk allows it.
 func TestLostCacheIsWrittenAnew(t *testing.T) {
 	t.Run("obstacle", func(t *testing.T) {
 		dir := t.TempDir()
-		obstacle := filepath.Join(dir, cacheFile+".new", "x") // a folder where the file has to be
+		// Put a directory where the file has to be created.
+		obstacle := filepath.Join(dir, cacheFile+".new", "x")
 		if err := os.MkdirAll(obstacle, 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -54,7 +55,7 @@ func testLostCache(t *testing.T, dir string, faults *fault.Set, mend func() erro
 			case told <- req.GetAck().GetDegraded():
 			default:
 			}
-			// Messages of the server make the client look at its cache.
+			// Messages from the server make the client check its cache.
 			_ = s.Send(&syncv1.SubscribeResponse{Message: &syncv1.SubscribeResponse_Current{Current: &syncv1.Current{Index: 1}}})
 		}
 	})

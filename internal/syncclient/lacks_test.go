@@ -9,8 +9,8 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// What a place has installed, but this machine keeps it from putting into force, is rejected until
-// it is in force, without another version.
+// A resource that a place has installed but cannot activate on this machine counts as rejected until it is
+// active. No new version is needed for that.
 func TestLacks(t *testing.T) {
 	o := newOrigin()
 	o.change(map[string]string{"vpce/1": "1"})

@@ -59,8 +59,8 @@ func (s slowly) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Over a slow link, a resource arrives that takes much longer than a server may be
-// silent. A server that stops in the middle of one is still left.
+// Over a slow link, a resource arrives even if the transfer takes much longer than a server may be silent.
+// The client still abandons a server that stops in the middle of a resource.
 func TestSlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := newOrigin()

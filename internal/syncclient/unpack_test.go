@@ -53,7 +53,7 @@ func TestUnpack(t *testing.T) {
 	}
 }
 
-// What is damaged or expands without end is an error, and takes no memory.
+// Data that is damaged or expands without bound causes an error and does not use up memory.
 func TestUnpackRefuses(t *testing.T) {
 	large, good := packed(t, strings.Repeat("x", 1<<20)), packed(t, "a one")
 	for name, c := range map[string]struct {

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// unset removes what the environment of the test says.
+// unset removes the settings that the test inherits from its environment.
 func unset(t *testing.T) {
 	t.Helper()
 	for _, pair := range os.Environ() {
@@ -22,7 +22,7 @@ func unset(t *testing.T) {
 	}
 }
 
-// Without a collector, a request costs no more than before.
+// Without a collector, tracing adds no cost to a request.
 func TestOffCostsNothing(t *testing.T) {
 	unset(t)
 	stop, err := Start("edge1", slog.New(slog.DiscardHandler))

@@ -65,7 +65,7 @@ func TestParseRefuses(t *testing.T) {
 	}
 }
 
-// authority is an issuer whose answers a test changes.
+// authority is an issuer whose responses a test can change.
 type authority struct {
 	keys  atomic.Pointer[jose.JSONWebKeySet]
 	down  atomic.Bool
@@ -139,7 +139,7 @@ var (
 	fromIssuer = []Issuer{{URL: "http://other"}, {URL: "http://issuer"}}
 )
 
-// with returns the claims of an identity token, changed.
+// with returns the claims of an identity token, modified by more.
 func with(more map[string]any) map[string]any {
 	claims := map[string]any{"iss": "http://issuer", "sub": "anna", "token_use": "id", "aud": "app", "iat": issued.Unix(), "exp": issued.Add(time.Hour).Unix()}
 	for name, v := range more {
@@ -164,7 +164,8 @@ func TestVerify(t *testing.T) {
 	for _, c := range []struct {
 		name, token string
 		now         time.Duration // since it was issued
-		want        string        // of the error; empty: valid
+		// want is the expected error text. It is empty if the token is valid.
+		want string
 	}{
 		{"RSA", good, 0, ""},
 		{"elliptic curve", sign(t, jose.ES256, ecKey, "ec", with(nil)), 0, ""},
@@ -229,7 +230,7 @@ func TestAdmits(t *testing.T) {
 	}
 }
 
-// An issuer changes its keys, can't be reached, and comes back.
+// In this test, an issuer rotates its keys, becomes unreachable, and recovers.
 func TestKeysFollowTheIssuer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := &authority{name: "http://issuer"}
@@ -291,7 +292,7 @@ type roundTrip func(*http.Request) (*http.Response, error)
 
 func (f roundTrip) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// Whatever a client sends, no token is valid that nobody signed.
+// Whatever a client sends, a token that the issuer did not sign is never valid.
 func FuzzVerify(f *testing.F) {
 	a := &authority{name: "http://issuer"}
 	a.publish(public(ecKey, "ec"))

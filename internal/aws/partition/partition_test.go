@@ -6,7 +6,7 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// The policy engine has a list of its own.
+// The policy engine has its own list, which must agree with this package.
 func TestPolicyAgrees(t *testing.T) {
 	for _, r := range regions {
 		if got := policy.PartitionOf(r.prefix + "east-1"); got != r.ID {

@@ -45,8 +45,8 @@ func TestAccountLimits(t *testing.T) {
 	}
 }
 
-// Edges believe in no fewer calls than are left, and in less than four times as many, and
-// what they hold back together is never more than is left.
+// An edge's estimate is at least the number of remaining calls, and less than four times that number. The
+// edges together never hold back more calls than remain.
 func TestWhatEdgesKnow(t *testing.T) {
 	for _, allowed := range []int64{0, 1, 2, 7, 100, 12345} {
 		messages, last := 0, int64(0)

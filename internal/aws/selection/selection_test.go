@@ -28,7 +28,7 @@ func TestCompile(t *testing.T) {
 	}
 }
 
-// A pattern that backtracks without end holds a call up for a moment only.
+// A pattern that backtracks endlessly delays a call only briefly.
 func TestPatternWithoutEnd(t *testing.T) {
 	p, err := Compile(`(?!b)(a+)+`)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 )
 
-// A signature is the one that AWS's own SDK makes over the same headers.
+// Sign produces the same signature as AWS's own SDK does for the same headers.
 func TestSign(t *testing.T) {
 	at := time.Date(2026, 12, 23, 23, 59, 58, 999, time.FixedZone("", 3600))
 	signer := NewSigner("lambda")

@@ -120,7 +120,7 @@ func TestVectors(t *testing.T) {
 	}
 }
 
-// A wrong signature is answered with what should have been signed.
+// The response to a wrong signature shows what should have been signed.
 func TestMismatchTellsWhatToSign(t *testing.T) {
 	v := new(Verifier)
 	for _, c := range vectors(t) {
@@ -135,7 +135,8 @@ func TestMismatchTellsWhatToSign(t *testing.T) {
 	}
 }
 
-// Mistakes that people make, or proxies for them, are answered with what should have been signed, too.
+// The responses to common signing errors, whether by users or by their proxies, also show what should have
+// been signed.
 func TestMistakesAreTold(t *testing.T) {
 	key := DeriveKey("secret", "20260102", "us-west-2", "execute-api")
 	const empty = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
@@ -177,8 +178,8 @@ func covered(a, b string) bool {
 	return slices.Equal(essence(a), essence(b))
 }
 
-// essence returns what a signature covers of a request. It does not use the
-// Verifier's canonical form.
+// essence returns the parts of a request that a signature covers. It does not use the Verifier's canonical
+// form.
 func essence(text string) []string {
 	r, body, ok := read(text)
 	if !ok {
@@ -211,7 +212,7 @@ func essence(text string) []string {
 		fmt.Sprintf("%s %s %s %s", claim.KeyID, claim.Date, claim.Region, claim.Service))
 }
 
-// decoded returns a text from a query with its escapes decoded.
+// decoded returns a string from a query with its escapes decoded.
 func decoded(s string) string {
 	return escapes.ReplaceAllStringFunc(strings.ReplaceAll(s, "+", " "), func(e string) string {
 		b, _ := hex.DecodeString(e[1:])

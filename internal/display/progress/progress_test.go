@@ -11,7 +11,7 @@ import (
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 )
 
-// What is true of many places is said once, and what needs somebody first.
+// A remark that applies to many places is printed once, and remarks that need attention come first.
 func TestRemarks(t *testing.T) {
 	var places []*adminv1.Place
 	for i := range 200 {

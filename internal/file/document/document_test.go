@@ -115,7 +115,7 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// The values of JSON are those that encoding/json reads.
+// JSON input yields the same values as with encoding/json.
 func FuzzParse(f *testing.F) {
 	for _, s := range []string{`{"a":[1,2.5,"x",null,true]}`, "a: 1\n", "a: &x 1\nb: *x", "{a: 1}", "- a\n- b: [c]\n", "<<: {a: 1}", "? a\n: b"} {
 		f.Add([]byte(s))
@@ -150,7 +150,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// TestSyntaxErrorLine has mistakes that the library finds in its scanner and in its parser.
+// TestSyntaxErrorLine covers errors from both the library's scanner and its parser.
 func TestSyntaxErrorLine(t *testing.T) {
 	for text, line := range map[string]int{
 		"a: 1\nb: {c: 1\n":           2,
@@ -170,7 +170,7 @@ func TestSyntaxErrorLine(t *testing.T) {
 	}
 }
 
-// TestLastMark: "---" at the end begins a document without anything in it.
+// TestLastMark checks that "---" at the end starts an empty document.
 func TestLastMark(t *testing.T) {
 	for text, want := range map[string]string{"a: 1\n---\n": "", "a: 1\n---\n# end\n...\n": "", "a: 1\n---\n---\nb: 1\n": "4:1: a second document"} {
 		v, err := Parse([]byte(text), 1000)

@@ -12,7 +12,7 @@ func TestLockExcludes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The lock belongs to the open file, so a second one in the same process conflicts too.
+	// The lock belongs to the open file, so a second lock in the same process also conflicts.
 	if _, err := Lock(name); !errors.Is(err, ErrLocked) {
 		t.Errorf("second Lock = %v, want ErrLocked", err)
 	}

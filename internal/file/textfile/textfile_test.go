@@ -12,7 +12,7 @@ import (
 	"unicode/utf16"
 )
 
-// saved returns text as programs save it, by the name of the encoding.
+// saved returns text as various programs would save it, keyed by the name of the encoding.
 func saved(text string) map[string][]byte {
 	wide := func(mark bool, big bool) []byte {
 		var out []byte
@@ -88,7 +88,7 @@ func TestUnreadable(t *testing.T) {
 	}
 }
 
-// TestFirstLineAtOnce: the first line is there before anything follows it.
+// TestFirstLineAtOnce checks that the first line can be read before any further input arrives.
 func TestFirstLineAtOnce(t *testing.T) {
 	in, out := io.Pipe()
 	defer out.Close()

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestFilter runs the filter on calls. The virtual machine reads numbers in network order,
-// the kernel in its own; both are written that way here.
+// TestFilter runs the filter on system calls. The virtual machine reads numbers in network byte order and
+// the kernel in native byte order, so the test writes the numbers accordingly.
 func TestFilter(t *testing.T) {
 	const arch, other = 0xc000003e, 0x40000003
 	vm, err := bpf.NewVM(filter(arch))

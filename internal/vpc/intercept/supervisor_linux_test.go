@@ -58,7 +58,7 @@ var programs = map[string]func(args []string) error{
 		}
 		return get(args[0], args[1])
 	},
-	// blocking connects with a call that returns when the connection is there.
+	// blocking connects with a call that returns once the connection is established.
 	"blocking": func([]string) error {
 		for _, domain := range []int{unix.AF_INET, unix.AF_INET6} {
 			fd, err := unix.Socket(domain, unix.SOCK_STREAM, 0)
@@ -122,7 +122,7 @@ var programs = map[string]func(args []string) error{
 		}
 		return get(args[0], args[1])
 	},
-	// shell has a process of its own connect.
+	// shell starts a child process that connects.
 	"shell": func(args []string) error {
 		run := exec.Command(os.Args[0], args...)
 		run.Env = append(os.Environ(), asProgram+"=net")
@@ -187,7 +187,7 @@ func intercepted(t *testing.T, cfg Config, name string, args ...string) (string,
 	return out.String(), err
 }
 
-// to returns routes that lead far to an address.
+// to returns a routing function that redirects the address far to the given route.
 func to(r Route) func(string, netip.AddrPort) (Route, bool, error) {
 	return func(network string, a netip.AddrPort) (Route, bool, error) {
 		return r, network == "tcp" && a.Addr().Unmap() == netip.MustParseAddrPort(far).Addr(), nil
@@ -232,8 +232,8 @@ func TestSource(t *testing.T) {
 	}
 }
 
-// TestInterrupted has the kernel interrupt calls, as before Linux 5.19. Go programs
-// interrupt their threads themselves, and here also by a timer.
+// TestInterrupted makes the kernel interrupt calls, as it did before Linux 5.19. Go programs interrupt
+// their own threads, and here a timer also does.
 func TestInterrupted(t *testing.T) {
 	killable = false
 	t.Cleanup(func() { killable = true })
@@ -253,7 +253,7 @@ func TestInterrupted(t *testing.T) {
 	}
 }
 
-// TestImitated forbids this process to take the program's sockets, as Docker does.
+// TestImitated forbids this process to take over the program's sockets, as Docker does.
 func TestImitated(t *testing.T) {
 	taking = func(int, int) (socket, error) { return -1, unix.EPERM }
 	t.Cleanup(func() { taking = take })
@@ -342,7 +342,7 @@ func TestHidden(t *testing.T) {
 	}
 }
 
-// TestLeft ends the Supervisor before the program.
+// TestLeft stops the Supervisor before the program exits.
 func TestLeft(t *testing.T) {
 	in, release, err := os.Pipe()
 	if err != nil {
@@ -383,8 +383,7 @@ func TestLeft(t *testing.T) {
 	}
 }
 
-// TestNested starts a Supervisor in a program that is intercepted.
-// TestBroken checks that the program goes on if its connections can't be served.
+// TestBroken checks that the program keeps running if its connections cannot be served.
 func TestBroken(t *testing.T) {
 	run := exec.Command(os.Args[0])
 	run.Env = append(os.Environ(), asProgram+"=blocking")
@@ -416,6 +415,7 @@ func TestBroken(t *testing.T) {
 	}
 }
 
+// TestNested starts a Supervisor in a program that is already intercepted.
 func TestNested(t *testing.T) {
 	out, err := intercepted(t, Config{Route: to(Route{})}, "nested")
 	if err != nil || out != ErrNested.Error() {

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// A download goes on although its client sends nothing; a connection on which
-// neither side sends anything is closed.
+// A download continues even though its client sends nothing. A connection on which neither side sends
+// anything is closed.
 func TestIdle(t *testing.T) {
 	const idleTime = 15 * time.Minute
 	synctest.Test(t, func(t *testing.T) {

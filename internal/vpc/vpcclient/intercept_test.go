@@ -17,7 +17,7 @@ import (
 	"github.com/posternhq/postern/test/optional"
 )
 
-// TestRoutes asks where connections of a program in VPC 10.71/16 lead.
+// TestRoutes checks where the connections of a program in VPC 10.71/16 are routed.
 func TestRoutes(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("connections are intercepted only on Linux")
@@ -29,7 +29,7 @@ func TestRoutes(t *testing.T) {
 	}
 	defer ln.Close()
 	port := ln.Addr().(*net.TCPAddr).Port
-	// A server for all addresses of this machine is none in the VPC.
+	// A server that listens on all addresses of this machine does not count as a server in the VPC.
 	anywhere, err := net.Listen("tcp4", ":0")
 	if err != nil {
 		t.Fatal(err)

@@ -15,8 +15,8 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// Without a control plane a client stays where it is, whoever else was placed meanwhile. Any
-// other answer counts: its VPC may be gone.
+// Without a control plane, a client keeps its placement, even if other clients were placed meanwhile. Any
+// other response takes effect, because the client's VPC may be gone.
 func TestPlaceWithoutControlPlane(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failure error

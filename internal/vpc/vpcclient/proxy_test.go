@@ -396,7 +396,7 @@ func TestFailuresAreReported(t *testing.T) {
 	}
 }
 
-// restarting is a network in which nobody listens at the first connection.
+// restarting is a network in which the first connection finds no listener.
 type restarting struct {
 	netx.Network
 	dials atomic.Int32
@@ -489,7 +489,7 @@ func TestPlacementFollowsNewVPC(t *testing.T) {
 	}
 }
 
-// A proxy without guests leads anywhere, so nobody else may reach it.
+// A proxy without guests can connect anywhere, so it must not be reachable from other machines.
 func TestProxyNeedsLoopback(t *testing.T) {
 	p, err := New(Config{
 		Network: netx.Host(), Addr: "0.0.0.0:0", Logger: slog.New(slog.DiscardHandler),

@@ -12,8 +12,8 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// A client on another machine has the connections that it would have beside the cluster,
-// and is told why it has none.
+// A client on another machine can make the same connections as a client on the cluster's machine, and is
+// told why a connection fails.
 func TestThrough(t *testing.T) {
 	f := start(t, "")
 	server := func(ctx context.Context) (net.Conn, error) {
@@ -65,8 +65,8 @@ func TestPlacementCovers(t *testing.T) {
 	}
 }
 
-// Guests reach what listens at the address of a VPC, but not what listens on all addresses
-// of the machine, although it accepts connections there, too.
+// Guests can reach a server that listens on a VPC's address. They cannot reach a server that listens on all
+// addresses of the machine, even though it also accepts connections at the VPC's address.
 func TestGuests(t *testing.T) {
 	port := echo(t)
 	place := Placement{
@@ -99,7 +99,7 @@ func TestGuests(t *testing.T) {
 	if err := reach(port); kindOf(err) != failRefused {
 		t.Errorf("a program that listens on all addresses of the machine: %v", err)
 	}
-	// One that `vpc exec --name` announces is in the VPC, wherever it is accepted.
+	// A server that `vpc exec --name` announces is in the VPC, whichever address it accepts connections on.
 	place.Servers = Servers{netip.MustParseAddrPort("10.71.0.10:0"): {}, netip.AddrPortFrom(netip.MustParseAddr("10.71.0.10"), port): netip.AddrPortFrom(netip.MustParseAddr(edgeAddr), port)}
 	if err := reach(port); err != nil {
 		t.Errorf("a server in the VPC: %v", err)

@@ -13,7 +13,7 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// TestMain lets the test binary be a program that listens, when it is asked to.
+// TestMain lets the test binary act as a listening program on request.
 func TestMain(m *testing.M) {
 	if os.Getenv("POSTERN_TEST_LISTEN") == "" {
 		os.Exit(m.Run())
@@ -30,9 +30,9 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// TestDescendants follows the ports of a grandchild, which opens them late and changes
-// them. Those of this process are not among them, even if the program has them open, as
-// every new process does until it executes its program.
+// TestDescendants tracks the ports of a grandchild process, which opens them late and changes them. This
+// process's own ports are excluded even if the program has them open, as every new process does until it
+// calls exec.
 func TestDescendants(t *testing.T) {
 	own, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

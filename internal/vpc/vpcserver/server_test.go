@@ -14,7 +14,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// controlPlane answers as a node does whose leader can be lost.
+// controlPlane responds like a node that can lose its leader.
 type controlPlane struct {
 	adminv1.AdminClient
 	away  bool
@@ -66,8 +66,8 @@ func TestPortsAfterFailure(t *testing.T) {
 	}
 }
 
-// TestNoGroups checks that a connection at the moment of a reset, when the server has no
-// security group, is dropped like others.
+// TestNoGroups checks that a connection during a reset, when the server has no security group, is dropped
+// like any other disallowed connection.
 func TestNoGroups(t *testing.T) {
 	s := newServer(t, &controlPlane{})
 	if s.admits(t.Context(), netip.MustParseAddr("127.7.1.9"), 80) {

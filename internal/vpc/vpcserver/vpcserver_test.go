@@ -42,8 +42,8 @@ func TestTargets(t *testing.T) {
 	}
 }
 
-// TestAllowed checks who may connect: the source counts as the address that it has in
-// the VPC, and those without a route into it are out.
+// TestAllowed checks who may connect. A source is identified by its address in the VPC, and sources without
+// a route into the VPC are refused.
 func TestAllowed(t *testing.T) {
 	known := &adminv1.KeepServerResponse{
 		Mapping: &adminv1.AddressMapping{Cidr: "10.7.0.0/16", LoopbackOctet: 7},
