@@ -82,7 +82,7 @@ func TestPrecedence(t *testing.T) {
 	}
 }
 
-// TestHelpTeaches checks that the help of every command for people has an example.
+// TestHelpTeaches checks that the help of every user-facing command has an example.
 func TestHelpTeaches(t *testing.T) {
 	c := &commands{}
 	parser, err := cli.Parser(c)
@@ -163,8 +163,8 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-// The environment has settings and addresses, but no arguments of a single call:
-// POSTERN_FOR would be a kind of place to one command and a duration to another.
+// Environment variables cover settings and addresses, but not the arguments of a single call. For example,
+// POSTERN_FOR would be a kind of place for one command and a duration for another.
 func TestEnvironment(t *testing.T) {
 	for name, value := range map[string]string{"FOR": "dns", "NAME": "x", "INDEX": "7", "VERSION": "1", "API": "http://127.0.0.1:1", "DNS_SPEED": "60"} {
 		t.Setenv("POSTERN_"+name, value)

@@ -24,8 +24,8 @@ import (
 // line of its own.
 const hostile = "a\x1b[2J\r\u202eb\u009b\nforged: ok"
 
-// TestOneWayToPrint: only cli/print.go writes text for people, so that nothing is
-// printed as it came.
+// TestOneWayToPrint checks that only cli/print.go writes human-readable text, so that no text is printed
+// unescaped.
 func TestOneWayToPrint(t *testing.T) {
 	files, err := filepath.Glob("*.go")
 	if err != nil {
@@ -57,9 +57,8 @@ func TestOneWayToPrint(t *testing.T) {
 	}
 }
 
-// hostileServer answers every call of every service with a message whose text is
-// hostile, and returns its URL. After the first answer to a method it has nothing more
-// to tell, until again is called.
+// hostileServer responds to every call of every service with a message that contains hostile text, and
+// returns its URL. After its first response to a method, it returns no more data until again is called.
 func hostileServer(t *testing.T) (url string, again func()) {
 	t.Helper()
 	var told sync.Map
@@ -91,7 +90,7 @@ func hostileServer(t *testing.T) (url string, again func()) {
 	return "http://" + ln.Addr().String(), told.Clear
 }
 
-// fill sets all fields of a message, in lists and maps one element.
+// fill sets all fields of a message, and gives each list and map one element.
 func fill(m protoreflect.Message, depth int) {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
@@ -133,8 +132,8 @@ func fill(m protoreflect.Message, depth int) {
 	}
 }
 
-// TestHostileText runs every command that prints text from elsewhere. None of it
-// reaches the terminal as it is, and none can begin a line. JSON is exact.
+// TestHostileText runs every command that prints text from external sources. Such text must never reach the
+// terminal unescaped or start a new line. JSON output preserves the text exactly.
 func TestHostileText(t *testing.T) {
 	dir := t.TempDir()
 	api, again := hostileServer(t)

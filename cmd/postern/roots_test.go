@@ -16,7 +16,7 @@ func TestRootsWithoutSystem(t *testing.T) {
 		}
 		return
 	}
-	// Go reads the system's certificates once, so another process has to.
+	// Go reads the system's certificates only once, so the test needs a new process.
 	again := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
 	again.Env = append(os.Environ(), inside+"=1", "SSL_CERT_FILE=/nonexistent", "SSL_CERT_DIR=/nonexistent")
 	if out, err := again.CombinedOutput(); err != nil {

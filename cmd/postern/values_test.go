@@ -27,7 +27,7 @@ var samples = []string{
 	"a", "a,b", "10.0.0.0/8", "127.0.0.1:1", "http://127.0.0.1:1", "corp:ttl-min=300,negative-ttl=5", `C:\lab`, "edges,dns", "json", "", " a ",
 }
 
-// given returns a command with some arguments, and what else it needs.
+// given returns a command line with the given arguments and any other arguments that the command requires.
 func given(command *kong.Node, except string, more ...string) []string {
 	args := append(strings.Fields(command.FullPath())[1:], more...)
 	for _, flag := range command.Flags {
@@ -61,9 +61,9 @@ func unset(t *testing.T, name string) {
 	}
 }
 
-// TestOneMeaning: a value means the same on the command line, in a variable and in a
-// configuration file, for every flag of every command: the three give the same value,
-// or all refuse it for the same reason.
+// TestOneMeaning checks, for every flag of every command, that a value means the same on the command line,
+// in an environment variable and in a configuration file. All three must yield the same value, or reject it
+// for the same reason.
 func TestOneMeaning(t *testing.T) {
 	for _, name := range os.Environ() {
 		if name, _, _ = strings.Cut(name, "="); strings.HasPrefix(name, "POSTERN_") || strings.HasPrefix(name, "AWS_") {
@@ -112,7 +112,8 @@ func TestOneMeaning(t *testing.T) {
 			flags++
 			values := samples
 			if flag.Target.Kind() == reflect.String && flag.Enum == "" {
-				values = samples[10:24] // text is text; these are what YAML reads otherwise
+				// Strings need only the samples that YAML would read as another type.
+				values = samples[10:24]
 			}
 			// Flags of one type differ in little more than their limits.
 			kind := fmt.Sprint(flag.Target.Type(), flag.Enum, flag.Tag.Sep)
@@ -151,8 +152,8 @@ func TestOneMeaning(t *testing.T) {
 	}
 }
 
-// TestConfigurationFiles: a file means the same in every encoding, and what it can't
-// mean is an error with its position and a way out.
+// TestConfigurationFiles checks that a file means the same in every encoding, and that invalid content
+// causes an error with its position and a suggested fix.
 func TestConfigurationFiles(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "c.yaml")
 	edge := func(text string) (*commands, error) {

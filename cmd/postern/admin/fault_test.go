@@ -18,7 +18,7 @@ func onCluster(t *testing.T) func(args ...string) (stdout, stderr string, code c
 	return onData(t, t.TempDir())
 }
 
-// onData runs commands against the cluster of a data folder.
+// onData runs commands against the cluster in a data directory.
 func onData(t *testing.T, data string) func(args ...string) (stdout, stderr string, code cli.ExitCode) {
 	t.Helper()
 	const free = "127.0.0.1:0"

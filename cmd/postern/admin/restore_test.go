@@ -9,8 +9,8 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 )
 
-// `postern dev` starts with a restored state. Its edges and name servers have the names of those
-// that were saved, but are others.
+// `postern dev` starts from a restored state. Its edges and name servers have the same names as the saved
+// ones, but are different instances.
 func TestRestoredCluster(t *testing.T) {
 	data, saved, restored := t.TempDir(), filepath.Join(t.TempDir(), "state"), filepath.Join(t.TempDir(), "restored")
 	if _, stderr, code := onData(t, data)("admin", "snapshot", "save", saved); code != cli.ExitDid {

@@ -9,7 +9,7 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// status names all that a place rejected, with the reasons.
+// The status command lists everything that a place rejected, with the reasons.
 func TestStatusNamesRejections(t *testing.T) {
 	rejections := []*adminv1.Rejection{
 		{Place: "dns1-resolver", Resource: "vpc/vpc-1", Reason: "address in use"},

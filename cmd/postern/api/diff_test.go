@@ -49,7 +49,7 @@ components:
 	if exit, out, said := run(before, "diff", file, "dev"); exit != 0 || out != "Nothing would change at the stage dev.\n" || said != "" {
 		t.Errorf("the same: exit code %d, %s%s", exit, out, said)
 	}
-	// The second import gives ids of its own to what is the same.
+	// The second import assigns new IDs to identical content.
 	if exit, out, said := run(before, "import", file); exit != 0 || !strings.HasPrefix(out, "Shop has not changed.") {
 		t.Errorf("again: exit code %d, %s%s", exit, out, said)
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 )
 
-// TestImportPrivate checks what a new API is asked to be, and that the service's remarks
-// are shown, also those of a refused deployment.
+// TestImportPrivate checks the settings that are requested for a new API, and that the service's warnings
+// are shown, including the warnings of a refused deployment.
 func TestImportPrivate(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "test")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "test")
@@ -51,7 +51,8 @@ func TestImportPrivate(t *testing.T) {
 	}
 }
 
-// TestImportDeploymentWarnings checks that what only the deployment remarks is shown, and nothing twice.
+// TestImportDeploymentWarnings checks that warnings that come only from the deployment are shown, and that
+// no warning is shown twice.
 func TestImportDeploymentWarnings(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "test")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "test")

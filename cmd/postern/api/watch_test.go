@@ -28,7 +28,7 @@ func (o *output) Write(b []byte) (int, error) {
 	return o.text.Write(b)
 }
 
-// wait waits for a text, and returns what was printed until then. The next call begins after it.
+// wait waits for a string and returns the output up to that point. The next call starts after the string.
 func (o *output) wait(t *testing.T, want string) string {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {

@@ -15,7 +15,7 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 )
 
-// The file of an earlier run is gone before anything can end this one.
+// The file from an earlier run is removed before anything can abort this run.
 func TestJUnit(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "junit.xml")

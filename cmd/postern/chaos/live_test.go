@@ -17,7 +17,7 @@ func TestLive(t *testing.T) {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}
 
-	// A pipe gets lines that stay, and nothing else.
+	// A pipe receives only permanent lines.
 	var out strings.Builder
 	l := newLive(&cli.Globals{Output: "text", Stderr: &out})
 	l.show(now)

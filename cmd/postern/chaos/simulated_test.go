@@ -2,7 +2,7 @@ package chaos
 
 import "testing"
 
-// The environment may name a cluster, as that of an experiment's programs does.
+// The environment may name a cluster, as it does for the programs of an experiment.
 func TestSimulationBesideCluster(t *testing.T) {
 	s, c := simulated{Sim: true, Seeds: 1, Nodes: 3, Edges: 2}, onCluster{Dir: "/lab"}
 	t.Setenv("POSTERN_CLUSTER_DIR", "")

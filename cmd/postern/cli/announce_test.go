@@ -8,7 +8,7 @@ import (
 	"github.com/posternhq/postern/deploy/setup"
 )
 
-// Scripts take the first URL that a cluster prints for that of the API.
+// Scripts treat the first URL that a cluster prints as the API's URL.
 func TestFirstURL(t *testing.T) {
 	var out bytes.Buffer
 	g := &Globals{Stdout: &out, Stderr: &out}

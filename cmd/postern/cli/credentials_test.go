@@ -27,8 +27,8 @@ func sharedFiles(t *testing.T, keys, config string) {
 	}
 }
 
-// Whatever a profile names for credentials is used, or refused with a message. The default profile
-// that nobody chose must not stop commands for a cluster without authentication.
+// The credentials that a profile specifies are either used or rejected with a message. A default profile
+// that the user did not select must not break commands for a cluster without authentication.
 func TestProfiles(t *testing.T) {
 	process := filepath.Join(t.TempDir(), "keys")
 	if err := os.WriteFile(process, []byte("#!/bin/sh\necho '{\"Version\": 1, \"AccessKeyId\": \"P\", \"SecretAccessKey\": \"p\"}'\n"), 0o700); err != nil {

@@ -23,8 +23,8 @@ func (n named) Status(context.Context, *adminv1.StatusRequest) (*adminv1.StatusR
 	return &adminv1.StatusResponse{Leader: n.name}, nil
 }
 
-// TestSeveralURLs checks which node commands use: the first that has contact with the
-// leader or, without any, the first that answers.
+// TestSeveralURLs checks which node commands use: the first node that has contact with the leader or, if
+// there is none, the first node that responds.
 func TestSeveralURLs(t *testing.T) {
 	node := func(name string, contact healthv1.HealthCheckResponse_ServingStatus) string {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -67,8 +67,8 @@ func TestSeveralURLs(t *testing.T) {
 	}
 }
 
-// TestNoURL checks that an empty AWS_ENDPOINT_URL is an error of the user, also where the
-// CA is fetched before the cluster is called.
+// TestNoURL checks that an empty AWS_ENDPOINT_URL is reported as a user error, even if the CA is fetched
+// before the cluster is called.
 func TestNoURL(t *testing.T) {
 	f := &Client{}
 	if _, err := f.FetchCA(t.Context()); err == nil || !strings.Contains(err.Error(), "--api: must not be empty") {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Signals are caught until oneRequest after the first one, and no longer.
+// Signals are caught for the duration oneRequest after the first signal, and no longer.
 func TestSignalsAreCaughtForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, request := context.WithCancel(t.Context())

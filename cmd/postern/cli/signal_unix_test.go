@@ -29,8 +29,8 @@ func TestOneRequestToStop(t *testing.T) {
 		p.signal(t, syscall.SIGTERM)
 		p.says(t, "stopping")
 		p.signal(t, syscall.SIGTERM)
-		// On a busy machine, the second signal may come too late to belong to the first,
-		// and end the process rightly.
+		// On a busy machine, the second signal may arrive too late to be grouped with the first, and then
+		// correctly ends the process.
 		inTime := time.Since(began) < oneRequest
 		_, _ = io.WriteString(p.in, "are you there?\n") // it may have ended
 		answer, err := p.out.ReadString('\n')
@@ -54,9 +54,9 @@ func TestOneRequestToStop(t *testing.T) {
 	t.Skip("skipped: the machine is too busy for two signals in quick succession")
 }
 
-// A terminal that closes requests a graceful stop, but not of what nohup has started.
+// Closing the terminal requests a graceful stop, unless the process was started with nohup.
 func TestTerminalCloses(t *testing.T) {
-	// Whoever catches a signal leaves it to its children, even if these tests run under nohup.
+	// Catch the signal here, so that child processes do not ignore it even if these tests run under nohup.
 	caught := make(chan os.Signal, 1)
 	signal.Notify(caught, syscall.SIGHUP)
 	defer signal.Stop(caught)
@@ -76,8 +76,8 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"stoppable": beStoppable})
 }
 
-// beStoppable says when it may be signalled and when it has been, and answers each line of
-// its input after that.
+// beStoppable reports when it is ready for a signal and when it has received one. After that, it responds
+// to each line of its input.
 func beStoppable() {
 	ctx := UntilSignal(context.Background())
 	fmt.Println("started")
@@ -88,7 +88,7 @@ func beStoppable() {
 	}
 }
 
-// stoppable is another process, since a signal that it doesn't catch would end the tests.
+// stoppable is a separate process, because an uncaught signal would end the tests.
 type stoppable struct {
 	run *exec.Cmd
 	in  io.Writer

@@ -11,8 +11,7 @@ import (
 	"github.com/posternhq/postern/test/optional"
 )
 
-// TestCrossAccountDemo checks that all checks of the story of a shared API
-// hold.
+// TestCrossAccountDemo checks that all checks in the shared API demo pass.
 func TestCrossAccountDemo(t *testing.T) {
 	var out, stderr bytes.Buffer
 	if code := cli.Run(t.Context(), &struct{ Demo Command }{}, []string{"demo", "--cross-account", "--dns-profile", "fast", "-o", "json"}, &out, &stderr); code != 0 {
@@ -23,7 +22,7 @@ func TestCrossAccountDemo(t *testing.T) {
 	}
 }
 
-// TestLambdaDemo checks that all checks of the story of a function hold.
+// TestLambdaDemo checks that all checks in the function demo pass.
 func TestLambdaDemo(t *testing.T) {
 	optional.Long(t, "the test runs Python or Node.js")
 	f, err := newFunctions(exec.LookPath)

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// A simulation takes faults in the words of `postern fault add`, and those of its first release.
+// A simulation accepts faults in the syntax of `postern fault add`, and in the syntax of the simulation's
+// first release.
 func TestAsSimulated(t *testing.T) {
 	for text, want := range map[string]string{
 		"dns ns3 lag 5m":                "dns-lag@ns3:lag=5m0s",

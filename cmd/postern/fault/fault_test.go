@@ -24,7 +24,7 @@ func TestBreakArguments(t *testing.T) {
 	}
 }
 
-// What is wrong with a fault is known without a cluster.
+// An invalid fault is detected without a cluster.
 func TestFaultUsage(t *testing.T) {
 	for args, want := range map[string]string{
 		"fault add link n1 n2 ctu --for 1s":       `"ctu": must be blackhole, corrupt, cut`,

@@ -85,7 +85,7 @@ func TestFaultsOfAnyCluster(t *testing.T) {
 	}
 }
 
-// A command is for the supervisor of the cluster in the folder if that has the API.
+// A command goes to the supervisor of the cluster in the directory if that cluster serves the API.
 func TestIsAt(t *testing.T) {
 	state := &processes.State{Addresses: setup.Addresses{API: "127.0.0.1:4780"}, Members: []processes.Member{{API: "127.0.0.1:4881"}, {}}}
 	for text, want := range map[string]bool{

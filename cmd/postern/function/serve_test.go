@@ -19,7 +19,7 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// settings is a cluster that has nothing but them.
+// settings is a cluster that serves only settings.
 type settings struct {
 	adminv1.UnimplementedAdminServer
 	functions map[string]string
@@ -47,7 +47,7 @@ func (s *settings) start(t *testing.T) *serveCmd {
 	return &serveCmd{Name: "orders", Client: cli.Client{API: []string{"http://" + ln.Addr().String()}}}
 }
 
-// The ready file is there while the cluster knows the function.
+// The ready file exists while the cluster knows the function.
 func TestReadyFile(t *testing.T) {
 	c := (&settings{functions: map[string]string{}}).start(t)
 	c.ReadyFile = filepath.Join(t.TempDir(), "orders.json")
@@ -78,7 +78,7 @@ func TestReadyFile(t *testing.T) {
 	}
 }
 
-// Of several commands for one function the latest counts, until it ends.
+// If several commands serve the same function, the latest command wins until it exits.
 func TestLatestServeCounts(t *testing.T) {
 	cluster := &settings{functions: map[string]string{"orders": "http://killed"}}
 	c := cluster.start(t)
@@ -100,8 +100,7 @@ func TestLatestServeCounts(t *testing.T) {
 	}
 }
 
-// TestJournal checks that what a handler prints appears as it is, except for what a
-// terminal would obey.
+// TestJournal checks that a handler's output appears unchanged, except for terminal control sequences.
 func TestJournal(t *testing.T) {
 	var out bytes.Buffer
 	j := &journal{g: &cli.Globals{Stderr: &out}, name: "orders"}
@@ -124,7 +123,7 @@ func TestServeRefusesLimitsThatLetNothingRun(t *testing.T) {
 	}
 }
 
-// A function whose cluster can't be named would wait for it for ever.
+// Without this error, a function whose cluster cannot be determined would wait for the cluster forever.
 func TestServeRefusesAWrongProfile(t *testing.T) {
 	t.Setenv("AWS_PROFILE", "wrk")
 	t.Setenv("AWS_CONFIG_FILE", filepath.Join(t.TempDir(), "config"))

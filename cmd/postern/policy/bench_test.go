@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// TestHistogram checks that percentiles match the recorded values to two
-// percent.
+// TestHistogram checks that percentiles are within two percent of the recorded values.
 func TestHistogram(t *testing.T) {
 	var h histogram
 	if h.percentile(50) != 0 {
@@ -66,7 +65,7 @@ func TestBenchChart(t *testing.T) {
 	}
 }
 
-// TestElsewhere checks what a busy machine is, of which nobody may know.
+// TestElsewhere checks the share of time that is lost on a busy machine, and that CPU time is counted.
 func TestElsewhere(t *testing.T) {
 	for _, c := range []struct {
 		used, wall time.Duration

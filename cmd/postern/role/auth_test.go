@@ -193,7 +193,7 @@ func TestGuardedServer(t *testing.T) {
 		t.Errorf("with an inactive key: %q", got)
 	}
 
-	// After a restart, it has its keys and prints none.
+	// After a restart, the cluster still has its keys and prints none of them.
 	s.stop()
 	s = startGuarded(t, data)
 	stop = s.stop
@@ -205,7 +205,7 @@ func TestGuardedServer(t *testing.T) {
 		t.Errorf("started again it tells %s", told)
 	}
 
-	// With access to the data folder, a lost key can be replaced.
+	// With access to the data directory, a lost key can be replaced.
 	s.stop()
 	s = startGuarded(t, data, "--new-root-key")
 	stop = s.stop
@@ -280,8 +280,8 @@ func TestAPIOverTLS(t *testing.T) {
 	}
 }
 
-// Messages are read before their callers are authenticated. Unauthenticated callers
-// can have only a few unfinished ones, on either listener, and don't block others.
+// Messages are read before their callers are authenticated. Unauthenticated callers can have only a few
+// unfinished messages on either listener, and do not block other callers.
 func TestUnfinishedMessages(t *testing.T) {
 	s := startGuarded(t, t.TempDir())
 	defer s.stop()

@@ -9,7 +9,7 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 )
 
-// commands are the roles, and what tests ask them with.
+// commands holds the role commands, and the commands that tests use to query the roles.
 type commands struct {
 	Dev    Dev    `longrunning:""`
 	Server Server `longrunning:""`

@@ -12,7 +12,7 @@ import (
 	"github.com/posternhq/postern/internal/pki"
 )
 
-// An edge or a DNS server with a damaged file names it, and says what to do.
+// An edge or a DNS server that finds a damaged file names the file and says what to do.
 func TestDamagedFilesOfPlaces(t *testing.T) {
 	edge := []string{"edge", "--id", "edge1", "--edge-port", "0", "--listen-public", "127.0.0.1:0"}
 	dns := []string{"dns", "--id", "dns1", "--listen-dns", "127.0.0.1:0", "--authority-port", "0"}

@@ -9,8 +9,8 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 )
 
-// TestAutomaticPorts checks that --ports auto replaces every default port, and none that
-// was given, in whatever way.
+// TestAutomaticPorts checks that --ports auto replaces every default port, but no port that was set
+// explicitly by any means.
 func TestAutomaticPorts(t *testing.T) {
 	c, err := parse(t, "dev", "--ports", "auto")
 	if err != nil {
@@ -36,8 +36,8 @@ func TestAutomaticPorts(t *testing.T) {
 	}
 }
 
-// TestHost checks that --host moves what others need, and neither what belongs to this
-// machine nor an address that was given.
+// TestHost checks that --host changes the addresses that other machines need, but neither local-only
+// addresses nor explicitly set addresses.
 func TestHost(t *testing.T) {
 	c, err := parse(t, "dev", "--host", "0.0.0.0", "--listen-dns", "127.0.0.1:4753")
 	if err != nil {

@@ -15,8 +15,7 @@ import (
 	"github.com/posternhq/postern/internal/pki"
 )
 
-// A node without --peers and --join starts no second cluster in the data folder of
-// another one.
+// A node without --peers and --join does not start a second cluster in another cluster's data directory.
 func TestNoSecondClusterInAFolder(t *testing.T) {
 	data := t.TempDir()
 	s := startGuarded(t, data)
@@ -37,7 +36,7 @@ func TestNoSecondClusterInAFolder(t *testing.T) {
 	}
 }
 
-// serverFails runs a server that can't work with its folder, and checks what it says.
+// serverFails runs a server that cannot use its directory, and checks the server's message.
 func serverFails(t *testing.T, data string, says []string, more ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -57,8 +56,8 @@ func serverFails(t *testing.T, data string, says []string, more ...string) {
 	}
 }
 
-// A node whose folder lacks a file of the cluster names it. It creates no other one,
-// which clients, edges and other nodes would not trust.
+// If one of the cluster's files is missing from a node's directory, the node names the file. It does not
+// create a replacement, which clients, edges and other nodes would not trust.
 func TestServerWithoutAFile(t *testing.T) {
 	whole := t.TempDir()
 	s := startGuarded(t, whole)
@@ -138,8 +137,8 @@ func TestJoinWithOtherKeys(t *testing.T) {
 	serverFails(t, sealed, append(files, s.grpc, "another pki/sealing.key"), join...)
 }
 
-// An edge or a DNS server whose folder has no CA of the cluster ends with the way to
-// get its certificate.
+// An edge or a DNS server whose directory lacks the cluster's CA exits with instructions for obtaining its
+// certificate.
 func TestPlacesWithAnotherCA(t *testing.T) {
 	s := startGuarded(t, t.TempDir())
 	defer s.stop()
@@ -169,7 +168,7 @@ func TestServerLogsItsAddressesFirst(t *testing.T) {
 	}
 }
 
-// More nodes than before would outvote those with data.
+// Additional nodes could outvote the nodes that have the data.
 func TestDevKeepsItsNodes(t *testing.T) {
 	data := t.TempDir()
 	_, stop := startDev(t, "--data", data, "--nodes", "1")
@@ -180,7 +179,7 @@ func TestDevKeepsItsNodes(t *testing.T) {
 	}
 }
 
-// TestPublicAddresses checks that a comma too many opens no listener on all interfaces.
+// TestPublicAddresses checks that an extra comma does not open a listener on all interfaces.
 func TestPublicAddresses(t *testing.T) {
 	for addresses, valid := range map[string]bool{"": true, "127.0.0.1:0": true, "127.0.0.1:0,[::1]:0": true, "127.0.0.1:0,": false, ",": false} {
 		_, err := parse(t, "edge", "--servers", "n1:4781", "--id", "x", "--data", t.TempDir(), "--listen-public", addresses)
@@ -190,8 +189,8 @@ func TestPublicAddresses(t *testing.T) {
 	}
 }
 
-// TestNodesNeedPorts checks that addresses at which no node can be are refused, rather
-// than tried for ever.
+// TestNodesNeedPorts checks that addresses that cannot belong to a node are rejected instead of being
+// retried forever.
 func TestNodesNeedPorts(t *testing.T) {
 	for _, c := range []struct {
 		address string

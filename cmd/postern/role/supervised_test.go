@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The console of a node finds the proxy of its cluster, once that runs.
+// A node's console finds the cluster's proxy once the proxy is running.
 func TestProxyOfCluster(t *testing.T) {
 	s := supervisor{t.TempDir()}
 	if got := s.proxy(); got != "" {

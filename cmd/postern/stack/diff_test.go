@@ -47,7 +47,7 @@ func TestDiff(t *testing.T) {
 	if said := diff(1, file); said != "shop:\n  Api (AWS::ApiGateway::RestApi) is new\n  Kept (AWS::SSM::Parameter) is new\n  Size (AWS::SSM::Parameter) is new\n" {
 		t.Errorf("before there is a stack:\n%s", said)
 	}
-	// As editors on Windows save it: with a byte-order mark, or in code page 1252.
+	// Save the file as Windows editors do: with a byte-order mark, or in code page 1252.
 	if said := diff(1, write("marked.yaml", "\ufeff"+shop), "--stack", "shop"); !strings.Contains(said, "Api (AWS::ApiGateway::RestApi) is new") {
 		t.Errorf("with a byte-order mark:\n%s", said)
 	}

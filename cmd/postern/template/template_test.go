@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 )
 
-// TestDoubts checks that misspelt members are named, though the template is valid.
+// TestDoubts checks that misspelled members are reported even though the template is valid.
 func TestDoubts(t *testing.T) {
 	var out, errs bytes.Buffer
 	cmd := evalCmd{File: "-"}
