@@ -41,7 +41,7 @@ func TestRandom(t *testing.T) {
 	}
 }
 
-// A process that was killed can't be killed again before it runs.
+// A killed process cannot be killed again until it is running again.
 func TestRandomKillsNobodyTwice(t *testing.T) {
 	for seed := range uint64(200) {
 		e, _ := experiment.Parse(Random(seed, time.Minute))
@@ -62,7 +62,7 @@ func TestRandomKillsNobodyTwice(t *testing.T) {
 	}
 }
 
-// Each pair comes once before any comes again.
+// Each pair occurs once before any pair is repeated.
 func TestRandomPairs(t *testing.T) {
 	all := len(cheap) * (len(cheap) - 1) / 2
 	e, mistakes := experiment.Parse(RandomPairs(3, 40*time.Minute))
@@ -135,7 +135,8 @@ func TestShrink(t *testing.T) {
 	}
 }
 
-// Whatever is removed, the steps that are left begin when they did, and the method ends when it did.
+// Whichever steps are removed, the remaining steps keep their start times, and the method keeps its end
+// time.
 func TestShrinkKeepsTimes(t *testing.T) {
 	const method = `
 title: t
@@ -185,7 +186,8 @@ method:
 	}
 }
 
-// A pause that is a setting has a length that only the run knows, so it stays when its step goes.
+// If a pause is a setting, its length is known only at run time, so the pause is kept when its step is
+// removed.
 func TestShrinkKeepsSettings(t *testing.T) {
 	const method = `
 title: t

@@ -29,7 +29,7 @@ func TestExperimentFiles(t *testing.T) {
 	}
 }
 
-// The example of the manual is an experiment without mistakes.
+// The example in the manual is a valid experiment.
 func TestManual(t *testing.T) {
 	text, err := os.ReadFile("../docs/chaos.md")
 	if err != nil {

@@ -21,8 +21,8 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// threatened are the faults of every kind, with the guarantees that each could break. They
-// must be exercised, and hold.
+// threatened lists faults of every kind, with the guarantees that each could break. Those guarantees must
+// be exercised and must hold.
 var threatened = []struct {
 	fault      string
 	guarantees []int
@@ -57,20 +57,19 @@ var threatened = []struct {
 	{"snapshots edge1 unsigned", []int{3, 6}},
 	{"snapshots edge1 uncompilable", []int{3, 6}},
 	{"snapshots edge1 old", []int{3, 6}},
-	// Connections that exist go on, so these may not strike.
+	// Existing connections keep working, so these faults may have no effect.
 	{"certificate edge1 expired", nil},
 	{"certificate follower wrong-name", nil},
 
 	{"dns ns1 down", []int{9}},
 	{"dns all servfail", []int{9}},
 
-	// The last one: names that change meanwhile come and go an hour later.
+	// This fault comes last, because names that change during the fault appear and disappear an hour late.
 	{"clock leader jump +1h", []int{1, 2, 14}},
 }
 
-// TestFaults puts one cluster of real processes under load, and breaks it in every way, one
-// after the other. That takes some minutes, so only CI does it; others get one fault of
-// each kind.
+// TestFaults puts one cluster of real processes under load and injects every fault in turn. That takes
+// several minutes, so only CI does it. Other runs inject one fault of each kind.
 func TestFaults(t *testing.T) {
 	if testing.Short() {
 		t.Skip("real processes are not for -short")
@@ -129,8 +128,8 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// awaitsEdges checks that a load begins once every edge admits calls. Clients of an edge that
-// still denies, after a fault before the run, would look like violations.
+// awaitsEdges checks that a load starts only once every edge admits calls. Otherwise, the calls to an edge
+// that is still denying requests because of a fault before the run would look like violations.
 func awaitsEdges(t *testing.T, cluster string) {
 	record, err := history.Create(filepath.Join(t.TempDir(), historyFile), func(history.Line) {})
 	if err != nil {

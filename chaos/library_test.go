@@ -27,7 +27,7 @@ var (
 	seed   = flag.Uint64("sim", 0, "run them in simulation with this seed")
 )
 
-// ranFor is far above the time of any experiment.
+// ranFor is much longer than any experiment takes.
 const ranFor = 3 * time.Minute
 
 // violated is the exit code of a run in which something did not hold.
@@ -40,8 +40,8 @@ type exercise struct {
 	verdicts []check.Verdict
 	// failed is what the command printed if something was violated, or if it could not run.
 	failed string
-	// undone means that it could not run. On a machine that is too busy, members of the
-	// cluster may not answer in time, so there is a second attempt; a violation has none.
+	// undone means that the experiment could not run. On an overloaded machine, members of the cluster may
+	// not respond in time, so such a run is retried once. A run with a violation is not retried.
 	undone bool
 }
 
@@ -86,7 +86,7 @@ func (x exercise) numbers(result check.Result) string {
 	return strings.Join(out, " ")
 }
 
-// claimed are the guarantees that an experiment names in its hypothesis.
+// claimed returns the guarantees that an experiment names in its hypothesis.
 func claimed(t *testing.T, file string) []int {
 	t.Helper()
 	text, err := os.ReadFile(file)
@@ -106,8 +106,8 @@ func claimed(t *testing.T, file string) []int {
 	return out
 }
 
-// TestLibrary runs the experiments of this folder on real processes. All guarantees must
-// hold, and the run must have put to the test what the experiment is about.
+// TestLibrary runs the experiments in this directory on real processes. All guarantees must hold, and each
+// run must exercise the guarantees that its experiment is about.
 func TestLibrary(t *testing.T) {
 	if *binary == "" {
 		t.Skip("`make chaos` runs this")
@@ -147,7 +147,8 @@ func TestLibrary(t *testing.T) {
 				x = perform(t.Context(), file, filepath.Join(results, "2"))
 			}
 			for _, v := range x.verdicts {
-				// Simulated links have no certificates, for one, so a simulation may exercise less.
+				// A simulation may exercise fewer guarantees. For example, simulated links have no
+				// certificates.
 				if x.failed == "" && *seed == 0 && v.Result == check.NotExercised && slices.Contains(about, v.Guarantee) {
 					x.failed = fmt.Sprintf("guarantee %d, which the experiment is about, was not exercised", v.Guarantee)
 				}

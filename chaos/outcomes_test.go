@@ -29,8 +29,8 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// outcomes are experiments that once looked better, or worse, than they were. A probe that is well
-// while the file DOOR exists stands for the user's system.
+// outcomes holds experiments whose results could look better or worse than they are. The user's system is
+// represented by a probe that succeeds while the file DOOR exists.
 var outcomes = map[string]struct {
 	text     string // after its title
 	code     int
@@ -70,7 +70,7 @@ var outcomes = map[string]struct {
 	"its terminal closes":            {method(long), 2, "Not done", "it was interrupted after"},
 }
 
-// interruptions are the signals of those that don't come to their end.
+// interruptions holds the signals for the experiments that are interrupted.
 var interruptions = map[string]syscall.Signal{
 	"somebody interrupts it": syscall.SIGINT, "somebody interrupts a measure": syscall.SIGINT, "somebody interrupts rollbacks": syscall.SIGINT,
 	"its terminal closes": syscall.SIGHUP,
@@ -85,7 +85,7 @@ const (
 
 var long = "{type: action, name: wait, " + sleeps("60")
 
-// sleeps is the rest of a step that tells that it has begun.
+// sleeps returns the rest of a step that signals that it has started.
 func sleeps(seconds string) string {
 	return "provider: {type: process, path: sh, arguments: [-c, 'touch DOOR.begun; sleep " + seconds + "']}}"
 }
@@ -107,8 +107,8 @@ func answers(url, more string) string {
 	return "steady-state-hypothesis: {title: It answers, probes: [{type: probe, name: front, tolerance: 200, provider: {type: http, url: '" + url + "', " + more + "}}]}\n"
 }
 
-// The exit code, the terminal, the page, the journal and the JUnit file tell the same of a run, and
-// it is so.
+// The exit code, the terminal, the page, the journal and the JUnit file all report the same, correct
+// outcome of a run.
 func TestOutcomes(t *testing.T) {
 	if testing.Short() || runtime.GOOS == "windows" {
 		t.Skip("real processes are not for -short, and their programs are those of Unix")
@@ -128,7 +128,7 @@ func TestOutcomes(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	// Whoever catches a signal leaves it to its children, even if these tests run under nohup.
+	// Catch the signal here, so that child processes do not ignore it even if these tests run under nohup.
 	caught := make(chan os.Signal, 1)
 	signal.Notify(caught, syscall.SIGHUP)
 	t.Cleanup(func() { signal.Stop(caught) })
@@ -185,7 +185,7 @@ func (silent) Compare(context.Context)                     {}
 func (silent) Replay(context.Context) error                { return errors.New("no node runs") }
 func (silent) List(context.Context) error                  { return errors.New("connection refused") }
 
-// The worst that an experiment can do has a verdict, too.
+// An experiment gets a verdict even if the control plane no longer responds at the end.
 func TestNobodyAnswersAtTheEnd(t *testing.T) {
 	var j runner.Journal
 	e := &experiment.Experiment{}
@@ -196,7 +196,7 @@ func TestNobodyAnswersAtTheEnd(t *testing.T) {
 	}
 }
 
-// agree checks that all places that tell of a run tell the same.
+// agree checks that all reports of a run agree.
 func agree(t *testing.T, out, junit, terminal string, code int, headline, says string) {
 	t.Helper()
 	var journal struct {
@@ -235,7 +235,7 @@ func agree(t *testing.T, out, junit, terminal string, code int, headline, says s
 	}
 }
 
-// pidOf returns the number of a member's process.
+// pidOf returns the process ID of a member.
 func pidOf(t *testing.T, cluster, name string) string {
 	t.Helper()
 	var pid string

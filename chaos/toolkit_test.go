@@ -16,8 +16,8 @@ import (
 	"github.com/posternhq/postern/chaos/runner"
 )
 
-// Experiments of the shapes that Chaos Toolkit's reference describes run as there, or name
-// what they lack.
+// Experiments in the forms that Chaos Toolkit's reference describes either run as they do in Chaos Toolkit,
+// or report what is missing.
 func TestToolkit(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the programs are those of Unix")
@@ -88,7 +88,7 @@ func TestToolkit(t *testing.T) {
 	}
 }
 
-// became runs an experiment and says in a line what became of it.
+// became runs an experiment and summarizes its outcome in one line.
 func became(t *testing.T, text []byte, variables map[string]any) string {
 	t.Helper()
 	e, mistakes := experiment.Parse(text)

@@ -236,7 +236,7 @@ func TestBriefFaults(t *testing.T) {
 	}
 }
 
-// What was seen in the first moments of a fault counts, once it has lasted.
+// Observations from the first moments of a fault count once the fault has lasted long enough.
 func TestFirstMoments(t *testing.T) {
 	all := New(Config{Brief: time.Second})
 	for text := range strings.Lines(`1 2 write key=r value=a version=5
@@ -252,7 +252,7 @@ func TestFirstMoments(t *testing.T) {
 	}
 }
 
-// Whatever makes a run say less is told, by the samples that were measured.
+// Anything that makes a run less conclusive causes a warning, based on the measured samples.
 func TestWarnings(t *testing.T) {
 	busy := "1 1 machine key=load value=9\n"
 	for _, c := range []struct{ name, history, want string }{
@@ -275,7 +275,7 @@ func TestWarnings(t *testing.T) {
 	}
 }
 
-// While a write is under way, others may read its value.
+// While a write is in progress, other clients may read its value.
 func TestUnderWay(t *testing.T) {
 	all := New(Config{})
 	all.Add(line(t, "1 2 read key=r value=a"))

@@ -6,8 +6,8 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 )
 
-// An edge decides by a policy before its writer has the answer. A look at that moment proves
-// nothing, and must not be remembered.
+// An edge can apply a policy before the policy's writer has received the response. An observation at that
+// moment proves nothing and must not be remembered.
 func TestEarlyLook(t *testing.T) {
 	c := New(Config{})
 	for _, l := range []history.Line{

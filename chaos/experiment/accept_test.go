@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// What failed, or is not what a tolerance compares, meets none. What was found counts, as in Python.
+// A result that failed, or that is not of the kind that a tolerance compares, meets no tolerance. Output
+// that was found still counts, as in Python.
 func TestEvidence(t *testing.T) {
 	program := func(status int, stdout, stderr string) any {
 		return map[string]any{"status": status, "stdout": stdout, "stderr": stderr}
@@ -18,7 +19,8 @@ func TestEvidence(t *testing.T) {
 	for _, c := range []struct {
 		tolerance string
 		result    any
-		want      string // why it is not met; no: it just is not
+		// want is the reason why the tolerance is not met, or "no" if there is no particular reason.
+		want string
 	}{
 		{"{type: regex, pattern: '^$', target: stdout}", program(0, "", ""), ""},
 		{"{type: regex, pattern: '^$', target: stdout}", program(1, "", "Traceback"), "exit code 1"},
@@ -69,7 +71,7 @@ func TestEvidence(t *testing.T) {
 	}
 }
 
-// A tolerance that no result can meet is named before a run.
+// A tolerance that no result can meet is reported before the run.
 func TestCantApply(t *testing.T) {
 	program, call := "{type: process, path: x}", "{type: http, url: x}"
 	for _, c := range []struct {

@@ -128,7 +128,7 @@ func texts(v any) []any {
 	return out
 }
 
-// One file has many mistakes. All are found at once.
+// All errors in a file are reported at once.
 func TestMistakes(t *testing.T) {
 	_, mistakes := Parse([]byte(`title: [x]
 taggs: y
@@ -257,7 +257,7 @@ func TestTolerance(t *testing.T) {
 	}
 }
 
-// Nothing is lost in an answer that says so, not in one that never came.
+// Only a response can show that nothing was lost. A response that never arrived cannot.
 func TestUnanswered(t *testing.T) {
 	program := func(status int, stdout string) any {
 		return map[string]any{"status": status, "stdout": stdout, "stderr": ""}

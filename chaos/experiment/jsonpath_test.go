@@ -10,7 +10,7 @@ const shops = `{"shops": [
   {"name": "south", "staff": 1, "errors": 3, "tags": ["b"]}],
  "office": {"name": "main", "staff": 1}, "limit": 1}`
 
-// The values are those that jsonpath2 0.4.5 finds, but for the last ones.
+// The expected values are those that jsonpath2 0.4.5 finds, except in the last cases.
 func TestPath(t *testing.T) {
 	var root any
 	if err := json.Unmarshal([]byte(shops), &root); err != nil {
@@ -61,7 +61,7 @@ func TestPath(t *testing.T) {
 		`$..*[?(@.name)].name`:                `["main", "north", "south"]`,
 		`$[?(@.limit)].limit`:                 `[1]`,
 		`$.*[?(@.staff)].staff`:               `[1]`,
-		// What jsonpath2 refuses is read as in RFC 9535.
+		// Paths that jsonpath2 rejects are interpreted according to RFC 9535.
 		`$.shops[?(@.staff == 2)].name`:                `["north"]`,
 		`$.shops[?@.open].name`:                        `["north"]`,
 		`$.shops[?(@.staff > 0 && @.errors > 0)].name`: `["south"]`,

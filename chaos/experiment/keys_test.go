@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/internal/file/document"
 )
 
-// everything has each key that Postern knows, at each place where it may stand.
+// everything contains each key that Postern knows, in each position where the key is allowed.
 const everything = `version: 1.0.0
 title: t
 description: d
@@ -68,10 +68,10 @@ extensions:
 - {name: postern, programs: [{name: shop, path: x, arguments: [x], vpc: v}]}
 `
 
-// free are the maps whose keys people choose.
+// free lists the maps whose keys users choose.
 var free = []string{"contributions", "configuration", "plain", "secrets", "shop", "headers", "arguments"}
 
-// A letter too many, too few or wrong in any key is named at its place, with the right key.
+// An extra, missing or wrong letter in any key is reported with its position and the correct key.
 func TestTypos(t *testing.T) {
 	if _, mistakes := Parse([]byte(everything)); len(mistakes) > 0 {
 		t.Fatal(mistakes)
@@ -115,8 +115,8 @@ func TestTypos(t *testing.T) {
 	}
 }
 
-// typos returns a key with two letters that have changed places, and with a letter that is
-// missing, double, another one or a capital.
+// typos returns variants of a key: with two letters swapped, and with one letter missing, doubled, replaced
+// or capitalized.
 func typos(key string, random *rand.Rand) []string {
 	i := random.IntN(len(key) - 1)
 	swapped := key[:i] + string(key[i+1]) + string(key[i]) + key[i+2:]
@@ -125,7 +125,7 @@ func typos(key string, random *rand.Rand) []string {
 	return slices.DeleteFunc(all, func(typo string) bool { return typo == key })
 }
 
-// What belongs to other tools is named, and does no harm.
+// Content that belongs to other tools is reported, but does no harm.
 func TestNotes(t *testing.T) {
 	text := `title: t
 owner: me
@@ -159,7 +159,7 @@ steady-state-hypothesis:
 	}
 }
 
-// A safeguard is never left out by a typo, whatever the flags.
+// A typo never causes a safeguard to be skipped, whatever the flags.
 func TestSkippedSafeguard(t *testing.T) {
 	for _, control := range []string{
 		`{name: s, provider: {type: python, module: chaosaddons.controls.safeguard, arguments: {probes: []}}}`,
@@ -172,7 +172,7 @@ func TestSkippedSafeguard(t *testing.T) {
 	}
 }
 
-// Values with a typo would disarm a step as keys do.
+// A misspelled value would disable a step, just as a misspelled key would.
 func TestMisspeltValues(t *testing.T) {
 	for text, want := range map[string]string{
 		`configuration: {pause: 5}
@@ -196,7 +196,8 @@ dry: true`: "dry is a key of activities: an experiment that has it would do ever
 	}
 }
 
-// A key one level too high or too low would be ignored, and the step do something else.
+// A key that is nested one level too high or too low would be ignored, and the step would do something
+// else.
 func TestMisplaced(t *testing.T) {
 	for step, want := range map[string]string{
 		"for: 3s, provider: {type: postern, fault: disk n1 hang}":                     `4:3: "for" does nothing here: it belongs in its provider`,

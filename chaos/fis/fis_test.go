@@ -79,7 +79,7 @@ func TestSeveralMembers(t *testing.T) {
 	}
 }
 
-// A cluster has three nodes, of which a target can be one, two or all.
+// A cluster has three nodes, and a target can select one, two or all of them.
 func TestSelection(t *testing.T) {
 	for target, want := range map[string]string{
 		`"selectionMode": "ALL", "resourceTags": {"app": "shop"}`: "nodes",
@@ -98,7 +98,7 @@ func TestSelection(t *testing.T) {
 	}
 }
 
-// Actions spell their parameters in several ways. What isn't used is named.
+// Actions spell their parameters in several ways. Unused parameters are reported.
 func TestParameters(t *testing.T) {
 	text, left, err := Import([]byte(`{"actions": {"lag": {"actionId": "aws:ecs:task-network-latency",
 		"parameters": {"duration": "PT2M", "delayMilliseconds": "350", "jitterMilliseconds": "10", "useEcsFaultInjectionEndpoints": "true"}}}}`), nil)

@@ -8,7 +8,8 @@ import (
 	"github.com/posternhq/postern/deploy/processes"
 )
 
-// Programs find the experiment's cluster by any command, whatever the user's environment names.
+// Any command that a program runs finds the experiment's cluster, whichever cluster the user's environment
+// names.
 func TestEnvironment(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the program is one of Unix")

@@ -131,7 +131,7 @@ func TestWrite(t *testing.T) {
 			t.Errorf("the page lacks %q", want)
 		}
 	}
-	// What holds comes after what does not.
+	// Checks that held are listed after checks that did not.
 	order := []string{">deviated<", ">violated<", ">held<", ">not exercised<"}
 	for i, result := range order[1:] {
 		if strings.Index(page.String(), order[i]) > strings.Index(page.String(), result) {
@@ -150,8 +150,8 @@ func TestWrite(t *testing.T) {
 	}
 }
 
-// Faults and leaders that would be too narrow are drawn together, and steps that failed are
-// on the page before others.
+// Faults and leaders that would be too narrow to draw are merged, and failed steps take priority over other
+// steps on the page.
 func TestManyFaults(t *testing.T) {
 	var lines []history.Line
 	in := input(story(time.Hour, 10))
@@ -185,7 +185,8 @@ func TestManyFaults(t *testing.T) {
 	}
 }
 
-// A part of a number is another number, so a bar without room for it has none.
+// A truncated number would read as a different number, so a bar that is too small for its number shows
+// none.
 func TestNumbersAreWhole(t *testing.T) {
 	line := &timeline{length: 1000, link: func(int64) string { return "" }}
 	for _, c := range []struct {
@@ -200,7 +201,7 @@ func TestNumbersAreWhole(t *testing.T) {
 	}
 }
 
-// The page does not grow with the history, so that a browser opens any at once.
+// The page does not grow with the history, so a browser can open any report quickly.
 func TestSize(t *testing.T) {
 	var page strings.Builder
 	if err := Write(&page, input(story(time.Hour, 400_000))); err != nil {

@@ -69,7 +69,7 @@ func TestJudged(t *testing.T) {
 	}
 }
 
-// What is dry is not checked, so it doesn't hold either.
+// A dry run checks nothing, so nothing counts as having held.
 func TestDry(t *testing.T) {
 	dry := "{type: probe, name: p, dry: true, tolerance: 0, provider: {type: process, path: x}}"
 	j := execute(t, "title: t\nsteady-state-hypothesis: {title: h, probes: ["+dry+"]}\nmethod: ["+dry+"]\n"+
@@ -79,7 +79,7 @@ func TestDry(t *testing.T) {
 	}
 }
 
-// A pause or a time-out that a step gives is checked when it is known.
+// A pause or timeout that comes from a step's result is validated once its value is known.
 func TestPassedOn(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the programs are those of Unix")

@@ -12,7 +12,7 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 )
 
-// A program of the user runs beside the experiment, is broken by it, and ends with it.
+// A user's program runs alongside the experiment, is affected by its faults, and ends with it.
 func TestPrograms(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the programs are those of Unix")
@@ -85,13 +85,13 @@ method:
 	if j.Status != Interrupted || j.Stopped == nil || j.Stopped.Name() != "alarm" || len(j.Run) != 1 || !slices.Equal(l.did, []string{"end"}) || time.Since(began) > 30*time.Second {
 		t.Errorf("%v by %+v after %v, did %v", j.Status, j.Stopped, names(j.Run), l.did)
 	}
-	// The alarm is there already, so nothing begins.
+	// The alarm is already raised, so no step starts.
 	if j := execute(t, strings.Replace(text, "FREQUENCY", "", 1), l); j.Status != Interrupted || j.Stopped == nil || len(j.Run) > 0 {
 		t.Errorf("%v after %v", j.Status, names(j.Run))
 	}
 }
 
-// Every safeguard has a time-out, so that one that hangs can't pass for one that holds.
+// Every safeguard has a timeout, so that a hanging safeguard cannot be mistaken for one that holds.
 func TestPatience(t *testing.T) {
 	r := &run{}
 	r.known.Store(&experiment.Settings{"patience": 30.0})

@@ -86,7 +86,7 @@ func names(runs []*Run) []string {
 	return out
 }
 
-// What the clients of the load were answered is a number for a tolerance.
+// The responses to the load's clients are summarized as a number that a tolerance can check.
 func TestCalls(t *testing.T) {
 	told := map[string]bool{}
 	watch := func(_ Phase, r *Run, ended bool) {
@@ -187,7 +187,7 @@ runtime: {hypothesis: {strategy: continuously, frequency: 0.01, fail_fast: true}
 	}
 }
 
-// What breaks between two checks is seen by one at the end of the method.
+// A failure that occurs between two checks is caught by a final check at the end of the method.
 func TestDuringSeesTheEnd(t *testing.T) {
 	flag := filepath.Join(t.TempDir(), "sick")
 	j := execute(t, `

@@ -34,7 +34,7 @@ func TestHash(t *testing.T) {
 			t.Errorf("version %d: %s and %s", index, same, others)
 		}
 	}
-	// A node that starts again has another store, perhaps with the same version.
+	// A restarted node has a different store, possibly with the same version.
 	_, value := often.hash(other)
 	if _, want := new(hashed).hash(other); value != want {
 		t.Errorf("after a restart %s, not %s", value, want)

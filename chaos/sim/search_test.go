@@ -42,7 +42,8 @@ func TestSearch(t *testing.T) {
 	}
 }
 
-// A seed that could not show what it was to show counts, as a run with it alone does.
+// A seed that could not show what it was meant to show still counts, just as it would in a run of that seed
+// alone.
 func TestSearchCountsEveryVerdict(t *testing.T) {
 	e, mistakes := experiment.Parse([]byte(`
 title: t

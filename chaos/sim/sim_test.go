@@ -59,7 +59,7 @@ func TestSeedRepeatsHistory(t *testing.T) {
 	t.Log(len(first))
 }
 
-// What has no part in a simulation is refused, with the name of the step.
+// A step that a simulation does not support is rejected by name.
 func TestRefused(t *testing.T) {
 	for name, provider := range map[string]string{
 		"a program":     "{type: process, path: ls}",
@@ -98,7 +98,7 @@ method:
 	}
 }
 
-// What a simulation can't do, or what nobody answered, is no success.
+// A step that a simulation cannot perform, or that got no response, does not count as a success.
 func TestDeadNodes(t *testing.T) {
 	e, mistakes := experiment.Parse([]byte(`
 title: t
@@ -127,8 +127,8 @@ method:
 	}
 }
 
-// A verdict neither blames the cluster for what a fault was asked to do, nor credits it with a fault
-// that had no time.
+// A verdict neither blames the cluster for the intended effect of a fault, nor credits the cluster with
+// surviving a fault that had no time to take effect.
 func TestVerdictsOfFaults(t *testing.T) {
 	for _, c := range []struct {
 		step      string
@@ -162,7 +162,8 @@ func TestVerdictsOfFaults(t *testing.T) {
 	}
 }
 
-// A hypothesis holds neither by calls that are still to fail, nor by a fault that had no time.
+// A hypothesis must not hold merely because calls have not failed yet, or because a fault had no time to
+// take effect.
 func TestHypothesisOfErrors(t *testing.T) {
 	for step, want := range map[string]string{
 		"pauses: {after: 4}, provider: {type: postern, cluster: pause edges}": "Deviated",

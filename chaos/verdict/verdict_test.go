@@ -12,7 +12,7 @@ import (
 	"github.com/posternhq/postern/chaos/runner"
 )
 
-// Each run has one outcome, which the headline, the sentence and the exit code tell.
+// Each run has one outcome, which the headline, the sentence and the exit code all report.
 func TestOf(t *testing.T) {
 	const step = "method: [{type: action, name: knock, provider: {type: process, path: 'true'}}]\n"
 	door := func(path string) string {
@@ -109,7 +109,7 @@ func TestOf(t *testing.T) {
 	}
 }
 
-// An interrupted run shows nothing, whatever was going on.
+// An interrupted run proves nothing, whatever was in progress.
 func TestInterrupted(t *testing.T) {
 	const (
 		wait  = "provider: {type: process, path: sleep, arguments: [60]}"
@@ -164,8 +164,8 @@ method:
 	}
 }
 
-// Whoever stops a run is named, and it rolls back. Before the end, the hypothesis is what it was so
-// far.
+// A stopped run reports who stopped it, and rolls back. Until the run ends, the hypothesis has its status
+// so far.
 func TestStopped(t *testing.T) {
 	e, mistakes := experiment.Parse([]byte(`title: t
 steady-state-hypothesis: {title: x, probes: [{type: probe, name: p, tolerance: 0, provider: {type: process, path: 'true'}}]}
@@ -190,7 +190,7 @@ rollbacks: [{type: action, name: undo, provider: {type: process, path: 'true'}}]
 	}
 }
 
-// quiet is a cluster whose guarantees have held so far, but for the third.
+// quiet is a cluster whose guarantees have held so far, except for the third.
 type quiet struct{ runner.Cluster }
 
 func (quiet) Calls(of string) calls.Stats {
@@ -205,7 +205,7 @@ func (quiet) Holds(_ context.Context, guarantee int) (bool, any, error) {
 }
 func (quiet) End(context.Context) error { return nil }
 
-// A drawn fault that another one has made impossible is no failure, and is told.
+// A randomly drawn fault that another fault has made impossible is reported, but is not a failure.
 func TestDrawn(t *testing.T) {
 	e, _ := experiment.Parse([]byte("title: t\nmethod: [{type: action, name: a, provider: {type: process, path: 'false'}}, {type: action, name: b, provider: {type: process, path: 'true'}}]"))
 	j, err := runner.Execute(t.Context(), runner.Config{Experiment: e})
@@ -218,7 +218,7 @@ func TestDrawn(t *testing.T) {
 	}
 }
 
-// Drawn faults have no hypothesis, and their guarantees no verdict before the end.
+// Randomly drawn faults have no hypothesis, and their guarantees have no verdict before the run ends.
 func TestRunningWithoutHypothesis(t *testing.T) {
 	o := Of(&experiment.Experiment{}, &runner.Journal{}, nil, Config{Running: true})
 	if want := "So far: nothing has failed. The guarantees are judged at the end."; o.Headline != "Running" || o.Sentence != want {
