@@ -19,7 +19,7 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// TestMain lets this program be a handler, too: it then does what each event says.
+// TestMain also lets this program act as a handler, which follows the instructions in each event.
 func TestMain(m *testing.M) {
 	if os.Getenv("_HANDLER") == "test" {
 		handle()
@@ -171,7 +171,7 @@ func TestInvokeAPI(t *testing.T) {
 	}
 }
 
-// Each event at the same time has a process of its own, up to the limit; more events wait.
+// Concurrent events each get their own process, up to the limit. Further events wait.
 func TestConcurrency(t *testing.T) {
 	gate := filepath.Join(t.TempDir(), "open")
 	url, h := serve(t, func(c *Config) { c.Concurrency = 2 })
@@ -230,7 +230,7 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// An event whose process can't start learns why, once.
+// If an event's process cannot start, the reason is reported once.
 func TestFailedStart(t *testing.T) {
 	var mu sync.Mutex
 	var reports []string
@@ -264,7 +264,7 @@ func TestFailedStart(t *testing.T) {
 	}
 }
 
-// Handlers as people write them run with the interpreter alone.
+// Typical handlers run with nothing but the interpreter.
 func TestHandlers(t *testing.T) {
 	for _, c := range []struct {
 		name, tool, file, text, handler string
@@ -314,7 +314,7 @@ func TestHandlers(t *testing.T) {
 	}
 }
 
-// TypeScript runs, or its author learns which Node.js it needs.
+// A TypeScript handler either runs, or fails with a message that names the required Node.js version.
 func TestTypeScript(t *testing.T) {
 	optional.Tool(t, "node")
 	dir := t.TempDir()
@@ -350,7 +350,7 @@ func TestLines(t *testing.T) {
 	}
 }
 
-// A call gets the end of what its own event has printed, all of it.
+// A call receives the complete tail of its own event's output.
 func TestTail(t *testing.T) {
 	_, h := serve(t, func(c *Config) { c.Output = io.Discard })
 	for i := range 100 {

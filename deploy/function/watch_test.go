@@ -29,7 +29,7 @@ func TestWatch(t *testing.T) {
 	}
 	var changes atomic.Int32
 	go Watch(t.Context(), dir, "", func() { changes.Add(1) })
-	// The first look may come after a change, so the file grows until one is seen.
+	// The watcher's first check may come after a change, so the file grows until a change is noticed.
 	text := "1"
 	poll.Until(t, "a changed file is seen", func() bool {
 		text += "2"

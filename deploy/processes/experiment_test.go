@@ -42,7 +42,7 @@ func TestExperiment(t *testing.T) {
 			t.Error("nobody watches")
 		}
 
-		// Whoever watches sees the outcome before the run, and perhaps the cluster, ends.
+		// Watchers see the outcome before the run ends, and possibly the cluster with it.
 		updatedAt := make(chan struct{})
 		go func() {
 			tell(Experiment{Title: "a", Began: began, Page: []byte("outcome")})
@@ -59,7 +59,7 @@ func TestExperiment(t *testing.T) {
 		}
 		<-updatedAt
 
-		// The next one begins anew, and one that has died does not run.
+		// The next experiment starts afresh, and an experiment that has died does not count as running.
 		if by := tell(Experiment{Title: "b", Began: began.Add(1), Running: true}); by != "" || e.running() != "b" || len(shown().Page) > 0 {
 			t.Errorf("b runs with the order, or the page, of a")
 		}

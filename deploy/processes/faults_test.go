@@ -21,11 +21,14 @@ import (
 // party has Faults, and members that are only sets of faults.
 type party struct {
 	*Faults
-	sets    map[string]*fault.Set
-	admins  map[string]string
-	imposed map[string]bool // text of a fault: whether it is in force
-	refuse  bool            // the end of imposed faults
-	fail    error           // of a begin, after a part of it
+	sets   map[string]*fault.Set
+	admins map[string]string
+	// imposed maps the text of a fault to whether the fault is in force.
+	imposed map[string]bool
+	// refuse makes attempts to end imposed faults fail.
+	refuse bool
+	// fail is the error that starting a fault returns after part of the fault has started.
+	fail error
 
 	mu     sync.Mutex
 	silent map[string]bool
@@ -139,7 +142,7 @@ func TestFaultsReachMembers(t *testing.T) {
 	}
 }
 
-// What nobody renews ends, and what can't end is tried again.
+// A fault that is not renewed expires, and a failed attempt to end a fault is retried.
 func TestFaultsExpire(t *testing.T) {
 	p := newParty(t, "n1", "n2")
 	call := func(method, path, body string, out any) int {
@@ -179,7 +182,7 @@ func TestFaultsExpire(t *testing.T) {
 	}
 }
 
-// A fault that begins only in part is an error, and the part ends.
+// A fault that starts only in part causes an error, and the started part is ended.
 func TestHalfAFault(t *testing.T) {
 	p := newParty(t, "n1", "n2")
 	p.fail = errors.New("n2 does not run")
@@ -198,7 +201,7 @@ func TestHalfAFault(t *testing.T) {
 	poll.Until(t, "an empty list", func() bool { return len(p.List()) == 0 })
 }
 
-// A process that does not answer neither stops the others nor passes for clean.
+// A process that does not respond neither blocks the other processes nor counts as free of faults.
 func TestClearSilentMember(t *testing.T) {
 	p := newParty(t, "n1", "n2")
 	p.want(t, "link n1 n2 delay 1s")

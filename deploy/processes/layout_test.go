@@ -22,7 +22,7 @@ func laid(t *testing.T, layouts ...Layout) *State {
 	return s
 }
 
-// A cluster on all addresses is reached from here on loopback.
+// A cluster that listens on all addresses is reached from this machine over loopback.
 func TestHost(t *testing.T) {
 	open := Layout{FreePorts: true, Host: "0.0.0.0"}
 	for name, c := range map[string]struct {
@@ -50,7 +50,7 @@ func TestHost(t *testing.T) {
 	}
 }
 
-// Another program may have taken a port since the last start. Clients know only some of them.
+// Another program may have taken a port since the last start. Clients know only some of the ports.
 func TestTakenPorts(t *testing.T) {
 	s := laid(t, Layout{FreePorts: true, DNS: 2})
 	known, own, servers := s.Members[0].GRPC, s.Members[1].GRPC, s.Members[len(s.Members)-1].Authorities
@@ -75,7 +75,7 @@ func TestTakenPorts(t *testing.T) {
 	}
 }
 
-// A start says what it can't change of a cluster that runs.
+// Starting a cluster that is already running reports the settings that cannot be changed.
 func TestDiffers(t *testing.T) {
 	s := laid(t, Layout{FreePorts: true, DNSArgs: []string{"--resolver=corp:ttl-min=5"}, OtherServices: "http://127.0.0.1:5000"})
 	api := s.Addresses.API

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Whoever reads a log doesn't notice that it has two parts, nor when it gets them.
+// A reader of a log notices neither that the log has two parts nor when it is split.
 func TestLogsInParts(t *testing.T) {
 	dir := t.TempDir()
 	name := filepath.Join(dir, logsName, "n1.log")

@@ -12,7 +12,7 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// recorder is a cluster that only records faults of name servers: their lag by id.
+// recorder is a cluster that records only name server faults, as their lag by ID.
 type recorder struct {
 	adminv1.AdminClient
 	lags map[string]int64
@@ -42,7 +42,7 @@ func (r *recorder) ClearDnsFaults(_ context.Context, req *adminv1.ClearDnsFaults
 	return &adminv1.ClearDnsFaultsResponse{}, nil
 }
 
-// Two faults that the cluster keeps in one record end one by one.
+// Two faults that the cluster stores in one record end independently.
 func TestFaultsWithOneRecord(t *testing.T) {
 	p := newParty(t)
 	r := &recorder{lags: map[string]int64{}}

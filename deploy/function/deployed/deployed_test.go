@@ -28,8 +28,8 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
-// TestMain lets this program be a handler, too: it answers each event with the file answer.json of
-// the function's code.
+// TestMain also lets this program act as a handler, which responds to each event with the file answer.json
+// from the function's code.
 func TestMain(m *testing.M) {
 	if os.Getenv("_HANDLER") != "test" {
 		os.Exit(m.Run())
@@ -52,7 +52,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// cluster has one function, and its log group once that is made.
+// cluster has one function and, once it is created, the function's log group.
 type cluster struct {
 	mu       sync.Mutex
 	function *lambdav1.GetFunctionResponse
