@@ -102,7 +102,7 @@ func complete(app *kong.Application, words []string) []string {
 	if len(words) == 0 {
 		words = []string{""}
 	}
-	// The arguments of help are commands.
+	// After "help", complete command names.
 	if len(words) > 1 && words[0] == "help" {
 		words = words[1:]
 	}
@@ -221,7 +221,8 @@ func valuesOf(v *kong.Value, typed string) []string {
 	case v.Enum != "":
 		out = v.EnumSlice()
 	case strings.Contains(v.Tag.PlaceHolder, "|"):
-		// The placeholder lists the values of a setting that the cluster validates.
+		// For a setting that the cluster validates, the flag's placeholder lists the allowed values,
+		// separated by "|".
 		out = strings.Split(v.Tag.PlaceHolder, "|")
 	case v.Target.Kind() == reflect.Bool:
 		out = []string{"true", "false"}

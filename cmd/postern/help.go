@@ -41,10 +41,10 @@ func (helpCmd) Help() string {
 	return "The same as --help after the command.\n\nExamples:\n  postern help\n  postern help policy eval"
 }
 
-// Instead makes cli.Run show the help.
+// Instead returns the arguments that cli.Run runs in place of this command: the named command with --help.
 func (c *helpCmd) Instead() []string { return append(slices.Clone(c.Command), "--help") }
 
-// Run is not reached, because of Instead.
+// Run is never called, because cli.Run runs the arguments that Instead returns.
 func (helpCmd) Run() error { return nil }
 
 // helpArguments turns `help policy eval` into `policy eval --help`.

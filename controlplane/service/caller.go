@@ -78,10 +78,9 @@ func (c Caller) Key(t statev1.Type, id string) state.Key {
 	return state.Key{Type: t, Account: c.Account, Region: c.Region, ID: id}
 }
 
-// credential returns v's record of the access key that a call was made with. It returns nil if the call has
-// no key or if authentication is off. A call is authorized on the View that is current when it arrives. If
-// its key has been deleted by the time the call is decided, the call must fail rather than be treated as a
-// call by the root user.
+// credential returns the record, in v, of the access key that a call was made with. It returns nil if the
+// call has no key or if authentication is off. The key may be deleted after the call was authorized and
+// before it is executed. Such a call must fail, rather than be treated as a call by the root user.
 func credential(ctx context.Context, cfg Config, v *state.View) (*statev1.Record, error) {
 	id := envelope.Get(ctx, envelope.AccessKey)
 	if !cfg.Guarded || id == "" {

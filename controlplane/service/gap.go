@@ -11,17 +11,17 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// GapRows is a table of gaps. A gap is a field that Postern stores and returns but whose effect on AWS it
+// GapRows is a table of gaps. A gap is a field that Postern stores and returns, but whose AWS behavior it
 // does not implement. The key is the field's full name in the .proto files. The function receives a message
-// in which the field is set. It describes the missing behavior, or returns "" if the value needs no missing
-// behavior.
+// in which the field is set, and describes the missing behavior. It returns "" if Postern behaves like AWS
+// for that value.
 //
 // Each service's tests compare its table with the descriptors of the messages that it stores, so that a new
 // field cannot be silently ignored.
 type GapRows map[protoreflect.FullName]func(owner proto.Message) string
 
-// Gaps finds the gaps in messages. Every write searches its response, so Gaps visits only the fields that
-// can lead to a gap.
+// Gaps searches messages for gaps, which are fields that Postern stores without implementing their effect.
+// The response of every write is searched, so Gaps visits only the fields that can contain a gap.
 type Gaps struct {
 	Rows GapRows
 
@@ -35,10 +35,12 @@ func NewGaps(rows GapRows) *Gaps {
 	return &Gaps{Rows: rows, ways: map[protoreflect.FullName][]way{}}
 }
 
-// way is a field that is a gap itself, or that holds messages which can contain gaps.
+// way is a field that a search must visit, because it is a gap (see GapRows) or holds messages that can
+// contain gaps.
 type way struct {
 	field protoreflect.FieldDescriptor
-	// says is nil if the field itself is not a gap.
+	// says returns the warning for the field. It is nil if the field only holds messages that can contain
+	// gaps.
 	says  func(proto.Message) string
 	leads bool
 }
@@ -82,12 +84,13 @@ func (g *Gaps) leads(fd protoreflect.FieldDescriptor, seen map[protoreflect.Full
 	return false
 }
 
-// Gap returns a row for fields whose message type is M.
+// Gap returns an entry for GapRows that calls says with the field's containing message, of type M, to get
+// the warning.
 func Gap[M proto.Message](says func(M) string) func(proto.Message) string {
 	return func(owner proto.Message) string { return says(owner.(M)) }
 }
 
-// GapIf returns a row that reports text for the messages for which asks returns true.
+// GapIf returns an entry for GapRows that warns with text if asks returns true for the message.
 func GapIf[M proto.Message](asks func(M) bool, text string) func(proto.Message) string {
 	return Gap(func(m M) string {
 		if asks(m) {
@@ -97,12 +100,12 @@ func GapIf[M proto.Message](asks func(M) bool, text string) func(proto.Message) 
 	})
 }
 
-// GapAlways returns a row for a field that has no effect, whatever its value.
+// GapAlways returns an entry for GapRows that warns with text whenever the field is set.
 func GapAlways(text string) func(proto.Message) string {
 	return func(proto.Message) string { return text }
 }
 
-// In returns the warnings for one message.
+// In returns a warning for each field in m that is set but that Postern does not implement.
 func (g *Gaps) In(m proto.Message) []string {
 	f := g.Find()
 	f.Add("", m)
@@ -178,7 +181,7 @@ func (f *FoundGaps) note(text, place string) {
 	f.places[text] = places
 }
 
-// maxPlaces is how many places a warning names.
+// maxPlaces is the maximum number of locations, such as "GET /pets", that one warning lists.
 const maxPlaces = 3
 
 // Warnings returns one warning for each gap.

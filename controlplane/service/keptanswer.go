@@ -39,8 +39,8 @@ func callID(ctx context.Context, c Caller, req proto.Message) string {
 	return hex.EncodeToString(h.Sum(nil)[:16])
 }
 
-// Earlier versions stored each response under a key that contains the time span, by the leader's clock, in
-// which it was created. While such records exist, lookups try those keys too.
+// Earlier versions of Postern divided the leader's time into fixed intervals (spans), and included the
+// current span in the key of each stored response. While such records exist, lookups try those keys too.
 const (
 	answerPrefix  = "call/"
 	earlierPrefix = "invocation/"
@@ -134,6 +134,6 @@ func openAnswer(cfg Config, call string, token *statev1.Token) (*Decision[proto.
 	return Decided(nil, answer, token.GetWarnings()...), nil
 }
 
-// sealedFor returns the name under which a response is sealed, so that it cannot be mistaken for the
-// response to another call.
+// sealedFor returns the name to which a response's encryption is bound, so that the response cannot be
+// mistaken for that of another call.
 func sealedFor(call string) string { return earlierPrefix + call }

@@ -22,8 +22,8 @@ const (
 	// tokenLife is how long the response for a client token is stored, by the wall clock.
 	tokenLife = 24 * time.Hour
 	// tokenGrace is how long a client token must continuously appear expired by the wall clock before it is
-	// deleted. Measuring all of tokenLife by the time that one leader has seen the record would keep tokens
-	// forever in a cluster that restarts daily.
+	// deleted. The lifetime itself (tokenLife) uses the wall clock, because each leader's own timer starts
+	// from zero: with that timer, tokens would never expire in a cluster that restarts daily.
 	tokenGrace = time.Hour
 )
 
@@ -134,7 +134,7 @@ func (a *answers) sift(v *state.View, now, instant time.Time) (expired []*statev
 		key, t := state.KeyOf(r.GetKey()), r.GetToken()
 		switch {
 		case t.GetExpiresAt() == 0:
-		// The record is a claim, which never expires.
+		// A record without an expiry time reserves a name or an address, and never expires.
 		case isAnswer(key):
 			k := keptAnswer{key: key, index: r.GetModifyIndex(), seen: instant, bytes: len(t.GetResponse())}
 			if first, ok := seen[key]; ok {

@@ -6,15 +6,16 @@ import (
 	"github.com/posternhq/postern/dnsprop/propagation"
 )
 
-// Unnameable returns the users and roles that an account's policy names although they are not valid
-// principals, or not yet, each with the reason.
+// Unnameable returns the users and roles in an account's policy document that are not valid principals, or
+// not yet valid (see KnownAt), each with the reason.
 func Unnameable(cfg Config, v *state.View, account, document string) []string {
 	now := propagation.ClockOf(v.Settings().GetDnsClock()).Now(cfg.Now())
 	return identity.Unnameable(v, "", account, []byte(document), now)
 }
 
-// KnownAt returns the DNS-clock instant, in Unix nanoseconds, from which policies may name a user or role
-// that is created now. 0 means immediately, even on a node whose clock is behind.
+// KnownAt returns the time from which policies may refer to a user or role that is created now, which
+// simulates IAM's propagation delay. The time is on the DNS clock, in Unix nanoseconds. 0 means
+// immediately, even on a node whose clock is behind.
 func KnownAt(cfg Config, v *state.View, id string) (int64, error) {
 	settings := v.Settings()
 	profile, err := propagation.Resolve(settings.GetDnsProfile(), settings.GetCustomDnsProfile())

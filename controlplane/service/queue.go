@@ -24,10 +24,10 @@ const unusedQueues = 256
 
 type rootQueue struct {
 	root state.Key
-	// turn has capacity 1 and is empty while a writer holds the turn.
+	// turn acts as a lock. It has capacity 1 and is empty while a writer holds the lock.
 	turn  chan struct{}
 	users int
-	// took is the moving average of the duration of a turn.
+	// took is the moving average of how long a writer holds the lock.
 	took time.Duration
 }
 

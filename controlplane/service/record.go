@@ -11,7 +11,7 @@ import (
 
 // Most operations read or write a single record. These functions hold the code that such operations share.
 
-// Added returns the Txn of a new record.
+// Added returns a Txn that creates a record.
 func Added(key state.Key, value proto.Message) *statev1.Txn {
 	return &statev1.Txn{Guards: []*statev1.Guard{Absent(key)}, Puts: []*statev1.Record{state.NewRecord(key, value)}}
 }
@@ -26,10 +26,12 @@ func Removed(r *statev1.Record) *statev1.Txn {
 	return &statev1.Txn{Guards: []*statev1.Guard{Guard(r)}, Deletes: []*statev1.Key{r.GetKey()}}
 }
 
-// Finder returns the record that a request names, or its service's error for a missing one.
+// Finder looks up the record with the name or ID in a request. If there is none, it returns the service's
+// not-found error.
 type Finder func(v *state.View, c Caller, name string) (*statev1.Record, error)
 
-// Read returns the record that a read is about, with the View and the caller.
+// Read starts a read-only operation: it gets a View and looks up the named record with find. It returns the
+// View, the caller and the record.
 func Read(ctx context.Context, cfg Config, find Finder, name string) (*state.View, Caller, *statev1.Record, error) {
 	c := CallerOf(ctx)
 	v, err := View(ctx, cfg)

@@ -23,9 +23,9 @@ import (
 type Cluster interface {
 	// ReadView returns a View that contains every write acknowledged before the call.
 	ReadView(ctx context.Context) (*state.View, error)
-	// WriteView returns a View on which to decide a write. If within is not nil, the write must be proposed
-	// with the context that within returns, and a decision to write nothing must be confirmed on a
-	// ReadView.
+	// WriteView returns the View on which a write should be based. If within is not nil, the write must be
+	// proposed with the context that within returns. In that case, a decision to write nothing must be
+	// confirmed with ReadView.
 	WriteView(ctx context.Context) (v *state.View, within func(context.Context) context.Context, err error)
 	// StaleView returns the newest View of this node, whatever its age.
 	StaleView() *state.View
@@ -121,8 +121,8 @@ func (cfg Config) EC2ID(prefix string) string {
 	return prefix + "-0" + hex.EncodeToString(digits[:])
 }
 
-// DerivedID returns the id of a resource that every account or VPC has exactly one
-// of. The id depends only on its owner, so it needs no record.
+// DerivedID computes a deterministic ID for a resource of which every account or VPC has exactly one. The
+// ID depends only on the owner, so it does not need to be stored.
 func DerivedID(prefix string, of ...string) string {
 	sum := sha256.Sum256([]byte(strings.Join(append(of, prefix), "\x00")))
 	return prefix + "-0" + hex.EncodeToString(sum[:8])

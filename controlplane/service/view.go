@@ -18,8 +18,8 @@ const indexPatience = 30 * time.Second
 // leader, so it must not write either.
 func Stale(ctx context.Context) bool { return envelope.Get(ctx, envelope.Consistency) == "stale" }
 
-// View returns the View that a read is answered from: linearizable unless the
-// client asked for a stale one, and never older than the index it named.
+// View returns the View from which to serve a read. The read is linearizable unless the client allows a
+// stale View. If the client requests a minimum index, the View is at least that new.
 func View(ctx context.Context, cfg Config) (*state.View, error) {
 	if err := CallerOf(ctx).check(); err != nil {
 		return nil, err

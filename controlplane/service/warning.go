@@ -26,7 +26,8 @@ func PolicyWarnings(problems []policy.Problem) []string {
 	return out
 }
 
-// SetVersion tells the client which version its answer belongs to.
+// SetVersion sets the response header that tells the client which version of the state the response
+// reflects.
 func SetVersion(ctx context.Context, index uint64) {
 	envelope.SetHeader(ctx, envelope.Version, strconv.FormatUint(index, 10))
 }
@@ -49,7 +50,7 @@ type explained struct {
 
 func (e *explained) Unwrap() error { return e.error }
 
-// warn adds warnings to the answer, up to a limit.
+// warn adds warnings to the response headers, up to a limit.
 func warn(ctx context.Context, warnings []string) {
 	for i, w := range warnings {
 		if i == maxWarnings {

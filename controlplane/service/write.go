@@ -28,8 +28,9 @@ func Decided[A proto.Message](txn *statev1.Txn, answer A, warnings ...string) *D
 	return &Decision[A]{txn, answer, warnings}
 }
 
-// Decide is an operation that changes the state. It only decides what is to be written: it may
-// run several times, each time on a newer View, and only the last Decision counts.
+// Decide is the function that implements a write operation. It computes what to write from a View, and must
+// not write anything itself. After a conflict it runs again on a newer View, and only the last Decision
+// counts.
 type Decide[A proto.Message] func(v *state.View, c Caller) (*Decision[A], error)
 
 // Change runs decide, commits the resulting Txn, and returns the response. DESIGN.md describes the possible
@@ -64,8 +65,8 @@ func Change[A proto.Message](ctx context.Context, cfg Config, req proto.Message,
 	return answer, nil
 }
 
-// Create is Change for a request that creates something: a repeated request with the same client
-// token gets the first answer.
+// Create is like Change, for a request that creates a resource. A repeated request with the same client
+// token gets the first response.
 func Create[A proto.Message](ctx context.Context, cfg Config, req proto.Message, decide Decide[A]) (A, error) {
 	return Change(ctx, cfg, req, WithClientToken(cfg, req, decide))
 }
@@ -99,7 +100,7 @@ func Commit(ctx context.Context, cfg Config, decide func(*state.View) (*statev1.
 type write struct {
 	cfg    Config
 	caller Caller
-	// call is the result of callID.
+	// call identifies the call across the client's retries (see callID).
 	call   string
 	decide func(*state.View) (*Decision[proto.Message], error)
 }
@@ -121,15 +122,15 @@ type attempt struct {
 
 func (a *attempt) writes() bool { return a.refusal == nil && a.Txn != nil }
 
-// Writers of a record wait for each other in this process (rootQueues), so another writer
-// interferes only while the leader changes. If a handful of attempts is not enough, something is
-// badly wrong.
+// These constants limit the retries of a write. Writers of the same record queue within this process (see
+// rootQueues), so conflicts occur only during a change of leader. If a handful of attempts is not enough,
+// something is badly wrong.
 const (
 	maxAttempts = 8
 	firstPause  = 2 * time.Millisecond
 )
 
-// run tries until no other writer interferes.
+// run performs the write, and retries it if it conflicts with another write.
 func (w *write) run(ctx context.Context) (*attempt, error) {
 	if err := w.caller.check(); err != nil {
 		return nil, err
@@ -148,7 +149,7 @@ func (w *write) run(ctx context.Context) (*attempt, error) {
 	}
 }
 
-// try decides on the newest known View and commits the result.
+// try runs the operation on the newest known View and commits the result.
 func (w *write) try(ctx context.Context) (*attempt, error) {
 	v, within, err := w.cfg.Cluster.WriteView(ctx)
 	if err != nil {
@@ -173,7 +174,7 @@ func (w *write) try(ctx context.Context) (*attempt, error) {
 	return a, nil
 }
 
-// tryOn decides on a View, and commits if there is something to write.
+// tryOn runs the operation on v, and commits its Txn if there is something to write.
 func (w *write) tryOn(ctx context.Context, v *state.View) (*attempt, error) {
 	a := w.decideOn(ctx, v)
 	if !a.writes() {
@@ -185,8 +186,8 @@ func (w *write) tryOn(ctx context.Context, v *state.View) (*attempt, error) {
 			return nil, err
 		}
 		defer leave()
-		// The previous writer may have changed the records that the guards name. Its commit is
-		// in the newest View of this node.
+		// While this write was queued, the previous writer may have changed the guarded records. If so, run
+		// the operation again on this node's newest View, which contains that commit.
 		if newest := w.cfg.Cluster.StaleView(); newest.Index() > v.Index() && !holds(newest, a.Txn.Guards) {
 			if a = w.decideOn(ctx, newest); !a.writes() {
 				return a, nil
@@ -241,12 +242,12 @@ func holds(v *state.View, guards []*statev1.Guard) bool {
 	return true
 }
 
-// Guard returns a guard that holds while the record is as the caller has read it.
+// Guard returns a precondition for a Txn: the record must not have changed since the caller read it.
 func Guard(r *statev1.Record) *statev1.Guard {
 	return &statev1.Guard{Key: r.Key, ModifyIndex: r.ModifyIndex}
 }
 
-// Absent returns a guard that holds while there is no record with that key.
+// Absent returns a precondition for a Txn: no record with the key k may exist.
 func Absent(k state.Key) *statev1.Guard {
 	return &statev1.Guard{Key: k.Proto()}
 }

@@ -131,7 +131,7 @@ func (c *auditCmd) print(g *cli.Globals, events []*adminv1.AuditEvent, first boo
 	}
 }
 
-// changesText names the records that an event changed, at most the first few.
+// changesText lists the first few records that an audit event changed.
 func changesText(e *adminv1.AuditEvent) string {
 	const shown = 4
 	var names []string

@@ -48,7 +48,7 @@ Examples:
   postern logs orders/prod -o json | jq -r 'select(.log == "calls").message'`
 }
 
-// followEvery is how often --follow asks the edges.
+// followEvery is how often --follow polls the edges for new log lines.
 const followEvery = 500 * time.Millisecond
 
 func (c *Logs) Run(ctx context.Context, g *cli.Globals) error {
@@ -119,14 +119,14 @@ func (c *Logs) complain(g *cli.Globals, answer *adminv1.ReadLogsResponse, before
 	}
 }
 
-// logLine is a line with its request.
+// logLine is a log line together with its edge, its API and the request that produced it.
 type logLine struct {
 	*edgev1.LogLine
 	edge, api string
 	of        *edgev1.LoggedRequest
 }
 
-// linesOf returns the lines of all edges, request by request.
+// linesOf returns the log lines of all edges, grouped by request, with the oldest request first.
 func linesOf(answer *adminv1.ReadLogsResponse) []logLine {
 	type found struct {
 		edge string

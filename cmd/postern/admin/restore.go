@@ -65,7 +65,8 @@ func (c *snapshotRestoreCmd) Run(_ context.Context, g *cli.Globals) error {
 			c.Data, strings.Join(nodes, ", "), controlplane.DataDir(c.Data, ""))
 	}
 	dir := controlplane.DataDir(c.Data, c.ID)
-	// The content is collected beside the node's directory, which appears only when it is complete.
+	// Extract the content into a staging directory, so that the node's directory appears only once it is
+	// complete.
 	staging := dir + ".content"
 	if err := os.RemoveAll(staging); err != nil { // An interrupted restore may have left it.
 		return err

@@ -58,7 +58,8 @@ Then run on each node: postern admin rotate-ca switch --data DIR
 	return nil
 }
 
-// checked contains the flags of the steps that could disconnect a process.
+// checked contains the flags of the rotation steps that could disconnect a process, and that therefore
+// first check that all processes are ready.
 type checked struct {
 	cli.Client
 	rotateFlags
@@ -107,7 +108,8 @@ func (c *checked) await(ctx context.Context, lacks func([]*syncv1.Certificate) s
 	}
 }
 
-// rotatePatience is longer than processes take to notice new files, and edges to get certificates.
+// rotatePatience is how long a rotation step waits for all processes to be ready. It exceeds the time that
+// processes need to notice new certificate files, and that edges need to get their certificates.
 const rotatePatience = 25 * time.Second
 
 type rotateSwitchCmd struct{ checked }

@@ -94,7 +94,7 @@ func (c *snapshotSaveCmd) Run(ctx context.Context, g *cli.Globals) error {
 	return saved.incomplete()
 }
 
-// saveToStream writes a backup to a stream, and checks it on the way.
+// saveToStream writes a backup to a stream, and verifies the backup while writing it.
 func saveToStream(ctx context.Context, to io.Writer, write func(context.Context, io.Writer) error) error {
 	r, w := io.Pipe()
 	written := make(chan error, 1)
@@ -175,8 +175,8 @@ func salvage(data, id string) (newest *state.View, err error) {
 	return newest, nil
 }
 
-// replaceFile writes a file under another name first, so that an interruption leaves the
-// existing file as it was.
+// replaceFile replaces a file atomically. It writes a temporary file first, so that an interruption leaves
+// the existing file unchanged.
 func replaceFile[T any](path string, write func(*os.File) (T, error)) (result T, err error) {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		return result, fmt.Errorf("%s is a folder: name a file in it", path)
@@ -200,7 +200,7 @@ func replaceFile[T any](path string, write func(*os.File) (T, error)) (result T,
 	return result, durable.SyncFolder(filepath.Dir(path))
 }
 
-// savedState is the content of a file.
+// savedState is a backup that was read from a file, with its size in bytes.
 type savedState struct {
 	*controlplane.Backup
 	bytes int64
@@ -232,7 +232,7 @@ func readSaved(r io.Reader, into string) (*savedState, error) {
 	return &savedState{backup, in.read}, nil
 }
 
-// incomplete returns an error if the backup lacks content that its records name.
+// incomplete returns an error if the backup lacks content files that its records refer to.
 func (s *savedState) incomplete() error {
 	missing := s.Missing()
 	if len(missing) == 0 {
@@ -242,7 +242,7 @@ func (s *savedState) incomplete() error {
 		"if no node has a copy, upload the content again or delete its records", describeMissing(missing))
 }
 
-// describeMissing names the first few owners of missing content.
+// describeMissing returns a message that lists the first few resources whose content files are missing.
 func describeMissing(owners []string) string {
 	const shown = 5
 	if len(owners) > shown {

@@ -69,7 +69,8 @@ type placeJSON struct {
 	State       string `json:"state"`
 	Reason      string `json:"reason"`
 	LastContact string `json:"last_contact"`
-	// Rejections lists the resources whose newest version the place rejected.
+	// Rejections lists the resources whose newest version this place (an edge, name server or resolver)
+	// could not apply.
 	Rejections []cli.Rejection `json:"rejections,omitempty"`
 }
 

@@ -125,7 +125,7 @@ func (g *glance) since(last *glance) (versions *float64, calls []edgeCalls) {
 	return new(float64(g.status.GetIndex()-last.status.GetIndex()) / seconds), perSecond(last.calls, g.calls, seconds)
 }
 
-// busiest is how many edges are shown with their calls.
+// busiest is the maximum number of edges whose request rates are shown.
 const busiest = 10
 
 // rows formats the snapshot for the screen.
@@ -150,7 +150,8 @@ func (g *glance) rows(last *glance) []string {
 				places = append(places, p)
 			}
 		}
-		// Only the leader knows the versions of the places.
+		// Skip this section without a leader, because only the leader knows which version each place
+		// serves.
 		if len(places) == 0 || s.GetLeader() == "" {
 			continue
 		}

@@ -19,7 +19,7 @@ type edgeCalls struct {
 	Refused float64 `json:"refused_per_second"`
 }
 
-// fetchCalls reads the calls of all edges from metrics.
+// fetchCalls reads the request counts of all edges from the metrics at url.
 func fetchCalls(ctx context.Context, url string) ([]edgeCalls, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {

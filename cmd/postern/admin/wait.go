@@ -65,7 +65,8 @@ func (c *Wait) Run(ctx context.Context, g *cli.Globals) error {
 	}
 }
 
-// follow waits through one node. heard reports whether the node sent any progress.
+// follow sends the wait request to one node and reads its progress until the wait ends. heard reports
+// whether the node sent any progress.
 func (c *Wait) follow(ctx context.Context, g *cli.Globals, client adminv1.AdminClient, req *adminv1.WaitRequest) (heard bool, err error) {
 	stream, err := client.Wait(ctx, req)
 	if err != nil {

@@ -102,7 +102,7 @@ func (c *diffCmd) compare(ctx context.Context) (*target, error) {
 	return t, nil
 }
 
-// write prints the difference in words.
+// write prints, as text, what the deployment would change in the target stage.
 func write(w io.Writer, t *target) {
 	d := t.difference
 	switch {

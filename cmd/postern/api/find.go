@@ -14,9 +14,9 @@ import (
 	"github.com/posternhq/postern/internal/file/document"
 )
 
-// find returns the id of the API that a definition applies to. That is the API whose id or name is
-// given, or else the API that is named like the definition's title. The id is empty if nothing is
-// given and no API has that title.
+// find returns the ID of the API that a definition applies to. If given is not empty, it is the ID or name
+// of that API. Otherwise find looks for an API whose name is the definition's title, and returns "" if
+// there is none.
 func find(ctx context.Context, client *apigateway.Client, given, file string, text []byte) (string, error) {
 	if err := cli.OpenAPIFile.Check(file, text); err != nil {
 		return "", err

@@ -235,7 +235,8 @@ func (d *deployed) print(g *cli.Globals) {
 	}
 	cli.Fprintf(g.Stdout, "Deployed: %s\n", d.URL)
 	if d.Made && !d.private {
-		// An earlier request would get "no such host", which the resolver then caches.
+		// Advise waiting, because a request made too early gets "no such host", and the resolver caches
+		// that answer.
 		cli.Fprintf(g.Stdout, "When postern wait --latest returns, its name resolves everywhere.\n")
 	}
 }

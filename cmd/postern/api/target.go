@@ -67,7 +67,8 @@ func targetOf(ctx context.Context, config aws.Config, id, stage string) (*target
 	return t, nil
 }
 
-// read reads a definition as an import does. Its errors begin with line and column.
+// read parses an OpenAPI definition in the same way as an import. Its errors begin with the line and
+// column.
 func (t *target) read(text []byte) (*openapi.API, error) {
 	d, err := openapi.Parse(text, t.account, t.region)
 	if err != nil {

@@ -89,7 +89,7 @@ func (c *pairsCmd) Validate() error {
 	return c.onCluster.Validate()
 }
 
-// pairsAtOnce is how many pairs share a report.
+// pairsAtOnce is the number of fault pairs that are combined into one experiment, and so into one report.
 const pairsAtOnce = 20
 
 func (c *pairsCmd) Run(ctx context.Context, g *cli.Globals) error {

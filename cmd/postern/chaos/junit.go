@@ -43,7 +43,7 @@ var unfinished = testSuite{Name: "chaos", Tests: 1, Errors: 1, Cases: []testCase
 	Error: &message{Message: "The run has no result: it could not start, or it was ended. What it printed says why."},
 }}}
 
-// writeJUnit writes a test for each finding.
+// writeJUnit writes the result of a run to a JUnit XML file, with one test case for each finding.
 func writeJUnit(name, title string, result *chaos.Result) error {
 	suite := testSuite{
 		Name:     title,

@@ -81,7 +81,7 @@ func olderFlags(results string) (flags, error) {
 	return append((&simulated{Nodes: s.Nodes, Edges: s.Edges}).flags(s.Rate), "--seed", fmt.Sprint(s.Seed)), nil
 }
 
-// ending is how long an interrupted run may take to stop its cluster.
+// ending is how long an interrupted run may take to shut down its cluster.
 const ending = 30 * time.Second
 
 // fails runs an experiment in a child process, and reports whether it found a failure of the system.

@@ -31,7 +31,8 @@ type onCluster struct {
 	Seed uint64   `default:"1" help:"Seed of all random choices." placeholder:"N"`
 	// again contains the flags that repeat this run, except --seed and --rate.
 	again flags
-	// drawn is true for random faults, whose target another fault may have killed or paused.
+	// drawn is true if the faults were chosen at random. The target of such a fault may already have been
+	// killed or paused by another fault.
 	drawn bool
 	JUnit string `name:"junit" help:"Also write the verdicts to this file as JUnit XML, for CI systems." placeholder:"FILE" type:"path"`
 }
@@ -55,7 +56,8 @@ func (c *onCluster) Validate() error {
 	return nil
 }
 
-// Refused is called if the flags are wrong.
+// Refused is called by cli.Run if the arguments are invalid. It overwrites the JUnit file, so that no
+// earlier result remains.
 func (c *onCluster) Refused() error { return c.begin() }
 
 // begin overwrites the JUnit file, so that the result of an earlier run can never be mistaken for this
@@ -70,7 +72,7 @@ func (c *onCluster) begin() error {
 // usualRate is the default of --rate for a cluster of real processes.
 const usualRate = 20
 
-// rate returns --rate, or another value if it was not given.
+// rate returns the value of --rate, or usual if the flag was not given.
 func (c *onCluster) rate(usual float64) float64 {
 	if c.Rate == nil {
 		return usual
@@ -198,7 +200,7 @@ func (c *runCmd) Run(ctx context.Context, g *cli.Globals) error {
 	return cli.ExitCode(code)
 }
 
-// variables reads settings from the command line, whose names may have a type.
+// variables parses the values of --var. A name may include a type, as in NAME:TYPE.
 func variables(given map[string]string) (map[string]any, error) {
 	out := map[string]any{}
 	for name, text := range given {
@@ -212,7 +214,7 @@ func variables(given map[string]string) (map[string]any, error) {
 	return out, nil
 }
 
-// couldNot reports an experiment that could not run, which has an exit code of its own.
+// couldNot prints the error of an experiment that could not run, and returns the exit code for that case.
 func couldNot(g *cli.Globals, err error) error {
 	g.Complain(err)
 	return cli.ExitCode(2)

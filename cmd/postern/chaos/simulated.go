@@ -64,7 +64,7 @@ func (s *simulated) flags(rate float64) flags {
 	return f
 }
 
-// drawn is an experiment that may depend on the seed.
+// drawn describes an experiment to simulate. Its text may be generated from the random seed.
 type drawn struct {
 	name string
 	text func(seed uint64) []byte
@@ -125,7 +125,8 @@ func (c *onCluster) simulate(ctx context.Context, g *cli.Globals, s simulated, d
 // progressEvery is how often a search prints its progress.
 const progressEvery = 2 * time.Second
 
-// search tries many seeds, and prints the command for each that fails.
+// search runs the simulation with many seeds. For each seed that fails, it prints the command that
+// reproduces the failure.
 func search(ctx context.Context, g *cli.Globals, s sim.Search, again func(seed uint64) string) error {
 	began := time.Now()
 	var said time.Time

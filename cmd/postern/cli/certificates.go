@@ -10,7 +10,8 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// Held is a certificate of a process, as certificates and status print it.
+// Held describes a certificate that a process holds, for the output of the certificates and status
+// commands.
 type Held struct {
 	Holder     string `json:"holder"`
 	Kind       string `json:"kind,omitempty"`
@@ -41,7 +42,8 @@ func Certificates(ctx context.Context, client adminv1.AdminClient, now time.Time
 	return all, nil
 }
 
-// DescribeCertificate adds what to do about a certificate that ends soon.
+// DescribeCertificate converts a certificate to its output form. If the certificate expires soon, the
+// result includes advice on how to renew it.
 func DescribeCertificate(holder, role string, c *syncv1.Certificate, now time.Time) Held {
 	ends := time.Unix(c.GetEnds(), 0)
 	h := Held{Holder: holder, Kind: c.GetKind(), Name: c.GetSubject(), Issuer: c.GetIssuer(), File: c.GetFile(), Expires: Timestamp(ends)}
@@ -63,8 +65,8 @@ func DescribeCertificate(holder, role string, c *syncv1.Certificate, now time.Ti
 	return h
 }
 
-// EndingSoon returns the certificates of a cluster that need attention. It only supplements the status, so
-// it ignores errors and does not wait long.
+// EndingSoon returns the cluster's certificates that expire soon or otherwise need attention. The result
+// only supplements the status, so EndingSoon ignores errors and uses a short timeout.
 func EndingSoon(ctx context.Context, client adminv1.AdminClient) (soon []Held) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

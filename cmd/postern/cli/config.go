@@ -14,11 +14,10 @@ import (
 	"github.com/posternhq/postern/internal/file/textfile"
 )
 
-// settingsFile is a --config file: a YAML mapping of flag names to values. Only the
-// text of a value counts, never the type that YAML sees in it, so that a value means
-// the same as on the command line and in a variable. YAML would read 60 as a number
-// without a unit, 012345678901 as octal, and on as a boolean or not, depending on its
-// version.
+// settingsFile is a --config file: a YAML mapping of flag names to values. Values are read as strings and
+// their YAML types are ignored, so that a value means the same as on the command line or in an environment
+// variable. YAML would read 60 as a number without a unit, 012345678901 as octal, and "on" as a boolean or
+// a string, depending on its version.
 type settingsFile struct {
 	name   string
 	values map[string]configValue
@@ -157,7 +156,8 @@ func (s *settingsFile) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (
 	if err != nil {
 		return nil, fmt.Errorf("%w (%s)", err, v.at)
 	}
-	// Kong parses the value again, but its error would not have the position.
+	// Parse the value here to validate it. Kong parses it again later, but kong's error would lack the
+	// position in the file.
 	scratch := reflect.New(flag.Target.Type()).Elem()
 	if scratch.Kind() == reflect.Pointer {
 		scratch.Set(reflect.New(scratch.Type().Elem()))
@@ -169,7 +169,7 @@ func (s *settingsFile) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (
 	return value, nil
 }
 
-// of returns the value as kong would find it on the command line.
+// of converts the value to the form in which kong would receive it from the command line.
 func (v configValue) of(flag *kong.Flag) (any, error) {
 	switch {
 	case !v.list:

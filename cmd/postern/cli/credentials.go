@@ -65,8 +65,9 @@ func (f *Client) callerConfig(ctx context.Context) (region string, keys aws.Cred
 // defaultRegion is the region that postern dev suggests.
 const defaultRegion = "us-west-2"
 
-// refuseChosen returns an error if one of the variables selects a profile or a file, because that selection
-// should have supplied the missing setting. Otherwise the caller may use a default.
+// refuseChosen is called when an AWS setting is missing. It returns an error if one of the given
+// environment variables is set, because the profile or file that the user selected should have supplied the
+// setting. Otherwise it returns nil, and the caller may use a default.
 func refuseChosen(missing, fix string, variables ...string) error {
 	for _, name := range variables {
 		if value := os.Getenv(name); value != "" {
@@ -186,7 +187,7 @@ func (f *Client) profileKeys(p *config.SharedConfig, region string) (aws.Credent
 	return nil, nil
 }
 
-// assumeRole returns the credentials of a profile's role, which the cluster's own STS gives.
+// assumeRole returns credentials for the role in a profile. It requests them from the cluster's own STS.
 func (f *Client) assumeRole(p *config.SharedConfig, source aws.CredentialsProvider, region string) (aws.CredentialsProvider, error) {
 	cluster, err := f.awsConfig(region, source)
 	if err != nil {

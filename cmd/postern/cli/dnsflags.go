@@ -6,7 +6,8 @@ import (
 	"github.com/posternhq/postern/dnsprop"
 )
 
-// SecondaryFlags configure the secondaries of the authorities.
+// SecondaryFlags configure the secondary name servers, which copy zones from the authoritative name
+// servers.
 type SecondaryFlags struct {
 	Notify        []string       `name:"notify" help:"Secondary name server that is notified of new serials (RFC 1996) and may transfer zones. Repeatable." placeholder:"IP:PORT"`
 	AllowTransfer []netip.Prefix `name:"allow-transfer" help:"Network that may transfer zones, in addition to this machine and the secondaries. Repeatable." placeholder:"CIDR"`

@@ -11,8 +11,8 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Entries is a setting of the cluster that has a URL, or another value, for each of several
-// names.
+// Entries describes a cluster setting that maps names to URLs or other values, such as the URL of each
+// function.
 type Entries struct {
 	// Command is the parent of the list and remove commands, such as function.
 	Command string

@@ -2,8 +2,8 @@ package cli
 
 import "fmt"
 
-// ExitCode is returned by a command that has already printed everything, and ends it
-// with this code.
+// ExitCode is an error that makes the process exit with this code. A command returns it after it has
+// printed all of its output.
 type ExitCode int
 
 // These are the exit codes of all commands. A command that runs a program returns that program's exit code

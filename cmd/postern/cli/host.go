@@ -24,7 +24,8 @@ func CheckHost(host, api, proxy string) error {
 	return nil
 }
 
-// Opens reports whether --host lets other machines and containers in.
+// Opens reports whether host, the value of --host, is a non-loopback IP address, which other machines and
+// containers can reach.
 func Opens(host string) bool {
 	a, err := netip.ParseAddr(host)
 	return err == nil && !a.Unmap().IsLoopback()

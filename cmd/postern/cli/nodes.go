@@ -16,16 +16,17 @@ import (
 )
 
 const (
-	// askPatience limits how long nodes may take to report whether they are in contact with the leader.
-	// Once one node reports contact, the nodes listed before it get another preferPatience.
+	// askPatience is how long the client waits for nodes to report whether they are in contact with the
+	// leader. Once one node reports contact, the client waits up to preferPatience more for the nodes that
+	// precede it in the list.
 	askPatience    = 2 * time.Second
 	preferPatience = 200 * time.Millisecond
 	// askAgain is how long a chosen node is used before choosing again.
 	askAgain = time.Second
 )
 
-// nodes is a connection to a cluster by the URLs of several nodes. It uses the first
-// that has contact with the leader or, if there is none, the first that answers.
+// nodes is a connection to a cluster for which the URLs of several nodes are known. It sends calls to the
+// first node that is in contact with the leader or, if there is none, to the first node that responds.
 type nodes struct {
 	conns []*grpc.ClientConn
 
@@ -35,7 +36,7 @@ type nodes struct {
 	chosen time.Time
 }
 
-// nodeState is what a node says about itself.
+// nodeState is the result of asking a node whether it is in contact with the leader.
 type nodeState int
 
 const (

@@ -35,7 +35,7 @@ func plain(err error) string {
 	}
 	if !errors.As(err, &call) {
 		if send, ok := errors.AsType[*smithyhttp.RequestSendError](err); ok {
-			// Omit the AWS SDK's account of its attempts.
+			// Remove the AWS SDK's text about retry attempts from the message.
 			text := err.Error()
 			if operation, ok := errors.AsType[*smithy.OperationError](err); ok {
 				text = strings.Replace(text, operation.Error(), send.Err.Error(), 1)
@@ -90,7 +90,7 @@ func unframed(message string) (text string, reached bool) {
 	return strings.TrimPrefix(inner, "transport: Error while dialing: "), false
 }
 
-// Bar draws done of total as a bar of the given width.
+// Bar returns a progress bar of the given width, filled to the fraction done/total.
 func Bar(done, total, width int) string {
 	if total <= 0 {
 		return strings.Repeat("░", width)

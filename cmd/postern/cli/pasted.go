@@ -10,8 +10,9 @@ import (
 	"github.com/posternhq/postern/dataplane/policy/lookalike"
 )
 
-// checkPasted returns an error if one of Postern's own arguments contains a misplaced lookalike, such
-// as an en dash in an id. The arguments of a program that the command runs are not checked.
+// checkPasted returns an error if one of Postern's own arguments contains a Unicode character that only
+// looks like the expected ASCII character, such as an en dash in an ID. The arguments of a program that the
+// command runs are not checked.
 func checkPasted(args []string, command *kong.Node) error {
 	for _, p := range command.Positional {
 		if p.Passthrough {
@@ -24,7 +25,8 @@ func checkPasted(args []string, command *kong.Node) error {
 	return describePasted(args, lookalike.Misplaced)
 }
 
-// explainPasted adds the first lookalike in the arguments, if there is one, to the error of a command.
+// explainPasted adds a hint to a command's error if an argument contains a Unicode character that looks
+// like an ASCII character.
 func explainPasted(err error, args []string) error {
 	if pasted := describePasted(args, lookalike.Find); pasted != nil {
 		return fmt.Errorf("%w\n%w", err, pasted)

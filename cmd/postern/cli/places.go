@@ -8,7 +8,7 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Rejection is a resource that a place could not use, as JSON output has it.
+// Rejection is the JSON form of a resource that a place (an edge, name server or resolver) could not apply.
 type Rejection struct {
 	Place    string `json:"place"`
 	Resource string `json:"resource"`
@@ -24,7 +24,8 @@ func Rejections(list []*adminv1.Rejection) []Rejection {
 	return out
 }
 
-// ReasonsShown is how many rejections the reason of a place names.
+// ReasonsShown is the number of rejected resources that the one-line reason of a place lists. If there are
+// more, commands print the full list separately.
 const ReasonsShown = 3
 
 // PrintRejections prints each rejection with its reason, after an empty line.
@@ -49,7 +50,8 @@ type DNSClock struct {
 	Frozen  bool    `json:"frozen"`
 }
 
-// Blockers names the first places that a command waits for; it is empty without any.
+// Blockers returns "waiting for" followed by the IDs of the first three places, or "" if there are no
+// places.
 func Blockers(places []*adminv1.Place) string {
 	var names []string
 	for i, p := range places {

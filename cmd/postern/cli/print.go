@@ -26,7 +26,8 @@ func Fprintln(w io.Writer, args ...any) { _, _ = fmt.Fprintln(w, inert(args)...)
 // unprintable characters are escaped.
 type Lines string
 
-// Raw writes text that has been through Fprintf or Table already, or a drawing.
+// Raw writes text without escaping it. Use it for drawings, and for text that Fprintf or Table has already
+// escaped.
 func Raw(w io.Writer, text string) { _, _ = io.WriteString(w, text) }
 
 func inert(args []any) []any {
@@ -56,8 +57,7 @@ func inertOne(a any) any {
 	return Quoted(fmt.Sprint(a))
 }
 
-// inertLines escapes what a terminal would not show in each line. All lines but the
-// first begin with indent.
+// inertLines escapes the unprintable characters in each line of text, and indents all lines but the first.
 func inertLines(text, indent string) string {
 	var out strings.Builder
 	first := true
@@ -82,8 +82,7 @@ func inertLines(text, indent string) string {
 	return out.String()
 }
 
-// Quoted returns text unchanged if a terminal shows it as it is, otherwise as a Go
-// string.
+// Quoted returns s unchanged if all its characters are printable, and otherwise as a quoted Go string.
 func Quoted(s string) string {
 	for _, r := range s {
 		if !strconv.IsPrint(r) || r == '\ufffd' {
@@ -93,8 +92,8 @@ func Quoted(s string) string {
 	return s
 }
 
-// Word returns a name within a sentence: as it is, or quoted if it could be mistaken
-// for a part of the sentence.
+// Word formats a name for use in a sentence. It quotes the name if it is empty or contains spaces,
+// punctuation or unprintable characters.
 func Word(s string) string {
 	if s == "" || strings.ContainsAny(s, " \"'(),;:") {
 		return strconv.Quote(s)

@@ -33,7 +33,8 @@ func (p *Processes) NotFound(err error) error {
 		"to see it, use `postern status`", err)
 }
 
-// Misused turns a refusal that is the caller's fault into a usage error.
+// Misused converts the supervisor's error about an invalid request to a usage error. It returns other
+// errors unchanged.
 func Misused(err error) error {
 	if refusal, ok := errors.AsType[*processes.ControlError](err); ok && refusal.Kind == processes.Usage {
 		return Usagef("%w", err)
@@ -41,7 +42,7 @@ func Misused(err error) error {
 	return err
 }
 
-// PrintFaults prints the faults of a cluster of processes.
+// PrintFaults prints the active faults of a cluster that `postern cluster` runs.
 func PrintFaults(g *Globals, faults []processes.Held) {
 	rows := [][]string{{"FAULT", "ID", "LEFT"}}
 	for _, f := range faults {

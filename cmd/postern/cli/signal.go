@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// oneRequest is the time within which two signals count as one request to stop.
-// timeout(1) and supervisors signal the process and then its whole group. The
-// second signal must not interrupt the graceful stop.
+// oneRequest is the interval within which repeated signals count as a single request to stop. timeout(1)
+// and supervisors signal first the process and then its whole group, and that second signal must not
+// interrupt the graceful shutdown.
 const oneRequest = time.Second
 
-// UntilSignal returns a context that ends at the first signal, which requests a
-// graceful stop. Another signal, oneRequest later, ends the process at once.
+// UntilSignal returns a context that is canceled by the first signal, which starts a graceful shutdown. A
+// second signal that arrives at least oneRequest later terminates the process immediately.
 func UntilSignal(parent context.Context) context.Context {
 	ctx, stop := signal.NotifyContext(parent, requests()...)
 	afterRequest(ctx, stop)
@@ -31,7 +31,8 @@ func requests() []os.Signal {
 	return all
 }
 
-// afterRequest calls stop, which stops catching signals, oneRequest after ctx ends.
+// afterRequest waits until ctx is done, waits for the duration oneRequest, and then calls stop to stop
+// catching signals.
 func afterRequest(ctx context.Context, stop func()) {
 	context.AfterFunc(ctx, func() { time.AfterFunc(oneRequest, stop) })
 }

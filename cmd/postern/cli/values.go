@@ -38,8 +38,8 @@ func (switchValue) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 	return nil
 }
 
-// durationValue reads a duration, which must have a unit: nobody means the
-// nanoseconds that a bare number would be.
+// durationValue parses a duration flag. It requires a unit, because a bare number would mean nanoseconds,
+// which no user intends.
 func durationValue(ctx *kong.DecodeContext, target reflect.Value) error {
 	var text string
 	if err := ctx.Scan.PopValueInto("duration", &text); err != nil {

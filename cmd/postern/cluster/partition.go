@@ -25,7 +25,8 @@ Examples:
   postern cluster partition az a`
 }
 
-// groups returns the selectors of each group.
+// groups parses the arguments of `cluster partition` into groups of process selectors. Groups are separated
+// by "|" or, if there is no "|", by spaces.
 func groups(words []string) (out [][]string) {
 	text := strings.Join(words, " ")
 	if strings.Contains(text, "|") {

@@ -33,7 +33,8 @@ func selectorWords(text string) (out []string) {
 	return out
 }
 
-// incomplete reports whether the last selector of a list needs the next word.
+// incomplete reports whether the last selector in a comma-separated list continues in the next word, as
+// "az" and "edges of" do.
 func incomplete(list, next string) bool {
 	last := list[strings.LastIndex(list, ",")+1:]
 	return last == "az" || last == "edges of" || last == "edges" && next == "of"

@@ -43,7 +43,7 @@ type upCmd struct {
 	cli.Settings `group:"settings"`
 }
 
-// count is a number of processes; 0 stands for a flag that is not given.
+// count is the value of a flag for a number of processes. 0 means that the flag was not given.
 type count int
 
 // UnmarshalText is called by kong for a flag that is given.
@@ -204,7 +204,8 @@ func (c *upCmd) ending() string {
 	return "`postern cluster down" + processes.DirFlag(c.Dir) + "` stops the cluster."
 }
 
-// progress returns a function that shows the steps of a start and, at its end, the addresses.
+// progress returns a callback that prints the steps of the cluster's startup and, once it has started, its
+// addresses.
 func (c *upCmd) progress(g *cli.Globals, dir string) func(processes.Progress) {
 	ready, all := map[string]bool{}, map[string]bool{}
 	interactive := cli.IsTerminal(g.Stderr) && g.Output == "text"

@@ -23,9 +23,8 @@ const (
 	callerAccount = "444455556666"
 )
 
-// playCrossAccount tells the story of an API that another account may call:
-// first through an endpoint that the API's policy admits, then with signed
-// requests.
+// playCrossAccount demonstrates an API that another account may call: first through an endpoint that the
+// API's policy allows, then with signed requests.
 func (s *story) playCrossAccount() error {
 	var owner, caller aws.Credentials
 	for _, act := range []func() error{

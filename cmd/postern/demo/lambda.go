@@ -19,7 +19,7 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// handlers are the functions of the story, once for each language.
+// handlers contains the source code of the demo's Lambda functions, in each supported language.
 //
 //go:embed handlers
 var handlers embed.FS
@@ -104,8 +104,7 @@ func (f *functions) close() {
 	_ = os.RemoveAll(f.dir)
 }
 
-// playLambda tells the story of a private API whose method is a function, with another
-// function that decides who may call it.
+// playLambda demonstrates a private API with a Lambda integration and a Lambda authorizer.
 func (s *story) playLambda(f *functions) error {
 	for _, act := range []func() error{
 		func() error { return s.runFunctions(f) },

@@ -11,7 +11,7 @@ import (
 	"github.com/aws/smithy-go"
 )
 
-// play tells the story in the order of AWS's page on private APIs (test/seed/README.md): network,
+// play runs the demo's steps in the order of AWS's page on private APIs (test/seed/README.md): network,
 // endpoint, API, policy, deployment, association, disassociation.
 func (s *story) play() error {
 	for _, act := range []func() error{

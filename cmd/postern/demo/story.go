@@ -146,7 +146,7 @@ func (s *story) check(what, want, got string) {
 	s.say("   %s %s: %s", mark, what, got)
 }
 
-// awaitEdges waits until every edge shows the last write.
+// awaitEdges waits until every edge has applied the last write.
 func (s *story) awaitEdges() error {
 	stream, err := s.admin.Wait(s.ctx, &adminv1.WaitRequest{Kinds: []string{"edges"}, TimeoutMs: 20_000})
 	if err != nil {

@@ -12,13 +12,13 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 )
 
-// watchPatience bounds the wait for a name. It is longer than the slowest
-// change of the profile and the longest negative TTL together, at the demo's
-// speed.
+// watchPatience is how long the demo waits for a DNS name to propagate. At the demo's clock speed, it
+// exceeds the DNS profile's slowest change plus the longest negative TTL.
 const watchPatience = 3 * time.Minute
 
-// watch shows live how a name appears or, if present is false, disappears. It draws a bar for each
-// authority and for the public resolver, until all agree.
+// watch displays the propagation of a DNS name's creation or, if present is false, of its removal. It draws
+// a progress bar for each authoritative name server and for the public resolver, until all of them show the
+// change.
 func (s *story) watch(what, subject, name string, present bool) error {
 	ctx, cancel := context.WithTimeout(s.ctx, watchPatience)
 	defer cancel()

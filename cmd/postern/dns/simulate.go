@@ -92,7 +92,7 @@ type setting struct {
 	cfg  simulate.Config
 }
 
-// played is the result of a setting.
+// played is the result of simulating one configuration.
 type played struct {
 	name string
 	*simulate.Result
@@ -140,13 +140,13 @@ func (c *simulateCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return nil
 	}
 	a.print(g)
-	// Standard output is the same in every run, so this goes to standard error.
+	// Print the timing to standard error, so that standard output is identical in every run.
 	cli.Fprintf(g.Stderr, "%s events in %v: %s/s\n",
 		cli.Thousands(float64(events)), took.Round(time.Millisecond), cli.Thousands(float64(events)/took.Seconds()))
 	return nil
 }
 
-// maxSettings bounds a comparison to what one chart can show.
+// maxSettings is the maximum number of configurations in a sweep. More would not fit into one chart.
 const maxSettings = 8
 
 // settings returns the settings to simulate. Errors name the flag.

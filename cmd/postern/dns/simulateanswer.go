@@ -69,7 +69,7 @@ func distributions(r *simulate.Result, operation string) []distribution {
 	}
 }
 
-// wrongAnswer is the answer that clients receive while they do not see the change.
+// wrongAnswer returns the outdated DNS answer that clients receive until they see the change.
 func wrongAnswer(operation string) string {
 	if operation == string(simulate.Disassociate) {
 		return "old address"
@@ -129,7 +129,8 @@ func share(n, of uint64) float64 {
 	return float64(n) / float64(of)
 }
 
-// percent formats a share. It returns 0% only for none, and 100% only for all.
+// percent formats n/of as a percentage. It never rounds to 0% or 100%: those mean exactly none and exactly
+// all.
 func percent(n, of uint64) string {
 	switch {
 	case n == 0 || of == 0:
@@ -140,7 +141,7 @@ func percent(n, of uint64) string {
 	return strconv.FormatFloat(min(max(100*share(n, of), 0.1), 99.9), 'f', 1, 64) + "%"
 }
 
-// lasting formats a time for people.
+// lasting formats a duration that is given in milliseconds. It returns "never" for nil.
 func lasting(ms *float64) string {
 	if ms == nil {
 		return "never"
@@ -207,8 +208,8 @@ func (a *simulateJSON) print(g *cli.Globals) {
 		cli.Thousands(float64(s.Queries)), cli.Thousands(float64(s.ResolverQueries)), cli.Thousands(float64(s.AuthorityQueries)))
 }
 
-// printComparison prints a line for each setting, with the times at which clients see
-// the change for good.
+// printComparison prints a line for each simulated configuration, with the times from which clients
+// consistently see the change.
 func (a *simulateJSON) printComparison(g *cli.Globals) {
 	wrong := wrongAnswer(a.Operation)
 	rows := [][]string{
@@ -234,9 +235,9 @@ func (s *simulatedJSON) time(of string) *timeJSON {
 	panic("no times of " + of)
 }
 
-// simulationCSV returns the distributions as CSV. For each setting, a row holds the
-// share of events up to a time. The times are thousandths of the duration; rows that
-// repeat a share are left out.
+// simulationCSV returns the cumulative distributions as CSV. Each row holds, for one configuration, the
+// fraction of events that have happened by a given time. Time advances in steps of one thousandth of the
+// simulated duration, and rows in which the fraction has not changed are omitted.
 func simulationCSV(cfg *simulate.Config, all []played) string {
 	const steps = 1000
 	times := make([]time.Duration, steps+1)

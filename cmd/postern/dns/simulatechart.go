@@ -32,9 +32,9 @@ type curve struct {
 	note  *timeJSON
 }
 
-// simulationChart draws the share of places that see the change for good over time:
-// name servers, resolvers and clients for one setting, only the clients for
-// several.
+// simulationChart plots, over time, the fraction of participants that consistently see the change. For a
+// single configuration it draws name servers, resolvers and clients. For several configurations it draws
+// only the clients.
 func simulationChart(c *simulateCmd, a *simulateJSON, all []played) string {
 	var curves []curve
 	if len(all) == 1 {

@@ -26,7 +26,7 @@ type stepJSON struct {
 	UntilWall string `json:"until_wall_time,omitempty"`
 }
 
-// maxBars bounds the rows of bars to what fits on a usual terminal.
+// maxBars is the maximum number of progress bars, chosen so that they fit on a typical terminal.
 const maxBars = 32
 
 // watch shows the progress of all places until all are done.
@@ -125,7 +125,8 @@ func barRows(all []progress.Step, unreached map[string]string) []string {
 	return rows
 }
 
-// bar fills from the commit of the change to the instant at which the state ends.
+// bar returns the progress bar of a step. The bar is empty when the change is committed, and full when the
+// step's current state ends.
 func bar(s progress.Step, width int) string { return cli.Bar(int(s.Share()*100), 100, width) }
 
 func listedPairs(m map[string]string) string {

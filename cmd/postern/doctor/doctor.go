@@ -41,7 +41,7 @@ type finding struct {
 func good(check, found string) finding         { return finding{check, true, found, ""} }
 func problem(check, found, fix string) finding { return finding{check, false, found, fix} }
 
-// Run looks for troubles, and prints what it finds.
+// Run runs all checks and prints their results.
 func (c *Command) Run(ctx context.Context, g *cli.Globals) error {
 	all := append(c.cluster(ctx), openFiles(), awsCLI(ctx))
 	all = append(all, folder(c.Data)...)

@@ -170,7 +170,7 @@ func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
 	return held.during(ctx, func(ctx context.Context) error { <-ctx.Done(); return nil })
 }
 
-// lasting is a fault that is held for the duration of a function.
+// lasting is an injected fault that can be kept active while a function runs.
 type lasting interface {
 	// during keeps the fault active while do runs, and then ends it.
 	during(ctx context.Context, do func(context.Context) error) error

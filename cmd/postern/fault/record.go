@@ -51,7 +51,7 @@ func (r record) during(ctx context.Context, do func(context.Context) error) erro
 	return err
 }
 
-// recorded is a fault in a list.
+// recorded is the output form of a fault that is stored in the control plane.
 type recorded struct {
 	ID    string `json:"id"`
 	Fault string `json:"fault"`

@@ -250,9 +250,9 @@ func (c *serveCmd) register(ctx context.Context, g *cli.Globals, here place) err
 	}
 }
 
-// tell registers the function, and returns the URL at which the cluster invokes it. After the first
-// registration, it does not overwrite another command's entry. Otherwise two commands would keep taking the
-// function from each other.
+// tell registers the function's URL with the cluster, and returns the URL that the cluster now has. If
+// known is true, this command has registered before, and tell leaves another command's entry in place.
+// Otherwise two commands would keep overwriting each other's entries.
 func (c *serveCmd) tell(ctx context.Context, url string, known bool) (at string, err error) {
 	urls, err := functions.All(ctx, &c.Client)
 	if at = urls[c.Name]; err != nil || at == url || known && at != "" {

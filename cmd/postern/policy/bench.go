@@ -53,7 +53,7 @@ type benchJSON struct {
 	Requests   int            `json:"requests"`
 	Decisions  map[string]int `json:"decisions"`
 	Bound      bool           `json:"bound"`
-	// Constant is true if the bound values alone determine the decision.
+	// Constant is true if the values given with --bind determine the decision, whatever the request.
 	Constant bool       `json:"constant"`
 	ClockNS  float64    `json:"clock_ns"`
 	Runs     []benchRun `json:"runs"`
@@ -181,7 +181,8 @@ func (c *benchCmd) decisions(program, bound *policy.Program, queries []*policy.Q
 	return count, nil
 }
 
-// parseBind parses the values to bind; nil if there are none.
+// parseBind parses the values of --bind, which fix parts of the request in advance. It returns nil if there
+// are none.
 func parseBind(list []string) (*policy.Known, error) {
 	if len(list) == 0 {
 		return nil, nil
@@ -272,7 +273,7 @@ func warnBusy(g *cli.Globals, runs []benchRun) {
 	}
 }
 
-// short formats a small number with its significant digits.
+// short formats a number with two decimals below 10, one decimal below 100, and none otherwise.
 func short(v float64) string {
 	switch {
 	case v == 0:

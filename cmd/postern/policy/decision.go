@@ -53,8 +53,8 @@ type evidenceJSON struct {
 	Unexplained string          `json:"unexplained,omitempty"`
 }
 
-// explainDecision finds a refusal at the edge that made it, and prints what that
-// edge has recorded.
+// explainDecision looks up a denied request by its decision ID, and prints what the edge that denied it has
+// recorded.
 func explainDecision(ctx context.Context, g *cli.Globals, api cli.Client, id string) error {
 	answer, err := cli.Call(ctx, &api, adminv1.AdminClient.ExplainDecision, &adminv1.ExplainDecisionRequest{Id: strings.TrimSpace(id)})
 	if err != nil {

@@ -15,7 +15,8 @@ type kindFlag struct {
 	Kind string `enum:"auto,resource,private,endpoint,identity" default:"auto" help:"What the policy is attached to: an EDGE or REGIONAL API (resource), a PRIVATE API (private), a VPC endpoint (endpoint), or users and roles (identity). By default identity if its statements have no Principal, private if a condition is about a VPC or endpoint, otherwise resource."`
 }
 
-// of returns the kind of a document.
+// of returns the policy kind that the flag selects or, by default, the kind inferred from the document's
+// principals and conditions.
 func (f kindFlag) of(doc *policy.Document) policy.Kind {
 	if f.Kind != "auto" && f.Kind != "" {
 		return kinds[f.Kind]
@@ -34,7 +35,8 @@ func (f kindFlag) of(doc *policy.Document) policy.Kind {
 	return kind
 }
 
-// ofEndpoint reports whether only calls through a VPC endpoint have the key of a condition.
+// ofEndpoint reports whether a condition tests a key that only requests through a VPC endpoint have, such
+// as aws:SourceVpce.
 func ofEndpoint(c policy.ConditionView) bool {
 	switch c.Key {
 	case "aws:sourcevpc", "aws:sourcevpce", "aws:sourcevpcarn", "aws:vpcsourceip":
@@ -43,7 +45,7 @@ func ofEndpoint(c policy.ConditionView) bool {
 	return false
 }
 
-// policyFlag names the file of a policy, with or without the flag.
+// policyFlag accepts the name of a policy file, either as a positional argument or as --policy.
 type policyFlag struct {
 	File   string `arg:"" optional:"" help:"File with the policy; - is standard input."`
 	Policy string `help:"The same as the argument." placeholder:"FILE"`

@@ -67,8 +67,8 @@ func (b *bench) run(
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(processors))
 	workers := make([]benchWorker, processors)
 	for i := range workers {
-		// Lay out the requests in memory in evaluation order. An edge has just read the request that it
-		// evaluates, so it does not wait for memory either.
+		// Store the requests in memory in the order of their evaluation, to avoid cache misses. That is
+		// realistic, because an edge evaluates a request that it has just read.
 		order := rand.New(rand.NewPCG(uint64(i), 1)).Perm(len(b.queries))
 		for _, at := range order {
 			r, err := b.queries[at].Request()
@@ -127,8 +127,8 @@ func lostShare(used, wall time.Duration) float64 {
 	return math.Round(100 * (1 - used.Seconds()/wall.Seconds()))
 }
 
-// perDecision rounds to thousandths. This drops the few allocations of the
-// runtime itself, whose number does not depend on the number of decisions.
+// perDecision returns total divided by the number of decisions, rounded to three decimals. Rounding hides
+// the runtime's own few allocations, which do not depend on the number of decisions.
 func perDecision(total uint64, decisions float64) float64 {
 	return math.Round(float64(total)/decisions*1000) / 1000
 }
@@ -197,7 +197,7 @@ func (b *bench) decide(w *benchWorker, at, batch int) int {
 	return at
 }
 
-// histogram counts nanoseconds in steps of about two per cent.
+// histogram counts durations, in nanoseconds, in buckets that are each about 2% wide.
 type histogram struct {
 	counts [stepsPerDoubling * doublings]uint64
 	total  uint64
@@ -226,7 +226,7 @@ func (h *histogram) add(other *histogram) {
 	h.total += other.total
 }
 
-// at is the middle of step i in nanoseconds.
+// at returns the midpoint of bucket i, in nanoseconds.
 func (h *histogram) at(i int) float64 {
 	return math.Exp2((float64(i)+0.5)/stepsPerDoubling + leastDoubling)
 }

@@ -124,7 +124,8 @@ func compact(text []byte) (out []byte, n int) {
 	}
 }
 
-// once returns an error if standard input would be read twice.
+// once returns an error if more than one of the file names is "-", because standard input can be read only
+// once.
 func once(names ...string) error {
 	stdin := 0
 	for _, n := range names {
@@ -138,9 +139,9 @@ func once(names ...string) error {
 	return nil
 }
 
-// parsePolicy parses a policy, which may be quoted or escaped as in the
-// responses of API Gateway. Positions then refer to the inner text. If the text
-// cannot be unquoted, the error is that of the text as it is.
+// parsePolicy parses a policy, which may be quoted or escaped as in API Gateway's responses. In that case,
+// error positions refer to the unescaped text. If the text cannot be unescaped, parsePolicy returns the
+// error from parsing the original text.
 func parsePolicy(text []byte, parse func([]byte) (*policy.Document, error)) (*policy.Document, error) {
 	doc, err := parse(text)
 	if err == nil {

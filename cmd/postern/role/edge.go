@@ -51,8 +51,8 @@ Examples:
   postern edge --id edge1 --data ./lab --servers 127.0.0.1:4781 --api-log - | jq -r .message`
 }
 
-// maxDenials bounds the refusals that an edge keeps. Each takes a few
-// kilobytes.
+// maxDenials is the largest number of denied requests that an edge can be configured to keep. Each takes a
+// few kilobytes.
 const maxDenials = 1 << 20
 
 // Validate is called by kong.
@@ -60,7 +60,7 @@ func (c *Edge) Validate() error {
 	if err := checkNodes("--servers", c.Servers); err != nil {
 		return err
 	}
-	// An empty address would be any port on all interfaces.
+	// Reject an empty address, which would listen on a random port on all interfaces.
 	if c.Public != "" && slices.Contains(strings.Split(c.Public, ","), "") {
 		return fmt.Errorf("--listen-public %q: must be HOST:PORT, or several with a comma between them", c.Public)
 	}
@@ -137,8 +137,8 @@ func (c *Edge) Run(ctx context.Context, g *cli.Globals) error {
 		c.trusting(identity, network, pki.RoleEdge, c.Servers, edge.Ready, edge.Run))
 }
 
-// leave returns the function that removes the edge from barriers; nil without
-// --leave.
+// leave returns a function that unregisters the edge from the cluster, so that `postern wait` no longer
+// waits for it. It returns nil unless --leave is set.
 func (c *Edge) leave(peers *rpc.Peers) func(ctx context.Context, place string) error {
 	if !c.Leave {
 		return nil

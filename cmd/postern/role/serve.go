@@ -62,9 +62,9 @@ func newRegistry() *prometheus.Registry {
 	return registry
 }
 
-// serve runs a role until ctx ends, with its admin listener and the reloading of its
-// certificate. Its first log line has the address of the admin listener and those in
-// addresses, which alternates names and values.
+// serve runs a role until ctx is done. It also serves the admin listener and reloads the role's
+// certificate. The first log line contains the admin listener's address and the entries of addresses, which
+// alternates names and values.
 func (f *flags) serve(
 	ctx context.Context, g *cli.Globals, identity *pki.Identity, registry *prometheus.Registry, faults *fault.Set,
 	ready func() error, run func(context.Context) error, addresses ...any,

@@ -63,8 +63,8 @@ Examples:
     --peers n1=127.0.0.1:4781,n2=127.0.0.1:4881,n3=127.0.0.1:4981`
 }
 
-// voters returns the first voters. Without --peers and --join, this node is the
-// only one.
+// voters returns the initial voting members of the Raft cluster. Without --peers and --join, this node is
+// the only voter.
 func (c *Server) voters(address string) ([]cluster.Server, error) {
 	out, err := cluster.ParseServers(c.Peers)
 	if err != nil {
@@ -182,8 +182,8 @@ func (c *Server) Run(ctx context.Context, g *cli.Globals) error {
 	settings.Addresses = c.Addresses
 	registry := newRegistry()
 	faults, network := c.faults()
-	// Only the API listener needs faults. Every gRPC client is a cluster member, which applies the faults
-	// of its own link.
+	// Wrap only the API listener for fault injection. Every gRPC client is a cluster member, which applies
+	// network faults on its own side of the connection.
 	apiListener = fault.Listener(apiListener, faults)
 	cfg := controlplane.Config{
 		ID: c.ID, Dir: dir, CA: ca, Identity: identity, GRPC: grpcListener, API: apiListener, APITLS: c.APITLS, Advertise: c.Advertise,

@@ -107,7 +107,7 @@ func (p properties) isPrivate() bool {
 	return strings.Contains(fmt.Sprint(p.in("EndpointConfiguration", "Types"), p.in("Parameters", "endpointConfigurationTypes")), "PRIVATE")
 }
 
-// written returns the policy among the properties, "" if there is none.
+// written returns the policy document in a resource's properties, or "" if there is none.
 func (p properties) written() string {
 	for _, v := range []any{p["Policy"], p["PolicyDocument"], p.in("Body", "x-amazon-apigateway-policy")} {
 		if text, _ := v.(string); text != "" {

@@ -207,7 +207,7 @@ var verbs = map[string]string{
 	"leave":   "leaves the stack, but stays",
 }
 
-// write prints the difference in words.
+// write prints the difference as text.
 func (d difference) write(w io.Writer) {
 	if d.Other {
 		cli.Fprintf(w, "No resource of the stack %s would change, but its outputs, metadata or deletion policies would, or nested stacks may.\n", d.Stack)
@@ -234,7 +234,7 @@ func (d difference) write(w io.Writer) {
 	}
 }
 
-// values shows how a property changes, unless it is long.
+// values formats a property's change as ": old -> new". It returns "" if either value is too long.
 func (p property) values() string {
 	const longest = 60
 	show := func(value *string) string {

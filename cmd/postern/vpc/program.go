@@ -35,7 +35,7 @@ func (p *program) start(connections intercept.Config) (err error) {
 	return err
 }
 
-// startWithProxy starts the program with variables for a proxy.
+// startWithProxy starts the program with environment variables that point it to the proxy at address.
 func (p *program) startWithProxy(address string) error {
 	p.run.Env = p.trust.Environment(os.Environ(), address)
 	return p.run.Start()
@@ -85,7 +85,7 @@ func startFailure(err error) cli.ExitCode {
 	return cli.ExitCouldNot
 }
 
-// PassWord is the command of the process that passCalls starts.
+// PassWord is the name of the hidden command that the helper process of passCalls runs.
 const PassWord = "__pass"
 
 // passCalls starts a helper process that lets the program's remaining children, such as a build daemon,

@@ -125,11 +125,12 @@ func (o *operationRun) deployResource(id string) (ok bool) {
 	}
 	if left {
 		if err := o.remove(r, r.GetState()); err != nil {
-			// The leftover is no longer part of the stack, so a refusal does not fail the operation.
+			// The leftover resource is no longer part of the stack, so a failure to delete it does not fail
+			// the operation.
 			o.handleRefusal(err)
 		}
-		// Forget the leftover now. Otherwise a new leader would delete it again by name, and hit the new
-		// resource.
+		// Delete the leftover's record now. Otherwise a new leader would repeat the deletion by name, and
+		// delete the new resource.
 		o.forget(r)
 	}
 	if err := o.create(made, step, now); err != nil {
@@ -245,8 +246,8 @@ func (o *operationRun) updateResource(made, r *statev1.StackResource, step *reso
 	return true
 }
 
-// evaluated evaluates the declaration of a resource. It returns a new record, the properties, and the paths
-// of the properties that the resource type does not have.
+// evaluated evaluates the declaration of a resource. It returns a new record for the resource, its
+// properties and, in strange, the paths of any properties that its type does not define.
 func evaluated(s *template.Scope, id string) (made *statev1.StackResource, properties values, strange []string, err error) {
 	d := s.Template.Resources[id]
 	v, err := s.Evaluate(map[string]any{"deletion": d.DeletionPolicy, "replacement": d.UpdateReplacePolicy, "properties": d.Properties})
@@ -296,8 +297,8 @@ func withTags(s *template.Scope, id string, properties values, tags []*cfnv1.Tag
 	return resource.Tagged(s.Template.Resources[id].Type, properties, all)
 }
 
-// step returns a Step for the calls that a resource needs. unwanted is nil for a step that cannot be
-// cancelled.
+// step returns a Step that makes the service calls for a resource. unwanted reports whether the operation
+// was canceled, and is nil for a step that cannot be canceled.
 func (o *operationRun) step(r *statev1.StackResource, unwanted func() bool) *resource.Step {
 	stack, operation := o.stack.GetStack(), o.stack.GetOperation()
 	id := o.id

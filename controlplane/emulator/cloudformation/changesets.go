@@ -91,7 +91,7 @@ func (s *Server) changes(
 			if v, err := s.lookUp(envelope.ForCaller(ctx))(function, argument); err == nil {
 				return v, nil
 			}
-			// The deployment reports the error.
+			// Ignore the error here. It is reported when the change set is executed.
 			return tree.Unknown{}, nil
 		})
 		before.Outside = scope.Outside
@@ -112,7 +112,7 @@ func besides(s *template.Scope) any {
 		d := s.Template.Resources[id]
 		all = append(all, d.DeletionPolicy, d.UpdateReplacePolicy, d.Metadata)
 	}
-	// The deployment reports any error.
+	// Ignore errors here. They are reported when the template is deployed.
 	v, _ := s.Evaluate(all)
 	return v
 }

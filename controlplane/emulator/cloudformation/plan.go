@@ -55,7 +55,7 @@ func plan(s, before *template.Scope, existing map[string]*statev1.StackResource,
 		if err != nil {
 			return nil, err
 		}
-		// The deployment reports any error.
+		// Ignore errors here. They are reported when the template is deployed.
 		now, _, _ := resource.SchemaOf(d.Type).Typed(tree.Map(properties))
 		r := existing[id]
 		if r == nil {

@@ -86,9 +86,9 @@ func (a actor) assign(stack *statev1.Stack, operation *statev1.StackOperation) {
 	operation.Caller = a.caller
 }
 
-// bookkeeping returns the context in which an operation writes the records of its stack. It names the
-// actor for the audit log, but has no access key: an operation whose role or key is deleted must still
-// record that its steps fail.
+// bookkeeping returns the context in which an operation writes the records of its stack. The context names
+// the actor for the audit log, but has no access key, because the operation must be able to record its
+// failure even if its role or key has been deleted.
 func bookkeeping(ctx context.Context, operation *statev1.StackOperation) context.Context {
 	caller := maps.Clone(operation.GetCaller())
 	delete(caller, envelope.AccessKey)

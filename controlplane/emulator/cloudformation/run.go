@@ -241,8 +241,9 @@ func (o *operationRun) setStatus(next status.Status, reason string) {
 	}
 }
 
-// finish gives the stack its final status and ends the operation. It deletes the operation's letterboxes and, unless
-// the stack has failed or paused, the undo log.
+// finish gives the stack its final status and ends the operation. It deletes the objects that received the
+// responses of custom resources and wait conditions (see s3.Letterboxes). Unless the stack has failed or
+// paused, it also deletes the undo log.
 func (o *operationRun) finish(final status.Status, reason string) {
 	e := o.transition(final, reason)
 	if e == nil {
@@ -293,8 +294,8 @@ func illegalTransition(from, to status.Status) error {
 	return apierr.New(apierr.KindInternal, "", "a stack cannot go from %s to %s", from, to)
 }
 
-// saveStack commits the stack's record with an event, and deletes the spent records. If policy is not empty, it
-// replaces the stack policy.
+// saveStack commits the stack's record with an event, and deletes the records in spent, which are no longer
+// needed. If policy is not empty, it replaces the stack policy.
 func (o *operationRun) saveStack(e *cfnv1.StackEvent, spent []*statev1.Record, policy string) {
 	o.commit([]*cfnv1.StackEvent{e}, func(v *state.View) (*statev1.Txn, error) {
 		stored := v.Get(o.key)

@@ -21,7 +21,8 @@ const skipUnknown = "postern:skip-unknown"
 // maxNested limits the total number of resources in a stack and its nested stacks.
 const maxNested = 2500
 
-// survey collects the resources and properties that a stack and its nested stacks cannot have.
+// survey collects the unsupported or invalid resource types and properties in a stack and its nested
+// stacks.
 type survey struct {
 	server *Server
 	ctx    context.Context
@@ -84,7 +85,8 @@ func (s *Server) skipsUnknown(tags []*cfnv1.Tag) bool {
 		slices.ContainsFunc(tags, func(t *cfnv1.Tag) bool { return t.GetKey() == skipUnknown && t.GetValue() == "true" })
 }
 
-// add surveys the resources of a template. It leaves other errors to the deployment.
+// add checks the resource types and properties of a template and records the unsupported ones. It ignores
+// other errors, which are reported when the template is deployed.
 func (x *survey) add(scope *template.Scope, prefix string) {
 	x.weight += template.Weight(scope.Template.Body)
 	x.err = cmp.Or(x.err, scope.CheckEvaluatedSize())

@@ -107,7 +107,8 @@ func (s *server) DeleteRepository(ctx context.Context, req *ecrv1.DeleteReposito
 	}))
 }
 
-// change updates a repository by calling how, and returns the result of how as the response.
+// change applies the function how to a repository, commits the change, and returns the function's result as
+// the response.
 func change[A proto.Message](
 	ctx context.Context, s *server, req proto.Message, name string, how func(*ecrv1.Repository) (A, error),
 ) (A, error) {

@@ -90,7 +90,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	var payload []byte
 	failed := false
-	if signed { // The caller's policies decide.
+	// For a signed request, the caller's policies decide about access.
+	if signed {
 		answer, refused := h.lambda.Invoke(envelope.ForFunctionURL(r.Context()), &lambdav1.InvokeRequest{
 			FunctionName: s.GetUrl().FunctionArn,
 			Payload:      event,

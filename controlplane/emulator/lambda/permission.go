@@ -89,7 +89,8 @@ func conditions(req *lambdav1.AddPermissionRequest) map[string]map[string]string
 	return all
 }
 
-// permitted returns the record of the function whose policy a request refers to, and the qualifier.
+// permitted returns the record and the qualifier of the function that a permission request names. It
+// returns an error if the request expects a different revision.
 func permitted(v *state.View, c service.Caller, function, qualifier string, revision *string) (*statev1.Record, string, error) {
 	r, _, err := findVersion(v, c, function, qualifier)
 	if err != nil {

@@ -51,7 +51,8 @@ func save(w io.Writer, v *state.View, at time.Time, open func(digest) (*os.File,
 		for _, d := range content {
 			file, err := open(d)
 			if err != nil {
-				continue // The rest is still worth saving, and every reader reports the gap.
+				// Skip this file and save the rest. Loading the backup reports the missing content.
+				continue
 			}
 			if err := errors.Join(writeFile(w, d, file), file.Close()); err != nil {
 				return fmt.Errorf("save content %s: %w", d, err)
@@ -150,7 +151,8 @@ func (b *Backup) Complete(into string, dirs []string) error {
 		}
 		file, err := openIn(dirs, d)
 		if err != nil {
-			continue // Missing reports it.
+			// Skip this file. Backup.Missing reports it.
+			continue
 		}
 		if err := errors.Join(readFile(file, d, into), file.Close()); err != nil {
 			return fmt.Errorf("copy content %s: %w", d, err)

@@ -22,9 +22,11 @@ type folder struct {
 	// full returns an error if the disk must not take any more content.
 	full func() error
 
-	// mu keeps the sweep from deleting a file at the moment when another goroutine starts to rely on it.
+	// mu prevents garbage collection (sweep) from deleting a file just when another goroutine starts to use
+	// it.
 	mu sync.Mutex
-	// verified maps a digest to the stamp that its file had when it was last found intact.
+	// verified maps a digest to the size and modification time that its file had when it last passed
+	// verification.
 	verified sync.Map
 }
 
@@ -36,7 +38,7 @@ func stampOf(info fs.FileInfo) stamp { return stamp{info.Size(), info.ModTime().
 
 var errDamaged = errors.New("the content does not match its SHA-256")
 
-// saved is content that was stored.
+// saved describes a content file that save has stored.
 type saved struct {
 	*s3v1.Content
 	md5 []byte
@@ -87,7 +89,7 @@ func (f *folder) save(from io.Reader, want *digest) (_ *saved, err error) {
 	return s, nil
 }
 
-// create creates the directory, so that it survives a power failure.
+// create creates the directory durably, so that it survives a power failure.
 func (f *folder) create() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -143,8 +145,8 @@ func (f *folder) check(d digest) error {
 	return file.Close()
 }
 
-// grace is how old a file must be before the sweep deletes it. A file's record is written after the file,
-// and an upload that has stalled for this long has failed.
+// grace is the minimum age of a file that sweep may delete. It protects uploads in progress, whose record
+// is written after the file. An upload that has stalled for this long has failed.
 const grace = time.Hour
 
 // sweep deletes the files that no record needs.

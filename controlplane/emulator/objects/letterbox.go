@@ -17,9 +17,9 @@ import (
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
 
-// ServeLetterbox receives the responses of custom resources and the signals of wait conditions. The senders
-// have no credentials. Instead, their URL contains the secret of a letterbox, which exists until the
-// stack's operation ends.
+// ServeLetterbox receives the responses of CloudFormation custom resources and the signals of wait
+// conditions. The senders have no credentials. Instead, their URL contains a secret that is valid until the
+// stack's operation ends (see s3.Letterboxes).
 func (o *Objects) ServeLetterbox(w http.ResponseWriter, r *http.Request) {
 	at := strings.LastIndexByte(r.URL.Path, '/')
 	key, secret := strings.TrimPrefix(r.URL.Path[:at], s3.LetterboxPath), r.URL.Path[at+1:]
@@ -34,11 +34,12 @@ func (o *Objects) ServeLetterbox(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "Access Denied", http.StatusForbidden)
 		return
 	}
-	// One byte beyond the limit is enough for the stack to report that the answer is too long.
+	// Read one byte more than the limit, so that the stack can report that the response is too long.
 	text, err := io.ReadAll(io.LimitReader(r.Body, s3.MaxLetter+1))
 	letter := &s3v1.Object{Headers: map[string]string{s3.Letter: base64.StdEncoding.EncodeToString(text)}}
 	if strings.HasSuffix(key, s3.Signals) {
-		// A repeated signal gets the same key. The secret keeps the key from revealing the signal.
+		// Derive the key from the signal, so that a repeated signal gets the same key. Hashing it with the
+		// secret prevents the key from revealing the signal.
 		key += fmt.Sprintf("/%x", sha256.Sum256(append([]byte(secret), text...)))
 	}
 	if err == nil {

@@ -63,7 +63,7 @@ func (o *Objects) PrepareAddition(ctx context.Context, id string) error {
 	if err := c.count(ctx, voters); err != nil {
 		return err
 	}
-	// An addition can't harm content that no reachable node has.
+	// Ignore content that no reachable node has, because adding a node cannot make it less available.
 	if short := c.short(func(d digest) bool { return c.copies[d] > 0 }); short != "" {
 		return apierr.BadRequest("node %s can't be added yet: %s. Start or remove the nodes that do not work", id, short)
 	}
@@ -86,11 +86,12 @@ func (o *Objects) PrepareRemoval(ctx context.Context, id string) error {
 	if err := c.count(ctx, voters); err != nil {
 		return err
 	}
-	// Content that is lost already must not block removals forever. It is lost if the leaving node lacks it, too.
+	// Content that is already lost must not block removals forever. Content counts as lost if neither the
+	// remaining nodes nor the leaving node have it.
 	nowhere := slices.DeleteFunc(slices.Clone(c.content), func(d digest) bool { return c.copies[d] > 0 })
 	lost := digests{}
 	if len(nowhere) > 0 && c.reachable[id] {
-		// If the node fails now, it may still have the content.
+		// If this request fails, the node may still have the content, so do not count the content as lost.
 		if missing, err := c.hold(ctx, members[at], nowhere); err == nil {
 			lost = missing
 		}
@@ -165,7 +166,8 @@ func (c *census) count(ctx context.Context, voters []Member) error {
 		asked.Go(func() {
 			missing, err := c.hold(asking, m, c.content)
 			if err != nil {
-				return // The node's copies do not count.
+				// The request failed, so do not count this node's copies.
+				return
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -186,7 +188,8 @@ func (c *census) count(ctx context.Context, voters []Member) error {
 	return nil
 }
 
-// hold has one node fetch the content that it lacks, and returns the content that it could not get.
+// hold asks one node to fetch the content that it lacks, and returns the content that the node could not
+// get.
 func (c *census) hold(ctx context.Context, m Member, content []digest) (missing digests, err error) {
 	missing = digests{}
 	for batch := range slices.Chunk(content, holdBatch) {
@@ -198,7 +201,8 @@ func (c *census) hold(ctx context.Context, m Member, content []digest) (missing 
 		switch status.Code(err) {
 		case codes.OK:
 			missing.add(response.GetMissing()...)
-		case codes.Unimplemented: // A node of an older version does not fetch, but accepts content.
+		case codes.Unimplemented:
+			// Nodes of older versions cannot fetch content on request, but accept content that is sent to them.
 			for _, d := range batch {
 				missing[d] = c.fetch(ctx, d) != nil || c.copyTo(ctx, m, d) != nil
 			}
@@ -209,8 +213,8 @@ func (c *census) hold(ctx context.Context, m Member, content []digest) (missing 
 	return missing, ctx.Err()
 }
 
-// short describes the content for which matters is true and which has too few copies. It returns "" if
-// there is none.
+// short returns a description of the content that has too few copies, or "" if there is none. It considers
+// only content for which the function matters returns true.
 func (c *census) short(matters func(digest) bool) string {
 	isShort := func(d digest) bool { return c.copies[d] < c.need && matters(d) }
 	if !slices.ContainsFunc(c.content, isShort) {

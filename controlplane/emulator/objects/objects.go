@@ -65,7 +65,8 @@ type Objects struct {
 	missing sync.Map
 	// audits carries requests for a pass over all content. Each channel is closed after the pass.
 	audits chan chan struct{}
-	// swept is the content that records referred to at the previous sweep.
+	// swept is the set of content files that were still referenced at the previous garbage collection (see
+	// sweep).
 	swept digests
 }
 
@@ -151,7 +152,8 @@ func (o *Objects) Kept(ctx context.Context, sum []byte) ([]byte, error) {
 	return readAll(file, info.Size())
 }
 
-// readAll is io.ReadAll for a known size, which spares it the copies of a growing buffer.
+// readAll is like io.ReadAll for content of a known size. It allocates the buffer once instead of growing
+// it.
 func readAll(from io.ReaderAt, size int64) ([]byte, error) {
 	content := make([]byte, size)
 	if _, err := io.ReadFull(io.NewSectionReader(from, 0, size), content); err != nil {

@@ -199,7 +199,8 @@ func (o *Objects) openContent(ctx context.Context, d digest) (*os.File, error) {
 	return o.folder.open(d)
 }
 
-// open opens the files of an object that contain its bytes from start up to end. Other bytes can't be read.
+// open opens the content files that hold an object's bytes from start up to end. Bytes outside that range
+// cannot be read from the result.
 func (o *Objects) open(ctx context.Context, object *s3v1.Object, start, end int64) (pieces, error) {
 	var all pieces
 	next := int64(0)

@@ -17,8 +17,8 @@ const (
 	auditEvery = 30 * time.Second
 	// auditRetry replaces auditEvery while the node lacks content.
 	auditRetry = time.Second
-	// auditRest limits the cost of audits. After an audit, a node waits this many times the audit's
-	// duration, up to auditEvery.
+	// auditRest limits how often audits run. After an audit, a node waits auditRest times as long as the
+	// audit took, but at most auditEvery.
 	auditRest = 10
 	// auditPatience is how long Missing waits for an audit.
 	auditPatience = 150 * time.Millisecond

@@ -51,7 +51,8 @@ func (o *Objects) replicate(ctx context.Context, d digest) error {
 	}
 }
 
-// onMajority reports whether this node and the holders are a majority of the voters.
+// onMajority reports whether this node and the nodes in holders, which have stored the content, form a
+// majority of the voters.
 func onMajority(members []Member, holders map[string]bool) bool {
 	voters, copies := 0, 0
 	for _, m := range members {
@@ -119,8 +120,8 @@ func (o *Objects) deliver(ctx context.Context, to Member, d digest) error {
 	return err
 }
 
-// uploadWindow is how long content counts as an upload whose record may still be committed. It is
-// far more than a write waits for a leader.
+// uploadWindow is how long new content is treated as an upload in progress, whose record may still be
+// committed. It is far longer than a write waits for a leader.
 const uploadWindow = 2 * time.Minute
 
 // uploads remembers the content that this node has recently stored for an upload, or at another node's request.

@@ -110,7 +110,8 @@ func bucketIn(host string) string {
 			return strings.Join(labels[:i], ".")
 		}
 	}
-	// The endpoint itself is localhost, or a name such as postern.internal.
+	// own is the number of labels in the endpoint's own host name: one for localhost, and two for a name
+	// such as postern.internal.
 	own := 2
 	if labels[len(labels)-1] == "localhost" {
 		own = 1

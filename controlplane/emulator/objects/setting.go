@@ -20,8 +20,8 @@ type setting struct {
 	action string
 	// kept is true if clients can write the setting.
 	kept bool
-	// initial is the document of a bucket that has not set one. If initial is empty, reading the setting
-	// fails with the error code missing.
+	// initial is the document that is returned if the bucket has not set one. If initial is empty, reading
+	// the setting fails instead, and missing holds the error code.
 	initial, missing string
 }
 
@@ -55,7 +55,8 @@ func settingOf(operation string) (verb string, s setting, found bool) {
 	return "", s, false
 }
 
-// maxDocument is above the size of any document that AWS accepts.
+// maxDocument is the size limit for a request's XML or policy document. It exceeds the size of any document
+// that AWS accepts.
 const maxDocument = 1 << 20
 
 func readDocument(r *http.Request) ([]byte, error) {

@@ -42,7 +42,8 @@ type Membership interface {
 	TransferLeader(ctx context.Context, id string) error
 	// Certificates returns the certificates that each node holds.
 	Certificates(ctx context.Context) ([]*adminv1.HeldCertificates, error)
-	// IsLeader says whether this node leads; Leader names the leader, empty if unknown.
+	// IsLeader reports whether this node is the leader. Leader returns the leader, or an empty value if the
+	// leader is unknown.
 	IsLeader() bool
 	Leader() (id, address string)
 }
@@ -53,9 +54,9 @@ type Places interface {
 	// Places returns the registered places in the View, with what is known about
 	// them.
 	Places(v *state.View) []*adminv1.Place
-	// Wait blocks until every registered place of the kinds shows the index, a
-	// place rejects it, or ctx ends. progress is called at each change, and once
-	// more by the caller with the result.
+	// Wait blocks until all registered places (edges, name servers or resolvers) of the given kinds serve
+	// the version index, one of them rejects it, or ctx is done. progress is called at each change, and
+	// once more by the caller with the result.
 	Wait(ctx context.Context, index uint64, kinds []string, progress func(*adminv1.WaitResponse)) (*adminv1.WaitResponse, error)
 }
 
@@ -67,7 +68,7 @@ type Config struct {
 	Questions  Questions
 	// Peer returns a connection to another node.
 	Peer func(address string) (grpc.ClientConnInterface, error)
-	// AllowReset is set under --auth=none only.
+	// AllowReset permits the Reset operation, which deletes all resources. It is set only with --auth=none.
 	AllowReset bool
 	Servers    Servers
 	// Save writes a backup of a View.
@@ -106,16 +107,15 @@ func (a *server) leaderConn() (grpc.ClientConnInterface, error) {
 	return a.cfg.Peer(address)
 }
 
-// statusPatience is how long the leader may send nothing before a follower responds with its own knowledge.
-// Status must work even when little else does. The limit applies to silence rather than to the whole call,
-// because the status of thousands of places takes longer over a slow link.
+// statusPatience is how long a follower waits for more data from the leader before it returns its own
+// status instead, because Status must work even in an unhealthy cluster. It is an idle timeout rather than
+// a total one, because the status of thousands of places takes longer over a slow link.
 const statusPatience = 2 * time.Second
 
 var errSilentLeader = errors.New("the leader stopped sending")
 
-// Status answers with what the leader knows. Without a leader, it answers with this
-// node's own view of the group and reports every place as "unreachable", because no
-// node knows more.
+// Status returns the cluster's status as the leader sees it. Without a leader, it returns this node's own
+// view of the cluster and reports every place as "unreachable", because only a leader knows their state.
 func (a *server) Status(ctx context.Context, req *adminv1.StatusRequest) (*adminv1.StatusResponse, error) {
 	conn, err := a.leaderConn()
 	if err == nil && conn != nil {
@@ -156,9 +156,8 @@ func (a *server) Status(ctx context.Context, req *adminv1.StatusRequest) (*admin
 // electionPatience limits how long Wait looks for a new leader.
 const electionPatience = 10 * time.Second
 
-// Wait runs on the leader; other nodes forward the stream. It retries while the
-// leadership changes: a barrier that fails because of an election would fail when
-// it is needed most.
+// Wait waits until the edges and DNS servers have applied a version. It runs on the leader, and other nodes
+// forward the stream. It retries during a change of leader, because that is when clients need it most.
 func (a *server) Wait(req *adminv1.WaitRequest, stream grpc.ServerStreamingServer[adminv1.WaitResponse]) error {
 	ctx := stream.Context()
 	// A forwarded stream has no principal. The node that forwarded it withholds the details that its caller
@@ -196,9 +195,9 @@ func (a *server) Wait(req *adminv1.WaitRequest, stream grpc.ServerStreamingServe
 	}
 }
 
-// discreet is the stream of a Wait for an account that does not run the cluster. It
-// withholds the addresses of places, and the reasons why they block, which can name
-// resources of other accounts.
+// discreet wraps the response stream of Wait for callers outside the operator's account. It removes the
+// addresses of places and the reasons why they are behind, because those can name resources of other
+// accounts.
 type discreet struct {
 	grpc.ServerStreamingServer[adminv1.WaitResponse]
 }

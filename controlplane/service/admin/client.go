@@ -28,7 +28,8 @@ const (
 	tagRoutes = "postern:routes"
 )
 
-// onPremNetwork is the network behind Direct Connect.
+// onPremNetwork is the address range of the simulated on-premises network, which reaches VPCs as if through
+// Direct Connect.
 var onPremNetwork = netip.MustParsePrefix("192.168.0.0/16")
 
 // publicHost is the address of public clients and of their resolver. Postern simulates the public internet
@@ -97,8 +98,8 @@ func (a *server) ensureInVPC(ctx context.Context, req *adminv1.EnsureClientReque
 	}), nil
 }
 
-// ensure commits the Txn that build returns. A stale call needs no leader, and so succeeds only if there is
-// nothing to write.
+// ensure commits the Txn that build returns. If the client allows a stale read, ensure does not contact the
+// leader, and succeeds only if there is nothing to write.
 func (a *server) ensure(ctx context.Context, build func(*state.View) (*statev1.Txn, error)) (index uint64, err error) {
 	if !service.Stale(ctx) {
 		return a.commit(ctx, build)
@@ -218,7 +219,7 @@ func (a *server) ensureOnPrem(ctx context.Context, req *adminv1.EnsureClientRequ
 	}), nil
 }
 
-// onPremClaim is the key of the claim on an address of the on-premises network.
+// onPremClaim returns the key of the record that reserves an address in the on-premises network.
 func onPremClaim(address string) state.Key {
 	return state.Key{Type: statev1.Type_TYPE_TOKEN, ID: placeOnPrem + "/" + address}
 }

@@ -27,9 +27,9 @@ const (
 	maxDecisions     = 200
 )
 
-// ExplainDecision looks up a refusal by its ID on all edges, whichever node they are connected to. For an
-// unauthenticated request it also reports whether the access key is inactive, which edges cannot know
-// because they do not receive inactive keys.
+// ExplainDecision looks up a denied request by its decision ID on all edges, whichever node they are
+// connected to. For an unauthenticated request it also reports whether the access key is inactive, which
+// edges cannot know because they do not receive inactive keys.
 func (a *server) ExplainDecision(ctx context.Context, req *adminv1.ExplainDecisionRequest) (*adminv1.ExplainDecisionResponse, error) {
 	id := req.GetId()
 	if !decisionID().MatchString(id) {
@@ -115,7 +115,7 @@ func (a *server) lookedFor(f *Asked) string {
 	return text
 }
 
-// ListDecisions returns the latest refusals of all edges, newest first.
+// ListDecisions returns the latest denied requests of all edges, newest first.
 func (a *server) ListDecisions(ctx context.Context, req *adminv1.ListDecisionsRequest) (*adminv1.ListDecisionsResponse, error) {
 	q := req.GetQuery()
 	if q.GetLimit() > maxDecisions {

@@ -22,14 +22,13 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// maxTraced and maxTracedBytes limit the changes of one answer.
+// maxTraced and maxTracedBytes limit the number and the total size of the DNS changes in one response.
 const (
 	maxTraced      = 1000
 	maxTracedBytes = 2 << 20
 )
 
-// ListDnsChanges returns the state of propagation of DNS changes: the newest ones,
-// oldest first.
+// ListDnsChanges returns the propagation status of the most recent DNS changes, in chronological order.
 func (a *server) ListDnsChanges(ctx context.Context, req *adminv1.ListDnsChangesRequest) (*adminv1.ListDnsChangesResponse, error) {
 	answer, _, err := a.listChanges(ctx, req)
 	return answer, err
@@ -119,9 +118,9 @@ func changeStatus(r *statev1.Record, clock propagation.Clock, now time.Time) *ad
 	return s
 }
 
-// markOvertaken marks the places where an older change is visible instead of one
-// that was reordered. To find them, it builds the zones from all changes to the
-// same names.
+// markOvertaken marks the name servers on which an older change has replaced a newer one, because the
+// changes arrived out of order. To find those servers, it builds the zones from all changes to the same
+// names.
 func markOvertaken(v *state.View, statuses []*adminv1.DnsChangeStatus, reordered []*statev1.DnsChange, now time.Time) {
 	if len(reordered) == 0 {
 		return
@@ -171,7 +170,7 @@ func concerns(change *statev1.DnsChange, subject string) bool {
 	})
 }
 
-// ExplainName asks the DNS servers what their places answer for a name.
+// ExplainName asks the DNS servers how each of their name servers and resolvers answers a query for a name.
 func (a *server) ExplainName(ctx context.Context, req *adminv1.ExplainNameRequest) (*adminv1.ExplainNameResponse, error) {
 	asked, err := a.cfg.Questions.Ask(ctx, syncv1.Domain_DOMAIN_DNS, &syncv1.Query{Question: &syncv1.Query_Name{Name: req.GetQuestion()}})
 	if err != nil {
@@ -242,7 +241,8 @@ func (a *server) FollowDnsChanges(ctx context.Context, req *adminv1.FollowDnsCha
 	for _, r := range asked.Replies {
 		if p := r.GetAnswer().GetProgress(); p != nil && !heard[r.GetCarrier()] {
 			heard[r.GetCarrier()] = true
-			// A server forgets a spent change once no cache holds an older answer.
+			// A DNS server drops a change that is no longer in use (spent) once no cache holds an older
+			// answer.
 			p.Changes = slices.DeleteFunc(p.GetChanges(), func(c *dnsv1.ChangeProgress) bool {
 				return len(c.GetPlaces()) == 0 && spent[c.GetChange()]
 			})

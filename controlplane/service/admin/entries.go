@@ -11,7 +11,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// maxEntries keeps the settings small, because every edge receives all of them.
+// maxEntries is the maximum number of entries in a setting such as the function URLs. It keeps the settings
+// small, because every edge receives all of them.
 const maxEntries = 1000
 
 // setEntries updates the settings that locate functions, the token issuers of user pools, and load

@@ -15,10 +15,11 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// maxDNSFaults limits the faults that an authority checks for each answer.
+// maxDNSFaults is the maximum number of active DNS faults. A name server checks all of them for each
+// answer.
 const maxDNSFaults = 64
 
-// maxFaultDuration is the limit that also applies to advancing the DNS clock.
+// maxFaultDuration is the longest duration of a DNS fault. It equals the limit for advancing the DNS clock.
 const maxFaultDuration = maxAdvance
 
 // SetDnsFault activates a fault. There is at most one fault per kind and target, so setting it again
@@ -124,8 +125,8 @@ func forget(txn *statev1.Txn, r *statev1.Record) {
 
 func faultKey(id string) state.Key { return state.Key{Type: statev1.Type_TYPE_DNS_FAULT, ID: id} }
 
-// canonical returns a name as zones have it: in lower case with a trailing dot, and
-// without the escapes with which Route 53 shows it. "" stays "".
+// canonical converts a DNS name to the form stored in zones: lower case, with a trailing dot, and without
+// Route 53's escape sequences. It returns "" for "".
 func canonical(name string) string {
 	if name == "" {
 		return ""

@@ -17,13 +17,14 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// idlePatience is longer than the interval between two messages from a running place.
+// idlePatience is how long checkIdle waits for a message from a place before it considers the place
+// stopped. It exceeds the interval between two messages from a running place.
 const idlePatience = 3 * time.Second
 
-// RegisterPlaces registers the places of one process. Barriers wait for them from
-// the returned index on. A place is identified by its id and the instance number of
-// its data folder. Another instance with the same id is refused until the first one
-// is removed, because the first one may still be serving.
+// RegisterPlaces registers the places (edges, name servers or resolvers) that one process runs. From the
+// returned index on, Wait includes them. A place is identified by its ID and the instance number of its
+// data directory. Another instance with the same ID is refused until the first one is removed, because the
+// first one may still be serving.
 func (a *server) RegisterPlaces(ctx context.Context, req *adminv1.RegisterPlacesRequest) (*adminv1.RegisterPlacesResponse, error) {
 	carriers := map[string]bool{}
 	for _, p := range req.GetPlaces() {
@@ -87,8 +88,8 @@ func placesOf(v *state.View, id string) (found []*statev1.Record) {
 	return found
 }
 
-// RemovePlace removes a place, or those of a process, so that barriers no longer wait for it. If the place
-// connects again, it is refused and must not serve any more.
+// RemovePlace unregisters a place, or all places of a process, so that Wait no longer waits for them. If a
+// removed place connects again, it is refused and must stop serving.
 func (a *server) RemovePlace(ctx context.Context, req *adminv1.RemovePlaceRequest) (*adminv1.RemovePlaceResponse, error) {
 	// Skip the check for edges and DNS servers, which remove their own places when they stop.
 	if own := envelope.Get(ctx, envelope.Role); !req.GetForce() && (own == "" || strings.HasPrefix(own, pki.Name(pki.RoleServer, ""))) {

@@ -12,10 +12,10 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// Questions asks edges and DNS servers what only they know.
+// Questions sends queries to edges and DNS servers, for information that is not in the replicated state.
 type Questions interface {
-	// Ask sends a question to every client of a domain that is connected to a
-	// reachable node. It returns an error if no client could be asked.
+	// Ask sends a query to all edges or all DNS servers, as domain selects, that are connected to a
+	// reachable node. It returns an error if none could be asked.
 	Ask(ctx context.Context, domain syncv1.Domain, q *syncv1.Query) (*Asked, error)
 }
 
@@ -28,9 +28,9 @@ type Asked struct {
 	Silent map[string]string
 }
 
-// unreached returns the clients that have a registered place of the kind and have
-// not answered, and the nodes that could not be asked, with the reasons. A client
-// with two connections, one of them dead, has answered.
+// unreached returns the reason for each process that did not answer a query. It covers the processes with a
+// registered place of the given kind, and the nodes that could not be asked. A process with two connections
+// counts as having answered even if one connection is dead.
 func (a *server) unreached(f *Asked, kind string, answered func(carrier string) bool) map[string]string {
 	missed := map[string]string{}
 	for r := range a.cfg.Cluster.StaleView().All(statev1.Type_TYPE_PLACE) {

@@ -32,7 +32,8 @@ const maxDNSSpeed = 10_000
 // maxResourcesPerAPI equals the maximum number of resources in an imported definition.
 const maxResourcesPerAPI = 3000
 
-// maxAdvance keeps the DNS clock within what a Unix nanosecond count can hold.
+// maxAdvance limits how far the DNS clock can be advanced, so that its time still fits into an int64 of
+// Unix nanoseconds.
 const maxAdvance = 10 * 365 * 24 * time.Hour
 
 func (a *server) GetSettings(ctx context.Context, _ *adminv1.GetSettingsRequest) (*adminv1.GetSettingsResponse, error) {
@@ -154,8 +155,8 @@ func (a *server) UpdateSettings(ctx context.Context, req *adminv1.UpdateSettings
 	return &adminv1.UpdateSettingsResponse{Settings: settingsAnswer(after), Index: index}, nil
 }
 
-// checkAddresses returns an error if a VPC has no range on this machine, because it was
-// created while addresses were not translated.
+// checkAddresses rejects switching the address mode to loopback if a VPC has no loopback range. That is the
+// case for a VPC that was created with --addresses=as-is.
 func checkAddresses(v *state.View, before, after *statev1.Settings) error {
 	if before.GetAddresses() == after.GetAddresses() || after.GetAddresses() == "as-is" {
 		return nil
@@ -173,10 +174,9 @@ func checkAddresses(v *state.View, before, after *statev1.Settings) error {
 // servers.
 const followPatience = time.Second
 
-// followed waits until all DNS servers that can be reached have applied a version,
-// so that the client that changed the clock sees the new time at once. It only
-// checks that they have the version: caches and lost changes may still delay what
-// they answer.
+// followed waits until all reachable DNS servers have applied a version, so that a client that changed the
+// DNS clock sees the new time immediately. It checks only that the servers have the version: caches and
+// lost changes may still delay their answers.
 func (a *server) followed(ctx context.Context, index uint64) {
 	if a.cfg.Questions == nil {
 		return
@@ -202,7 +202,8 @@ func (a *server) followed(ctx context.Context, index uint64) {
 	}
 }
 
-// AdvanceDns moves the DNS clock forward: one commit, which every place follows.
+// AdvanceDns moves the DNS clock forward. The new time is committed in one write, which every place then
+// applies.
 func (a *server) AdvanceDns(ctx context.Context, req *adminv1.AdvanceDnsRequest) (*adminv1.AdvanceDnsResponse, error) {
 	by := time.Duration(req.GetDurationMs()) * time.Millisecond
 	if req.GetDurationMs() <= 0 || req.GetDurationMs() > maxAdvance.Milliseconds() {

@@ -64,7 +64,8 @@ func later(a, b *edgev1.Call) *edgev1.Call {
 	return a
 }
 
-// savedPolicy returns a policy as it would be saved on an API, "" for none.
+// savedPolicy validates a resource policy and returns it in the form in which the API would store it. It
+// returns "" for an empty policy.
 func savedPolicy(api *statev1.Record, text string) (string, error) {
 	if strings.TrimSpace(text) == "" {
 		return "", nil

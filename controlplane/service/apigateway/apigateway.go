@@ -49,7 +49,7 @@ func decided[M proto.Message](txn *statev1.Txn, m M, warnings ...string) *servic
 	return service.Decided(txn, m, slices.Concat(gaps.In(m), doubts.In(m), warnings)...)
 }
 
-// restAPI is an API in one View.
+// restAPI is a REST API together with its record, the View that it was read from, and the caller.
 type restAPI struct {
 	*apigatewayv1.RestApi
 	record *statev1.Record
@@ -108,7 +108,7 @@ func (a *restAPI) children(t statev1.Type) []*statev1.Record {
 	return slices.Collect(a.view.List(t, a.who.Account, a.who.Region, a.GetId()+"/"))
 }
 
-// unusedID returns an id that no record of the type has inside the API.
+// unusedID returns a random ID that is not used by any of the API's records of type t.
 func (s *server) unusedID(a *restAPI, t statev1.Type) string {
 	for {
 		if id := s.cfg.Alphanumeric(idLength); a.child(t, id) == nil {
@@ -126,8 +126,8 @@ func (s *server) unusedAPIID(v *state.View, region string) string {
 	}
 }
 
-// change returns the Txn of a write inside the API. It guards the API's record
-// and puts it again, so that concurrent writes inside one API conflict.
+// change returns a Txn that writes records which belong to the API. The Txn also requires the API's own
+// record to be unchanged and rewrites it, so that concurrent writes to one API conflict.
 func (a *restAPI) change(puts ...*statev1.Record) *statev1.Txn {
 	txn := service.Replaced(a.record, a.RestApi)
 	txn.Puts = append(txn.Puts, puts...)

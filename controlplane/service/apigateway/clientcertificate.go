@@ -159,8 +159,8 @@ var clientCertificatePatch = modernTable([]patchRow[*apigatewayv1.ClientCertific
 	{"/description", opsReplace, setString(func(m *apigatewayv1.ClientCertificate) **string { return &m.Description })},
 })
 
-// useCertificate checks the client certificate that a stage starts to use, and makes a concurrent deletion
-// of the certificate conflict with txn.
+// useCertificate checks that a stage's newly assigned client certificate exists. It adds the certificate's
+// record to txn, so that a concurrent deletion of the certificate causes a conflict.
 func useCertificate(a *restAPI, txn *statev1.Txn, before, after *apigatewayv1.Stage) error {
 	id := after.GetClientCertificateId()
 	if id == "" || id == before.GetClientCertificateId() {

@@ -51,7 +51,8 @@ func partOf[M proto.Message](of collection[M], list func(*statev1.Deployment) *[
 	}
 }
 
-// content returns the current content of the API. It shares the values of the View.
+// content returns the current content of the API. The result shares memory with the View, so its values
+// must not be modified.
 func (a *restAPI) content() *statev1.Deployment {
 	c := &statev1.Deployment{RestApi: a.RestApi}
 	for _, p := range parts {

@@ -44,8 +44,9 @@ const (
 
 func errNoDomainName() error { return apierr.NotFound("Invalid domain name identifier specified") }
 
-// domainName is a custom domain name in one View. Its record guards its base path
-// mappings and access associations: each write to them also puts the record again.
+// domainName is a custom domain name together with its record and the View that it was read from. Each
+// write to its base path mappings or access associations also rewrites that record, so that concurrent
+// writes conflict.
 type domainName struct {
 	*apigatewayv1.DomainName
 	record *statev1.Record

@@ -128,7 +128,8 @@ func logs(m *apigatewayv1.MethodSetting) bool {
 	return m.GetLoggingLevel() != "" && m.GetLoggingLevel() != "OFF"
 }
 
-// deploymentGaps returns the gap warnings for deployments that a stage starts to serve.
+// deploymentGaps returns warnings about the settings in the given deployments that Postern stores but does
+// not implement.
 func deploymentGaps(deployments ...*statev1.Deployment) []string {
 	f := gaps.Find()
 	for _, d := range deployments {
@@ -140,7 +141,7 @@ func deploymentGaps(deployments ...*statev1.Deployment) []string {
 	return f.Warnings()
 }
 
-// importedDoubts returns the warnings for the templates of an imported API.
+// importedDoubts returns warnings about probable errors in the mapping templates of an imported API.
 func importedDoubts(d *statev1.Deployment) []string {
 	f := doubts.Find()
 	for _, r := range d.GetResources() {
@@ -162,7 +163,8 @@ func servedSince(a *restAPI, before, after *apigatewayv1.Stage) []*statev1.Deplo
 	return out
 }
 
-// addResource adds the gaps in a resource's methods to f.
+// addResource searches a resource's methods for settings that Postern does not implement, and adds them to
+// f.
 func addResource(f *service.FoundGaps, r *apigatewayv1.Resource) {
 	for _, verb := range slices.Sorted(maps.Keys(r.GetResourceMethods())) {
 		f.Add(verb+" "+r.GetPath(), r.GetResourceMethods()[verb])

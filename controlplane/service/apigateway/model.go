@@ -97,8 +97,9 @@ func (a *restAPI) modelUser(model string) string {
 	return ""
 }
 
-// methods returns all methods of the API by "path/VERB", in descending order of
-// paths. If several methods use a model, AWS names the first one in this order, as recorded.
+// methods iterates over all methods of the API, keyed by "path/VERB", in descending order of paths. The
+// order matches recorded AWS responses: if several methods use a model, AWS's error names the first method
+// in this order.
 func (a *restAPI) methods() func(yield func(string, *apigatewayv1.Method) bool) {
 	records := a.children(statev1.Type_TYPE_RESOURCE)
 	slices.SortFunc(records, func(x, y *statev1.Record) int {

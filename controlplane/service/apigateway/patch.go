@@ -11,7 +11,7 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// maxPatchOperations bounds the work of one request. AWS documents no limit.
+// maxPatchOperations is the maximum number of patch operations in one request. AWS documents no limit.
 const maxPatchOperations = 1000
 
 // patchTable lists the PATCH operations that a type of resource supports. Rows
@@ -23,7 +23,8 @@ type patchTable[M proto.Message] struct {
 	refuse func(t *patchTable[M], p *patch, ops []string) error
 }
 
-// classicTable and modernTable return tables with the errors of refuseClassic and refuseModern.
+// classicTable returns a patch table that rejects unsupported operations with refuseClassic. modernTable
+// does the same with refuseModern.
 func classicTable[M proto.Message](rows []patchRow[M]) *patchTable[M] {
 	return &patchTable[M]{rows, refuseClassic[M]}
 }
@@ -32,8 +33,8 @@ func modernTable[M proto.Message](rows []patchRow[M]) *patchTable[M] {
 	return &patchTable[M]{rows, refuseModern[M]}
 }
 
-// patchRow is one path. In the path, "{}" matches exactly one element of the
-// request's path, "{...}" one or more.
+// patchRow describes one patchable path: the operations that it allows and the function that applies them.
+// In the path, "{}" matches exactly one element of the request's path, and "{...}" matches one or more.
 type patchRow[M proto.Message] struct {
 	path  string
 	ops   []string
@@ -194,7 +195,7 @@ func setString[M proto.Message](member func(M) **string) func(M, *patch) error {
 	}
 }
 
-// setDescription is setString for members that must not be set to an empty string.
+// setDescription is like setString, but rejects an empty value unless the operation is a remove.
 func setDescription[M proto.Message](member func(M) **string) func(M, *patch) error {
 	set := setString(member)
 	return func(m M, p *patch) error {

@@ -50,8 +50,8 @@ func effectivePolicy(a *apigatewayv1.RestApi) string {
 	return openPolicy
 }
 
-// changeBudget bounds the comparison to a few milliseconds for ordinary
-// policies, and to about 0.1 s for adversarial ones.
+// changeBudget limits the work of comparing two policies, to a few milliseconds for ordinary policies and
+// about 0.1 s for adversarial ones.
 const changeBudget = 2_000_000
 
 // log logs which requests a committed deployment newly allows and denies.

@@ -20,7 +20,7 @@ type stageTable = patchTable[*apigatewayv1.Stage]
 // as a copy of them.
 const allMethods = "*/*"
 
-// stagePatch returns the PATCH operations of a stage.
+// stagePatch returns the table of PATCH operations that a stage supports.
 func stagePatch(deploymentExists func(id string) bool) *stageTable {
 	type stage = *apigatewayv1.Stage
 	variables := stringEntries(func(s stage) **awsv1.StringMap { return &s.Variables })
@@ -131,7 +131,8 @@ func nothingToRemove(p *patch) error {
 		strings.TrimPrefix(p.path, "/"))
 }
 
-// stagePaths is AWS's list, including its missing separators.
+// stagePaths is the list of valid patch paths in AWS's error message. It is copied exactly, including the
+// commas that AWS omits.
 const stagePaths = "[/deploymentId, /description, /cacheClusterEnabled, /cacheClusterSize, /clientCertificateId, " +
 	"/accessLogSettings, /accessLogSettings/destinationArn, /accessLogSettings/format, " +
 	"/{resourcePath}/{httpMethod}/metrics/enabled, /{resourcePath}/{httpMethod}/logging/dataTrace, " +

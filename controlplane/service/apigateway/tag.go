@@ -22,7 +22,7 @@ const (
 	maxAPITagValue = 256
 )
 
-// givenTags returns the tags of a request that creates something, nil if it has none.
+// givenTags returns a copy of the tags in a create request, or nil if there are none.
 func givenTags(tags *awsv1.StringMap) *awsv1.StringMap {
 	if len(tags.GetEntries()) == 0 {
 		return nil

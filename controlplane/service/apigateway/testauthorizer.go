@@ -12,7 +12,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// authorizerStage is the stage in the ARN that functions get from TestInvokeAuthorizer.
+// authorizerStage is the stage name in the method ARN that TestInvokeAuthorizer passes to the authorizer
+// function.
 const authorizerStage = "ESTestInvoke-stage"
 
 // TestInvokeAuthorizer calls the authorizer as currently configured, whether or not it is deployed. It

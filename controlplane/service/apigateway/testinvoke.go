@@ -136,7 +136,7 @@ func (t *testInvocation) logf(format string, args ...any) {
 	fmt.Fprintf(&t.log, "%s : %s\n", at, fmt.Sprintf(format, args...))
 }
 
-// invocation returns the description of the test call that the code which invokes backends needs.
+// invocation converts the test call to the form that service.TestInvoker takes.
 func (t *testInvocation) invocation(method string) service.TestInvocation {
 	return service.TestInvocation{
 		ID: t.id, APIID: t.api.GetId(), Time: t.started, Input: t.input, Variables: t.variables, Settings: t.api.view.Settings(),
@@ -188,12 +188,13 @@ func (t *testInvocation) answer(ctx context.Context, invocation service.TestInvo
 	return t.cfg.TestInvoker.Method(ctx, invocation, t.integration)
 }
 
-// access determines whether the policies of functions in other accounts allow this invocation.
+// access returns the checker that decides whether the policies of functions in other accounts allow this
+// invocation.
 func (t *testInvocation) access() *functionaccess.Stage {
 	return &functionaccess.Stage{View: t.api.view, Account: t.api.who.Account, Region: t.api.who.Region, Variables: t.variables}
 }
 
-// testStageOf returns a stage with one method, as it would be deployed.
+// testStageOf builds the edge configuration of a stage that contains only the tested method.
 func testStageOf(a *restAPI, r *apigatewayv1.Resource, verb string, variables map[string]string) *edgev1.Stage {
 	stage := &edgev1.Stage{
 		ApiId: a.GetId(), Account: a.who.Account, Region: a.who.Region, Name: testStage, Variables: &awsv1.StringMap{Entries: variables},
@@ -364,7 +365,8 @@ func requestHeaders(req invocationRequest) map[string]string {
 	return out
 }
 
-// canonicalHeaders returns the headers with the names that mappings look for.
+// canonicalHeaders returns the request's headers under their canonical MIME names, which parameter mappings
+// use for lookups.
 func canonicalHeaders(req invocationRequest) map[string][]string {
 	out := make(map[string][]string)
 	for name, value := range req.GetHeaders().GetEntries() {

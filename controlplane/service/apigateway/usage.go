@@ -123,7 +123,8 @@ func (s *server) UpdateUsage(ctx context.Context, req *apigatewayv1.UpdateUsageR
 	})
 }
 
-// usagePatch changes the remaining quota, which is the only element of Counts.
+// usagePatch is the patch table of UpdateUsage. It changes the remaining quota, which is the only element
+// of Counts.
 var usagePatch = modernTable([]patchRow[*apigatewayv1.DailyUsage]{
 	{"/remaining", opsReplace, func(u *apigatewayv1.DailyUsage, p *patch) error {
 		// Limit the value to 54 bits, so that sums cannot overflow.

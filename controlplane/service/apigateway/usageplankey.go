@@ -112,8 +112,8 @@ func (s *server) answerPlanKey(key *statev1.Record) (*apigatewayv1.UsagePlanKey,
 	return withValue(shownPlanKey(key), value), nil
 }
 
-// GetUsagePlanKey looks up the key first. A key that is not in the plan is AWS's
-// "Invalid Usage Plan ID".
+// GetUsagePlanKey returns an API key of a usage plan. As on AWS, an unknown key is reported first, and a
+// key that is not in the plan causes the error "Invalid Usage Plan ID".
 func (s *server) GetUsagePlanKey(ctx context.Context, req *apigatewayv1.GetUsagePlanKeyRequest) (*apigatewayv1.UsagePlanKey, error) {
 	v, _, key, err := service.Read(ctx, s.cfg, findAPIKey, req.GetKeyId())
 	if err != nil {

@@ -16,7 +16,8 @@ type plan = *apigatewayv1.UsagePlan
 // misspelling.
 var planPaths = strings.NewReplacer("/apiStages/{}", "/apiStages/<apidId:stageName>", "{...}/{}", "<resourcePath>/<httpMethod>")
 
-// usagePlanPatch has the rows in the order in which AWS lists them.
+// usagePlanPatch is the table of PATCH operations that a usage plan supports. Its rows are in the order in
+// which AWS lists them.
 var usagePlanPatch = &patchTable[plan]{
 	refuse: func(t *patchTable[plan], p *patch, _ []string) error { return refuseListed(t, p, planPaths.Replace) },
 	rows: []patchRow[plan]{

@@ -23,11 +23,11 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// OfAPI returns the record for the change of public names that a write to an
-// API causes, or nil if no name changes. before is nil for a create, after for a delete.
+// OfAPI returns the DNS change record for a write to an API, or nil if none of the API's public names
+// change. before is nil when the API is created, and after is nil when it is deleted.
 //
-// It reads the addresses of endpoints from v, so a Txn that associates
-// endpoints must also go through TouchEndpoints.
+// OfAPI reads the addresses of endpoints from v, so a Txn that associates endpoints must also be passed to
+// TouchEndpoints.
 func (l *Ledger) OfAPI(v *state.View, before, after *apigatewayv1.RestApi, key state.Key) *statev1.Record {
 	if had, has := before.GetEndpointConfiguration(), after.GetEndpointConfiguration(); before != nil && after != nil &&
 		slices.Equal(had.GetTypes().GetValues(), has.GetTypes().GetValues()) &&
@@ -38,8 +38,8 @@ func (l *Ledger) OfAPI(v *state.View, before, after *apigatewayv1.RestApi, key s
 	return l.ofNames(v, key, apiNames(v, before, key.Region), apiNames(v, after, key.Region))
 }
 
-// OfEndpoint is OfAPI for a VPC endpoint. An endpoint in state "deleting" still
-// has a record, but no names.
+// OfEndpoint is like OfAPI, for a write to a VPC endpoint. An endpoint in the state "deleting" still has a
+// record, but no DNS names.
 func (l *Ledger) OfEndpoint(v *state.View, before, after *statev1.VpcEndpoint, enis EndpointAddresses, key state.Key) *statev1.Record {
 	had := endpointNames(before, key.Region, enis.Before)
 	has := endpointNames(after, key.Region, enis.After)
@@ -88,13 +88,14 @@ func TouchEndpoints(txn *statev1.Txn, v *state.View, before, after *apigatewayv1
 	txn.Guards = append(guards, txn.Guards...)
 }
 
-// maxAttempts bounds the size of a change's record. A change is practically
-// never lost that often, and with a frozen DNS clock attempts have no effect.
+// maxAttempts is the maximum number of delivery attempts in a DNS change's record, which limits the
+// record's size. A change is practically never lost that often, and attempts have no effect while the DNS
+// clock is frozen.
 const maxAttempts = 64
 
-// Retry resubmits DNS changes after a new deployment of an API. It adds an
-// attempt to each change of the API's names that is not INSYNC, or that some
-// server may still answer with an older change instead, and returns the records to put.
+// Retry resubmits an API's DNS changes after a new deployment, and returns the updated records. It adds a
+// delivery attempt to each change that is not yet INSYNC, or that an older change may still override on
+// some server.
 func (l *Ledger) Retry(v *state.View, key state.Key) []*statev1.Record {
 	now := l.cfg.Now()
 	at := propagation.ClockOf(v.Settings().GetDnsClock()).Now(now)
@@ -113,7 +114,7 @@ func (l *Ledger) Retry(v *state.View, key state.Key) []*statev1.Record {
 	return puts
 }
 
-// subject is an API or an endpoint.
+// subject identifies the API or VPC endpoint whose names a DNS change affects.
 type subject struct{ region, id string }
 
 // subjectsOf returns the subject of a change, and the APIs whose alias names the change contains.
@@ -155,8 +156,8 @@ func (l *Ledger) ofNames(v *state.View, key state.Key, before, after nameSet) *s
 	return Record(c)
 }
 
-// OfRecords returns a change of records committed now, with the current
-// settings and the faults in force.
+// OfRecords returns a DNS change for the given records. The change stores the current time as its commit
+// time, together with the current settings and active faults.
 func (l *Ledger) OfRecords(v *state.View, records []*statev1.RecordChange) *statev1.DnsChange {
 	now, settings := l.cfg.Now(), v.Settings()
 	c := &statev1.DnsChange{

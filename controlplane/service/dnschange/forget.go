@@ -16,15 +16,16 @@ import (
 )
 
 const (
-	// SpentKept and SpentFor limit how many spent changes are retained, and for how long after their
-	// submission. GetChange and traces can report a change as long as it is retained.
+	// SpentKept and SpentFor limit how many spent DNS changes are retained, and for how long after their
+	// submission. A change is spent once no name server will use it again. GetChange and traces can report
+	// a change as long as it is retained.
 	SpentKept = 5000
 	SpentFor  = time.Hour
 	// skew is the maximum assumed difference between the machines' clocks. A change counts as spent only
 	// when it is spent according to the slowest clock.
 	skew = 10 * time.Second
-	// orphanRetry is how long, on the DNS clock, an orphaned change waits for its next attempt. See
-	// orphans.
+	// orphanRetry is the interval, on the DNS clock, between automatic retries of a lost change that no
+	// deployment can resubmit (see orphans).
 	orphanRetry = time.Hour
 	// maxForgotten and maxForgottenBytes limit the changes that one write marks or
 	// deletes.
@@ -63,9 +64,9 @@ func Forget(ctx context.Context, cfg service.Config) (int, error) {
 	return done, nil
 }
 
-// orphans returns a Txn that adds an attempt to each lost change that no deployment can resubmit. Such
-// changes belong to a deleted resource or to a custom domain name. Without a retry they would stay PENDING
-// forever, keep old names alive, and block every barrier.
+// orphans returns a Txn that retries each lost DNS change that no deployment can resubmit. Such changes
+// belong to a deleted resource or to a custom domain name. Without a retry they would stay PENDING forever,
+// keep old names resolvable, and block every `postern wait`.
 func orphans(v *state.View, wall time.Time) *statev1.Txn {
 	now := propagation.ClockOf(v.Settings().GetDnsClock()).Now(wall).UnixNano()
 	txn := &statev1.Txn{}
@@ -96,7 +97,7 @@ func subjectExists(v *state.View, c *statev1.DnsChange) bool {
 	return false
 }
 
-// forgotten is a change to mark as spent or to delete.
+// forgotten is a DNS change that Forget will delete, or mark as spent (no longer used by any name server).
 type forgotten struct {
 	record *statev1.Record
 	delete bool
@@ -147,8 +148,8 @@ func fitting(plan []forgotten) int {
 	return len(plan)
 }
 
-// forgetting returns the Txn that forgets the given changes. Its guards fail if one of the changes or the
-// DNS history was written in the meantime.
+// forgetting returns the Txn that deletes the given DNS changes or marks them as spent. The Txn fails if
+// one of the changes or the DNS history record was written in the meantime.
 func forgetting(v *state.View, part []forgotten) *statev1.Txn {
 	txn := &statev1.Txn{}
 	serials := uint64(0)
@@ -188,8 +189,8 @@ func history(v *state.View, txn *statev1.Txn, edit func(*statev1.DnsHistory)) {
 	txn.Puts = append(txn.Puts, &statev1.Record{Key: key, Value: &statev1.Record_DnsHistory{DnsHistory: h}})
 }
 
-// Reset prepares a Txn that deletes all changes: the serials of zones continue,
-// and cached answers become invalid.
+// Reset updates the DNS history record in a Txn that deletes all DNS changes, so that zone serial numbers
+// keep increasing and cached answers become invalid.
 func Reset(v *state.View, txn *statev1.Txn) {
 	changes := uint64(0)
 	for r := range v.All(statev1.Type_TYPE_DNS_CHANGE) {

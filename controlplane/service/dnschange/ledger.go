@@ -45,8 +45,8 @@ func (l *Ledger) commitTime(v *state.View, wall time.Time) int64 {
 	return max(l.latest, now.UnixNano())
 }
 
-// underway returns the sorted ids of the changes of an API's names that are not settled at a DNS
-// time. They may include changes that are not in v, if the Ledger has seen a newer View.
+// underway returns the sorted IDs of the API's DNS changes that are still propagating at the DNS clock time
+// now. If the Ledger has seen a newer View, the result may include changes that are not in v.
 func (l *Ledger) underway(v *state.View, api state.Key, now time.Time) (ids []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -62,8 +62,9 @@ func (l *Ledger) underway(v *state.View, api state.Key, now time.Time) (ids []st
 	return ids
 }
 
-// tidy drops settled changes. They stay settled, since the DNS clock only moves
-// forward. tidy runs again when the length has doubled, which makes it O(1) per change.
+// tidy removes fully propagated (settled) changes from the cache. They stay settled, because the DNS clock
+// only moves forward. tidy runs again when the cache has doubled in size, so its amortized cost is O(1) per
+// change.
 func (l *Ledger) tidy(now time.Time) {
 	for id, c := range l.pending {
 		if propagation.AllSettled(c, now) {

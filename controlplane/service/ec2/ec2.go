@@ -100,8 +100,8 @@ func create[A proto.Message](
 	}))
 }
 
-// vpcWrite collects the changes of one action inside one VPC. It guards the
-// VPC's root record and puts it again, so that concurrent writes inside one VPC conflict.
+// vpcWrite collects the changes of one action inside one VPC. Its Txn requires the VPC's record to be
+// unchanged and rewrites it, so that concurrent writes to one VPC conflict.
 type vpcWrite struct {
 	cfg  service.Config
 	view *state.View
@@ -158,8 +158,8 @@ func (w *vpcWrite) put(key state.Key, value proto.Message) {
 	w.txn.Puts = append(w.txn.Puts, state.NewRecord(key, value))
 }
 
-// open returns a copy of a record that the action may modify, and adds it to
-// the puts. The record must exist.
+// open returns a copy of a record that the action may modify. The transaction writes the copy. The record
+// must exist.
 func (w *vpcWrite) open(key state.Key) *statev1.Record {
 	for _, r := range w.txn.Puts {
 		if state.KeyOf(r.GetKey()) == key {
@@ -178,14 +178,14 @@ func (w *vpcWrite) guarded(r *statev1.Record) *statev1.Record {
 	return w.open(state.KeyOf(r.GetKey()))
 }
 
-// drop deletes a record. It also removes the record from the puts, since the
-// state applies deletes before puts.
+// drop deletes a record. It also cancels any write of the record in the same Txn, because deletes are
+// applied before writes.
 func (w *vpcWrite) drop(key *statev1.Key) {
 	w.txn.Deletes = append(w.txn.Deletes, key)
 	w.txn.Puts = slices.DeleteFunc(w.txn.Puts, func(r *statev1.Record) bool { return state.KeyOf(r.GetKey()) == state.KeyOf(key) })
 }
 
-// add puts a complete record. It ignores nil.
+// add writes a complete record in the transaction. It ignores nil.
 func (w *vpcWrite) add(r *statev1.Record) {
 	if r != nil {
 		w.txn.Puts = append(w.txn.Puts, r)

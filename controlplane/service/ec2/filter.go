@@ -27,7 +27,8 @@ const (
 	maxPage         = 1000
 )
 
-// compile checks the filters of a request and returns their conjunction.
+// compile validates the filters of a request, and returns a function that reports whether an item matches
+// all of them.
 func (f filters[T]) compile(given []*ec2v1.Filter) (match func(T) bool, err error) {
 	type condition struct {
 		values   func(T) []string

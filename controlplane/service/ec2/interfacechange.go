@@ -370,7 +370,7 @@ func (s *server) UnassignIpv6Addresses(
 	})
 }
 
-// withAssociations returns an interface with the elastic addresses that are mapped to it.
+// withAssociations returns the interface with the associations of its Elastic IP addresses filled in.
 func withAssociations(eni *ec2v1.NetworkInterface, elastic map[string][]*ec2v1.Address) *ec2v1.NetworkInterface {
 	mapped := elastic[eni.GetNetworkInterfaceId()]
 	if len(mapped) == 0 {

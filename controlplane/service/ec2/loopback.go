@@ -12,11 +12,12 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// On a single host, each VPC of any account and region binds its addresses inside its own 127.x.0.0/16. A
-// claim record reserves the octet x. The claim is written together with the VPC and guarded by its own
-// absence, because VPCs of different accounts share no root record.
+// On a single host, each VPC binds its addresses inside its own 127.x.0.0/16, which is unique across
+// accounts and regions. A claim record, written together with the VPC, reserves the octet x. The write
+// requires that the claim does not exist yet, because VPCs of different accounts share no other record on
+// which concurrent writes could conflict.
 
-// loopbackClaim is the key of the claim on an octet.
+// loopbackClaim returns the key of the record that reserves the range 127.octet.0.0/16 for one VPC.
 func loopbackClaim(octet uint32) state.Key {
 	return state.Key{Type: statev1.Type_TYPE_TOKEN, ID: "loopback/" + strconv.FormatUint(uint64(octet), 10)}
 }
@@ -79,7 +80,7 @@ func addressClaim(address netip.Addr) state.Key {
 	return state.Key{Type: statev1.Type_TYPE_TOKEN, ID: "address/" + address.String()}
 }
 
-// claimAddress adds the claim on the address of an endpoint's interface to a Txn.
+// claimAddress adds to txn a record that reserves the address of an endpoint's interface.
 func claimAddress(v *state.View, txn *statev1.Txn, address netip.Addr) {
 	if v.Settings().GetAddresses() != "as-is" {
 		return
@@ -89,7 +90,7 @@ func claimAddress(v *state.View, txn *statev1.Txn, address netip.Addr) {
 	txn.Puts = append(txn.Puts, state.NewRecord(key, &statev1.Token{Operation: "address"}))
 }
 
-// releaseAddress releases the address of an interface, if there is a claim on it.
+// releaseAddress deletes the record that reserves an interface's address, if there is one.
 func releaseAddress(v *state.View, txn *statev1.Txn, address string) {
 	if a, err := netip.ParseAddr(address); err == nil && v.Get(addressClaim(a)) != nil {
 		txn.Deletes = append(txn.Deletes, addressClaim(a).Proto())

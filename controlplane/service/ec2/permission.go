@@ -165,7 +165,8 @@ func ruleCIDR(text string, v6 bool) (string, error) {
 	return p.Masked().String(), nil
 }
 
-// ruleText takes milliseconds to compile, so it is compiled when first needed.
+// ruleText matches a valid rule description. It takes milliseconds to compile, so it is compiled on first
+// use.
 var ruleText = pattern.Lazy(`^[a-zA-Z0-9 ._\-:/()#,@\[\]+=&;{}!$*]{0,255}$`)
 
 func ruleDescription(text *string) (string, error) {

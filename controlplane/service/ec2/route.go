@@ -17,7 +17,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// destination is where a route leads: an IPv4 range, an IPv6 range or a prefix list.
+// destination is the destination of a route: an IPv4 range, an IPv6 range or a prefix list.
 type destination struct {
 	// member is the name of the request parameter, as it appears in error messages.
 	member string

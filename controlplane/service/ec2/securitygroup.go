@@ -79,7 +79,8 @@ func noDefaultVPC() error {
 		"No default VPC for this user. GroupName is only supported for EC2-Classic and default VPC.")
 }
 
-// groupText takes milliseconds to compile, so it is compiled when first needed.
+// groupText matches a valid security group name or description. It takes milliseconds to compile, so it is
+// compiled on first use.
 var groupText = pattern.Lazy(`^[a-zA-Z0-9 ._\-:/()#,@\[\]+=&;{}!$*]{1,255}$`)
 
 func (s *server) CreateSecurityGroup(
@@ -152,7 +153,8 @@ func (s *server) DeleteSecurityGroup(
 		}
 		for eni := range v.List(statev1.Type_TYPE_NETWORK_INTERFACE, c.Account, c.Region, w.id()+"/") {
 			if memberOf(eni.GetNetworkInterface(), id) {
-				// The interface belongs to a local client. See DeleteSubnet.
+				// The interface belongs to a local client and does not block the deletion, because users
+				// cannot delete it themselves.
 				w.drop(eni.GetKey())
 			}
 		}

@@ -72,7 +72,7 @@ func ruleWith(id string, group *statev1.SecurityGroup, egress bool, spec ruleSpe
 	return rule
 }
 
-// specOf is the inverse of ruleWith.
+// specOf converts a stored security group rule to a ruleSpec. It is the inverse of ruleWith.
 func specOf(rule *ec2v1.SecurityGroupRule) ruleSpec {
 	spec := ruleSpec{
 		protocol: rule.GetIpProtocol(), from: rule.GetFromPort(), to: rule.GetToPort(),

@@ -227,7 +227,7 @@ func (s *server) ModifySubnetAttribute(
 	})
 }
 
-// subnetEdit returns the change that a request asks for.
+// subnetEdit returns a function that applies the attribute change in a request to a subnet.
 func subnetEdit(req *ec2v1.ModifySubnetAttributeRequest) (func(*ec2v1.Subnet), error) {
 	var edits []func(*ec2v1.Subnet)
 	flag := func(a *ec2v1.AttributeBooleanValue, set func(*ec2v1.Subnet, *bool)) {

@@ -168,8 +168,8 @@ func storedOutside(v *state.View, c service.Caller, key state.Key) (*statev1.Rec
 	return proto.CloneOf(r), service.Guard(r)
 }
 
-// taggedThing is a resource, with the key of its record and its VPC. vpc is empty if the
-// VPC's record does not guard it.
+// taggedThing is a resource with its tags, its record's key and its VPC. vpc is empty if the resource is
+// not stored inside a VPC.
 type taggedThing struct {
 	kind    *ec2kind.Kind
 	id, vpc string

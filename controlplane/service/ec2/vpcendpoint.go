@@ -393,7 +393,7 @@ func (d *endpointEdit) addresses() []dnschange.ZonalAddress {
 }
 
 // late records which of the new interfaces start to accept connections late because of an injected fault.
-// there is the time at which the interfaces come into existence.
+// The parameter there is the time at which they would be ready without the fault.
 func (d *endpointEdit) late(there time.Time) {
 	now := dnschange.Now(d.w.cfg, d.w.view).UnixNano()
 	for _, eni := range d.added {
@@ -405,8 +405,8 @@ func (d *endpointEdit) late(there time.Time) {
 	}
 }
 
-// describeEndpoint returns the endpoint as shown in responses. Its state
-// follows from the DNS clock, its DNS names from its subnets.
+// describeEndpoint returns the endpoint as responses show it. It computes the endpoint's state from the DNS
+// clock, and its DNS names from its subnets.
 func describeEndpoint(cfg service.Config, v *state.View, key state.Key, vpc *statev1.Vpc, e *statev1.VpcEndpoint) *ec2v1.VpcEndpoint {
 	shown := proto.CloneOf(e.GetEndpoint())
 	now := dnschange.Now(cfg, v)

@@ -9,8 +9,8 @@ import (
 // These operations list things that users and roles can have on AWS but never have in Postern. Terraform
 // calls each of them before it deletes a user or role, and gives up if one fails.
 
-// existing returns the user that a request is about, as named does. The user must
-// exist, unless it is the root user.
+// existing returns the name of the user in a request, which defaults to the caller and is "" for the root
+// user. It returns an error if the user does not exist.
 func (s *server) existing(ctx context.Context, name *string) (string, error) {
 	user, err := s.named(ctx, name)
 	if err == nil && user != "" {

@@ -66,8 +66,8 @@ func (s *sts) assumeRole(
 	if err != nil {
 		return nil, err
 	}
-	// No guard on the role is needed: if it is deleted meanwhile, the session
-	// has no holder any more (identity.Find).
+	// The role needs no guard against a concurrent deletion, because identity.Find finds no owner for the
+	// session of a deleted role.
 	made, err := begin(s.cfg, v, txn, a.caller, a.session, seconds)
 	if err != nil {
 		return nil, err
@@ -126,7 +126,8 @@ func (a *assumption) describe(v *state.View) error {
 	return a.tag()
 }
 
-// limit adds the session policies.
+// limit validates the request's session policies, which restrict the session's permissions, and adds them
+// to the session.
 func (a *assumption) limit(v *state.View) error {
 	if a.req.Policy != nil {
 		if _, _, err := checkDocument(a.req.GetPolicy()); err != nil {

@@ -60,8 +60,7 @@ var (
 	kinds = []*entityKind{users, roles, groups}
 )
 
-// entity is a copy of a user, role or group for one request, which may change it
-// and put it again.
+// entity is a copy of a user, role or group, which one request may modify and write back.
 type entity struct {
 	kind    *entityKind
 	account string
@@ -102,7 +101,7 @@ func (k *entityKind) find(v *state.View, account, name string) (*entity, error) 
 	return e, nil
 }
 
-// record is a service.Finder.
+// record looks up the record of a user, role or group by name. It has the signature of service.Finder.
 func (k *entityKind) record(v *state.View, c service.Caller, name string) (*statev1.Record, error) {
 	e, err := k.find(v, c.Account, name)
 	if err != nil {
@@ -178,7 +177,8 @@ func (e *entity) name() string { return *e.parts().name }
 func (e *entity) path() string { return *e.parts().path }
 func (e *entity) id() string   { return *e.parts().id }
 
-// permissions never returns nil, so that callers can change the result in place.
+// permissions returns the entity's permissions. It never returns nil, so that callers can modify the result
+// in place.
 func (e *entity) permissions() *statev1.Permissions {
 	p := e.parts().permissions
 	if *p == nil {

@@ -44,7 +44,8 @@ func EnsureFunctionSession(
 		session.User = user.GetName()
 		session.PrincipalId = user.GetId()
 	}
-	// The session counts against the function, so that functions can't use up the limit of their role.
+	// Count the session toward the function's session limit, so that functions cannot exhaust the limit of
+	// their role.
 	owner := partition.ARN("lambda", c.Region, c.Account, "function:"+function.GetFunctionName())
 	old, _ := identity.Find(v, held, cfg.Now())
 	if old != nil && old.ID() == session.GetPrincipalId() && old.Session.GetBegunBy() == owner &&

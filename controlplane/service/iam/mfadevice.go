@@ -27,8 +27,7 @@ const (
 	maxDrift = 20
 )
 
-// device is a copy of a virtual MFA device for one request, which may change it and
-// put it again.
+// device is a copy of a virtual MFA device, which one request may modify and write back.
 type device struct {
 	*statev1.MfaDevice
 	account string
@@ -110,7 +109,8 @@ func (d *device) set(cfg service.Config, first, second string) error {
 			continue
 		}
 		d.LastStep = step + 1
-		// A difference of one step is slow typing, not a slow clock.
+		// Ignore a drift of one time step, which more likely comes from slow typing than from the device's
+		// clock.
 		if d.Drift = int32(d.LastStep - now); d.Drift >= -1 && d.Drift <= 1 {
 			d.Drift = 0
 		}
@@ -185,9 +185,8 @@ func (s *server) ListVirtualMFADevices(
 	return answer, nil
 }
 
-// changeDevice commits the changes that do makes to a device of a user. It also
-// puts the unchanged record of the user. This makes a concurrent deletion of the
-// user fail its guard and look for devices again.
+// changeDevice commits the changes that do makes to a user's MFA device. It also rewrites the user's record
+// unchanged, so that a concurrent deletion of the user conflicts and looks for devices again.
 func (s *server) changeDevice(
 	ctx context.Context, req proto.Message, user, serial string, do func(v *state.View, u *entity, d *device) error,
 ) (*iamv1.EmptyResponse, error) {

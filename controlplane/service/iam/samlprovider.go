@@ -28,7 +28,8 @@ func findSAMLProvider(v *state.View, c service.Caller, arn string) (*statev1.Rec
 	return r, nil
 }
 
-// checkMetadata returns an error unless a document describes an entity of SAML 2.0.
+// checkMetadata returns an error unless the document is SAML 2.0 metadata in XML, with an entity descriptor
+// as its root.
 func checkMetadata(document string) error {
 	var root struct{ XMLName xml.Name }
 	if err := xml.Unmarshal([]byte(document), &root); err != nil || !strings.HasPrefix(root.XMLName.Local, "Entit") {

@@ -46,16 +46,16 @@ func (s *sts) secondFactor(v *state.View, txn *statev1.Txn, h *identity.Holder, 
 	case !good:
 		return false, noSecondFactor(" with invalid MFA one time pass code. ")
 	}
-	// Return the reservation, because a valid code does not count as a guess.
+	// Give the attempt back to the rate limiter, because only wrong codes count as guesses.
 	guess.CancelAt(now)
 	txn.Guards = append(txn.Guards, service.Guard(r))
 	txn.Puts = append(txn.Puts, d.put())
 	return true, nil
 }
 
-// guesses limits the wrong codes per device, as RFC 4226 §7.3 demands: of a million
-// codes, three are valid at any time. Only the leader counts, and a new leader
-// starts from zero. The zero value is ready to use.
+// guesses rate-limits wrong MFA codes per device, as RFC 4226 §7.3 requires: three of the million possible
+// codes are valid at any time. Only the leader counts, and a new leader starts from zero. The zero value is
+// ready to use.
 type guesses struct {
 	mu sync.Mutex
 	// rates holds a limiter for each device, keyed by serial number.

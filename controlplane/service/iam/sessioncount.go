@@ -16,8 +16,8 @@ import (
 // no permission, yet each session adds a record on every node and a new version for every edge.
 const maxLive = 1000
 
-// countSession adds a session to the principal's count of sessions. It puts the count's guard first, so
-// that the principal's requests queue instead of conflicting (see service.Change).
+// countSession adds a session to the principal's session count. It makes the count's guard the first in the
+// Txn, so that the principal's concurrent requests queue instead of conflicting (see service.Change).
 func countSession(v *state.View, txn *statev1.Txn, by *identity.Holder, s *statev1.Session) error {
 	s.BegunBy = by.ID()
 	key := identity.SessionCountKey(s.GetBegunBy()).Proto()

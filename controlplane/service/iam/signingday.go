@@ -21,9 +21,8 @@ func WriteSigningDay(ctx context.Context, cfg service.Config) error {
 	return err
 }
 
-// dayTxn returns the Txn that records the day, or nil if none is needed. It sets
-// the day back if a leader with a wrong clock has written a later one, but accepts
-// a day that is one ahead.
+// dayTxn returns the Txn that stores today as the signing day, or nil if no write is needed. If a leader
+// with a wrong clock has stored a future day, dayTxn resets it, unless it is only one day ahead.
 func dayTxn(v *state.View, today int64) *statev1.Txn {
 	r := v.Get(identity.SigningDayKey())
 	switch day := r.GetSigningDay().GetDay(); {

@@ -82,8 +82,8 @@ const (
 	tokenLength  = 256
 )
 
-// begin completes a session that a principal requests, adds it to the Txn, and
-// returns its credentials.
+// begin starts the session s for the principal by. It sets the session's ID, expiry and secret, adds the
+// session to txn, and returns its credentials.
 func begin(
 	cfg service.Config, v *state.View, txn *statev1.Txn, by *identity.Holder, s *statev1.Session, seconds int32,
 ) (*stsv1.Credentials, error) {

@@ -64,7 +64,7 @@ func arnOf(c service.Caller, kind, id string) string {
 
 func (s *server) now() *string { return new(s.cfg.Now().UTC().Format("2006-01-02T15:04:05.000000Z")) }
 
-// readyAt returns the DNS-clock instant from which a new resource takes effect.
+// readyAt returns the time on the DNS clock at which a new resource takes effect.
 func (s *server) readyAt(v *state.View, id string) (int64, error) {
 	settings := v.Settings()
 	profile, err := propagation.Resolve(settings.GetDnsProfile(), settings.GetCustomDnsProfile())

@@ -35,8 +35,8 @@ const (
 	soaTemplate  = " " + rdata.Hostmaster + " 1 7200 900 1209600 86400"
 )
 
-// zoneNameClaim is the key of the record that reserves the name of a public
-// zone. The authorities serve only one public zone per name, across all accounts.
+// zoneNameClaim returns the key of the record that reserves the name of a public zone. The name servers
+// serve only one public zone per name, across all accounts.
 func zoneNameClaim(name string) state.Key {
 	return state.Key{Type: statev1.Type_TYPE_TOKEN, ID: "hosted-zone/" + name}
 }
@@ -294,12 +294,12 @@ func requiredSet(z *statev1.HostedZone, set *statev1.ResourceRecordSet) bool {
 	return set.GetName() == z.GetName() && (set.GetType() == "SOA" || set.GetType() == "NS")
 }
 
-// never is the start of an association whose DNS change was lost.
+// never is the start time of a VPC association that will not take effect, because its DNS change was lost.
 const never = math.MaxInt64
 
-// associationStart returns the instant, in Unix nanoseconds of the DNS clock,
-// from which an association takes effect: when all authorities have its change.
-// It returns never if the change is lost.
+// associationStart returns the time at which a VPC association takes effect, which is when all name servers
+// have its DNS change. The time is on the DNS clock, in Unix nanoseconds. If the change is lost, the result
+// is the constant never.
 func associationStart(change *statev1.DnsChange) int64 {
 	if at, ok := propagation.Insync(change); ok {
 		return at.UnixNano()

@@ -125,7 +125,8 @@ func (s *server) DisassociateVPCFromHostedZone(
 	})
 }
 
-// changeVPCs returns the Txn of an edit of a zone's associations. The edit may add to it.
+// changeVPCs returns a Txn that applies edit to a zone's VPC associations. edit may add other writes to the
+// Txn.
 func (s *server) changeVPCs(
 	v *state.View,
 	c service.Caller,

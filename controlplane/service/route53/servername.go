@@ -20,7 +20,8 @@ const (
 	// PlainDomain is the private zone of names without a dot. ICANN reserves it for
 	// private networks.
 	PlainDomain = "internal."
-	// serverTTL is short, since programs on a developer's machine come and go.
+	// serverTTL is the TTL of servers' DNS records. It is short, because programs on a developer's machine
+	// start and stop often.
 	serverTTL = 10
 	// zoneOfServers is the comment that marks the zones created by Names. Names deletes a zone for a single
 	// name together with its last server, and deletes a PlainDomain zone after its VPC.

@@ -18,10 +18,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// TestDNSAnswer returns what an authority answers now. It computes the answer
-// from the same changes, instants and faults as the authority, without querying
-// a server or a cache. The resolver's address determines which authority
-// answers. If that one is down, the next one does.
+// TestDNSAnswer returns the answer that an authoritative name server would give now. It computes the answer
+// from the same changes, times and faults as the name server, without querying a server or a cache. The
+// resolver's address determines which name server answers. If that server is down, the next one answers.
 func (s *server) TestDNSAnswer(ctx context.Context, req *route53v1.TestDNSAnswerRequest) (*route53v1.TestDNSAnswerResponse, error) {
 	first, err := firstAuthority(req)
 	if err != nil {

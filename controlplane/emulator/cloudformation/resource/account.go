@@ -16,8 +16,8 @@ var listings = map[string]struct{ operation, list, name string }{
 	"AWS::EC2::VPC::Id":                  {"ec2.DescribeVpcs", "vpcs", "vpc_id"},
 }
 
-// OfAccount returns an attribute of each of the account's resources of an AWS-specific parameter type, by
-// resource name.
+// OfAccount lists the account's resources of an AWS-specific parameter type, such as AWS::EC2::Subnet::Id.
+// It returns a map from each resource's name to the given attribute.
 func (c *Client) OfAccount(ctx context.Context, kind, attribute string) (values, error) {
 	all := values{}
 	of := listings[kind]

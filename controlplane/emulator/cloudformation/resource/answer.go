@@ -99,7 +99,7 @@ func (a Answer) List(name string) (out []Answer) {
 	return out
 }
 
-// only returns the named members that are set, under the given spelling of their names.
+// only returns a map of the named members that are set. Its keys are spelled as in names.
 func (a Answer) only(names ...string) values {
 	out := values{}
 	for _, name := range names {

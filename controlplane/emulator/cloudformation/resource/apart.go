@@ -25,7 +25,8 @@ func (s *Step) setApart() {
 		calls := func(operation string, of values) []any { return s.requests(operation, part.property, part.member, of) }
 		for _, in := range tree.Lacking(calls(unset, s.values), calls(unset, s.old)) {
 			if part.member == "IpPermissions" && s.undoing && !s.restoring && !s.authorized[unset+tree.String(in)] {
-				// The failed step did not add this rule: it stopped earlier, or the rule already existed.
+				// Do not revoke a rule that the failed step did not add. Either the step stopped earlier,
+				// or the rule already existed.
 				continue
 			}
 			s.runBut(s.service()+"."+unset, in.(values), s.isUndone)

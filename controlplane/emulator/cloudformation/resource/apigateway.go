@@ -137,7 +137,7 @@ func createAPI(s *Step) {
 		in["EndpointConfigurationTypes"], in["VpcEndpointIds"] = tree.Joined(endpoint["Types"]), tree.Joined(endpoint["VpcEndpointIds"])
 	}
 	s.learn(s.run("apigateway.ImportRestApi", in))
-	// The other properties win over what the definition says.
+	// The resource's other properties override the values in the OpenAPI definition.
 	s.old = tree.Only(s.values, "EndpointConfiguration", "Body", "BodyS3Location")
 	if endpoint := s.old["EndpointConfiguration"]; endpoint != nil {
 		s.old["EndpointConfiguration"] = tree.Only(tree.Map(endpoint), "Types", "VpcEndpointIds")
@@ -247,7 +247,7 @@ func createMethod(s *Step) {
 // the stage is deleted. If both lists contain a stage, the entry in before is used.
 func (s *Step) linked(before, now any) (all []any) {
 	plan, err := s.call("apigateway.GetUsagePlan", values{"UsagePlanId": s.physical})
-	// The next call reports the problem.
+	// Ignore the error here, because the next call fails with the same problem.
 	if err != nil {
 		return tree.List(before)
 	}

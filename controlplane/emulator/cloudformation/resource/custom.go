@@ -37,7 +37,8 @@ func (s *Step) unwanted() error {
 	return nil
 }
 
-// asCluster makes a call as the internal account that owns the letterboxes, and not as the caller.
+// asCluster makes a call as the internal account that owns the bucket s3.Letterboxes, rather than as the
+// caller.
 func (s *Step) asCluster(operation string, in values) Answer {
 	of := s.ctx
 	defer func() { s.ctx = of }()
@@ -49,8 +50,9 @@ func ownContext(ctx context.Context) context.Context {
 	return envelope.As(ctx, map[string]string{envelope.Account: s3.LetterboxAccount})
 }
 
-// letterbox creates a letterbox (see s3.Letterboxes) and returns its key and the URL to which responses are
-// sent. The letterbox is deleted when the operation ends.
+// letterbox creates the S3 object that receives the response of a custom resource or wait condition (see
+// s3.Letterboxes). It returns the object's key and the URL to which the response is sent. The object is
+// deleted when the operation ends.
 func (s *Step) letterbox(name string) (key, address string) {
 	if s.asCluster("s3.CreateBucket", values{"Bucket": s3.Letterboxes}); s.err != nil && strings.Contains(apierr.FromGRPC(s.err).Code, "Already") {
 		s.err = nil
@@ -70,7 +72,8 @@ func (s *Step) letterbox(name string) (key, address string) {
 	return key, s.client.URL() + s3.LetterboxPath + key + "/" + secret
 }
 
-// readLetter returns the answer in a letterbox, which is empty until one has arrived.
+// readLetter returns the response stored in a letterbox (see s3.Letterboxes). The result is empty until a
+// response has arrived.
 func (s *Step) readLetter(key string) ([]byte, error) {
 	ctx := ownContext(s.ctx)
 	found, err := s3v1.NewS3Client(s.client.Conn).GetObject(ctx, &s3v1.GetObjectRequest{Bucket: s3.Letterboxes, Key: key})

@@ -127,8 +127,9 @@ func (s *Step) readRest(is Answer) {
 // may refer to it.
 type comparison struct{ policy.Target }
 
-// shownLike converts a member of a response to the form of the property want. comparable is false if the
-// service has no such member, or returns a list of structures in a different form.
+// shownLike converts a member of a service's response to the form of the template property want, so that
+// the two can be compared. comparable is false if the service has no such member, or returns a list of
+// structures in a different form.
 func (c comparison) shownLike(is Answer, name string, want any) (got any, comparable bool) {
 	word, scalar := tree.Text(want)
 	got, known := is[plainName(name)]

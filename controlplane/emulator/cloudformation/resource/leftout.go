@@ -9,8 +9,8 @@ import (
 	"github.com/posternhq/postern/controlplane/service"
 )
 
-// references gives the format of Ref for the unsupported types whose IDs other resources validate. "@"
-// stands for the region and the account.
+// references holds the format of the Ref value for unsupported resource types whose IDs must look valid,
+// because other resources check them. "@" stands for the region and the account.
 var references = map[string]string{
 	"AWS::CertificateManager::Certificate":      "acm:@:certificate/{uuid}",
 	"AWS::ElasticLoadBalancingV2::Listener":     "elasticloadbalancing:@:listener/net/{word}/{word}/{word}",

@@ -16,7 +16,7 @@ import (
 // status but no operation.
 const (
 	NestedStack = "AWS::CloudFormation::Stack"
-	// Pausing is the client token of an operation that pauses.
+	// Pausing is the client token that marks an operation as one that pauses before its cleanup.
 	Pausing = "nested-stack"
 )
 

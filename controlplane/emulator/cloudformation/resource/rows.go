@@ -8,8 +8,8 @@ import (
 // AWS::EC2::Subnet uses EC2's operations CreateSubnet, UpdateSubnet and DeleteSubnet, and each operation
 // receives the properties that its request has members for. See step.go.
 type row struct {
-	// id is the request member that identifies a resource. If id is empty, the property in the field name
-	// does.
+	// id is the request member that identifies a resource. If id is empty, the resource is identified by
+	// its name property (see the field name).
 	id string
 	// ref is the format of the value of Ref, if that value is not the ID. It may contain {Property} and
 	// {response_member}.

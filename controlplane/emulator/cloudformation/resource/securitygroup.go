@@ -6,7 +6,7 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// permission returns a rule of a security group as EC2 takes it.
+// permission converts a security group rule from its template form to EC2's IpPermissions.
 func permission(v any) []any {
 	rule := tree.Map(v)
 	for _, peer := range []struct {

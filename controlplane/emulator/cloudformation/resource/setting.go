@@ -87,8 +87,8 @@ var settings = map[string]setting{
 	"AWS::S3::BucketSetting":                 whole("BucketSetting", "Bucket", "Setting"),
 }
 
-// whole returns a setting that has its own Get, Put and Delete operations, where Put accepts what Get
-// returns.
+// whole returns the setting for a value that is read, written and deleted as a whole, with the operations
+// Get<noun>, Put<noun> and Delete<noun>. The Put operation must accept what the Get operation returns.
 func whole(noun string, key ...string) setting {
 	read := func(s *Step) string {
 		is := s.do("Get"+noun, nil)
@@ -114,8 +114,9 @@ func whole(noun string, key ...string) setting {
 	}}
 }
 
-// item returns the setting that says whether an element is in a list. The request member owner identifies the list, and
-// the member name identifies the element. The operation listing returns all elements in its member list.
+// item returns a setting that represents the membership of an element in a list. add and remove are the
+// operations that change the membership. The request members owner and name identify the list and the
+// element. The operation listing returns all elements, in the response member that list names.
 func item(add, remove, owner, name, listing, list string) setting {
 	read := func(s *Step) string {
 		if slices.ContainsFunc(s.do(listing, nil).List(list), func(one Answer) bool {

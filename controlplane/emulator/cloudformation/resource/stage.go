@@ -23,7 +23,7 @@ func createDeployment(s *Step) {
 	s.old = tree.Merged(s.values, values{"StageDescription": nil})
 }
 
-// tookStage stores which deployment the stage pointed to before this deployment took it over.
+// tookStage records, as an attribute of this deployment, the deployment that the stage pointed to before.
 func (s *Step) tookStage() {
 	before := s.touched[stageType+tree.String(tree.Only(s.values, "RestApiId", "StageName"))]
 	if former := tree.Decode(string(before.GetValue()))["DeploymentId"]; s.err == nil && former != nil && former != s.physical {

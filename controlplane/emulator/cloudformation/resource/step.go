@@ -197,7 +197,7 @@ func (s *Step) tell(sentence string) {
 	}
 }
 
-// NoteIdle says in the event which properties have no effect.
+// NoteIdle adds a note to the step's event that lists the properties which have no effect in Postern.
 func (s *Step) NoteIdle(idle []string) {
 	if len(idle) > 0 {
 		s.tell("Without effect in Postern: " + strings.Join(idle, ", "))
@@ -217,7 +217,8 @@ func (s *Step) changed() []string {
 	return differing(s.old, s.values)
 }
 
-// changes returns the names of the properties that update is to change.
+// changes returns the changed properties that the update operation must apply. It omits tags, properties
+// that are set separately, and properties without effect.
 func (s *Step) changes() []string {
 	tags := SchemaOf(s.kind).Tags.Property
 	return slices.DeleteFunc(s.changed(), func(name string) bool { return s.row.isApart(name) || s.isIdle(name) || name == tags })
@@ -454,7 +455,8 @@ func again(s *Step) {
 	}
 }
 
-// isUndone reports whether the error of a deletion means that there was nothing to delete.
+// isUndone reports whether the error of a deletion can be ignored: either the resource does not exist, or a
+// failed change is being undone and the service rejected the call.
 func (s *Step) isUndone(err error) bool { return IsNotFound(err) || s.undoing && !IsUnavailable(err) }
 
 func nothing(*Step) {}

@@ -57,7 +57,7 @@ func (e *expansion) inheritFrom(functions []object) {
 	}
 }
 
-// idOf returns the logical id to which a property refers.
+// idOf returns the logical ID in a property, which is either a string or a Ref.
 func idOf(v any) string {
 	if reference, ok := v.(object); ok {
 		v = reference["Ref"]

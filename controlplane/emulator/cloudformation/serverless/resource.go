@@ -35,13 +35,13 @@ func (r *resource) refuse(format string, args ...any) { r.expansion.refuse(r.id,
 
 func (r *resource) hasFailed() bool { return r.failures[r.id] != "" }
 
-// own returns the resource attributes that pass to the main generated resource.
+// own returns the resource attributes, such as DependsOn, that are copied to the main generated resource.
 func (r *resource) own() object {
 	return only(r.attributes,
 		"DependsOn", "DeletionPolicy", "UpdateReplacePolicy", "UpdatePolicy", "Metadata")
 }
 
-// inherited returns the resource attributes that pass to all other generated resources.
+// inherited returns the resource attributes that are copied to all other generated resources.
 func (r *resource) inherited() object {
 	return only(r.attributes, "DeletionPolicy", "UpdateReplacePolicy")
 }

@@ -142,7 +142,8 @@ var table = map[Status]row{
 	DeleteFailed:     {phase: Failed, requests: []Status{DeleteInProgress, UpdateRollbackInProgress}},
 }
 
-// deployable returns the requests that a stack accepts if it can be updated, followed by more.
+// deployable returns the statuses to which a request can move an updatable stack, followed by the statuses
+// in more.
 func deployable(more ...Status) []Status {
 	return append([]Status{UpdateInProgress, ImportInProgress, DeleteInProgress}, more...)
 }

@@ -30,7 +30,8 @@ type Scope struct {
 	// beforeSAM is the template as the SAM transform received it. Transform sets it.
 	beforeSAM *Template
 
-	produced int // produced is the Weight of all results of functions in this evaluation.
+	// produced is the total size, as estimated by Weight, of all function results in this evaluation.
+	produced int
 	depth    int // depth counts the functions and conditions that are being evaluated.
 
 	// conditions caches the result of each condition as "true" or "false".

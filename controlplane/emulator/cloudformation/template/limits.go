@@ -43,7 +43,7 @@ func tooMuchEvaluated() error {
 	return templateError("the functions of the template produce more than %d MiB", MaxEvaluated>>20)
 }
 
-// spend counts bytes of the expansion, and reports whether the expansion can continue.
+// spend charges bytes against the expansion's size limit, and reports whether the expansion can continue.
 func (x *expansion) spend(bytes int) bool {
 	x.size += bytes
 	if x.size > maxExpanded {
@@ -52,7 +52,7 @@ func (x *expansion) spend(bytes int) bool {
 	return x.size <= maxExpanded
 }
 
-// spend counts bytes of the evaluation, and reports whether the evaluation can continue.
+// spend charges bytes against the evaluation's size limit, and reports whether the evaluation can continue.
 func (s *Scope) spend(bytes int) bool {
 	s.produced += bytes
 	if s.exhausted() {

@@ -13,7 +13,7 @@ func (t *Template) Dependencies(id string) []string {
 	for _, on := range d.dependsOn {
 		found[on] = true
 	}
-	// Check reports any error.
+	// Ignore errors here, because Template.Check reports them.
 	_ = t.Mentions(d.Properties, func(r Reference) { found[r.ID] = true })
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(found)), func(id string) bool { return t.Resources[id] == nil })
 }

@@ -48,7 +48,7 @@ func (s *Scope) Imports() (names []string) {
 		}
 		return tree.Unknown{}, nil
 	}
-	// The deployment reports any error.
+	// Ignore errors here. They are reported when the template is deployed.
 	_, _ = blind.Evaluate(tree.Only(s.Template.Body, "Resources", "Outputs"))
 	return names
 }

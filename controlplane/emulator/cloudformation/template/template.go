@@ -275,10 +275,9 @@ func (t *Template) IsSecret(parameter string) bool {
 
 func (t *Template) isResource(id string) bool { return t.Resources[id] != nil }
 
-// refersTo reports whether a value refers to a parameter or resource for whose ID the function is returns
-// true.
+// refersTo reports whether v refers to a parameter or resource whose ID satisfies the given predicate.
 func (t *Template) refersTo(v any, is func(id string) bool) (refers bool) {
-	// Check reports any error.
+	// Ignore errors here, because Template.Check reports them.
 	_ = t.Mentions(v, func(r Reference) { refers = refers || is(r.ID) })
 	return refers
 }

@@ -286,7 +286,8 @@ func (x *expansion) read(argument any) (*document.Value, error) {
 	default:
 		return nil, err
 	}
-	// Comments and white space cost time, although they are not part of the result.
+	// Count the file's full size, because comments and white space take time to parse although they are not
+	// part of the result.
 	x.included += len(content)
 	if x.included > maxIncluded {
 		return failed("the included files have more than %d MiB in total", maxIncluded>>20)

@@ -209,7 +209,7 @@ func Shown(v any) any {
 	return v
 }
 
-// Decode returns properties or attributes that were stored.
+// Decode parses the stored JSON of a resource's properties or attributes.
 func Decode(stored string) map[string]any {
 	out := map[string]any{}
 	d := json.NewDecoder(strings.NewReader(stored))

@@ -44,7 +44,8 @@ func (a Access) String() string {
 
 const anyone = "anyone"
 
-// callers says who may call a method, apart from the resource policy and API keys.
+// callers describes in words who may call a method, such as "callers with a signature". It ignores the
+// resource policy and API keys.
 func callers(m *apigatewayv1.Method) string {
 	switch m.GetAuthorizationType() {
 	case "AWS_IAM":
@@ -164,7 +165,8 @@ func (c collector) authorizer(name string, a, b *apigatewayv1.Authorizer) {
 	}
 }
 
-// open is equivalent to no policy, unless the API is private.
+// open is a resource policy that allows all calls. It is equivalent to having no policy, unless the API is
+// private.
 const open = `{"Statement":{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*"}}`
 
 // policies compares the resource policies.

@@ -88,7 +88,7 @@ func Located(given *location) (*location, error) {
 	return l, nil
 }
 
-// Place returns a location as text.
+// Place formats a documentation location for messages, such as "type 'METHOD', path '/pets', method 'GET'".
 func Place(l *location) string {
 	text := "type '" + l.GetType() + "'"
 	for _, f := range []struct{ name, value string }{

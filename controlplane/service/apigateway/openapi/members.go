@@ -114,7 +114,8 @@ var responseMembers = table[*apigatewayv1.IntegrationResponse]{
 	contentHandling(func(m *apigatewayv1.IntegrationResponse) **string { return &m.ContentHandling }),
 }
 
-// anyResponse is the pattern of the response that is given if no other pattern matches.
+// anyResponse is the key of the default integration response, which is used if no selection pattern
+// matches.
 const anyResponse = "default"
 
 // readResponses reads integration responses. A definition keys them by selection pattern, whereas the API
@@ -186,8 +187,8 @@ var authorizerMembers = table[*apigatewayv1.Authorizer]{
 
 const cognito = "COGNITO_USER_POOLS"
 
-// identitySource is the row for a field that only request authorizers have. Other authorizers use the
-// header that the security scheme names.
+// identitySource is the table row for the field identitySource, which only REQUEST authorizers have. Other
+// authorizers use the header that the security scheme names.
 var identitySource = func() row[*apigatewayv1.Authorizer] {
 	row := textRow("identitySource", func(m *apigatewayv1.Authorizer) **string { return &m.IdentitySource })
 	write := row.write

@@ -48,8 +48,8 @@ type API struct {
 // At returns the value in the definition from which m was read, or nil if there is none.
 func (a *API) At(m proto.Message) *document.Value { return a.at[m] }
 
-// maxSteps bounds the work on a definition. Without it, aliases and references could make a few
-// lines stand for any number of methods.
+// maxSteps limits the work of reading one definition. Without a limit, YAML aliases and references could
+// expand a few lines into any number of methods.
 const maxSteps = 1 << 20
 
 // reader turns a definition into the content of an API.
@@ -247,8 +247,8 @@ func (r *reader) part(v *document.Value) *document.Value {
 	return value
 }
 
-// search charges the work of looking up fields in v, which takes a linear scan. Any number of references
-// can point to the same large value.
+// search counts the cost of looking up fields in v against maxSteps. A lookup is a linear scan, and any
+// number of references can point to the same large value.
 func (r *reader) search(v *document.Value) { r.step(len(v.Fields) / 16) }
 
 // text returns a scalar as it is written.
@@ -308,8 +308,8 @@ func shortened(v *document.Value) string {
 	return v.Text
 }
 
-// literal charges the expanded size of a value that is copied verbatim, so that aliases cannot make the
-// value arbitrarily large or deep.
+// literal returns a value that is to be copied verbatim, after counting its expanded size against maxSteps.
+// It returns an empty value if YAML aliases make v too large or too deep.
 func (r *reader) literal(v *document.Value, depth int) *document.Value {
 	if !r.step(1+len(v.Text)/16) || depth > maxDepth {
 		r.steps = maxSteps + 1

@@ -14,7 +14,8 @@ const (
 	headerSource = "method.request.header."
 )
 
-// scheme is what a security scheme means for the methods that list it.
+// scheme is the authorization that an OpenAPI security scheme requires: an API key, an IAM signature or an
+// authorizer.
 type scheme struct {
 	apiKey, iam bool
 	authorizer  *apigatewayv1.Authorizer

@@ -293,7 +293,8 @@ func contentTypes(m *apigatewayv1.Method) (consumes, produces *document.Value) {
 	return list(read), list(written)
 }
 
-// commonModel returns the model that Swagger 2.0 names for a body.
+// commonModel chooses the single model that Swagger 2.0 allows for a body. It prefers the model for
+// application/json.
 func commonModel(models map[string]string) string {
 	if name := models["application/json"]; name != "" {
 		return name
@@ -322,7 +323,7 @@ func (w *writer) modelReference(name string) *document.Value {
 	return object(field("$ref", text(w.schemas+name)))
 }
 
-// bodies returns the content of a body in OpenAPI 3.
+// bodies returns the OpenAPI 3 "content" object of a body, which maps each content type to its schema.
 func (w *writer) bodies(models map[string]string) *document.Value {
 	v := object()
 	for _, t := range slices.Sorted(maps.Keys(models)) {
