@@ -46,7 +46,7 @@ type Config struct {
 	// Replay restarts a node at the end, to compare the state that it loads from disk with the state of the
 	// other nodes.
 	Replay bool
-	// Judged changes how the run is judged.
+	// Judged contains the options for computing the run's outcome.
 	Judged verdict.Config
 	// Command is the command line that repeats the run.
 	Command string
@@ -59,7 +59,7 @@ type Config struct {
 	// Judging, if set, is called when the history is complete. The linearizability check that follows can
 	// take a minute.
 	Judging func()
-	// Now, if set, is called every second.
+	// Now, if set, is called every second with the progress of the run.
 	Now func(Now)
 }
 
@@ -85,7 +85,7 @@ type Result struct {
 	Outcome  verdict.Outcome
 }
 
-// Judge returns the result of a run whose history has ended.
+// Judge computes the result of a finished run from its journal and the verdicts of the checkers.
 func Judge(e *experiment.Experiment, journal *runner.Journal, judges *check.Checkers, cfg verdict.Config) *Result {
 	r := &Result{Journal: journal, Verdicts: judges.Verdicts()}
 	cfg.Warnings = judges.Warnings()
@@ -101,7 +101,8 @@ func Judge(e *experiment.Experiment, journal *runner.Journal, judges *check.Chec
 // Failed reports whether the run found a failure of the system.
 func (r *Result) Failed() bool { return r.Outcome.ExitCode == 1 }
 
-// system is the cluster of an experiment, as its activities see it.
+// system is the cluster under test. It implements runner.Cluster, through which the experiment's activities
+// use it.
 type system struct {
 	*lab.Lab
 	judges *check.Checkers

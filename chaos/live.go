@@ -20,7 +20,7 @@ import (
 
 // Now is the progress that a run reports every second.
 type Now struct {
-	// Left is the remaining time of the method's pauses.
+	// Left is the time that remains of the pauses in the experiment's method (its list of steps).
 	Left   time.Duration
 	Leader string
 	// Calls and Failed count the requests of the last few seconds.
@@ -37,21 +37,22 @@ type live struct {
 
 	mu      sync.Mutex
 	journal runner.Journal
-	// checked is when the hypothesis first held.
+	// checked is the time at which the steady-state hypothesis first held.
 	checked time.Time
 	leader  string
 }
 
 const (
 	tellEvery = time.Second
-	// recent is the number of seconds for which the terminal shows failures.
+	// recent is the length, in seconds, of the window in which requests and failures are counted for the
+	// terminal.
 	recent = 5
-	// resting is the pause after rendering a page, as a multiple of the rendering time. It limits the CPU
-	// share that a long history costs.
+	// resting sets the pause between two renderings of the report: the pause is this many times as long as
+	// the last rendering took. This limits the CPU time spent on rendering a long history.
 	resting = 10
 )
 
-// add receives a line of the history.
+// add is called with each new line of the history.
 func (l *live) add(line history.Line) {
 	l.calls.Add(line)
 	if line.Kind == history.Leader {
@@ -61,7 +62,7 @@ func (l *live) add(line history.Line) {
 	}
 }
 
-// changed receives the current state of the journal.
+// changed is called with the current journal whenever the journal changes.
 func (l *live) changed(j runner.Journal) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

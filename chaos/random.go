@@ -142,15 +142,16 @@ func pairs() [][]step {
 const (
 	pairLasts = 3 * time.Second
 	pairGap   = 4 * time.Second
-	// cutLasts is long enough for an edge to exceed its staleness bound and then receive requests. It ends
-	// before the next pair begins.
+	// cutLasts is the duration of the fault edgesCut. It is long enough for an edge to exceed its staleness
+	// bound and then receive requests, and ends before the next pair begins.
 	cutLasts = 2*staleness + pairLasts/6
 )
 
-// edgesCut is the only cheap fault that exercises the guarantee that a stale edge denies requests.
+// edgesCut is the fault that disconnects the edges from the nodes. Among the faults in cheap, it is the
+// only one that tests the guarantee that a stale edge denies requests.
 const edgesCut = "links edges nodes cut"
 
-// write writes a schedule as an experiment.
+// write returns the text of an experiment file that runs the given steps.
 func write(title, description string, steps []step) []byte {
 	var b strings.Builder
 	fmt.Fprintf(&b, "title: %q\ndescription: %q\nmethod:\n", title, description)

@@ -78,7 +78,8 @@ func Shrink(ctx context.Context, text []byte, fails func(ctx context.Context, te
 
 // plan contains the times of a method's steps in seconds, computed from their pauses.
 type plan struct {
-	// begins is the start of each step, and leaves is the time until which the next step waits for it.
+	// begins contains the start time of each step. leaves contains, for each step, the time at which the
+	// method moves on to the next step.
 	begins, leaves []float64
 	ends           float64
 }

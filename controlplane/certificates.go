@@ -46,8 +46,8 @@ func (m membership) Certificates(ctx context.Context) ([]*adminv1.HeldCertificat
 	return all, nil
 }
 
-// authorizePlaces lets edges and DNS servers subscribe, unless their certificate has been revoked. A
-// revoked subscriber is told that it was removed, so that it stops serving its cached state.
+// authorizePlaces checks that an edge or DNS server may subscribe to snapshots, and that its certificate is
+// not revoked. A revoked subscriber is told that it was removed, so that it stops serving its cached state.
 func (s *Server) authorizePlaces(ctx context.Context, domain syncv1.Domain, carrier string) error {
 	if err := auth.CheckPlaces(ctx, domain, carrier); err != nil {
 		return err

@@ -37,11 +37,11 @@ type contact struct {
 	// Server reports every service as SERVING while there is contact. The empty service name stands for the
 	// process itself, which always serves stale reads and its status.
 	*health.Server
-	// test makes a linearizable read.
+	// test checks the contact with the leader by making a linearizable read, with patience as its timeout.
 	test func(ctx context.Context, patience time.Duration) error
 }
 
-// checkPatience limits the read that a health check makes.
+// checkPatience is the timeout of the linearizable read in a health check.
 const checkPatience = 500 * time.Millisecond
 
 // Check implements gRPC's health service. It tests the contact on every call. Otherwise, if all nodes are
@@ -67,7 +67,8 @@ func (c *contact) set(services []string, ok bool) {
 	}
 }
 
-// testContact makes a linearizable read.
+// testContact checks the contact with the leader by making a linearizable read, with patience as its
+// timeout.
 func (s *Server) testContact(ctx context.Context, patience time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

@@ -37,16 +37,18 @@ const (
 const (
 	// handshakeTimeout bounds a TLS handshake on the node's listener.
 	handshakeTimeout = 5 * time.Second
-	// maxRequest and maxCalls limit incoming calls, because a request is read before its caller is
-	// authenticated. The largest request is the import of an API.
+	// maxRequest limits the size of an incoming request, and maxCalls the number of calls. Both are needed
+	// because a request is read before its caller is authenticated. The largest request is the import of an
+	// API.
 	maxRequest = 8 << 20
-	// maxForwardedRequest replaces maxRequest between nodes, where the largest request contains the code of
-	// a function.
+	// maxForwardedRequest is the size limit for requests between nodes. It is higher than maxRequest,
+	// because such a request can contain the code of a function.
 	maxForwardedRequest = 64 << 20
 	// maxCalls limits the calls in flight on one connection.
 	maxCalls = 1024
-	// maxForwarded replaces maxCalls between nodes, which are authenticated. It exceeds the number of
-	// writes that a node handles at once, so that reads on the same connection never wait behind them.
+	// maxForwarded limits the calls in flight on a connection between nodes, which are authenticated. It
+	// exceeds the number of writes that a node handles at once, so that reads on the same connection never
+	// wait behind them.
 	maxForwarded = 64 << 10
 	// maxHeaders limits the headers of one call. Package awshttp has a lower limit, and reports it in the
 	// caller's protocol.

@@ -29,22 +29,22 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// membership is the consensus group as the admin service sees it.
+// membership lets the admin service list and change the members of the raft cluster.
 type membership struct {
 	*cluster.Node
 	peer func(address string) (grpc.ClientConnInterface, error)
 	// certificates returns this node's own certificates.
 	certificates func() []*syncv1.Certificate
 	objects      *objectStore
-	// changing has capacity 1, and is full while a change of the membership is under way.
+	// changing is a semaphore of capacity 1, which is held during a membership change.
 	changing chan struct{}
 }
 
 const (
-	// progressPatience limits how long a node may take to report what it has applied.
+	// progressPatience is the timeout for asking a node which log index it has applied.
 	progressPatience = 500 * time.Millisecond
-	// removalPatience replaces progressPatience before a removal. It is longer, so that a busy node is not
-	// mistaken for a dead one.
+	// removalPatience is the timeout for the same query before a node is removed. It is longer than
+	// progressPatience, so that a busy node is not mistaken for a dead one.
 	removalPatience = 2 * time.Second
 )
 
@@ -150,14 +150,16 @@ func (m membership) RemovePeer(ctx context.Context, id string, force bool) error
 			return err
 		}
 	}
-	// A forced removal also copies all the content that it can.
+	// Copy the node's object content to other nodes first. A forced removal tries that too, but continues
+	// if it fails.
 	if err := m.objects.PrepareRemoval(ctx, id); err != nil && (!force || ctx.Err() != nil) {
 		return err
 	}
 	return asStatus(m.Node.RemovePeer(ctx, id))
 }
 
-// affords returns an error if, without the node id, the working voters would not be a majority.
+// affords checks that the cluster can still commit writes after the node id is removed. It returns an error
+// if the healthy voters would not be a majority of the remaining voters.
 func affords(nodes []*adminv1.Node, id string) error {
 	var voters, working int
 	member := false
@@ -242,7 +244,8 @@ func (p peerServer) ReportPlaces(stream grpc.BidiStreamingServer[clusterv1.Repor
 	}
 }
 
-// Join adds a node once the content is on enough nodes for the larger cluster.
+// Join adds a node to the cluster. It first ensures that the content of S3 objects and functions is
+// replicated to enough nodes for the larger cluster.
 func (p peerServer) Join(ctx context.Context, req *clusterv1.JoinRequest) (*clusterv1.JoinResponse, error) {
 	if !p.node.IsLeader() || !req.GetVoter() {
 		return p.PeerServer.Join(ctx, req)

@@ -20,7 +20,8 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// publish creates the barrier and the publisher, which sends Views to the places.
+// publish creates the publisher, which sends snapshots to edges and DNS servers, and the barrier, which
+// tracks the versions that they have.
 func (s *Server) publish(keyring *pki.Keyring) error {
 	s.barrier = publish.NewBarrier(publish.BarrierConfig{
 		View:   s.leaderView,
@@ -53,8 +54,8 @@ func (s *Server) publish(keyring *pki.Keyring) error {
 	return err
 }
 
-// register registers places, so that barriers wait for them. It is a write like any
-// other.
+// register records edges or DNS servers in the replicated state, so that waits for a version include them.
+// It is an ordinary write.
 func (s *Server) register(ctx context.Context, req *adminv1.RegisterPlacesRequest) error {
 	_, err := adminv1.NewAdminClient(s.rpc.Conn()).RegisterPlaces(s.as(ctx), req)
 	return err
@@ -95,7 +96,8 @@ func (s *Server) signCertificate(ctx context.Context, csr []byte) ([][]byte, err
 	return chain, nil
 }
 
-// followLeadership tells the barrier when this node starts and stops leading.
+// followLeadership notifies the barrier, which tracks the versions of edges and DNS servers, when this node
+// gains or loses the leadership.
 func (s *Server) followLeadership(ctx context.Context) error {
 	for {
 		changed := s.node.LeadershipChanged()

@@ -15,8 +15,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// proposer is a cluster node as the services see it, with errors that can be sent
-// to other nodes.
+// proposer adapts a cluster node for use by the services. It converts the node's errors to gRPC statuses,
+// which can be sent to other nodes.
 type proposer struct {
 	*cluster.Node
 	cutOff func() bool

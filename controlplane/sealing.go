@@ -37,7 +37,7 @@ const (
 	sealRetry = time.Second
 	// versionPatience is how long a member may take to report its version.
 	versionPatience = 2 * time.Second
-	// resealBytes is the size at which a transaction that seals old records is full.
+	// resealBytes is the size limit of one transaction that encrypts existing records.
 	resealBytes = 256 << 10
 )
 
@@ -50,7 +50,8 @@ type sealer struct {
 	keys *pki.Keyring
 	// opens reports whether the node at an address can open sealed records.
 	opens func(ctx context.Context, address string) (bool, error)
-	// proposing is held for reading from the decision whether to seal a transaction until its commit.
+	// proposing is read-locked from the moment at which a proposal decides whether to seal its transaction
+	// until the transaction commits. Taking the write lock therefore waits for all such proposals.
 	proposing sync.RWMutex
 }
 

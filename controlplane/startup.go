@@ -112,8 +112,8 @@ func retry(ctx context.Context, call func() error) error {
 	}
 }
 
-// as returns a context for calling the services in this process under a cluster role. The role is that of
-// the peer whose stream ctx belongs to, or else this node's own.
+// as returns a context for in-process calls to the services that identifies the caller as a cluster
+// process. That is the peer whose certificate is in ctx, or else this node.
 func (s *Server) as(ctx context.Context) context.Context {
 	name := pki.Name(pki.RoleServer, s.cfg.ID)
 	if role, id, ok := auth.RoleOf(ctx); ok {

@@ -62,10 +62,10 @@ func (s *Server) forgetChanges(ctx context.Context) error {
 	}
 }
 
-// upkeep does the leader's periodic work. It records the day for which edges get signing keys. That record
-// is a version like any other, so edges switch keys at an index, and not at midnight by their own clocks.
-// It also deletes expired sessions, old API key usage, stacks that were deleted long ago, and stored
-// responses that no client will request again.
+// upkeep does the leader's periodic work. It writes the current day, which determines the signing keys that
+// edges get. Edges thus switch keys when they receive that write, not at midnight by their own clocks. It
+// also deletes expired sessions, old API key usage, stacks that were deleted long ago, and stored responses
+// that no client will request again.
 func (s *Server) upkeep(ctx context.Context) error {
 	self := envelope.With(ctx, metadata.Pairs(envelope.Role, pki.Name(pki.RoleServer, s.cfg.ID)))
 	for {

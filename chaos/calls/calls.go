@@ -79,7 +79,7 @@ func (s *Stats) ErrorRate() float64 {
 	return 100 * float64(s.Errors()) / float64(s.Calls)
 }
 
-// Role returns nodes, edges or dns, by the name of a process.
+// Role returns the role of a process, which it derives from the name: "nodes", "edges" or "dns".
 func Role(process string) string {
 	switch strings.TrimRight(process, "0123456789") {
 	case "n":
@@ -90,7 +90,7 @@ func Role(process string) string {
 	return "dns"
 }
 
-// All is the name of all processes together.
+// All is the name that selects the requests to all processes.
 const All = "all"
 
 // Tally counts the requests so far, by process and by role. It is safe for concurrent use.

@@ -18,7 +18,7 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// Result is the result of a verdict.
+// Result says whether a guarantee held, was violated, or was not exercised by the run.
 type Result string
 
 // These are the possible results.
@@ -44,11 +44,11 @@ type Verdict struct {
 
 // Config contains the time limits of the checks.
 type Config struct {
-	// Converges bounds the time from the end of the last fault until every place has the
-	// newest version.
+	// Converges is the time that every edge and DNS server may take to get the newest version after the
+	// last fault has ended.
 	Converges time.Duration
-	// Brief is the minimum duration of a fault that exercises a guarantee. It does not apply to faults that
-	// kill a process.
+	// Brief is how long a fault must last to count as a test of a guarantee. Faults that kill a process
+	// always count.
 	Brief time.Duration
 }
 
@@ -189,8 +189,9 @@ type faults struct {
 	delayed bool
 	// ended contains the faults that ended recently. Return is the time of their end.
 	ended []history.Line
-	// starved is when the machine was last overloaded, and starves is true if it was overloaded at the last
-	// measurement. Both are needed, because an overloaded machine takes measurements rarely.
+	// starved is the last time at which the machine's CPUs were overloaded, and starves is true if they
+	// were overloaded at the latest measurement. The time alone is not enough, because an overloaded
+	// machine takes measurements rarely.
 	starved int64
 	starves bool
 	// bounds contains the staleness bounds of the edges that have one.
@@ -278,7 +279,8 @@ func (f *faults) touched(l history.Line) bool {
 // spoils reports whether a fault corrupts the snapshots that an edge receives.
 func spoils(f history.Line) bool { return strings.HasPrefix(f.Value, "snapshots ") }
 
-// Starved is the number of runnable processes per CPU at which slow responses no longer count as evidence.
+// Starved is the number of runnable processes per CPU at which the machine counts as overloaded. Slow
+// responses are then not held against the cluster.
 const Starved = 4
 
 const (
@@ -287,11 +289,13 @@ const (
 	recovery = 2 * time.Second
 	// reconnected is how long edges may take to find a node after a fault.
 	reconnected = 10 * time.Second
-	// forgotten is longer than any operation.
+	// forgotten is the age at which an ended fault no longer matters. It is longer than any operation
+	// takes.
 	forgotten = time.Minute
 )
 
-// first stores the first violation of a guarantee.
+// first records the first violation of a guarantee, and counts the observations that were checked. Checkers
+// embed it.
 type first struct {
 	faults    *faults
 	guarantee int
@@ -300,8 +304,8 @@ type first struct {
 	evidence  []history.Line
 }
 
-// saw counts an observation without a violation. It does not count if no fault so far could have caused a
-// violation.
+// saw counts an observation that satisfied the guarantee. Observations count only after a fault has begun
+// that could have violated the guarantee.
 func (f *first) saw() {
 	if _, exercised := f.faults.began[f.guarantee]; exercised {
 		f.checked++

@@ -18,8 +18,8 @@ type durable struct {
 	uploads map[string]history.Line // the acknowledged uploads, by key
 }
 
-// verdict requires a read after the last fault, because data that a disk has lost shows only once its node
-// runs again.
+// verdict returns the verdict on guarantee 1. The guarantee counts as checked only if there was a read
+// after the last fault, because lost data is noticed only once its node runs again.
 func (d *durable) verdict() Verdict {
 	v := d.first.verdict()
 	if d.read < d.faults.healed {
@@ -69,8 +69,9 @@ func (d *durable) add(l history.Line) {
 		d.versions[l.Key+"\x00"+l.Value] = l.Version
 	case history.Read:
 		d.read = max(d.read, l.Call)
-		// The state at a version must contain every write up to that version, regardless of timing. The API
-		// reports the version of the whole state, which keeps growing even if a write is lost.
+		// A read at a version must reflect every acknowledged write up to that version, regardless of
+		// timing. Compare the version of the write whose value was read: the version in the response is
+		// that of the whole state, which keeps growing even if a write is lost.
 		own, known := d.versions[l.Key+"\x00"+l.Value]
 		if write, ok := d.written[l.Key].upTo(l.Version); ok && (known || l.Value == "") && own < write.Version {
 			d.violated(fmt.Sprintf("an acknowledged write of %s is gone", l.Key), write, l)
@@ -89,9 +90,9 @@ func (d *durable) add(l history.Line) {
 	}
 }
 
-// convergence checks guarantee 11: a wait for the newest version that starts after the last fault must
-// succeed in time, possibly after retries. A wait for edges only can prove that a place is late, but not
-// that all places are on time.
+// convergence checks guarantee 11: after the last fault, all edges and DNS servers reach the newest version
+// in time. A wait for that version must succeed, possibly after retries. A wait that skips the DNS servers
+// can prove a violation, but cannot prove that the guarantee held.
 type convergence struct {
 	first
 	bound time.Duration

@@ -41,9 +41,10 @@ func (f *forward) add(l history.Line) {
 	m.add(l)
 }
 
-// atomicity checks guarantee 4: one version decides a request. Each deployment puts one value in several
-// parts of the response, and Values lists them. They must all equal the value that was last deployed at the
-// response's version. The policy that allows or denies the request must also be that of this version.
+// atomicity checks guarantee 4: an edge handles each request with a single version of the configuration.
+// Each deployment puts one value in several parts of the response, and Values lists them. They must all
+// equal the value that was last deployed at the response's version. The policy that allows or denies the
+// request must also be that of this version.
 type atomicity struct {
 	first
 	answers map[answer]history.Line
@@ -106,8 +107,9 @@ func (a *atomicity) verdict() Verdict {
 			continue
 		}
 		last, own := lines[later-1], versions[answer{api: said.api, value: said.value}]
-		// A deployment with an unknown version may have come later, and could explain a newer value.
-		// Nothing can explain an older value.
+		// Skip the response if a deployment whose version is unknown could explain it. Such a deployment
+		// may have come later, so it can explain a value that is too new, but never a value that is too
+		// old.
 		if own == 0 || own > last.Version && lines[0].Version == 0 {
 			continue
 		}
@@ -168,8 +170,9 @@ type snapshots struct {
 	// apply a deployment before the deployer receives its response.
 	early map[string][]history.Line
 	now   int64
-	// news and took are indexed by the key of a fault that corrupts whole snapshots. news is a write made
-	// when the fault was certainly active, and took is a response that used such a version.
+	// news and took contain the evidence that an edge accepted a corrupted snapshot, by the key of the
+	// fault. news is a write made while the fault was certainly active. took is a response in which an edge
+	// used that write's version or a later one.
 	news, took map[string]history.Line
 }
 
@@ -177,7 +180,7 @@ type snapshots struct {
 // confirmation until this long before its end is recorded.
 const surely = time.Second
 
-// deploying is longer than any deployment.
+// deploying is an upper bound on the duration of a deployment.
 const deploying = 10 * time.Second
 
 func (s *snapshots) verdict() Verdict {
@@ -257,7 +260,8 @@ func (s *stability) add(l history.Line) {
 	}
 	switch {
 	case l.Outcome == history.OK:
-		// Only success counts, because a refusal would be a changed response.
+		// Count only successful responses. A refusal would mean that the behavior has changed without a
+		// control plane.
 		s.saw()
 	case !s.faults.touched(l) && !s.faults.mayDeny(l):
 		s.violated("no answer without a control plane", s.since, l)
@@ -311,7 +315,8 @@ func (s *staleness) cutsOff(line history.Line, edge string) bool {
 	return slices.Contains(from, edge) && len(s.nodes) > 0
 }
 
-// names checks guarantee 9: DNS never invents a name, and forgets removed names.
+// names checks guarantee 9: DNS never resolves a name that did not exist, and stops resolving removed
+// names.
 type names struct {
 	first
 	converges time.Duration

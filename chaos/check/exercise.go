@@ -21,8 +21,9 @@ const (
 	clients
 )
 
-// exercises lists, for each guarantee, the parts of which at least one must be disturbed to exercise it.
-// The field takes describes all requirements for the report.
+// exercises lists, for each guarantee, the parts of the cluster that a fault must disturb for the run to
+// test that guarantee. One of the parts is enough. The field takes describes the requirement in words, for
+// the report.
 var exercises = [...]struct {
 	disturbed parts
 	takes     string
@@ -49,7 +50,7 @@ func struck(began, now history.Line, brief time.Duration) bool {
 	lasted := time.Duration(now.Call-began.Call) * time.Microsecond
 	switch f, err := fault.Parse(began.Value); {
 	case err != nil, f.Effect == fault.Kill:
-		// The only fault that Parse does not know is a restart.
+		// Parse fails only for a restart, which takes effect immediately.
 		return true
 	case f.Effect == fault.Loop:
 		return lasted >= f.Time

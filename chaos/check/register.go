@@ -71,7 +71,8 @@ func (c *linearizable) verdict() Verdict {
 	return c.first.verdict()
 }
 
-// contradiction returns operations that no order explains, or nil.
+// contradiction returns a set of operations on one register that cannot be linearized, or nil if there is
+// none.
 func contradiction(values map[string]*value, done bool) []history.Line {
 	var sorted []*value
 	for _, v := range values {
@@ -82,7 +83,8 @@ func contradiction(values map[string]*value, done bool) []history.Line {
 	slices.SortFunc(sorted, func(a, b *value) int {
 		return cmp.Or(cmp.Compare(a.ended.Return, b.ended.Return), cmp.Compare(a.ended.Value, b.ended.Value))
 	})
-	// If any earlier value contradicts this value, the earlier value that was observed latest does.
+	// longest is the value, among those already visited, whose last operation began latest. If any visited
+	// value contradicts the current value, this one does.
 	var longest *value
 	for _, v := range sorted {
 		switch {

@@ -113,7 +113,7 @@ func (p *parser) safeguard(v *document.Value) *Safeguard {
 	return s
 }
 
-// noControls refuses the controls of a part of an experiment.
+// noControls reports an error for controls on a part of an experiment, which Postern does not support.
 func (p *parser) noControls(v *document.Value) {
 	p.each(v, "controls", func(v *document.Value) {
 		p.module(v)

@@ -51,7 +51,7 @@ type Hypothesis struct {
 	Probes []*Activity
 }
 
-// Runtime says when the parts of an experiment run.
+// Runtime configures when the hypothesis is checked and when the rollbacks run.
 type Runtime struct {
 	Hypothesis Strategy
 	// Every is the pause between two checks during the method.
@@ -116,7 +116,8 @@ func (a *Activity) Breaks() bool {
 	return a.Action && !a.Dry && (p == nil || p.Operation != "start" && p.Operation != "resume")
 }
 
-// Provider is what an activity does: one of the fields is set.
+// Provider describes what an activity does, such as running a program or sending a request. Exactly one of
+// the fields is set.
 type Provider struct {
 	Process *Process
 	HTTP    *HTTP

@@ -36,7 +36,8 @@ type walk struct {
 	// unordered is set if the order of the results depends on the order of an object's members, which
 	// decoding does not preserve.
 	unordered bool
-	// single is a scalar that the path treated as a list or an object. An empty result then proves nothing.
+	// single is set if the path treated a scalar as a list or an object, and contains that scalar. An empty
+	// result then does not prove that nothing matched.
 	single any
 }
 
@@ -141,7 +142,7 @@ func (p *pathParser) take(text string) bool {
 	return ok
 }
 
-// sees reports whether text comes next.
+// sees reports whether the remaining input starts with text.
 func (p *pathParser) sees(text string) bool {
 	return strings.HasPrefix(strings.TrimLeft(p.rest, " \t\r\n"), text)
 }
@@ -196,7 +197,8 @@ func (p *pathParser) steps() (out steps, err error) {
 	}
 }
 
-// every is the step for *. after is the name before it.
+// every returns the step for the wildcard *, which selects all members. after is the name that precedes the
+// wildcard.
 func every(after string) step {
 	if after != "" {
 		return (*walk).named
@@ -384,7 +386,8 @@ func (p *pathParser) one() (condition, error) {
 	return func(w *walk, at any) bool { return len(left(w, at)) > 0 }, nil
 }
 
-// operand reads a path from the value (@) or from the whole document ($), or a value in JSON.
+// operand parses one side of a comparison: a path that starts at the current value (@) or at the root ($),
+// or a JSON literal.
 func (p *pathParser) operand() (step, error) {
 	whole := p.take("$")
 	if whole || p.take("@") {

@@ -14,7 +14,7 @@ import (
 // value is not needed.
 type keys map[string]func(*document.Value)
 
-// own reads a map that only Postern defines, so any unknown key is an error.
+// own parses a map whose keys are all defined by Postern, so any unknown key is an error.
 func (p *parser) own(v *document.Value, what string, known keys) bool {
 	return p.fields(v, what, known, true)
 }

@@ -201,7 +201,8 @@ func (p *parser) hypothesis(v *document.Value) *Hypothesis {
 	return h
 }
 
-// judges reports an error for an activity that is used as a check but cannot serve as one.
+// judges validates an activity that is used as a check, and reports an error if the activity cannot serve
+// as one.
 func (p *parser) judges(a *Activity, why string) {
 	switch {
 	case a.Action:

@@ -64,14 +64,15 @@ func (e *Experiment) Settings(more map[string]any, run func(*Activity, Settings)
 	return out, nil
 }
 
-// place is a position where settings are substituted, with the rule that the result must satisfy.
+// place is a string in the file that refers to settings, with the rule that the string must satisfy after
+// they are substituted.
 type place struct {
 	at   *document.Value
 	rule func(any) error
 }
 
-// misfit returns the first error that results from substituting the settings. It skips names whose values a
-// later step supplies.
+// misfit substitutes the settings into the strings that refer to them, validates the results, and returns
+// the first error. It skips strings that refer to a setting without a value, which a later step may supply.
 func (e *Experiment) misfit(settings Settings) *document.Error {
 	for _, place := range e.places {
 		if unset(place.at.Text, settings) != "" {
@@ -84,7 +85,8 @@ func (e *Experiment) misfit(settings Settings) *document.Error {
 	return nil
 }
 
-// given checks a string against a rule, either immediately or once the settings in the string are known.
+// given validates a string with rule. If the string refers to settings, the validation is deferred until
+// their values are known.
 func (p *parser) given(v *document.Value, rule func(any) error) {
 	if unset(v.Text, nil) != "" {
 		p.filled[v] = true
@@ -185,8 +187,9 @@ func lookup(environment []string, name string) (value string, set bool) {
 // nameInText matches the references that Fill replaces: ${name} or $name, but not after $$.
 var nameInText = pattern.Lazy(`\$\$|\$\{([A-Za-z_]\w*)\}|\$([A-Za-z_]\w*)`)
 
-// known reports undefined names that resemble the name of a setting. Other undefined names must come from
-// the command line if no shell can expand them, as in a pause. Otherwise they are left for a shell.
+// known checks the references to settings (${name}) in the file. An undefined name that resembles the name
+// of a setting is reported. Any other undefined name is left for a shell to expand. Where there is no
+// shell, as in a pause, the command line must supply the name.
 func (p *parser) known(e *Experiment) {
 	// The probe of a tolerance can always use ${value}.
 	names := map[string]bool{"value": true}
@@ -242,7 +245,8 @@ func (p *parser) known(e *Experiment) {
 	}
 }
 
-// fixed checks the settings that are known before a run, which excludes the values of variables and probes.
+// fixed validates the strings that refer to settings whose values are known before the run. That excludes
+// settings that come from environment variables or probes.
 func (p *parser) fixed(e *Experiment) {
 	known, later := maps.Clone(Settings(p.Variables)), map[string]bool{}
 	if known == nil {

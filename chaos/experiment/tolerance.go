@@ -106,7 +106,7 @@ func (p *parser) target(v *document.Value, of Provider) {
 	}
 }
 
-// applies notes a tolerance that no result of its activity can meet.
+// applies warns about a tolerance that no result of its activity can meet.
 func (p *parser) applies(v *document.Value, t *Tolerance, of Provider) {
 	text := "{}"
 	if t.Kind == "range" {

@@ -227,7 +227,8 @@ func (i *importer) action(f document.Field) *action {
 	return a
 }
 
-// inner replaces the reference to a Systems Manager document by the document's parameters.
+// inner flattens the parameters of an action that runs a Systems Manager document: it removes the keys that
+// refer to the document from given, and adds the document's own parameters.
 func (i *importer) inner(given map[string]string) {
 	v, err := document.Parse([]byte(given["documentParameters"]), maxBytes)
 	for _, key := range []string{"documentArn", "documentVersion", "documentParameters"} {
@@ -299,7 +300,8 @@ func (i *importer) target(v *document.Value, usual string) string {
 
 var mode = pattern.Lazy(`^(COUNT|PERCENT)\((\d+)\)$`)
 
-// selected returns how many nodes of a cluster a target stands for.
+// selected returns the number of cluster nodes that correspond to a template's target, based on its
+// resource ARNs and selection mode.
 func selected(target *document.Value) int {
 	of := clusterSize
 	if named := len(itemsOf(target.Get("resourceArns"))); named > 0 {

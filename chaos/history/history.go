@@ -35,7 +35,8 @@ const (
 	List Kind = "list"
 	// Invoke calls the API Key at an edge. Value is the value in the response.
 	Invoke Kind = "invoke"
-	// Enter calls the API Key, whose policy keeps changing, at an edge. Value is Allowed or Denied.
+	// Enter is a call, at an edge, of the API Key, whose resource policy the load keeps changing. Value is
+	// Allowed or Denied.
 	Enter Kind = "enter"
 	// Resolve looks up the name Key. Value is the address, or empty if there is none.
 	Resolve Kind = "resolve"
@@ -66,11 +67,13 @@ const (
 	Leader Kind = "leader"
 	// State means that the state of Target at Version has the hash Value.
 	State Kind = "state"
-	// Bound means that Target denies all requests after Within without contact to the control plane.
+	// Bound records the staleness bound of the edge Target: the edge denies all requests once it has had no
+	// contact with the control plane for the duration Within.
 	Bound Kind = "bound"
 	// Machine is a sample of this machine's load: the measure Key has Value.
 	Machine Kind = "machine"
-	// Others means that Client, which is not part of the load, has written with the operation Key.
+	// Others records a write by a client that is not part of the load. Client is that client, and Key is
+	// the operation.
 	Others Kind = "others"
 )
 
@@ -138,7 +141,8 @@ const (
 	Clients = "clients"
 	// Edges is the Target of a call that any edge may answer.
 	Edges = "edges"
-	// Settle is the Client of the last wait, when the load has ended.
+	// Settle is the Client name of the final wait for the newest version, which runs after the load has
+	// stopped.
 	Settle = "settle"
 )
 
@@ -233,7 +237,8 @@ func (r *Recorder) Epoch() time.Time { return r.epoch }
 // Now returns the time on the history's clock.
 func (r *Recorder) Now() int64 { return r.now().Sub(r.epoch).Microseconds() }
 
-// Call begins an operation. The returned function records it with its answer.
+// Call records the start of an operation. The caller calls the returned function when the operation ends,
+// which adds the line with its result to the history.
 func (r *Recorder) Call(l Line) (answered func(edit func(l *Line))) {
 	l.Call = r.Now()
 	r.mu.Lock()

@@ -84,7 +84,8 @@ func (l *Lab) Break(ctx context.Context, f fault.Fault, lasts time.Duration) (fa
 	return in, nil
 }
 
-// named returns a fault with names in place of roles.
+// named returns the fault with roles, such as leader, replaced by the names of the processes that have
+// them.
 func (l *Lab) named(ctx context.Context, f fault.Fault) (fault.Fault, error) {
 	// These faults do not refer to processes.
 	if f.Kind == fault.Backend || f.Recorded() {
@@ -122,7 +123,7 @@ func concerned(f fault.Fault) []string {
 	return slices.Compact(out)
 }
 
-// hold renews a fault until its time is over, and ends it.
+// hold renews the lease of a fault until the fault's duration has passed, and then ends the fault.
 func (l *Lab) hold(ctx context.Context, id string, h *held, lasts time.Duration) {
 	defer close(h.done)
 	over := make(<-chan time.Time)

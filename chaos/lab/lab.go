@@ -61,12 +61,13 @@ func Open(dir string, record *history.Recorder) (*Lab, error) {
 	return l, l.refresh()
 }
 
-// EdgePort returns the port of the endpoints' addresses.
+// EdgePort returns the port on which edges listen at the addresses of VPC endpoints.
 func (l *Lab) EdgePort() int { return l.client.State.Addresses.EdgePort }
 
 func (l *Lab) ca() string { return filepath.Join(l.client.Dir, "data", "ca.pem") }
 
-// Inside returns the means to run programs inside the cluster's VPCs, using the given postern binary.
+// Inside returns the configuration for running programs inside the cluster's VPCs with the given postern
+// binary.
 func (l *Lab) Inside(binary string) runner.Inside {
 	a := l.client.State.Addresses
 	return runner.Inside{Command: []string{binary, "vpc", "exec", "--api", "http://" + a.API}, Proxy: a.Proxy, CA: l.ca()}
@@ -239,7 +240,8 @@ func (l *Lab) Crashed(ctx context.Context, since time.Time) []*runner.Run {
 	return out
 }
 
-// Disturbs reports whether an operation is a fault, and not the end of one.
+// Disturbs reports whether an operation on a process starts a fault, as kill does. The operations start and
+// resume end a fault instead.
 func Disturbs(operation string) bool { return operation != "start" && operation != "resume" }
 
 // Replay restarts a follower, so that it loads its state from disk. The restart does not count as a fault,

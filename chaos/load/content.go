@@ -15,8 +15,8 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 )
 
-// contentEvery is how many turns a client skips between two uploads or downloads, because objects are never
-// deleted.
+// contentEvery makes clients upload or download on only one of this many turns. This limits the amount of
+// data, because objects are never deleted.
 const contentEvery = 10
 
 // s3 sends a request for an object in the load's bucket, or for the bucket if the key is empty.

@@ -14,7 +14,7 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 )
 
-// refusal is an answer with a status of 400 or above.
+// refusal is the error for an HTTP response with a status of 400 or above.
 type refusal struct {
 	status int
 	body   string
@@ -82,8 +82,8 @@ func ended(line *history.Line, version uint64, err error) {
 	}
 }
 
-// registers is the number of APIs whose descriptions serve as registers. Fewer registers cause more
-// contention between clients.
+// registers is the number of APIs whose description field the clients write and read, as registers for the
+// linearizability check. Fewer registers cause more contention between clients.
 const registers = 16
 
 func description(value string) map[string]any {

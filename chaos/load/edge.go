@@ -15,7 +15,8 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 )
 
-// shop is a REGIONAL API. Each deployment puts its number into two parts of the answer.
+// shop is a REGIONAL API that the load keeps redeploying. Each deployment puts its sequence number into two
+// parts of the response, so that a mix of two deployments can be detected.
 type shop struct {
 	id, method string
 	// turn serializes deployments, each of which consists of several writes.
@@ -104,7 +105,7 @@ func (l *Load) prepare(ctx context.Context) error {
 	return l.ready(ctx)
 }
 
-// put sets the number in the answers of the next deployment.
+// put updates an API so that its responses contain number after the next deployment.
 func (l *Load) put(ctx context.Context, node Member, api, method string, number int) error {
 	_, err := l.aws(ctx, node, "PUT", method+"/integration/responses/200", "", map[string]any{
 		"responseTemplates":  map[string]string{"application/json": fmt.Sprintf(`{"number":"%d"}`, number)},

@@ -17,7 +17,8 @@ type gate struct {
 	number int
 }
 
-// Policies lists the policies that the gate cycles through, each with its effect on a request.
+// Policies lists the resource policies that the load deploys in turn to one of its APIs (see gate), each
+// with its expected effect on a request.
 var Policies = []struct{ Text, Effect string }{
 	{everyone, history.Allowed},
 	{`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/live/GET/elsewhere"}]}`, history.Denied},
@@ -26,11 +27,11 @@ var Policies = []struct{ Text, Effect string }{
 		`{"Effect":"Deny","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*"}]}`, history.Denied},
 }
 
-// governed selects the turn on which a client changes the policy, so that the change does not coincide with
-// a deployment of the shop.
+// governed is the turn, in each cycle of 20, on which a client changes the gate API's policy. It is chosen
+// so that the change does not coincide with a deployment of the shop API.
 const governed = 10
 
-// govern gives the gate its next policy.
+// govern deploys the next resource policy in Policies to the gate API.
 func (l *Load) govern(ctx context.Context, c *client, n int) {
 	g := &l.gate
 	if n%20 != governed || !g.turn.TryLock() {
@@ -57,7 +58,7 @@ func (l *Load) govern(ctx context.Context, c *client, n int) {
 	answered(func(line *history.Line) { ended(line, version, err) })
 }
 
-// enter calls the gate.
+// enter calls the gate API, whose policy keeps changing, and records whether the request was allowed.
 func (l *Load) enter(ctx context.Context, c *client, n int) {
 	if n%2 != 0 {
 		return

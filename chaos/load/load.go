@@ -41,7 +41,7 @@ type Config struct {
 	// Members returns the cluster's current members, which may change during a run.
 	Members func() []Member
 	Roots   *x509.CertPool
-	// EdgePort is the port of the endpoints' addresses.
+	// EdgePort is the port on which edges listen at the addresses of VPC endpoints.
 	EdgePort int
 	// Rate is how many operations each client begins in a second.
 	Rate float64
@@ -58,14 +58,16 @@ const (
 	inFlight = 64
 )
 
-// Load is a load that has been prepared.
+// Load generates client traffic against a cluster. New creates the resources that it needs, and Run starts
+// it.
 type Load struct {
 	cfg  Config
 	http *http.Client
 	// agent is a User-Agent that is unique to this load.
 	agent string
 
-	// registers lists the APIs whose descriptions serve as registers.
+	// registers lists the APIs whose description field the clients write and read for the linearizability
+	// check.
 	registers []string
 	shop      shop
 	gate      gate
@@ -97,7 +99,7 @@ func New(ctx context.Context, cfg Config) (*Load, error) {
 	return l, nil
 }
 
-// client is one sequence of operations at one process.
+// client is a load client that repeatedly sends operations to one process of the cluster.
 type client struct {
 	name   string
 	at     Member
@@ -184,7 +186,7 @@ func (l *Load) clients(m Member) []*client {
 	return out
 }
 
-// pace begins operations at fixed times.
+// pace starts a client's operations at a fixed rate, without waiting for earlier responses.
 func (l *Load) pace(ctx context.Context, c *client) {
 	every := time.Duration(float64(time.Second) / l.cfg.Rate)
 	free := make(chan struct{}, inFlight)

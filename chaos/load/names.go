@@ -35,8 +35,8 @@ type Lifetime struct {
 	Removed time.Duration
 }
 
-// unnoticed is the allowance, on top of the propagation schedule, for name servers and clients to notice a
-// removal.
+// unnoticed is the extra time, on top of the DNS propagation schedule, that name servers and clients get to
+// notice that a name was removed.
 const unnoticed = 500 * time.Millisecond
 
 // LifetimeBy returns the lifetime of names under a cluster's settings.
@@ -64,7 +64,7 @@ func (t Lifetime) Gone(name string) history.Line {
 	return history.Line{Kind: history.Name, Key: name, Value: "removed", Within: t.Removed.Microseconds()}
 }
 
-// alias is a name that an association with the endpoint gives to a private API.
+// alias is a DNS name that a private API has only while it is associated with the VPC endpoint.
 type alias struct {
 	api        string
 	associated bool

@@ -22,7 +22,8 @@ const (
 	hashEvery    = 2 * time.Second
 )
 
-// observe records leaders, the versions of places and the states of replicas.
+// observe monitors the cluster, and records the current leader, the version of each edge and DNS server,
+// and the state hash of each node.
 func (l *Load) observe(ctx context.Context) {
 	o := &observer{load: l, versions: map[string]uint64{}}
 	defer o.close()
@@ -174,7 +175,7 @@ func (l *Load) ready(ctx context.Context) error {
 	return nil
 }
 
-// serves waits until an edge admits a call.
+// serves waits until the given edge allows a request.
 func (l *Load) serves(ctx context.Context, m Member) error {
 	for {
 		resp, body, err := l.get(ctx, l.shop.name(), at(m), nil)
@@ -193,7 +194,7 @@ func (l *Load) serves(ctx context.Context, m Member) error {
 	}
 }
 
-// These are the sets of places that a wait can cover.
+// These are the kinds of places (edges, DNS servers) that a wait for a version can cover.
 var (
 	edges = []string{"edges"}
 	all   = []string{"edges", "dns"}
@@ -264,7 +265,8 @@ func (o *observer) compare(ctx context.Context) {
 	}
 }
 
-// wait waits for the newest version at any node that answers.
+// wait waits until the given kinds of places have the newest version. It sends the request to any node that
+// responds.
 func (o *observer) wait(ctx context.Context, places []string) (version uint64, err error) {
 	for {
 		for _, m := range o.load.nodes() {

@@ -21,10 +21,10 @@ type span struct {
 	text, key string
 }
 
-// counts are the answers of one endpoint in one cell.
+// counts contains the number of requests to one process in one interval of the time axis, by outcome.
 type counts struct{ ok, refused, failed int }
 
-// endpoint is a process as its clients saw it.
+// endpoint summarizes the requests that clients sent to one process.
 type endpoint struct {
 	calls.Stats
 	Name string
@@ -42,7 +42,8 @@ type collected struct {
 	faults    []span
 	leaders   []span
 	endpoints map[string]*endpoint
-	// roles have the latencies of all nodes, edges and DNS servers.
+	// roles contains the request statistics of each role (nodes, edges, DNS servers) for each interval of
+	// the time axis.
 	roles map[string]*[cells]calls.Stats
 	// places contains each place's versions over time, and newest contains the acknowledged versions over
 	// time.
@@ -178,7 +179,8 @@ func (e *endpoint) gap(until int64) {
 	e.lastSuccess = max(e.lastSuccess, until)
 }
 
-// lag returns, for each cell, how long the place had been missing an acknowledged version.
+// lag returns, for each interval of the time axis, how long an edge or DNS server had been behind an
+// acknowledged write.
 func (c *collected) lag(place string) (lags [cells]time.Duration, known [cells]bool) {
 	had := uint64(0)
 	next, newer := 0, 0

@@ -30,7 +30,7 @@ type group struct {
 	Rows  []row
 }
 
-// row contains bars, or a curve that is 100 units high.
+// row is one row of the timeline. It contains either bars or a curve, whose height is scaled to 100.
 type row struct {
 	Label string
 	Bars  []bar
@@ -68,7 +68,7 @@ func (t *timeline) percent(us int64) string {
 	return strconv.FormatFloat(100*float64(us)/float64(t.length), 'f', 2, 64) + "%"
 }
 
-// narrowest sets the minimum width of a bar, as a divisor of the axis's length.
+// narrowest sets the minimum width of a bar: a bar is at least 1/narrowest of the time axis wide.
 const narrowest = 400
 
 func (t *timeline) bar(s span, class, title string) bar {
@@ -81,8 +81,8 @@ func (t *timeline) bar(s span, class, title string) bar {
 	}
 }
 
-// write labels the bar of a span. The label is omitted unless its first word fits, because a truncated
-// number would mislead. Phones have less room.
+// write sets the label of a bar. The label is omitted unless its first word fits, because a truncated
+// number would mislead. A label that does not fit on a phone gets the CSS class "tight".
 func (t *timeline) write(b *bar, s span, text string) {
 	word, _, _ := strings.Cut(text, " ")
 	part, needed := float64(s.to-s.from)/float64(t.length), float64(7*len([]rune(word))+6)
@@ -100,7 +100,8 @@ const (
 	phoneWidth = 300
 )
 
-// cells returns a row with a class for each cell. Adjacent cells with the same class are merged.
+// cells returns a row of bars in which each interval of the time axis has the CSS class and title that
+// class returns. Adjacent intervals with the same class and title are merged.
 func (t *timeline) cells(label string, class func(cell int) (class, title string)) row {
 	r := row{Label: label}
 	begin := 0
@@ -142,7 +143,8 @@ func draw(c *collected, own []row, t *timeline) {
 		rows = append(rows, t.cells(name, func(i int) (string, string) {
 			n := e.cells[i]
 			for k := i - 1; n == (counts{}) && k >= 0 && int64(i-k)*t.length/cells < time.Second.Microseconds(); k-- {
-				// Use a nearby cell, because clients are idle between requests.
+				// Fill an interval without requests from an earlier interval, because clients are idle
+				// between requests.
 				n = e.cells[k]
 			}
 			switch {
@@ -257,7 +259,8 @@ func (t *timeline) kinds(c *collected) (rows []row) {
 	return rows
 }
 
-// lasting returns, for each cell, the leader that led longest.
+// lasting reduces a list of leadership periods to the resolution of the time axis. Each interval shows the
+// node that was the leader for most of it.
 func lasting(leaders []span, length int64) []span {
 	var out []span
 	at := 0

@@ -11,9 +11,8 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// Journal is the record of a run, in the form that Chaos Toolkit's reports read. The
-// check after the rollbacks (Recovered), Programs, Stopped and StoppedBy are Postern's
-// own.
+// Journal is the record of a run, in the JSON format that Chaos Toolkit's reporting tools read. The check
+// after the rollbacks (Recovered), Programs, Stopped and StoppedBy are Postern's extensions.
 type Journal struct {
 	Version      string       `json:"chaoslib-version"`
 	Platform     string       `json:"platform"`
@@ -34,7 +33,7 @@ type Journal struct {
 	// StoppedBy says who stopped the experiment deliberately.
 	StoppedBy StoppedBy `json:"stopped_by,omitempty"`
 
-	// mended is when the end of the experiment ended its faults.
+	// mended is the time at which the remaining faults were cleared at the end of the experiment.
 	mended time.Time
 }
 
@@ -48,8 +47,8 @@ func (j *Journal) Lasted(r *Run) (lasted, wanted time.Duration, ok bool) {
 	return j.mended.Sub(time.Time(r.End)), r.fault.For, true
 }
 
-// StoppedBy is the cause of a context that a user canceled deliberately. Unlike after an interruption, the
-// experiment then rolls back as if it had finished.
+// StoppedBy is the cancellation cause (see context.Cause) when a user stops an experiment deliberately. The
+// experiment then runs its rollbacks as if it had finished, which it does not after an interruption.
 type StoppedBy string
 
 func (by StoppedBy) Error() string { return "stopped by " + string(by) }

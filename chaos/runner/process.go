@@ -19,7 +19,7 @@ import (
 // maxOutput is how much a program may print into the journal.
 const maxOutput = 1 << 20
 
-// limited keeps the first bytes of an output.
+// limited is a writer that stores the beginning of a program's output and discards the rest.
 type limited struct {
 	bytes.Buffer
 	dropped int
@@ -71,7 +71,7 @@ func (r *run) process(ctx context.Context, p *experiment.Process) (any, error) {
 	return nil, err
 }
 
-// command prepares a program, which ends with ctx.
+// command returns the exec.Cmd for a program. The program is killed when ctx is canceled.
 func (r *run) command(ctx context.Context, p *experiment.Process) (*exec.Cmd, error) {
 	path := fmt.Sprint(r.settings().Fill(p.Path))
 	if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(path, "~/") {

@@ -23,7 +23,8 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// Cluster is what activities of the provider "postern" act on.
+// Cluster is the interface through which activities with the provider type "postern" control and query a
+// cluster.
 type Cluster interface {
 	// Break injects a fault for the given duration, or until End if the duration is 0. It returns the fault
 	// with names in place of roles.
@@ -318,7 +319,7 @@ func (r *run) accepts(ctx context.Context, phase Phase, t *experiment.Tolerance,
 	if t.Probe == nil {
 		return t.Accepts(output, r.settings())
 	}
-	// The probe finds the value among its settings.
+	// Pass the result to the tolerance's probe as the setting ${value}.
 	inner := &run{cfg: r.cfg, journal: r.journal}
 	inner.known.Store(r.known.Load())
 	inner.pass("value", output)

@@ -20,7 +20,8 @@ type breaker struct {
 	*cluster
 	calls *calls.Tally
 	judge func(guarantee int) (holds bool, evidence any)
-	// stir keeps the clients active for a duration.
+	// stir keeps the simulated clients sending requests for the duration d. Otherwise they go idle, so that
+	// time can be skipped.
 	stir func(d time.Duration)
 	held map[int]*held
 	// down contains the members that an operation has killed or paused.

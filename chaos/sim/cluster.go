@@ -173,7 +173,7 @@ func (l *cluster) end() {
 	l.world.end()
 }
 
-// describe returns the members for package fault.
+// describe returns the cluster's members in the form that package fault uses.
 func (l *cluster) describe() []fault.Member {
 	leader := l.leader()
 	var out []fault.Member

@@ -24,10 +24,11 @@ const (
 	readTimeout      = 5 * time.Second
 	// noticed is how long it takes to elect a new leader if the old one's process has ended.
 	noticed = 10 * time.Millisecond
-	// entriesUnderWay and entryTxns bound group commits.
+	// entriesUnderWay limits the number of uncommitted log entries, and entryTxns the number of
+	// transactions in one entry.
 	entriesUnderWay = 3
 	entryTxns       = 64
-	// snapshotAfter is how many entries a log has before a raft snapshot replaces them.
+	// snapshotAfter is the number of log entries at which the log is compacted into a raft snapshot.
 	snapshotAfter = 2000
 )
 
@@ -143,7 +144,7 @@ func (c *consensus) termOf(index uint64) uint64 {
 
 func (c *consensus) majority(n int) bool { return n > (len(c.peers)+1)/2 }
 
-// patience returns how long a follower waits for a leader.
+// patience returns the election timeout: how long a follower waits to hear from a leader.
 func (c *consensus) patience() time.Duration {
 	return heartbeatTimeout + time.Duration(c.p.world.random.Int64N(int64(electionTimeout)))
 }
@@ -193,7 +194,8 @@ func (p *proposal) end(result state.Result, err error) {
 	close(p.done)
 }
 
-// write changes the log or the vote, and calls then when that is on disk.
+// write applies change to the persistent log or vote, and calls the function then once the change is on
+// disk.
 func (c *consensus) write(change func(s *saved), then func()) {
 	change(&c.saved)
 	c.pendingWrites++
@@ -225,7 +227,7 @@ func (c *consensus) hangs() bool {
 	return c.writingSince != 0 && c.p.world.steady-c.writingSince > diskTimeout
 }
 
-// meet adopts a higher term.
+// meet handles a term seen in a message: if it is higher than this node's term, the node adopts it.
 func (c *consensus) meet(term uint64) {
 	if term <= c.term {
 		return

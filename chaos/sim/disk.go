@@ -23,7 +23,7 @@ type disk struct {
 	hung []func()
 }
 
-// saved is the state of a node's log, as a restart finds it.
+// saved is the persistent raft state of a node, which it reads when it restarts.
 type saved struct {
 	term uint64
 	vote string

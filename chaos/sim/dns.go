@@ -52,7 +52,7 @@ func (l *cluster) startDNS(m *member) error {
 
 const typeA = 1
 
-// resolve asks the public resolver for an address, which is "" if there is none.
+// resolve looks up a name at the public resolver. The address is "" if the name has none.
 func (d *dnsProcess) resolve(name string, from netip.Addr) (address string, ttl uint32, answered bool) {
 	if !d.handler.Ready() {
 		return "", 0, false

@@ -83,7 +83,8 @@ func (c *consensus) voted(by string, pre bool, term uint64) {
 	}
 }
 
-// counted acts on the votes that have arrived so far.
+// counted checks whether a majority has voted. After the pre-vote, the node then starts the real election;
+// after the election, it becomes the leader.
 func (c *consensus) counted() {
 	switch {
 	case !c.majority(len(c.votes)):
@@ -169,7 +170,8 @@ func (c *consensus) answered(by string) {
 	c.rounds = make(chan struct{})
 }
 
-// follow accepts a leader, or tells an old one that its term is over.
+// follow handles a message from a leader, and makes this node its follower. If the leader's term is
+// outdated, follow sends it the current term instead and returns false.
 func (c *consensus) follow(from *consensus, term uint64) bool {
 	c.meet(term)
 	if term < c.term {

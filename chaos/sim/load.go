@@ -36,8 +36,9 @@ const (
 	inFlight = 64
 	// enough limits the number of created APIs that exist at a time, and the number of deployments per API.
 	enough = 10
-	// registers is the number of APIs whose descriptions serve as registers. A simulation has fewer
-	// operations than a real run, so it needs fewer registers to cause contention.
+	// registers is the number of APIs whose description field the clients write and read, as registers for
+	// the linearizability check. A simulation has fewer operations than a real run, so it needs fewer
+	// registers to cause contention.
 	registers = 6
 )
 
@@ -47,8 +48,8 @@ type load struct {
 	*cluster
 	p    *process
 	rate float64
-	// Clients are idle while nothing happens, so that time can be skipped.
-	// awake is the time until which the clients are active.
+	// awake is the time until which the clients send requests. After that they go idle, so that the
+	// simulation can skip time.
 	awake   time.Duration
 	resumed chan struct{}
 	// busy counts the operations in flight.
@@ -74,7 +75,7 @@ type load struct {
 	hashed map[string]*hashed
 }
 
-// client is one sequence of operations at one member.
+// client is a load client that repeatedly sends operations to one member of the cluster.
 type client struct {
 	name   string
 	at     *member
@@ -90,7 +91,8 @@ func (l *load) gateway(m *member) apigatewayv1.ApiGatewayClient {
 	return apigatewayv1.NewApiGatewayClient(l.conn(m))
 }
 
-// stir keeps the clients active for a duration.
+// stir keeps the clients sending requests for the duration d. Otherwise they go idle, so that time can be
+// skipped.
 func (l *load) stir(d time.Duration) {
 	l.settled = false
 	l.awake = max(l.awake, l.world.now()+d)
@@ -135,7 +137,7 @@ func (l *load) run(ctx context.Context, seed uint64) *sched.Group {
 	return group
 }
 
-// pace begins operations at fixed times.
+// pace starts a client's operations at a fixed rate, without waiting for earlier responses.
 func (l *load) pace(ctx context.Context, c *client) {
 	every := time.Duration(float64(time.Second) / l.rate)
 	// Stagger the clients' start times.

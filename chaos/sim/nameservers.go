@@ -22,7 +22,8 @@ func (b *breaker) nameServers(ctx context.Context, f fault.Fault) (id string, er
 	return id, err
 }
 
-// clear ends a fault of the name servers. Without a leader, it lasts until there is one.
+// clear ends an injected fault of the name servers. That requires a leader, so the fault stays active until
+// there is one.
 func (b *breaker) clear(id string) {
 	for {
 		err := b.command(context.Background(), func(ctx context.Context, client adminv1.AdminClient) error {

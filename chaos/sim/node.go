@@ -128,7 +128,8 @@ func (n *node) register(ctx context.Context, req *adminv1.RegisterPlacesRequest)
 	return err
 }
 
-// follow tells the barrier when this node starts and stops leading.
+// follow notifies the barrier, which tracks the versions of edges and DNS servers, when this node gains or
+// loses the leadership.
 func (n *node) follow(ctx context.Context) {
 	for {
 		changed := n.consensus.LeadershipChanged()
@@ -207,7 +208,7 @@ func (n *node) stream(method string, s grpc.ServerStream) error {
 	return status.Errorf(codes.Unimplemented, "a simulated node has no %s", method)
 }
 
-// membership is the consensus group as the admin service sees it. It does not change.
+// membership gives the admin service the list of raft members, which is fixed in a simulation.
 type membership struct {
 	admin.Membership
 	consensus *consensus

@@ -15,13 +15,14 @@ const (
 	waitEvery    = 300 * time.Millisecond
 )
 
-// These are the sets of places that a wait can cover.
+// These are the kinds of places (edges, DNS servers) that a wait for a version can cover.
 var (
 	edges = []string{"edges"}
 	all   = []string{"edges", "dns"}
 )
 
-// observe records leaders, the versions of places and the states of replicas.
+// observe monitors the cluster, and records the current leader, the version of each edge and DNS server,
+// and the state hash of each node.
 func (l *load) observe(ctx context.Context) {
 	l.record.event(l.lifetime.Added(l.shop.id + ".execute-api." + region + ".amazonaws.com"))
 	for _, m := range l.members {
@@ -113,7 +114,8 @@ func (l *load) settle(ctx context.Context, atMost time.Duration, places []string
 	}
 }
 
-// wait waits for the newest version at any node that answers.
+// wait waits until the given kinds of places have the newest version. It sends the request to any node that
+// responds.
 func (l *load) wait(ctx context.Context, places []string) (version uint64, err error) {
 	for {
 		for _, name := range l.nodes {

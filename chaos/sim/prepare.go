@@ -19,7 +19,8 @@ import (
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
-// shop is a REGIONAL API. Each deployment puts its number into two parts of the answer.
+// shop is a REGIONAL API that the load keeps redeploying. Each deployment puts its sequence number into two
+// parts of the response, so that a mix of two deployments can be detected.
 type shop struct {
 	id, root string
 	// turn is true while a deployment, which consists of several writes, is in progress.
@@ -36,7 +37,7 @@ type private struct {
 
 func (p *private) name() string { return p.api + ".execute-api." + region + ".amazonaws.com" }
 
-// alias is a name that an association with the endpoint gives to a private API.
+// alias is a DNS name that a private API has only while it is associated with the VPC endpoint.
 type alias struct {
 	api        string
 	associated bool
@@ -146,7 +147,7 @@ func templates(text string) map[string]*awsv1.NullableString {
 	return map[string]*awsv1.NullableString{"application/json": {Value: &text}}
 }
 
-// put sets the number in the answers of the next deployment.
+// put updates an API so that its responses contain number after the next deployment.
 func (l *load) put(ctx context.Context, node *member, api, root string, number int) error {
 	_, err := l.gateway(node).PutIntegrationResponse(ctx, &apigatewayv1.PutIntegrationResponseRequest{
 		RestApiId: api, ResourceId: root, HttpMethod: "GET", StatusCode: "200",
@@ -165,7 +166,8 @@ func (l *load) publish(ctx context.Context, node *member, api string) (header me
 	return header, err
 }
 
-// unpublish deletes an API's oldest deployment once the API has reached the limit enough.
+// unpublish deletes an API's oldest deployment if the API has more deployments than the constant enough
+// allows.
 func (l *load) unpublish(ctx context.Context, node *member, api string) {
 	if all := l.deployed[api]; len(all) > enough {
 		l.deployed[api] = all[1:]
@@ -282,11 +284,11 @@ func (l *load) associate(ctx context.Context, c *client, n int) {
 	}
 }
 
-// governed selects the turn on which a client changes the gate's policy, so that the change does not
-// coincide with a deployment of the shop.
+// governed is the turn, in each cycle of 5, on which a client changes the gate API's policy. It is chosen
+// so that the change does not coincide with a deployment of the shop API.
 const governed = 3
 
-// govern gives the gate its next policy.
+// govern deploys the next resource policy to the gate API.
 func (l *load) govern(ctx context.Context, c *client, n int) {
 	g := &l.gate
 	if n%5 != governed || g.turn {

@@ -130,7 +130,7 @@ func (c *consensus) receive(
 	c.committed(min(commit, have))
 }
 
-// install replaces everything by the leader's raft snapshot.
+// install replaces this node's state and log with a raft snapshot from the leader.
 func (c *consensus) install(from *consensus, term uint64, snapshot []byte, base, baseTerm uint64, answer func(ok bool, have uint64)) {
 	if !c.follow(from, term) || base <= c.commit {
 		return
@@ -161,7 +161,8 @@ func (c *consensus) count() {
 	}
 }
 
-// intact replaces the checksum of an entry, because a simulated disk loses data but never corrupts it.
+// intact is a placeholder for the checksum of a log entry. No real checksum is needed, because a simulated
+// disk loses data but never corrupts it.
 var intact = []byte{0}
 
 // committed applies the log up to an index.

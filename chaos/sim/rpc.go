@@ -51,7 +51,8 @@ func sizeOf(m any) int {
 	return overhead
 }
 
-// exchange runs serve at the other end and waits until it has answered.
+// exchange simulates one request and response on a connection: it runs serve in the remote process, and
+// waits until the response arrives.
 func (l *cluster) exchange(ctx context.Context, link *conn, bytes int, serve func(ctx context.Context)) error {
 	from, to := link.ends[0], link.ends[1]
 	done, lost := make(chan struct{}), make(chan struct{})

@@ -34,18 +34,20 @@ type Config struct {
 	History io.WriteCloser
 	// Log, if set, returns the writer for the log of a process.
 	Log func(name string) io.Writer
-	// Judged changes how the run is judged.
+	// Judged contains the options for computing the run's outcome.
 	Judged verdict.Config
 	Watch  func(phase runner.Phase, r *runner.Run, ended bool)
 }
 
-// DefaultRate is the load of a simulation, which has no connections to keep busy.
+// DefaultRate is the default number of operations per second that each simulated client starts. It can be
+// low, because a simulation has no connections to keep busy.
 const DefaultRate = 2
 
 // Result is the result of a simulated run.
 type Result struct {
 	chaos.Result
-	// Lasted is how much virtual time has passed, and Skipped the part of it that was quiet.
+	// Lasted is the virtual duration of the run. Skipped is the part of it that was skipped because the
+	// cluster was idle.
 	Lasted, Skipped time.Duration
 }
 

@@ -164,8 +164,8 @@ func (t *task) ready(first int) (int, bool) {
 
 // look wakes the tasks whose channels are ready.
 func (p *process) look() {
-	// lasts is the Done channel of a live context. Many tasks wait for the same context, so it is checked
-	// only once.
+	// lasts is the Done channel of a context that was found not to be canceled. Many tasks wait on the same
+	// context, and this avoids checking it again for each.
 	var lasts <-chan struct{}
 	for i := 0; i < len(p.waiting); {
 		t := p.waiting[i]

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// epoch is when every simulation begins: a virtual clock must not show the real date.
+// epoch is the virtual time at which every simulation starts. It is fixed, so that runs do not depend on
+// the real date.
 var epoch = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // world contains the virtual time and all scheduled events. Nothing in it runs concurrently.
@@ -20,7 +21,8 @@ var epoch = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 type world struct {
 	random *rand.Rand
 	steady time.Duration
-	// skipped is the calendar time minus the steady time.
+	// skipped is the total idle time that was skipped, which is how far the calendar clock is ahead of the
+	// steady clock.
 	skipped time.Duration
 
 	// timers contains the events on the steady clock.
@@ -42,7 +44,7 @@ func newWorld(seed uint64) *world {
 	return &world{random: rand.New(rand.NewPCG(seed, 0))}
 }
 
-// end ends the coroutines, when all processes have ended.
+// end stops the worker coroutines. It is called after all processes have exited.
 func (w *world) end() {
 	for _, k := range w.free {
 		k.stop()
@@ -53,7 +55,7 @@ func (w *world) end() {
 // now returns the time since the simulation began.
 func (w *world) now() time.Duration { return w.steady + w.skipped }
 
-// event is something that happens at one time. Its process may have ended by then.
+// event is a function that is scheduled to run at a virtual time. Its process may have exited by then.
 type event struct {
 	at time.Duration
 	in *process
@@ -64,7 +66,7 @@ type event struct {
 // events is a heap.
 type events []place
 
-// place is an event's position in the heap's order.
+// place is an element of the event heap: an event with its sort key, which is its time and sequence number.
 type place struct {
 	at     time.Duration
 	number uint64
@@ -127,7 +129,7 @@ func (w *world) after(d time.Duration, in *process, do func()) *event {
 	return e
 }
 
-// at schedules an event on the calendar.
+// at schedules an event at an absolute time on the calendar clock, which includes skipped time.
 func (w *world) at(at time.Duration, in *process, do func()) *event {
 	w.count++
 	e := &event{at: max(at, w.now()), in: in, do: do}
@@ -188,7 +190,8 @@ type process struct {
 	name   string
 	ended  bool
 	paused bool
-	// dated is true if the process's timers follow the calendar.
+	// dated is true if the process's timers use the calendar clock, which includes skipped time, instead of
+	// the steady clock.
 	dated bool
 	// late contains the events that came due while the process was paused.
 	late []*event
@@ -197,7 +200,8 @@ type process struct {
 	tasks   map[*task]bool
 	// ahead is the offset of the process's wall clock.
 	ahead time.Duration
-	// rate is the speed of the wall clock since the time rated. Zero means normal speed.
+	// rate is the speed factor of the process's wall clock, and rated is the time at which it was set. Zero
+	// means normal speed.
 	rate  float64
 	rated time.Duration
 	onEnd []func()

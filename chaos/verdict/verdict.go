@@ -78,8 +78,8 @@ type Outcome struct {
 
 // Config controls how a run is judged.
 type Config struct {
-	// Drawn is true for random faults. Such a fault may be impossible to inject, because another fault has
-	// killed or paused its target.
+	// Drawn is true if the experiment's faults were chosen at random. Such a fault may be impossible to
+	// inject, because another fault has killed or paused its target.
 	Drawn bool
 	// Running is true if the run has not ended yet, so the outcome is provisional.
 	Running bool
@@ -87,7 +87,7 @@ type Config struct {
 	Warnings []string
 }
 
-// Of judges a run.
+// Of computes the outcome of a run from its journal and the verdicts on the guarantees.
 func Of(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict, cfg Config) Outcome {
 	var all []Finding
 	add := func(kind, name string, result Result, why string) {
@@ -164,7 +164,7 @@ func Of(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict,
 	return out
 }
 
-// Brief is how long a fault must last until a cluster has surely noticed it.
+// Brief is the minimum time for which a fault must last so that the cluster is certain to notice it.
 const Brief = time.Second
 
 // cutShort returns an explanation if the end of the experiment ended a step's fault early. untested is true

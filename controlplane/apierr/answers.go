@@ -6,13 +6,13 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// answer is one row of a protocol's table.
+// answer is the HTTP status and exception name that one protocol uses for one Kind of error.
 type answer struct {
 	status int
 	code   string
 }
 
-// restJSON is API Gateway's table.
+// restJSON maps each Kind to API Gateway's HTTP status and exception name.
 var restJSON = [kinds]answer{
 	KindInternal:        {http.StatusInternalServerError, "InternalServerErrorException"},
 	KindInvalid:         {http.StatusBadRequest, "BadRequestException"},
@@ -34,7 +34,8 @@ var restJSON = [kinds]answer{
 	KindHeadersTooLarge: {http.StatusRequestHeaderFieldsTooLarge, "RequestHeaderFieldsTooLargeException"},
 }
 
-// ec2Query is EC2's table. Most client errors are 400, including missing resources.
+// ec2Query maps each Kind to EC2's HTTP status and error code. Most client errors are 400, including
+// missing resources.
 var ec2Query = [kinds]answer{
 	KindInternal:        {http.StatusInternalServerError, "InternalError"},
 	KindInvalid:         {http.StatusBadRequest, "InvalidParameterValue"},
@@ -56,7 +57,7 @@ var ec2Query = [kinds]answer{
 	KindHeadersTooLarge: {http.StatusRequestHeaderFieldsTooLarge, "RequestHeaderFieldsTooLarge"},
 }
 
-// query is the table of the AWS Query protocol (STS, IAM).
+// query maps each Kind to the HTTP status and error code of the AWS Query protocol (STS, IAM).
 var query = [kinds]answer{
 	KindInternal:        {http.StatusInternalServerError, "InternalFailure"},
 	KindInvalid:         {http.StatusBadRequest, "ValidationError"},
@@ -78,7 +79,7 @@ var query = [kinds]answer{
 	KindHeadersTooLarge: {http.StatusRequestHeaderFieldsTooLarge, "RequestHeaderFieldsTooLarge"},
 }
 
-// restXML is Route 53's table.
+// restXML maps each Kind to Route 53's HTTP status and error code.
 var restXML = [kinds]answer{
 	KindInternal:        {http.StatusInternalServerError, "InternalFailure"},
 	KindInvalid:         {http.StatusBadRequest, "InvalidInput"},
@@ -100,7 +101,7 @@ var restXML = [kinds]answer{
 	KindHeadersTooLarge: {http.StatusRequestHeaderFieldsTooLarge, "RequestHeaderFieldsTooLarge"},
 }
 
-// json is the table of Route 53 Resolver. All client errors are 400.
+// json maps each Kind to Route 53 Resolver's HTTP status and exception name. All client errors are 400.
 var json = [kinds]answer{
 	KindInternal:        {http.StatusInternalServerError, "InternalServiceErrorException"},
 	KindInvalid:         {http.StatusBadRequest, "InvalidParameterException"},

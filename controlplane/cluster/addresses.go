@@ -34,8 +34,9 @@ func (a *addresses) get(id string) string {
 	return a.announced[id]
 }
 
-// follow applies a committed membership. A changed address replaces the announced address only if news is
-// true. news is false for entries that are replayed from before this start.
+// follow updates the addresses from a committed raft configuration. If a member's address has changed
+// there, it replaces the address that the member announced, but only if news is true. news is false for log
+// entries from before this start, which are only being replayed.
 func (a *addresses) follow(c raft.Configuration, news bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -43,7 +43,8 @@ func openBolt(path string, disk *fault.Set) (LogStore, error) {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
 	var log LogStore = sealedValues{store}
-	// A copy that is being converted has another name, and gets its mark once it is the node's log.
+	// Track the last index in a second file (see markedLog) only for the node's real log. The temporary
+	// copy of a conversion has another name, and gets that file once it has become the log.
 	if filepath.Base(path) == logName {
 		if log, err = markEnd(log, path+endSuffix); err != nil {
 			return nil, errors.Join(fmt.Errorf("open %s: %w", path, err), store.Close())

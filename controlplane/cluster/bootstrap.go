@@ -63,7 +63,8 @@ func (n *Node) bootstrap(ctx context.Context, log LogStore, snapshots raft.Snaps
 	return n.identity.setStarted()
 }
 
-// askPeers introduces a node without data to all other initial voters.
+// askPeers contacts all other initial voters when this node has no data, to find out whether they know its
+// ID from an earlier data directory.
 func (n *Node) askPeers(ctx context.Context) error {
 	refusals := make([]error, len(n.cfg.Bootstrap))
 	var group sync.WaitGroup
@@ -85,8 +86,8 @@ func (n *Node) askPeers(ctx context.Context) error {
 	return nil
 }
 
-// introduceTo exchanges instances and addresses with a peer. It fails if
-// another node answers at the address.
+// introduceTo exchanges instance IDs, which identify data directories, and addresses with a peer. It fails
+// if a different node responds at the address.
 func (n *Node) introduceTo(ctx context.Context, id, address string) error {
 	if n.cfg.PeerConn == nil {
 		return nil
@@ -108,7 +109,7 @@ func (n *Node) introduceTo(ctx context.Context, id, address string) error {
 	return nil
 }
 
-// ask introduces this node to the node at an address.
+// ask sends this node's Introduce request to the node at an address, and returns the response.
 func (n *Node) ask(ctx context.Context, address string) (*clusterv1.IntroduceResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
 	defer cancel()
@@ -121,8 +122,8 @@ func (n *Node) ask(ctx context.Context, address string) (*clusterv1.IntroduceRes
 	})
 }
 
-// meet records the instance of a node ID and returns it. If the ID is still a member with a different
-// instance, meet returns that other instance instead.
+// meet records the instance ID, which identifies a data directory, for a node ID and returns it. If the
+// node ID still belongs to a member with a different instance ID, meet returns that other ID instead.
 func (n *Node) meet(id, instance string) (known string, err error) {
 	// Until raft is running, assume that every known peer is a member.
 	member := true

@@ -107,7 +107,7 @@ type Config struct {
 	// Room returns the free and total bytes of the file system that contains dir. The default asks the
 	// operating system.
 	Room func(dir string) (free, total uint64, err error)
-	// Rand is the source of the instance number of a new folder. Default crypto/rand.
+	// Rand is the source of the random instance ID of a new data directory. The default is crypto/rand.
 	Rand io.Reader
 }
 
@@ -176,7 +176,8 @@ func (c Config) raft(logger hclog.Logger) *raft.Config {
 	rc.CommitTimeout = c.CommitTimeout
 	rc.SnapshotInterval = c.SnapshotInterval
 	rc.SnapshotThreshold = c.SnapshotThreshold
-	// boundedLog.DeleteRange retains more entries than this.
+	// Let raft ask to delete nearly all entries after a snapshot. boundedLog.DeleteRange decides how many
+	// to retain, and retains more.
 	rc.TrailingLogs = 1
 	rc.MaxAppendEntries = readAtOnce
 	// A removed leader has to answer the call that removes it. See CheckRemoval.

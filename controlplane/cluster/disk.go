@@ -359,8 +359,8 @@ func (n *Node) alone() bool {
 	return true
 }
 
-// Blocked returns why no write can succeed until an operator acts, or nil: the
-// only voter can't write to its disk.
+// Blocked returns an error if no write can succeed until an operator acts, which is the case when the only
+// voter cannot write to its disk. Otherwise it returns nil.
 func (n *Node) Blocked() error {
 	if err := n.disk.err(); err != nil && n.alone() {
 		return err

@@ -19,7 +19,8 @@ const (
 	compareRest = 100
 	// comparePatience limits the wait for the leader's hash and for the entries up to its index.
 	comparePatience = 30 * time.Second
-	// recordedViews is the number of entries by which the leader may be ahead in a comparison.
+	// recordedViews is the number of Views that a follower buffers during a comparison, and thus the number
+	// of entries by which the leader may be ahead.
 	recordedViews = 256
 )
 

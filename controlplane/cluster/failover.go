@@ -94,7 +94,7 @@ func (n *Node) leaderDown(ctx context.Context, leader string) bool {
 	} else if refused(err) {
 		return true
 	}
-	// The process exists, but may have shut its gate because its disk hangs.
+	// The leader's process exists, but may have cut its raft connections (see gate) because its disk hangs.
 	answer, err := n.witness(ctx, string(address), leader)
 	return err == nil && answer.GetGone()
 }

@@ -139,7 +139,7 @@ func (g *gate) close() {
 // after its Shutdown has returned. If the log is closed by then, it panics.
 func (g *gate) wait() { g.accepted.Wait() }
 
-// gatedConn is used by one goroutine at a time.
+// gatedConn is a raft connection that the gate can close. It is used by one goroutine at a time.
 type gatedConn struct {
 	net.Conn
 	gate     *gate
@@ -190,7 +190,8 @@ func (c *gatedConn) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
-// await gives the peer the time to receive, store and answer what was sent.
+// await extends the deadline, so that the peer has time to receive and store the data that was sent, and to
+// respond.
 func (c *gatedConn) await() error {
 	if c.until.IsZero() || c.sent == 0 {
 		return nil
@@ -222,7 +223,7 @@ func (c *gatedConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Close is called by the user of the connection.
+// Close closes the connection. Raft calls it; the gate closes the underlying connection directly.
 func (c *gatedConn) Close() error {
 	c.gate.mu.Lock()
 	_, open := c.gate.conns[c]

@@ -18,7 +18,7 @@ import (
 // identity is the content of Dir/identity.json: which node the folder belongs to.
 type identity struct {
 	ID string `json:"id"`
-	// Instance identifies this folder; a replacement folder has another instance.
+	// Instance is a random ID of this data directory. A directory that replaces it gets a different ID.
 	Instance string `json:"instance"`
 	// Started is set once the log has entries. If it is set and there is no log,
 	// the log was lost.
@@ -110,8 +110,8 @@ func (f *identityFile) setRemoved() error {
 	return f.write()
 }
 
-// meet records the instance of an id and returns the recorded one. It
-// overwrites another instance only if replace is set.
+// meet records the instance ID of a peer, and returns the ID that is recorded afterward. A different,
+// existing ID is overwritten only if replace is true.
 func (f *identityFile) meet(id, instance string, replace bool) (known string, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

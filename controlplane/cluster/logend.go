@@ -31,8 +31,8 @@ type markedLog struct {
 	file *os.File
 }
 
-// markEnd returns the log with its mark in the file at path. It returns ErrDamaged if the log ends
-// before the mark.
+// markEnd wraps a log in a markedLog, which records the last index in the file at path. It returns
+// ErrDamaged if the log ends before the recorded index.
 func markEnd(log LogStore, path string) (LogStore, error) {
 	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -70,7 +70,8 @@ const (
 	markSize      = markIndexSize + crc32.Size
 )
 
-// read returns the mark. A missing or corrupt mark is 0, which every log satisfies.
+// read returns the last index that the file records. It returns 0, which every log satisfies, if the record
+// is missing or corrupt.
 func (l *markedLog) read() (uint64, error) {
 	var mark [markSize]byte
 	_, err := l.file.ReadAt(mark[:], 0)
@@ -90,7 +91,7 @@ func (l *markedLog) write(index uint64) error {
 	return err
 }
 
-// lower sets the mark and waits until it is on disk.
+// lower writes a lower last index to the file, and syncs the file.
 func (l *markedLog) lower(index uint64) error {
 	if err := l.write(index); err != nil {
 		return err

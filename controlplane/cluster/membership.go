@@ -63,8 +63,8 @@ func (n *Node) Peers(context.Context) ([]Peer, error) {
 	return peers, nil
 }
 
-// AddPeer adds a member, or changes the address or the suffrage of an existing
-// one. Leader only.
+// AddPeer adds a member, or changes the address or the voting status of an existing member. It must be
+// called on the leader.
 func (n *Node) AddPeer(ctx context.Context, id, address string, nonvoter bool) error {
 	if id == "" || address == "" {
 		return errors.New("a peer must have an id and an address")
@@ -169,8 +169,8 @@ func (n *Node) setMember(ctx context.Context, r *raft.Raft, id raft.ServerID, ad
 	})
 }
 
-// RemovePeer removes a member, which may be the leader itself. Leader only.
-// The id may then be used by another folder.
+// RemovePeer removes a member, which may be the leader itself. It must be called on the leader. A node with
+// a new data directory may then reuse the ID.
 func (n *Node) RemovePeer(ctx context.Context, id string) error {
 	r := n.raft.Load()
 	if !n.IsLeader() {

@@ -36,7 +36,8 @@ type Node struct {
 	addresses  addresses
 	// lastAtStart is the index of the last log entry when this node started.
 	lastAtStart atomic.Uint64
-	// committed has capacity 1 and signals a commit that no entry follows yet.
+	// committed has capacity 1. It signals that an entry was committed and no further entry is waiting, so
+	// announceCommits has to notify the followers.
 	committed chan struct{}
 
 	// raft and writing are nil before Run.
@@ -44,7 +45,8 @@ type Node struct {
 	writing    atomic.Pointer[watchedLog]
 	transport  atomic.Pointer[transport]
 	leadership atomic.Pointer[leadership]
-	// barrierTerm is the last term in which this node, as leader, completed its barrier.
+	// barrierTerm is the last term in which this node, as leader, completed a raft barrier, and so had
+	// applied all entries of earlier terms.
 	barrierTerm atomic.Uint64
 	// caughtUp is true if a read has succeeded since the leader was last unknown.
 	caughtUp atomic.Bool
@@ -110,7 +112,7 @@ func (n *Node) Store() *state.Store { return n.store }
 // ID returns the node's id.
 func (n *Node) ID() string { return n.cfg.ID }
 
-// Instance returns the instance number of the node's folder.
+// Instance returns the random ID of the node's data directory.
 func (n *Node) Instance() string { return n.identity.instance() }
 
 // HeartbeatTimeout returns the time without contact after which followers start an
@@ -177,7 +179,8 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	}
 	n.lastAtStart.Store(last)
 	n.fsm.applied = func(log *raft.Log) {
-		// Later entries are counted when they are written.
+		// Count only the entries that were in the log at startup toward the next snapshot. Later entries
+		// are counted when they are written.
 		if log.Index <= last {
 			bounded.count(log)
 		}

@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// maxTxnBytes is far above the size of any API that one request can write.
+	// maxTxnBytes limits the size of one transaction. It is far above the size of any API that one request
+	// can write.
 	maxTxnBytes = 16 << 20
 	// An entry carries the queued Txns up to these limits; a larger Txn gets its own entry.
 	maxEntryBytes = 512 << 10
@@ -35,7 +36,7 @@ type proposal struct {
 	term   uint64
 	queued time.Time
 	state  atomic.Int32
-	// answer has capacity 1.
+	// answer receives the proposal's result. It has capacity 1.
 	answer chan answer
 }
 
@@ -172,8 +173,9 @@ func (n *Node) Propose(ctx context.Context, txn *statev1.Txn) (state.Result, err
 	}
 }
 
-// abandon withdraws a proposal. It returns unwritten if no entry carries the
-// proposal, now or later, and unknown otherwise.
+// abandon tries to withdraw a proposal from the queue. If that succeeds, the proposal will never be
+// written, and abandon returns the error unwritten. If the proposal is already part of a log entry, it
+// returns the error unknown.
 func (p *proposal) abandon(unwritten, unknown error) error {
 	if p.state.CompareAndSwap(waiting, withdrawn) {
 		return unwritten
@@ -219,8 +221,8 @@ func (n *Node) proposeEntry(r *raft.Raft, down <-chan struct{}) {
 	}
 }
 
-// inTerm refuses the proposals of a batch that were decided in another term, and returns
-// the others.
+// inTerm fails the proposals that require a different term with ErrNotLeader, and returns the remaining
+// proposals.
 func inTerm(batch []*proposal, term uint64) []*proposal {
 	return slices.DeleteFunc(batch, func(p *proposal) bool {
 		past := p.term != 0 && p.term != term
@@ -245,7 +247,7 @@ func encodeEntry(batch []*proposal) []byte {
 	return b
 }
 
-// reply answers the proposals of an entry.
+// reply sends the result of a log entry to each proposal in it.
 func (n *Node) reply(batch []*proposal, results []state.Result, err error) {
 	if err == nil {
 		n.metrics.entries.Inc()
@@ -261,7 +263,7 @@ func (n *Node) reply(batch []*proposal, results []state.Result, err error) {
 	}
 }
 
-// refuseQueued answers the proposals that no entry will carry.
+// refuseQueued fails the proposals that are still queued and will never be written.
 func (n *Node) refuseQueued() {
 	for _, p := range n.proposals.close() {
 		if p.state.CompareAndSwap(waiting, taken) {

@@ -19,7 +19,7 @@ import (
 // obtained share the next one. A reader must not join a round in progress,
 // since that round's index may be older than a write acknowledged in the meantime.
 type rounds struct {
-	// wake has capacity 1.
+	// wake signals that readers are waiting. It has capacity 1.
 	wake chan struct{}
 
 	mu     sync.Mutex
@@ -154,7 +154,7 @@ func (n *Node) WaitIndex(ctx context.Context, index uint64) (*state.View, error)
 // StaleView returns the newest View of this node, which may lag behind the cluster.
 func (n *Node) StaleView() *state.View { return n.store.View() }
 
-// readIndex obtains an index through the next round.
+// readIndex returns a read index for a linearizable read. It joins the next batch of readers (see rounds).
 func (n *Node) readIndex(ctx context.Context) (uint64, error) {
 	r, err := n.reads.join()
 	if err != nil {
@@ -168,7 +168,7 @@ func (n *Node) readIndex(ctx context.Context) (uint64, error) {
 	}
 }
 
-// serveReads runs the rounds, one at a time.
+// serveReads obtains a read index for each batch of waiting readers, one batch at a time.
 func (n *Node) serveReads(ctx context.Context, r *raft.Raft, t *transport) {
 	defer n.reads.close()
 	for {

@@ -177,7 +177,8 @@ func (f *fallback) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return meta, source, nil
 }
 
-// checkLogReaches checks that the log leads from an older snapshot to the state of the newest.
+// checkLogReaches checks that the log contains all entries between an older snapshot and the newest
+// snapshot.
 func (f *fallback) checkLogReaches(index uint64) error {
 	var last raft.Log
 	for i := index + 1; i <= f.newest.index; i++ {
@@ -217,7 +218,7 @@ type guardedFSM struct {
 	applied   func(*raft.Log)
 	// last is the position of the last applied entry, or nil before the first.
 	last atomic.Pointer[position]
-	// fail has capacity 1.
+	// fail receives the error that stops the node. It has capacity 1.
 	fail chan<- error
 	// failed is used only by raft's FSM goroutine.
 	failed bool

@@ -23,7 +23,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// seal returns the seal of a proposal.
+// seal returns the checksum of a proposal's data, in the dataSeal format.
 func seal(data []byte) []byte {
 	return binary.BigEndian.AppendUint32([]byte{dataSeal}, crc32.Checksum(data, castagnoli))
 }
@@ -52,12 +52,12 @@ func hasSeal(log *raft.Log, kind byte, length int) bool {
 	return len(log.Extensions) == length && log.Extensions[0] == kind
 }
 
-// sealed reports whether an entry has a seal that this version knows.
+// sealed reports whether an entry has a checksum in a format that this version knows.
 func sealed(log *raft.Log) bool {
 	return hasSeal(log, dataSeal, dataSealBytes) || hasSeal(log, entrySeal, entrySealBytes)
 }
 
-// intact reports whether an entry is as it was written, as far as its seal can tell.
+// intact reports whether an entry is free of corruption, as far as its checksum can show.
 func intact(log *raft.Log) bool {
 	if sealed(log) && binary.BigEndian.Uint32(log.Extensions[1:]) != crc32.Checksum(log.Data, castagnoli) {
 		return false

@@ -9,7 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshots watches the store of raft snapshots for a boundedLog.
+// snapshots wraps the raft snapshot store, and keeps a boundedLog informed about the snapshots that are
+// taken.
 type snapshots struct {
 	raft.SnapshotStore
 	log *boundedLog

@@ -11,7 +11,8 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// apiPage is the page of one API. It shows every step from creating a VPC endpoint to calling the API.
+// apiPage is the data for the page of one API. The page shows every step from creating a VPC endpoint to
+// calling the API.
 type apiPage struct {
 	*apigatewayv1.RestApi
 	Private bool

@@ -174,8 +174,8 @@ func curl(from string, request *http.Request, body string) string {
 	return strings.Join(append(words, quoted(request.URL.String())), " ")
 }
 
-// send sends a request through the proxy into VPCs. It returns the id of the decision if an edge
-// refused it.
+// send sends a request through the HTTP proxy into VPCs. If an edge refused the request, send returns the
+// decision ID, under which the edge can explain the refusal.
 func (v *visit) send(o *outcome, request *http.Request) (decision string) {
 	patience, stop := callPatience, v.stop(o.From, o.Host)
 	if stop != "" {

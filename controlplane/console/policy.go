@@ -145,7 +145,7 @@ func (v *visit) livePolicy(api, stage string) (string, error) {
 	return readable(string(policy.Text())), nil
 }
 
-// effect is what a policy would change if it were saved and deployed.
+// effect describes how access to an API would change if the edited policy were saved and deployed.
 type effect struct {
 	Errors, Warnings []string
 	Stage            string
@@ -175,8 +175,8 @@ type example struct {
 	Hypothetical bool
 }
 
-// compareBudget limits a comparison to a few hundredths of a second, because one runs at every pause in
-// typing.
+// compareBudget limits the work spent on comparing two policies, to a few hundredths of a second. A
+// comparison runs whenever the user pauses typing.
 const compareBudget = 5_000_000
 
 // compare compares a policy with the live one.
@@ -239,7 +239,7 @@ func (v *visit) compare(api *apigatewayv1.RestApi, stage, live, edited string) *
 	return e
 }
 
-// openToAll is equivalent to a public API without a policy.
+// openToAll returns a policy that allows everyone, which is how a public API without a policy behaves.
 func openToAll() *policy.Document {
 	d, err := policy.Parse([]byte(`{"Statement":{"Effect":"Allow","Principal":"*","Action":"*","Resource":"*"}}`))
 	if err != nil {

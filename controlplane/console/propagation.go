@@ -17,7 +17,7 @@ import (
 // maxWrites is how many writes a page lists.
 const maxWrites = 50
 
-// write is an entry of the audit log, with the number of places that have applied it.
+// write is an entry of the audit log, with the number of edges and DNS places that have applied it.
 type write struct {
 	*adminv1.AuditEvent
 	Shown, Places int
@@ -254,7 +254,8 @@ func (j *journey) Done() (names []string) {
 // Look returns the summary of the edges' progress.
 func (j *journey) Look() look { return lookAt(j.Edges, j.Version) }
 
-// look is a compact summary of places, with remarks about notable places and a tag for every place.
+// look summarizes the progress of a set of edges or DNS servers, with remarks about the notable ones and a
+// short label for each.
 type look struct {
 	Remarks []progress.Remark
 	Tags    []tag

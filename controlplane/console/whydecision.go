@@ -38,7 +38,8 @@ type policyLine struct {
 	First bool
 }
 
-// decisionOf asks the edges for a refused call, by the id in the header x-postern-decision.
+// decisionOf fetches the explanation of a refused call from the edges. id is the value of the response
+// header x-postern-decision.
 func (v *visit) decisionOf(id string) (decision, error) {
 	answer, err := v.admin.ExplainDecision(v.ctx, &adminv1.ExplainDecisionRequest{Id: strings.TrimSpace(id)})
 	if err != nil {
@@ -103,7 +104,7 @@ func (e evidence) Says() string { return cmp.Or(effects[e.GetEffect()], e.GetEff
 // Command returns the CLI command that shows the same information.
 func (d decision) Command() string { return "postern policy explain --decision " + d.GetId() }
 
-// Caller returns who called.
+// Caller describes the identity that made the refused call.
 func (d decision) Caller() string {
 	return cmp.Or(d.GetPrincipal(), "anonymous")
 }

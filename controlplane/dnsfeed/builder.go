@@ -33,13 +33,13 @@ const (
 	zoneTTL = 60
 )
 
-// Builder is the Source of DNS resources.
+// Builder builds the resources that DNS servers receive. It implements snapshot.Source.
 type Builder struct {
 	snapshot.Offers
 	// regions counts the records in each region; located maps each counted record to its region.
 	regions map[string]int
 	located map[state.Key]string
-	// resolvers is the set of names of the offered VPC resources.
+	// resolvers is the set of names of the VPC resources that are currently published.
 	resolvers map[string]bool
 }
 
@@ -93,8 +93,8 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 	b.settings(v)
 }
 
-// locate counts a record in a region instead of its previous one. An empty
-// region means that the record is gone.
+// locate records the region of a record, and updates the number of records per region. An empty region
+// means that the record was deleted.
 func (b *Builder) locate(k state.Key, region string) {
 	before := b.located[k]
 	if before == region {
@@ -114,8 +114,8 @@ func (b *Builder) locate(k state.Key, region string) {
 
 func (b *Builder) settings(v *state.View) {
 	s := v.Settings()
-	// Faults that affect changes are recorded in the changes themselves, so servers
-	// need only the others.
+	// Send only the faults that do not affect DNS changes. The effects of the other faults are already
+	// recorded in the changes themselves.
 	var faults []*statev1.DnsFault
 	for r := range v.All(statev1.Type_TYPE_DNS_FAULT) {
 		switch f := r.GetDnsFault(); f.GetKind() {

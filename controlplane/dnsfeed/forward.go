@@ -49,8 +49,8 @@ func inboundEndpoints(v *state.View, in state.Key, yield func(*statev1.ResolverE
 	}
 }
 
-// owner returns the VPC whose inbound endpoint has an address, "" if there is none. If VPCs
-// have overlapping ranges, it is the first by id.
+// owner returns the ID of the VPC whose inbound Resolver endpoint has the address ip, or "" if there is
+// none. If several VPCs match because their ranges overlap, the lowest ID wins.
 func owner(v *state.View, vpc state.Key, ip string) (id string) {
 	inboundEndpoints(v, vpc, func(e *statev1.ResolverEndpoint) {
 		host := e.GetEndpoint().GetHostVpcId()

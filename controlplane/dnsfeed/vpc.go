@@ -10,7 +10,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// change offers a DNS change until it is spent. r is nil if the change was deleted.
+// change publishes the resource for a DNS change. It removes the resource once the change is marked as
+// spent, or if r is nil because the change was deleted.
 func (b *Builder) change(k state.Key, r *statev1.Record) {
 	name := changePrefix + k.ID
 	c := r.GetDnsChange()
@@ -25,8 +26,8 @@ func (b *Builder) change(k state.Key, r *statev1.Record) {
 	b.Offer(name, "", &dnsv1.Change{Change: c, Index: r.GetCreateIndex(), ModifyIndex: r.GetModifyIndex()})
 }
 
-// vpcs offers the resource for the resolvers of each VPC. VPCs are far fewer than APIs and depend on many
-// types of records, so all VPC resources are rebuilt when any such record changes.
+// vpcs publishes, for each VPC, the resource that configures its resolvers. VPCs are far fewer than APIs
+// and depend on many types of records, so all VPC resources are rebuilt when any such record changes.
 func (b *Builder) vpcs(v *state.View) {
 	endpoints, zones := map[string][]state.Key{}, map[string][]*dnsv1.HostedZone{}
 	for r := range v.All(statev1.Type_TYPE_VPC_ENDPOINT) {

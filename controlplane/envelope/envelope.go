@@ -47,10 +47,10 @@ const (
 	Forwarded = "x-postern-forwarded"
 )
 
-// Trusted lists the keys that are removed from calls of clients.
+// Trusted lists the metadata keys that only nodes may set. They are removed from the calls of clients.
 var Trusted = []string{AccessKey, Principal, UserID, Role, Source, Secure, UserAgent, Forwarded}
 
-// Keys in answers.
+// These are the metadata keys of responses.
 const (
 	Version = "x-postern-version"
 	Warning = "x-postern-warning"
@@ -98,7 +98,7 @@ func Within(ctx context.Context, md metadata.MD) context.Context {
 	return context.WithValue(ctx, metadataKey{}, md)
 }
 
-// Has reports whether With or Within made the context.
+// Has reports whether the context carries metadata that With or Within has added.
 func Has(ctx context.Context) bool { return ctx.Value(metadataKey{}) != nil }
 
 // Metadata returns the metadata of an incoming call. The caller must not modify it.

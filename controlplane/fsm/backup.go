@@ -12,8 +12,9 @@ import (
 // A backup is a raft snapshot that records when it was saved. The content of objects and functions may
 // follow the snapshot, in a format that this package does not know.
 
-// restoreStep separates the versions of a restored cluster from the versions of the lost cluster. It is a
-// power of ten, so that versions after a restore are easy to recognize.
+// restoreStep is the unit by which the index jumps ahead when a cluster is restored, so that its versions
+// do not overlap those of the lost cluster. It is a power of ten, so that versions after a restore are easy
+// to recognize.
 const restoreStep = 1_000_000_000
 
 // RestoreIndex returns the first index of a cluster that is restored from a backup. The index is above

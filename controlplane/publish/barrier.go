@@ -25,7 +25,8 @@ import (
 var ErrNotLeader = status.Error(codes.Unavailable, "this node is not the leader")
 
 const (
-	// unreachableAfter is the silence after which a place is reported as unreachable.
+	// unreachableAfter is how long a place (an edge, name server or resolver) may be out of contact before
+	// it is reported as unreachable.
 	unreachableAfter = 3 * time.Second
 	// startingFor is how long after an election a place that has not reported yet
 	// counts as starting rather than unreachable.
@@ -34,8 +35,8 @@ const (
 	progressEvery = 100 * time.Millisecond
 )
 
-// drift returns how far the clocks of a place and of the leader may diverge
-// over d, plus a margin for requests that the place decided just before its bound.
+// drift returns the safety margin that the leader adds to a place's staleness bound d. It covers the clock
+// drift between the two over d, and requests that the place accepted just before the bound expired.
 func drift(d time.Duration) time.Duration { return d/50 + 500*time.Millisecond }
 
 // BarrierConfig configures a Barrier.
@@ -56,8 +57,8 @@ type BarrierConfig struct {
 	Sched sched.Scheduler
 }
 
-// Barrier tracks, on the leader, what every place of the cluster has
-// acknowledged, and reports when all of them show a version.
+// Barrier runs on the leader. It tracks the version that each place (edge, name server or resolver) has
+// acknowledged, and lets callers wait until all places serve a given version.
 type Barrier struct {
 	cfg BarrierConfig
 
@@ -73,7 +74,9 @@ type Barrier struct {
 	changed chan struct{}
 }
 
-// placeState is what the nodes reported about a place. clean <= index.
+// placeState is the status of a place, as the nodes have reported it to the leader. index is the newest
+// version that the place acknowledged, and clean is the newest that it acknowledged without rejections, so
+// clean <= index.
 type placeState struct {
 	instance   string
 	index      uint64
@@ -95,9 +98,9 @@ func NewBarrier(cfg BarrierConfig) *Barrier {
 	return &Barrier{cfg: cfg, places: map[string]*placeState{}, changed: make(chan struct{})}
 }
 
-// SetLeading begins or ends this node's leadership. A new leader starts without
-// acknowledgements: earlier ones may be from places that were removed in the
-// meantime. It measures silence from now.
+// SetLeading tells the Barrier that this node has gained or lost the leadership. A new leader discards all
+// acknowledgments, because they may come from places that were removed in the meantime. It counts each
+// place's time without contact from now.
 func (b *Barrier) SetLeading(leading bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -169,7 +172,7 @@ func (b *Barrier) merge(election uint64, node string, reports []*clusterv1.Place
 		}
 		if s.index >= s.goal {
 			if s.current = s.goalAt; contact.Before(s.current) {
-				// Nothing is known about a place after its last contact.
+				// A place is known to be up to date only as of its last contact.
 				s.current = contact
 			}
 			s.goalAt, s.goal = now, newest
@@ -210,10 +213,9 @@ func (b *Barrier) lost(node string) {
 	b.broadcast()
 }
 
-// take merges reports and returns an index at or above every version that a
-// barrier of any leader declared reached before the merge. That holds because
-// reached versions are committed, and cfg.View confirms the leadership and
-// returns a View after the merge.
+// take merges a node's reports, and then returns the current index. That index is at least every version
+// that a Wait on any leader had reported as reached before the merge. This holds because reached versions
+// are committed, and because cfg.View, which is called after the merge, confirms the leadership.
 func (b *Barrier) take(ctx context.Context, election uint64, node string, reports []*clusterv1.PlaceReport) (uint64, error) {
 	if err := b.merge(election, node, reports); err != nil {
 		return 0, err
@@ -331,7 +333,7 @@ func resourceName(resource string) string {
 	return resource
 }
 
-// verdict says whether a place shows a version.
+// verdict is the status of one place with respect to the version that a Wait is waiting for.
 type verdict int
 
 const (
@@ -339,22 +341,23 @@ const (
 	// denies means that the place denies all requests, because it was silent for longer than its staleness
 	// bound.
 	denies
-	// blocks means that the place does not show the version yet, or that its state is unknown.
+	// blocks means that the Wait must continue, because the place does not serve the version yet, or its
+	// state is unknown.
 	blocks
 	// rejects means that the place has the version except for the resources that it rejected.
 	rejects
 )
 
-// lost reports whether a place lacks part of a version now, even if it once
-// acknowledged all of it.
+// lost reports whether a place that has acknowledged the version index currently rejects a resource of that
+// version. That can happen even if the place once accepted all of it.
 func (s *placeState) lost(index uint64, rejections []*syncv1.Rejection) bool {
 	return s.index >= index && slices.ContainsFunc(rejections, func(r *syncv1.Rejection) bool {
 		return r.GetSince() != 0 && r.GetSince() <= index
 	})
 }
 
-// judge returns whether a place shows a version. For a place that blocks, it also returns the time after
-// which the verdict may change without a report, or 0 if it cannot.
+// judge returns the status of a place with respect to the version index. If the place blocks the Wait,
+// judge also returns the time after which the status may change without a new report, or 0 if it cannot.
 //
 // A place that rejected a whole snapshot soon requests another, which may be intact. Such a rejection
 // therefore counts only if it was reported after began, the start of the wait.

@@ -34,7 +34,8 @@ var (
 		[]string{"place", "resource", "reason"}, nil)
 )
 
-// maxRejectionInfo bounds the series that name resources and reasons.
+// maxRejectionInfo limits the number of metric series that have a rejected resource and the reason as
+// labels.
 const maxRejectionInfo = 100
 
 // census collects the metrics of places.
@@ -75,7 +76,7 @@ func (c census) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// counted is a registered place as the metrics show it.
+// counted contains the metric values of one registered place.
 type counted struct {
 	place         *adminv1.Place
 	silent, stale time.Duration

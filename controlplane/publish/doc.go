@@ -53,10 +53,11 @@ func await(ctx context.Context, on sched.Scheduler, s Store, ok func(*state.View
 }
 
 const (
-	// patience bounds how long a stream waits for this node to catch up.
+	// patience is how long a new stream waits for this node to catch up to the version that the stream
+	// needs.
 	patience = 10 * time.Second
-	// currentEvery is the longest time for which a client receives no message. Usually the freshness proofs
-	// that answer its heartbeats arrive sooner.
+	// currentEvery is the interval after which an idle stream sends a Current message. Usually the
+	// responses to the client's heartbeats are sent sooner.
 	currentEvery = 1500 * time.Millisecond
 	// reportGap is the minimum interval between two reports to the leader.
 	reportGap = 20 * time.Millisecond

@@ -18,12 +18,13 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// feed holds the newest resources of one domain for all its streams. One
-// goroutine follows the store and wakes the streams, which fetch what they lack.
+// feed holds the newest resources of one domain (edge or DNS), shared by all streams of that domain. One
+// goroutine watches the store and wakes the streams, which then fetch the changes that their clients are
+// missing.
 //
-// Entries form a list ordered by their last change, newest first. What a client
-// at version X lacks is the head of that list down to X: each name once, in its
-// newest form. The cost is proportional to the number of those entries.
+// The entries form a list ordered by their last change, newest first. A client at version X needs exactly
+// the entries that are newer than X, so it gets each resource once, in its newest form. The cost is
+// proportional to the number of those entries.
 type feed struct {
 	domain syncv1.Domain
 	// name is "edge" or "dns".
@@ -44,8 +45,8 @@ type feed struct {
 	moved   chan struct{}
 	entries map[string]*entry
 	newest  *entry
-	// floor is the index up to which removals may have been dropped. A client below
-	// it needs a full snapshot.
+	// floor is the index up to which the feed may have forgotten which resources were removed. A client
+	// with an older version needs a full snapshot.
 	floor   uint64
 	removed []tombstone
 	scopes  map[string]*scope
@@ -77,12 +78,13 @@ type tombstone struct {
 }
 
 const (
-	// quietPerStream is the delay, per open stream, before a version without changes is sent, and quietMost
-	// is the maximum delay. This limits such versions to a few percent of a core.
+	// quietPerStream and quietMost delay versions that change none of the domain's resources. The delay is
+	// quietPerStream times the number of open streams, but at most quietMost. This limits the cost of
+	// sending such versions to a few percent of a core.
 	quietPerStream = 3 * time.Millisecond
 	quietMost      = time.Second
-	// nobodyPause is how long versions accumulate while there is no stream. All changes made in that time
-	// must fit into the store's change log.
+	// nobodyPause is the pause between updates of the feed while no client is connected. All changes made
+	// in that time must fit into the store's change log.
 	nobodyPause = 500 * time.Millisecond
 
 	tombstonesKept = 8 << 10
@@ -249,8 +251,9 @@ func (f *feed) unlink(e *entry) {
 	e.newer, e.older = nil, nil
 }
 
-// sum adds a resource to the hashes of the scopes that contain it, or removes it. It computes the
-// resource's hash element lazily, because that is expensive and a starting node has no scopes yet.
+// sum adds a resource to the set hash of each scope that contains it, or subtracts it, depending on op. It
+// computes the resource's hash element lazily, because that is expensive and a starting node has no scopes
+// yet.
 func (f *feed) sum(to audience, name string, r *snapshot.Resource, op func(*sethash.Hash, *sethash.Element)) {
 	var el *sethash.Element
 	for _, s := range f.scopes {
@@ -264,7 +267,7 @@ func (f *feed) sum(to audience, name string, r *snapshot.Resource, op func(*seth
 	}
 }
 
-// forget drops the oldest removals above the limit.
+// forget drops the oldest tombstones (entries of removed resources) once there are too many.
 func (f *feed) forget() {
 	if len(f.removed) <= 2*tombstonesKept {
 		return
@@ -296,7 +299,8 @@ func (f *feed) now() (index, due uint64, moved <-chan struct{}) {
 	return f.index, f.due, f.moved
 }
 
-// published returns when this node saw an index, if it was among the latest ones.
+// published returns the time at which this node first saw an index. It returns false unless the index is
+// recent.
 func (f *feed) published(index uint64) (time.Time, bool) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()

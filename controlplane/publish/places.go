@@ -28,7 +28,8 @@ type carrierKey struct {
 	id     string
 }
 
-// carrier is a client process with its places.
+// carrier is a connected edge or DNS server process. It hosts one or more places: an edge, or name servers
+// and resolvers.
 type carrier struct {
 	key    carrierKey
 	places map[string]*place
@@ -45,7 +46,7 @@ type carrier struct {
 	proof proof
 }
 
-// place is a place and the versions that it acknowledged. clean <= index.
+// place tracks the versions that one edge, name server or resolver has acknowledged. clean <= index.
 type place struct {
 	id       string
 	instance string
@@ -55,8 +56,9 @@ type place struct {
 	rejections []*syncv1.Rejection
 }
 
-// proof is the leader's confirmation that it has received a carrier's heartbeat. count is the number of
-// the heartbeat. need is the highest version that any writer had been told was reached by that time.
+// proof is the leader's confirmation that it has received a heartbeat from a client process. count is the
+// sequence number of the heartbeat. need is the version that the client must have to count as up to date.
+// It is at least every version that had been reported as reached by then.
 type proof struct {
 	count  uint64
 	sentAt uint64
@@ -79,8 +81,8 @@ func (c *connected) touch(ca *carrier) {
 	sched.Signal(c.wake)
 }
 
-// attach makes s the stream of its carrier and returns the stream that it
-// replaces. The acknowledgements of a place are kept if its instance is unchanged.
+// attach makes s the current stream of its client process, and returns the stream that it replaces. A place
+// keeps its acknowledged versions if its instance ID is unchanged.
 func (c *connected) attach(s *subscription, hello *syncv1.Hello) (replaced *subscription) {
 	key := carrierKey{s.feed.domain, hello.GetCarrier()}
 	c.mu.Lock()
@@ -127,8 +129,8 @@ func (c *connected) detach(s *subscription) {
 	c.touch(ca)
 }
 
-// heard records a message from the client. The client renews its freshness only with heartbeats, so that a
-// change needs no second message to confirm the acknowledgement.
+// heard records that a message has arrived from the client. Only heartbeats renew the client's freshness
+// lease, so that acknowledging a change does not cause a second message in response.
 func (ca *carrier) heard(now time.Time, sentAt uint64, degraded string, heartbeat bool) {
 	ca.contact, ca.degraded = now, degraded
 	if heartbeat {
@@ -153,7 +155,8 @@ func (c *connected) acknowledged(s *subscription, m *syncv1.Ack, sent uint64) bo
 		}
 		if p := ca.places[v.GetPlace()]; p != nil {
 			p.shows(v.GetIndex())
-			// A place that lacks something may have shown part of a newer version before.
+			// Never lower clean: a place that now lacks a resource may already have served part of a newer
+			// version.
 			p.clean, p.rejections = max(p.clean, v.GetIndex()), nil
 		}
 	}
@@ -195,7 +198,8 @@ func (c *connected) rejected(s *subscription, m *syncv1.Nack, sent uint64) (whol
 	return whole, true
 }
 
-// shows advances a place's version.
+// shows records that the place serves the version index, unless it has already acknowledged a newer
+// version.
 func (p *place) shows(index uint64) {
 	p.index = max(p.index, index)
 }
@@ -239,10 +243,12 @@ func (c *connected) drop(ca *carrier, id string) {
 	}
 }
 
-// marks holds the last heartbeat of each carrier that a report covers.
+// marks contains, for each client process in a report to the leader, the latest heartbeat that the report
+// includes.
 type marks map[*carrier]proof
 
-// collect returns the reports for the carriers that changed, or for all.
+// collect builds the reports for the leader. They cover the client processes that have changed since the
+// last report, or all of them if all is true.
 func (c *connected) collect(all bool) ([]*clusterv1.PlaceReport, marks) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -271,12 +277,14 @@ func (c *connected) collect(all bool) ([]*clusterv1.PlaceReport, marks) {
 	return reports, m
 }
 
-// prove records that the leader knows of the marked heartbeats.
+// prove records that the leader has confirmed the heartbeats in m with the given index, and wakes their
+// streams, which pass the confirmation on to the clients.
 func (c *connected) prove(m marks, index uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for ca, p := range m {
-		// A stream attached in the meantime has its own clock and count.
+		// Skip outdated confirmations, and those for an earlier stream: a new stream has its own clock and
+		// heartbeat count.
 		if p.count <= ca.proof.count || ca.stream == nil || p.count < ca.stream.firstCount {
 			continue
 		}

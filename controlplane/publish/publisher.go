@@ -24,7 +24,8 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// Signer signs the hash of a set at an index, and returns its certificate with the signature.
+// Signer signs snapshots. Sign signs the hash of the whole set of resources at an index, and returns the
+// signature with the signer's certificate.
 type Signer interface {
 	Sign(domain int32, index uint64, setHash []byte) (signature, certDER []byte, err error)
 }
@@ -39,10 +40,10 @@ type Config struct {
 	// Register writes places to the state through the leader. If it is nil, places
 	// are neither registered nor refused.
 	Register func(ctx context.Context, req *adminv1.RegisterPlacesRequest) error
-	// Record commits what edges have counted, through the leader. If it is nil, reports
-	// of edges are not answered.
+	// Record commits the API key usage that edges have counted, through the leader. If it is nil, their
+	// usage reports get no response.
 	Record func(ctx context.Context, req *clusterv1.RecordUsageRequest) error
-	// Authorize returns an error if the peer of ctx may not read the domain as this
+	// Authorize returns an error if the peer in ctx may not subscribe to the domain under the process ID
 	// carrier. If it is nil, every peer may.
 	Authorize func(ctx context.Context, domain syncv1.Domain, carrier string) error
 	// SignCertificate signs a place's certificate request. If it is nil, the RPC is

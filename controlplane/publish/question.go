@@ -59,8 +59,8 @@ func (p *Publisher) Ask(ctx context.Context, domain syncv1.Domain, q *syncv1.Que
 	return all
 }
 
-// Conclusive reports whether no other client can add to an answer. That is so
-// for a decision, which only one edge has.
+// Conclusive reports whether an answer is complete, so that the other clients need not be waited for. That
+// is true for the explanation of a refused call, which only one edge has.
 func Conclusive(a *syncv1.Answer) bool { return a.GetDecision() != nil }
 
 // streams returns the streams of a domain's connected clients, by carrier id.

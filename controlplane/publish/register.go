@@ -50,11 +50,10 @@ func checkHello(domain syncv1.Domain, h *syncv1.Hello) error {
 	return nil
 }
 
-// register registers the places of a Hello, unless they already are. fresh
-// reports whether it had to. In that case the registration is newer than
-// everything the client acknowledged before, and the first snapshot must be at
-// or after index, which contains the registration. The caller must have made
-// sure that this node is at least at the client's version, so that a missing
+// register registers the places that a client lists in its Hello message, unless they are already
+// registered. fresh is true if it had to register them. The registration is then newer than everything that
+// the client has acknowledged, and the first snapshot must be at or after index, which contains the
+// registration. The caller must ensure that this node has reached the client's version, so that a missing
 // record means a removed place.
 func (p *Publisher) register(ctx context.Context, domain syncv1.Domain, h *syncv1.Hello) (fresh bool, index uint64, err error) {
 	if p.cfg.Register == nil {
@@ -93,7 +92,7 @@ func (p *Publisher) register(ctx context.Context, domain syncv1.Domain, h *syncv
 	return true, index, nil
 }
 
-// enrol registers places and returns an index of this node that has the registration.
+// enrol registers places, and returns an index at which this node's state contains the registration.
 func (p *Publisher) enrol(ctx context.Context, req *adminv1.RegisterPlacesRequest) (index uint64, err error) {
 	ctx, cancel := sched.WithTimeout(ctx, p.cfg.Sched, patience, status.Error(codes.Unavailable,
 		"this node has not applied the registration yet"))
@@ -112,7 +111,8 @@ func (p *Publisher) enrol(ctx context.Context, req *adminv1.RegisterPlacesReques
 	return v.Index(), nil
 }
 
-// counts reports whether all places of a Hello are still registered with their instance.
+// counts reports whether all places in a client's Hello message are still registered, with the same
+// instance IDs.
 func (p *Publisher) counts(h *syncv1.Hello) bool {
 	v := p.cfg.Store.View()
 	for _, info := range h.GetPlaces() {
@@ -142,8 +142,8 @@ func sameRegistration(rec *statev1.Place, carrier string, info *syncv1.PlaceInfo
 		rec.GetMaxStalenessMs() == info.GetMaxStalenessMs()
 }
 
-// carriesOthers reports whether the state holds places of the carrier that the
-// Hello does not list.
+// carriesOthers reports whether the client process has registered places that its Hello message no longer
+// lists.
 func carriesOthers(v *state.View, h *syncv1.Hello) bool {
 	listed := make(map[string]bool, len(h.GetPlaces()))
 	for _, info := range h.GetPlaces() {

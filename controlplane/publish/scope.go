@@ -36,10 +36,10 @@ type scope struct {
 	allAt uint64
 }
 
-// seal is the signature over one set at one index.
+// seal is the hash of a scope's resources at one index, with its signature and the signer's certificate.
 type seal struct{ sum, signature, signer []byte }
 
-// delivery is the snapshot for all clients at one version.
+// delivery is the snapshot, full or delta, that is sent to all clients that have the same version.
 type delivery struct {
 	index   uint64
 	full    bool
@@ -138,7 +138,8 @@ func (s *scope) from(hashes map[string][]byte) (*delivery, error) {
 	return d, nil
 }
 
-// advance signs the set anew if the feed has a newer version. The caller holds both locks.
+// advance moves the scope to the feed's newest version, if it is behind: it signs the hash of the resources
+// again, and drops the cached deliveries. The caller holds the locks of the scope and the feed.
 func (s *scope) advance() error {
 	f := s.feed
 	if s.toward != nil && s.index == f.index {

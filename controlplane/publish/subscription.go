@@ -27,7 +27,7 @@ type subscription struct {
 	feed  *feed
 	scope *scope
 	rpc   syncv1.EdgeSync_SubscribeServer
-	// wake has capacity 1.
+	// wake signals the sending goroutine that it may have something to send. It has capacity 1.
 	wake chan struct{}
 	// number is the stream's sequence number within its feed.
 	number uint64
@@ -37,7 +37,8 @@ type subscription struct {
 
 	// carrier is set by attach.
 	carrier *carrier
-	// firstCount is the sequence number of the Hello among the carrier's messages.
+	// firstCount is the sequence number that this stream's Hello message has among all messages from the
+	// client process. Lower numbers belong to earlier streams.
 	firstCount uint64
 
 	// sent is the newest version that the client already had or was sent.
@@ -156,8 +157,8 @@ func (s *subscription) serve(ctx context.Context, hello *syncv1.Hello) error {
 	return s.loop(ctx, hello.GetHashes())
 }
 
-// proven waits until the leader knows of the Hello and the feed has reached the
-// leader's version.
+// proven waits until the leader has confirmed the client's Hello message, and this node's feed has reached
+// the version that the leader returned.
 func (s *subscription) proven(ctx context.Context) error {
 	on := s.p.cfg.Sched
 	for deadline := on.Now().Add(patience); ; {
@@ -182,9 +183,9 @@ func (s *subscription) proven(ctx context.Context) error {
 	}
 }
 
-// loop runs the protocol. It sends the newest snapshot once the client has
-// answered the previous one, proofs of freshness that the client waits for, and a
-// Current when there was nothing else for currentEvery.
+// loop sends the stream's messages. It sends the newest snapshot once the client has acknowledged or
+// rejected the previous one. It also sends the leader's confirmations of the client's heartbeats, and a
+// Current message if the stream has been idle for currentEvery.
 func (s *subscription) loop(ctx context.Context, hashes map[string][]byte) error {
 	on := s.p.cfg.Sched
 	first, err := s.scope.from(hashes)
@@ -204,8 +205,8 @@ func (s *subscription) loop(ctx context.Context, hashes map[string][]byte) error
 		if err := s.stopReason(); err != nil {
 			return err
 		}
-		// Stay with one proof until it holds: under steady writes the newest proof
-		// would always be slightly ahead.
+		// Take a newer confirmation only after the pending one has been delivered. Under steady writes, the
+		// newest confirmation would always need a version slightly ahead of this node's.
 		if pending.count == proven.count {
 			pending = s.p.connected.proofOf(s.carrier)
 		}

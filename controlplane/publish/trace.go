@@ -9,7 +9,7 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// tracedWrites returns the spans of the writes since an index.
+// tracedWrites returns the trace spans of the writes after the index since.
 func tracedWrites(v *state.View, since uint64) (traced []string) {
 	if !tracing.On() || since == 0 {
 		return nil

@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	// The minimum interval between two usage writes by this node is recordGap, plus recordCost for each
-	// client in the previous write. The log therefore grows by at most a thousand clients per second, and
-	// with more clients each is written less often.
+	// recordGap and recordCost limit how often this node commits API key usage. The minimum interval
+	// between two writes is recordGap, plus recordCost for each client in the previous write. The log
+	// therefore grows by at most a thousand clients per second, and with more clients each is written less
+	// often.
 	recordGap  = 20 * time.Millisecond
 	recordCost = time.Millisecond
 	// recordRetry is the pause after a write that failed.
@@ -29,7 +30,7 @@ const (
 // reported holds the usage reports from edges that this node has not committed yet. An edge has one report
 // in flight at a time, and repeats it on its next stream if the current stream ends.
 type reported struct {
-	// wake has capacity 1.
+	// wake signals that reports are waiting. It has capacity 1.
 	wake chan struct{}
 
 	mu      sync.Mutex
@@ -52,7 +53,8 @@ func (r *reported) drop(s *subscription) {
 	delete(r.waiting, s)
 }
 
-// some returns reports for one write, in the order of their streams.
+// some returns the next batch of pending usage reports to commit, with their streams and the number of
+// clients that they cover. The reports are in the order of their streams.
 func (r *reported) some() (from []*subscription, reports []*clusterv1.EdgeUsage, clients int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

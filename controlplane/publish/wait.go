@@ -82,7 +82,8 @@ func sooner(a, b time.Duration) time.Duration {
 	return a
 }
 
-// countedKinds returns the kinds of places that the names of a Wait stand for.
+// countedKinds converts the kinds that Wait accepts, such as "edges" and "dns", to the set of place kinds
+// to wait for.
 func countedKinds(names []string) (map[string]bool, error) {
 	kinds := map[string]bool{}
 	for _, name := range names {
@@ -116,7 +117,7 @@ type waiting struct {
 	open []*statev1.Place
 }
 
-// consider restarts with the places of a View.
+// consider resets the list of places to wait for to the places that are registered in v.
 func (w *waiting) consider(v *state.View) {
 	w.total, w.open = 0, w.open[:0]
 	for r := range v.All(statev1.Type_TYPE_PLACE) {
@@ -138,7 +139,7 @@ type finding struct {
 	again time.Duration
 }
 
-// look checks the open places.
+// look checks which of the remaining places serve the version by now.
 func (w *waiting) look(v *state.View) (finding, error) {
 	b := w.b
 	now := b.cfg.Sched.Now()

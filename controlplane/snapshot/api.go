@@ -16,7 +16,8 @@ import (
 
 func apiName(id string) string { return "api/" + id }
 
-// api offers the settings of an API that take effect without a deployment: the endpoint type.
+// api publishes the resource with the settings of an API that take effect without a deployment: the
+// endpoint type.
 func (b *Builder) api(k state.Key, r *statev1.Record) {
 	types := r.GetRestApi().GetEndpointConfiguration().GetTypes().GetValues()
 	was := b.Offered(apiName(k.ID)) != nil

@@ -15,18 +15,18 @@ import (
 
 // Config configures a Builder.
 type Config struct {
-	// Keyring decrypts the secrets of access keys. If it is nil, no access keys are offered.
+	// Keyring decrypts the secrets of access keys. If it is nil, edges receive no access keys.
 	Keyring *pki.Keyring
 	// If Logger is nil, logs are discarded.
 	Logger *slog.Logger
 }
 
-// Builder is the Source of edge resources.
+// Builder builds the resources that edges receive. It implements Source.
 type Builder struct {
 	Offers
 	cfg   Config
 	clock propagation.Clock
-	// network is the set of resource names that the method networks has offered.
+	// network is the set of names of the resources that the method networks has published.
 	network map[string]bool
 	callers *callers
 	// foreign holds the stages that name a function of another account.

@@ -12,11 +12,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Edges receive signing keys for three ranges of days: past days on which a
-// still valid presigned URL may have been signed (sigv4.MaxExpires), today, and
-// the days that edges must last without a control plane. The state holds the
-// current day: the leader writes it (SigningDay). For a key issued after that
-// day, today is the day of issue.
+// These constants determine the days for which edges receive SigV4 signing keys: past days on which a still
+// valid presigned URL may have been signed (sigv4.MaxExpires), today, and the future days for which edges
+// must keep working without a control plane. The current day comes from the state, where the leader writes
+// it (SigningDay). For an access key issued after that day, the day of issue counts as today.
 const (
 	daysBefore = 7
 	daysAhead  = 7
@@ -148,7 +147,7 @@ func (b *Builder) withdraw(v *state.View, k state.Key) {
 	}
 }
 
-// principal offers the policies of a user or role.
+// principal publishes the resource with the policies of a user or role.
 func (b *Builder) principal(v *state.View, k state.Key) {
 	h, id := holderOf(v.Get(k))
 	if id == "" {
@@ -175,7 +174,8 @@ func (b *Builder) principal(v *state.View, k state.Key) {
 	b.Offer(c.names[k], "", m)
 }
 
-// accessKey offers a valid access key, long-term or temporary, and withdraws an invalid one.
+// accessKey publishes the resource for a valid access key, long-term or temporary, and removes that of an
+// invalid key.
 func (b *Builder) accessKey(v *state.View, id string, regions []string) {
 	b.own(v, id)
 	m := b.keyMessage(v, id, regions)
@@ -187,7 +187,7 @@ func (b *Builder) accessKey(v *state.View, id string, regions []string) {
 	b.Offer("key/"+id, "", m)
 }
 
-// own records the owner of a key.
+// own updates the indexes that map an access key to its user or role, and back.
 func (b *Builder) own(v *state.View, id string) {
 	c := b.callers
 	if old, ok := c.owners[id]; ok {

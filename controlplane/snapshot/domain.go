@@ -12,7 +12,8 @@ import (
 
 const kindDomain = "domain"
 
-// domain offers a custom domain name with its mappings. r is nil if the domain name was deleted.
+// domain publishes the resource for a custom domain name with its mappings. r is nil if the domain name was
+// deleted.
 func (b *Builder) domain(v *state.View, k state.Key, r *statev1.Record) {
 	if k.Account == "" {
 		// The record only reserves a name.

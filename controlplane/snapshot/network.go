@@ -64,8 +64,8 @@ func networkOf(v *state.View) *network {
 	return n
 }
 
-// networks offers all VPCs, security groups and endpoints. They are far fewer than APIs and depend on each
-// other in many ways, so all of them are rebuilt whenever one may have changed.
+// networks publishes the resources for all VPCs, security groups and endpoints. They are far fewer than
+// APIs and depend on each other in many ways, so all of them are rebuilt whenever one may have changed.
 func (b *Builder) networks(v *state.View) {
 	n := networkOf(v)
 	b.network = b.Remake(b.network, func() {
@@ -145,9 +145,9 @@ func (b *Builder) group(n *network, r *statev1.Record) {
 	b.Offer("sg/"+id, vpc, m)
 }
 
-// endpoint offers an endpoint once its VPC, interfaces and security groups all
-// exist. A deleted endpoint is withdrawn at once, even while the DNS clock
-// still shows it as "deleting".
+// endpoint publishes the resource for a VPC endpoint once its VPC, interfaces and security groups all
+// exist. A deleted endpoint is removed at once, even while its state, which follows the DNS clock, is still
+// "deleting".
 func (b *Builder) endpoint(v *state.View, n *network, r *statev1.Record) {
 	k, e := state.KeyOf(r.GetKey()), r.GetVpcEndpoint()
 	if e.GetDeletedAt() != 0 ||

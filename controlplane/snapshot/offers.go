@@ -10,9 +10,11 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 )
 
-// Offers holds the current resources of a Source, and tracks how a new View changes them.
+// Offers holds the resources that a Source currently publishes ("offers") to its clients, and tracks which
+// of them a new View changes or removes.
 type Offers struct {
-	// AsIs says that addresses are not translated.
+	// AsIs is true if VPC addresses are used as they are, instead of being translated to loopback
+	// addresses.
 	AsIs bool
 
 	index   uint64
@@ -44,7 +46,7 @@ func (o *Offers) Follow(v *state.View, all func(), some func([]state.Change)) (c
 	return changed, slices.Sorted(maps.Keys(o.removed)), full
 }
 
-// Offered returns a resource as it was last offered, or nil.
+// Offered returns the current resource with the given name, or nil if there is none.
 func (o *Offers) Offered(name string) *Resource { return o.all[name] }
 
 // Offer sets the content of a resource to m; a nil m withdraws the resource.
@@ -72,8 +74,8 @@ func (o *Offers) Offer(name, vpc string, m proto.Message) {
 	delete(o.removed, name)
 }
 
-// Remake calls offer and then withdraws every resource in names that offer did not offer again. It returns
-// the set of names that were offered.
+// Remake rebuilds a group of resources. It calls offer, which publishes them, and then removes every
+// resource in names that was not published again. It returns the names of the published resources.
 func (o *Offers) Remake(names map[string]bool, offer func()) (made map[string]bool) {
 	o.made = map[string]bool{}
 	offer()

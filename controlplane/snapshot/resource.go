@@ -33,13 +33,13 @@ type Resource struct {
 	// VPC limits the resource to clients that subscribed to this VPC or to all. If
 	// it is empty, every client receives the resource.
 	VPC string
-	// Kind limits the resource to clients that say that they know it. It is one of
-	// LaterKinds, or empty for the kinds that every client knows.
+	// Kind restricts the resource to clients that declare support for this kind of resource. It is one of
+	// LaterKinds, or empty for the kinds that every client supports.
 	Kind string
 }
 
-// LaterKinds lists the kinds of resources that edges of the first releases reject. Such a rejection would
-// block every barrier.
+// LaterKinds lists the kinds of resources that were added after the first releases. Older edges would
+// reject them, which would block every wait for a version.
 var LaterKinds = []string{kindUsagePlan, kindVPCLink, kindDomain}
 
 // NewResource encodes a message as a resource. It panics if the message can't

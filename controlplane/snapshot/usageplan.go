@@ -13,8 +13,8 @@ const kindUsagePlan = "usageplan"
 
 func usagePlanName(id string) string { return kindUsagePlan + "/" + id }
 
-// usagePlan offers the limits of a usage plan. It also updates the plan's keys, which exist only while the
-// plan does and whose allowance depends on its quota.
+// usagePlan publishes the resource with the limits of a usage plan. It also updates the plan's keys, which
+// exist only while the plan does and whose allowance depends on its quota.
 func (b *Builder) usagePlan(v *state.View, k state.Key, r *statev1.Record) {
 	name := usagePlanName(k.ID)
 	was := b.Offered(name)
@@ -33,8 +33,8 @@ func (b *Builder) usagePlan(v *state.View, k state.Key, r *statev1.Record) {
 	}
 }
 
-// usagePlanKey offers an API key of a usage plan by its hash, unless it is disabled. k
-// is the key of its record in the plan.
+// usagePlanKey publishes the resource for an API key of a usage plan, identified by its hash, unless the
+// key is disabled. k is the key of its record in the plan.
 func (b *Builder) usagePlanKey(v *state.View, k state.Key) {
 	planID, id, _ := strings.Cut(k.ID, "/")
 	name := usagePlanName(planID) + "/key/" + id

@@ -8,8 +8,8 @@ import (
 
 const kindVPCLink = "vpclink"
 
-// vpcLink offers the targets of a VPC link, to which edges send the requests of integrations that use the
-// link.
+// vpcLink publishes the resource with the targets of a VPC link. Edges send the requests of integrations
+// that use the link to these targets.
 func (b *Builder) vpcLink(k state.Key, r *statev1.Record) {
 	name := kindVPCLink + "/" + k.ID
 	if m := r.GetVpcLink(); m != nil {

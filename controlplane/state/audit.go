@@ -17,8 +17,8 @@ const AuditKept = 10_000
 // auditLog holds the audit events sorted by key, which is oldest first. Every write adds one event and
 // drops one, which is much cheaper in a slice than in a table.
 //
-// An auditLog is immutable. The method with only appends beyond the length of every older log, so Views
-// share one array without seeing later events.
+// An auditLog is immutable. Views share one backing array: appending writes only beyond the length of every
+// older log, so older Views do not see later events.
 type auditLog []auditEvent
 
 type auditEvent struct {
@@ -27,8 +27,8 @@ type auditEvent struct {
 	*record
 }
 
-// with returns a log with one more event at its end. Call it once per log: two
-// successors would overwrite each other in the shared array.
+// with returns the log with one event appended. It must be called at most once on each log, because two
+// results would overwrite each other in the shared array.
 func (l auditLog) with(e auditEvent) auditLog {
 	l = append(l, e)
 	return l[max(0, len(l)-AuditKept):]

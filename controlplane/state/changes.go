@@ -15,8 +15,8 @@ type Change struct {
 	Record *statev1.Record
 }
 
-// changesKept bounds the log behind Changed. It covers a few seconds at the
-// highest write rate; a reader that lags further makes a full pass.
+// changesKept is the number of changes that View.Changed can look back on. It covers a few seconds at the
+// highest write rate. A reader that lags further must read all records.
 const changesKept = 16 << 10
 
 // change is one entry of the log. It does not hold the record, which may be large
@@ -30,15 +30,15 @@ type change struct {
 }
 
 // changeLog holds the changes with an index above floor, in order, with at most one change per record and
-// index. It is immutable. The method with only appends beyond the length of every older log, so Views share
-// one array without seeing later changes.
+// index. It is immutable. Views share one backing array: appending writes only beyond the length of every
+// older log, so older Views do not see later changes.
 type changeLog struct {
 	floor   uint64
 	entries []change
 }
 
-// with returns a log with more changes at its end. Call it once per log: two
-// successors would overwrite each other in the shared array.
+// with returns the log with more changes appended. It must be called at most once on each log, because two
+// results would overwrite each other in the shared array.
 func (l changeLog) with(more []change) changeLog {
 	l.entries = append(l.entries, more...)
 	// Trim at twice the bound, so that copying costs O(1) per change.

@@ -125,7 +125,8 @@ func (t *txn) decode(data []byte) (err error) {
 	return err
 }
 
-// keyed returns the slot of an encoded guard or record, and the modify index of a guard.
+// keyed decodes the key of an encoded guard or record, and returns its location in the tables. For a guard,
+// it also returns the modify index that the guard expects.
 func (t *txn) keyed(data []byte) (s slot, modified uint64, err error) {
 	var k keyParts
 	for len(data) > 0 {

@@ -55,7 +55,7 @@ type slot struct {
 
 func slotOf(k Key) slot { return slot{of: k.Type, key: encode(k.Account, k.Region, k.ID)} }
 
-// parts returns the parts of the slot's key, escaped.
+// parts splits the slot's key into account, region and ID. The parts stay escaped.
 func (s slot) parts() (account, region, id string) {
 	account, rest, _ := strings.Cut(s.key, terminator)
 	region, id, _ = strings.Cut(rest, terminator)

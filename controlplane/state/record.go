@@ -33,7 +33,8 @@ type record struct {
 // large is the size from which a decoded record is not retained, so that later readers decode it again.
 const large = 8 << 10
 
-// restored returns an encoded record with its slot.
+// restored converts an encoded record from a raft snapshot or backup to a table entry, and returns the slot
+// in which it belongs.
 func restored(keys Keyring, encoded []byte) (slot, *record, error) {
 	var k keyParts
 	// Copy the bytes, because they may be part of a larger buffer.

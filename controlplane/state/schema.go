@@ -34,13 +34,13 @@ var isType = func() []bool {
 
 func known(t statev1.Type) bool { return t > 0 && int(t) < len(isType) && isType[t] }
 
-// private reports whether records of a type are only ever looked up by their full key. Such records have no
-// entry in the names table, and nothing is derived from them. Every write creates a token, so this saves a
-// tenth of a write's CPU time.
+// private reports whether records of a type are only ever looked up by their full key, which is true for
+// tokens. Such records have no entry in the names table, and nothing is derived from them. Every write
+// creates a token, so this saves a tenth of a write's CPU time.
 func private(t statev1.Type) bool { return t == statev1.Type_TYPE_TOKEN }
 
-// degree keeps the B-tree nodes of a table small. A write copies the nodes on the path to its record, at
-// most once per log entry.
+// degree is the degree of a table's B-tree. It is small because a write copies the nodes on the path to its
+// record, at most once per log entry.
 const degree = 8
 
 // table holds the records of one type. Copying a table is cheap, because the copies share their nodes until

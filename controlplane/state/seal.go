@@ -17,8 +17,8 @@ import (
 // in their logs, raft snapshots and backups. A Store with a Keyring opens the value for its readers,
 // who can't tell a sealed record from any other.
 
-// Keyring encrypts and decrypts the values of records. A ciphertext (box) can be opened only with the place
-// name that it was sealed with.
+// Keyring encrypts and decrypts the values of records. Each ciphertext (box) is bound to a label (place)
+// that identifies its record, and can be decrypted only with the same label.
 type Keyring interface {
 	Seal(plain []byte, place string) (keyID string, box []byte)
 	Open(keyID string, box []byte, place string) ([]byte, error)
@@ -51,7 +51,8 @@ func sealable(t statev1.Type) bool {
 	return true
 }
 
-// place binds a sealed value to its record. The format must never change.
+// place returns the label with which a record's value is encrypted, which binds the ciphertext to that
+// record. The format must never change.
 func (s slot) place() string {
 	k := s.Key()
 	return fmt.Sprintf("record/%d/%q/%q/%q", k.Type, k.Account, k.Region, k.ID)
@@ -107,7 +108,7 @@ func contentHashes(r *statev1.Record) *statev1.Record {
 	return part
 }
 
-// seal holds what is needed to open a sealed record.
+// seal holds the information that is needed to decrypt an encrypted (sealed) record.
 type seal struct {
 	keys  Keyring
 	keyID string

@@ -52,7 +52,8 @@ func (s *Store) publish(v *View) {
 type Result struct {
 	// Index is the index of the entry that carried the Txn, and so the version it created.
 	Index uint64
-	// Refused is the key of the first guard that failed. It is nil if the Txn was applied.
+	// Refused is the key of the first guard (a precondition on a record's modify index) that failed. It is
+	// nil if the Txn was applied.
 	Refused *Key
 }
 

@@ -24,7 +24,7 @@ type writer struct {
 	keys   Keyring
 }
 
-// records and names return a table to write to.
+// The methods records and names return a B-tree of a table that is safe to modify.
 
 func (w *writer) records(t statev1.Type) *table {
 	if w.tables[t].records == w.before[t].records {
@@ -101,7 +101,8 @@ func (w *writer) remove(s slot) {
 	w.changed(s, true)
 }
 
-// record returns the record of a put. It panics if the record is sealed and can't be opened.
+// record returns the table entry that a put operation stores. It panics if the record is encrypted and
+// cannot be decrypted.
 func (w *writer) record(p put, created, modified uint64) *record {
 	seal, err := sealOf(w.keys, p.slot, p.encoded)
 	if err != nil {

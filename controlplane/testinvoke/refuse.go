@@ -55,7 +55,8 @@ func failure(status int, message, why string) *service.TestResult {
 	}
 }
 
-// methodOf returns the plan of a stage's only method, or why there is none.
+// methodOf returns the compiled form of a stage's only method, or else a message that explains why there is
+// none.
 func methodOf(stage *edgev1.Stage, verb string) (*compile.Method, string) {
 	api := &edgev1.Api{Id: stage.GetApiId(), Account: stage.GetAccount(), Region: stage.GetRegion(), EndpointType: "REGIONAL"}
 	name := "api/" + api.GetId()

@@ -11,8 +11,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// ingress returns who may open TCP connections to a server, and the ids of its groups.
-// A rule that refers to a group admits its members.
+// ingress returns the inbound TCP rules of a server's security groups, and the IDs of those groups. A rule
+// that refers to another group is expanded to that group's members.
 func ingress(v *state.View, c service.Caller, server *statev1.Server) (rules []*adminv1.Ingress, groups []string) {
 	at := func(t statev1.Type, id string) *statev1.Record { return v.Get(c.Key(t, server.GetVpcId()+"/"+id)) }
 	for _, g := range at(statev1.Type_TYPE_NETWORK_INTERFACE, server.GetNetworkInterfaceId()).GetNetworkInterface().GetGroups() {

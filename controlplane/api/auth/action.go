@@ -105,7 +105,8 @@ func apiGatewayActions(w lookup, _ string, method protoreflect.MethodDescriptor,
 	return all
 }
 
-// maxDefinition exceeds the size of any OpenAPI definition that can be imported.
+// maxDefinition limits the size of an OpenAPI definition that is parsed here. It exceeds the size of any
+// definition that can be imported.
 const maxDefinition = 16 << 20
 
 // setsPolicy reports whether an OpenAPI definition may contain a resource policy. It returns true for a

@@ -51,14 +51,15 @@ func (g *Guard) TapHTTP(next http.Handler) http.Handler {
 	})
 }
 
-// admit limits the calls of unauthenticated callers. gRPC reads a call's message
-// before any interceptor runs, so without a limit anyone who reaches a listener
-// could exhaust the node's memory with messages that never end. admit needs only
-// the headers. It admits every call with a certificate of the cluster or a valid signature, as of
-// this node's newest View, and up to maxUnauthenticated others, which count until ctx ends. The
-// interceptors authenticate all calls again, by a linearizable View if there is a
-// leader. admit does not block. The error is a gRPC status with the code
-// ResourceExhausted.
+// admit limits the number of concurrent calls from unauthenticated callers. gRPC reads a call's message
+// before any interceptor runs, so without a limit anyone who reaches a listener could exhaust the node's
+// memory with messages that never end.
+//
+// admit needs only the headers, and does not block. It admits every call that has a certificate of the
+// cluster, or a signature that is valid in this node's newest View. It also admits up to maxUnauthenticated
+// other calls, each of which counts until its ctx ends. Further calls get a gRPC status with the code
+// ResourceExhausted. The interceptors authenticate all calls again, against a linearizable View if there is
+// a leader.
 func (g *Guard) admit(ctx context.Context, fullMethod string, md map[string][]string) error {
 	if g.cfg.Open || certified(ctx) || g.signed(fullMethod, md) {
 		return nil

@@ -57,7 +57,7 @@ var ownAccount = map[string]bool{
 	"postern:TryPolicy":         true,
 }
 
-// judge authorizes a call, and records a refusal.
+// judge authorizes a call, and returns the error if the call is denied. It also records the denial.
 func (g *Guard) judge(ctx context.Context, c *Caller, method protoreflect.MethodDescriptor, req proto.Message) *apierr.Error {
 	refused := g.allow(ctx, c, method, req)
 	if refused != nil {
@@ -72,8 +72,8 @@ func (g *Guard) judge(ctx context.Context, c *Caller, method protoreflect.Method
 	return refused
 }
 
-// allow evaluates the caller's policies for all actions of a request. It returns
-// nil if they are allowed, or a refusal in AWS's words.
+// allow evaluates the caller's policies for all actions of a request. It returns nil if they are allowed,
+// and otherwise the access-denied error with AWS's message.
 func (g *Guard) allow(ctx context.Context, c *Caller, method protoreflect.MethodDescriptor, req proto.Message) *apierr.Error {
 	where := lookup{
 		Account: c.Account,

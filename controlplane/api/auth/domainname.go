@@ -12,9 +12,9 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// domainActions returns the actions of a request about custom domain names. verb and path
-// are those of its request line. The ARNs of private names, and of access associations with
-// them, have the account; those of public ones don't.
+// domainActions returns the IAM actions that a request about custom domain names needs. verb and path are
+// its HTTP method and path. The ARNs of private domain names, and of their access associations, contain the
+// account ID. The ARNs of public domain names do not.
 func (w lookup) domainActions(verb, path string, req proto.Message) []action {
 	public, own := partition.ARN("apigateway", w.Region, "", ""), partition.ARN("apigateway", w.Region, w.Account, "")
 	m := req.ProtoReflect()

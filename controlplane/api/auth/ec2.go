@@ -17,9 +17,9 @@ import (
 
 var ec2ID = pattern.Lazy(`^[a-z]+-[0-9a-f]+$`)
 
-// ec2Actions returns the operation itself and, if the request tags what it creates,
-// ec2:CreateTags on the new resource. See "Grant permission to tag resources during
-// creation" in Amazon's guide.
+// ec2Actions returns the IAM actions that an EC2 request needs: the operation itself and, if the request
+// tags the resource that it creates, ec2:CreateTags on that resource. See "Grant permission to tag
+// resources during creation" in Amazon's guide.
 func ec2Actions(w lookup, name string, method protoreflect.MethodDescriptor, req proto.Message) []action {
 	m := req.ProtoReflect()
 	all := []action{{Name: name, Resources: w.ec2Resources(string(method.Name()), m)}}
@@ -35,8 +35,8 @@ func (w lookup) ec2ARN(kind, id string) string {
 	return partition.ARN("ec2", w.Region, w.Account, kind+"/"+id)
 }
 
-// ec2Resources returns the resources that a request names or creates. Describe
-// operations are about no resource, whatever they filter by.
+// ec2Resources returns the ARNs of the resources that a request names or creates. Describe operations have
+// no specific resource, regardless of their filters.
 func (w lookup) ec2Resources(name string, m protoreflect.Message) []string {
 	if strings.HasPrefix(name, "Describe") {
 		return []string{"*"}

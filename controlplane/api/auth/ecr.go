@@ -11,7 +11,8 @@ import (
 	ecrv1 "github.com/posternhq/postern/proto/postern/ecr/v1"
 )
 
-// ecrActions returns the operation on the repositories that a request names.
+// ecrActions returns the IAM actions that an ECR request needs, with the repositories that it names as
+// their resources.
 func ecrActions(w lookup, name string, _ protoreflect.MethodDescriptor, req proto.Message) []action {
 	m := req.ProtoReflect()
 	names := []string{cmp.Or(text(m, "repository_name"), text(m, "resource_arn"), "*")}

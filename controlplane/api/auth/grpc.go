@@ -88,8 +88,8 @@ func (g *Guard) enter(ctx context.Context, fullMethod string, req any) (context.
 	return g.authenticate(ctx, fullMethod)
 }
 
-// Unary is the interceptor of calls over the network. A certificate of the cluster or a signature
-// authenticates their callers.
+// Unary is the interceptor that authenticates unary calls from the network, by a certificate of the cluster
+// or by a signature.
 func (g *Guard) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	ctx, err := g.enter(ctx, info.FullMethod, req)
 	if err != nil {
@@ -98,7 +98,7 @@ func (g *Guard) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, 
 	return handler(ctx, req)
 }
 
-// Stream is like Unary, for streams. It also authorizes them, as calls about no resource, because
+// Stream is like Unary, for streaming calls. It also authorizes them, without a specific resource, because
 // their first message has not arrived yet.
 func (g *Guard) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	ctx, err := g.enter(stream.Context(), info.FullMethod, nil)

@@ -24,12 +24,12 @@ import (
 
 // Config configures a Guard.
 type Config struct {
-	// View returns a View that holds every write acknowledged before.
+	// View returns a View that contains every write acknowledged before the call (a linearizable read).
 	View func(context.Context) (*state.View, error)
 	// Latest returns the newest View that this node has, without waiting. Tap uses
 	// it, and so do calls that must work without a leader.
 	Latest func() *state.View
-	// Keyring opens the secrets of access keys.
+	// Keyring decrypts the secrets of access keys.
 	Keyring *pki.Keyring
 	// Open turns authentication off, so that everyone may call everything. Access keys still identify their
 	// owners, but nothing is verified.
@@ -79,8 +79,8 @@ type Request struct {
 	// Stored is set for Amazon S3, whose bodies can be large and are not read here. The code that stores a
 	// body compares it with the signed hash.
 	Stored bool
-	// Leaderless lets the node authenticate and authorize the caller by its newest
-	// View if View returns none within leaderPatience.
+	// Leaderless marks a call that must work without a leader. If Config.View does not return within
+	// leaderPatience, the caller is authenticated and authorized against this node's newest View.
 	Leaderless bool
 	// Stale marks a call that accepts a stale response. The node then checks the caller against its local
 	// View, which may lag behind the leader's but must have reached the version AtLeast. Writes are still
@@ -89,8 +89,8 @@ type Request struct {
 	AtLeast uint64
 }
 
-// AsksFor sets Stale and AtLeast by the values of envelope.Consistency and
-// envelope.MinIndex.
+// AsksFor sets Stale and AtLeast from the values of the request's envelope.Consistency and
+// envelope.MinIndex headers.
 func (r *Request) AsksFor(consistency, minIndex string) {
 	var err error
 	if minIndex != "" {
@@ -136,7 +136,8 @@ func (g *Guard) Authenticate(ctx context.Context, r Request) (*Caller, Scope, *a
 	return g.caller(ctx, r, scope, view, h, refused)
 }
 
-// caller returns the caller that verify found in a View, or the refusal.
+// caller turns the result of verify into a Caller with its compiled policies. If verify failed, it records
+// the failure and returns the error for the client.
 func (g *Guard) caller(
 	ctx context.Context, r Request, scope Scope, view *state.View, h *identity.Holder, refused *refusal,
 ) (*Caller, Scope, *apierr.Error) {

@@ -19,8 +19,9 @@ import (
 
 const invokeFunction = "lambda:InvokeFunction"
 
-// lambdaActions returns the operation on the function or the layer that a request names. If the operation takes a
-// qualifier, its resource is the version or alias, whichever member of the request names it.
+// lambdaActions returns the IAM actions that a Lambda request needs, with the function or layer that it
+// names as their resource. If the operation takes a qualifier, the resource is the version or alias,
+// regardless of which request field names it.
 func lambdaActions(w lookup, name string, _ protoreflect.MethodDescriptor, req proto.Message) []action {
 	m := req.ProtoReflect()
 	resource := "*"
@@ -110,7 +111,8 @@ func functionSynonyms(action, arn string) []string {
 	return []string{strings.TrimSuffix(arn, ":"+qualifier)}
 }
 
-// describeFunction sets the tags of the request and of the function, and the keys of function URLs.
+// describeFunction sets the IAM condition keys for the tags of the request and of the function, and those
+// for function URLs.
 func describeFunction(w lookup, r *policy.Request, req proto.Message) {
 	tagged(functionOf)(w, r, req)
 	if w.functionURL {

@@ -12,8 +12,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// logsActions returns the operation on the group and the stream that a request names. AWS's ARN of a
-// group ends in the name of a stream, which may be empty.
+// logsActions returns the IAM actions that a CloudWatch Logs request needs, with the log group and stream
+// that it names as their resource. On AWS, the ARN of a group ends in the name of a stream, which may be
+// empty.
 func logsActions(w lookup, name string, _ protoreflect.MethodDescriptor, req proto.Message) []action {
 	m := req.ProtoReflect()
 	group := cmp.Or(text(m, "log_group_name"), text(m, "log_group_identifier"), text(m, "resource_arn"))

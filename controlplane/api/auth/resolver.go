@@ -12,8 +12,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// resolverActions returns the operation on the endpoint and the rule that a request of Route
-// 53 Resolver names or creates. Lists and associations have no resources.
+// resolverActions returns the IAM actions that a Route 53 Resolver request needs, with the endpoint and
+// rule that it names or creates as their resources. Lists and associations have no resources.
 func resolverActions(w lookup, name string, _ protoreflect.MethodDescriptor, req proto.Message) []action {
 	m := req.ProtoReflect()
 	arn := func(kind, id string) string {

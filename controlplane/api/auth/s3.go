@@ -25,8 +25,8 @@ var s3Names = map[protoreflect.Name]string{
 	"ListParts":               "ListMultipartUploadParts",
 }
 
-// s3Actions returns the operation on the bucket or the objects that a request names. ARNs of
-// buckets have neither region nor account.
+// s3Actions returns the IAM actions that an S3 request needs, with the bucket or objects that it names as
+// their resources. The ARN of a bucket contains neither region nor account.
 func s3Actions(_ lookup, name string, method protoreflect.MethodDescriptor, req proto.Message) []action {
 	if other := s3Names[method.Name()]; other != "" {
 		name = "s3:" + other

@@ -7,10 +7,10 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// terms describes how the operations of one service appear in policies.
+// terms describes how the requests of one service map to the actions, resources and condition keys of IAM
+// policies.
 type terms struct {
-	// actions returns the actions of a request, whose operation has the given name in
-	// policies.
+	// actions returns the IAM actions that a request needs. name is the operation's name in policies.
 	actions func(w lookup, name string, method protoreflect.MethodDescriptor, req proto.Message) []action
 	// describe sets condition keys.
 	describe func(w lookup, r *policy.Request, req proto.Message)
@@ -65,7 +65,7 @@ func identityActions(w lookup, name string, _ protoreflect.MethodDescriptor, req
 
 func onlyTags(_ lookup, r *policy.Request, req proto.Message) { requestTags(r, req.ProtoReflect()) }
 
-// termsOf returns the terms of a service by its signing name.
+// termsOf returns the IAM mapping (see terms) of the service with the given signing name.
 func termsOf(service string) terms {
 	if t, ok := services[service]; ok {
 		return t

@@ -21,8 +21,8 @@ import (
 // SessionLife is how long a user stays signed in.
 const SessionLife = 12 * time.Hour
 
-// sessionPlace is the name under which sessions are sealed, so that no other sealed secret can be used as a
-// session.
+// sessionPlace is the label that console sessions are encrypted with. It prevents any other encrypted
+// secret from being used as a session.
 const sessionPlace = "console-session"
 
 // SignIn verifies an access key as if a call from that address were signed with it, and returns a

@@ -13,7 +13,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// ssmActions returns the operation on the parameters, or the path, that a request names.
+// ssmActions returns the IAM actions that a Systems Manager request needs, with the parameters or the path
+// that it names as their resources.
 func ssmActions(w lookup, name string, _ protoreflect.MethodDescriptor, req proto.Message) []action {
 	m := req.ProtoReflect()
 	named := []string{text(m, "name"), text(m, "path"), text(m, "resource_id")}
@@ -37,7 +38,7 @@ func ssmActions(w lookup, name string, _ protoreflect.MethodDescriptor, req prot
 	return []action{{name, all}}
 }
 
-// pathSynonyms returns the other spelling of a path: a slash at its end changes nothing.
+// pathSynonyms returns the equivalent ARN of a parameter path, with or without a trailing slash.
 func pathSynonyms(action, arn string) []string {
 	if action != "ssm:GetParametersByPath" {
 		return nil
@@ -48,7 +49,8 @@ func pathSynonyms(action, arn string) []string {
 	return []string{arn + "/"}
 }
 
-// describeParameters sets the tags of the request and of the parameter, ssm:Recursive and ssm:Overwrite.
+// describeParameters sets the IAM condition keys for the tags of the request and of the parameter, and the
+// keys ssm:Recursive and ssm:Overwrite.
 func describeParameters(w lookup, r *policy.Request, req proto.Message) {
 	tagged(parametersOf)(w, r, req)
 	switch m := req.(type) {

@@ -12,8 +12,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// stackActions returns the operation on every stack that a request refers to: by name, by id, or by a change set, a
-// resource or a drift detection of the stack.
+// stackActions returns the IAM actions that a CloudFormation request needs. Their resources are all stacks
+// that the request refers to: by name, by ID, or through a change set, a resource or a drift detection.
 func stackActions(w lookup, name string, _ protoreflect.MethodDescriptor, req proto.Message) []action {
 	m := req.ProtoReflect()
 	var stacks []string
@@ -43,8 +43,8 @@ func stackActions(w lookup, name string, _ protoreflect.MethodDescriptor, req pr
 	return []action{{name, slices.Compact(stacks)}}
 }
 
-// stackARN returns the id of the stack that a request means by a name or an id. For a stack that does not exist yet,
-// the ARN ends in a wildcard, as on AWS.
+// stackARN returns the ARN (the stack ID) for a stack name or ID in a request. For a stack that does not
+// exist yet, the ARN ends in a wildcard, as on AWS.
 func (w lookup) stackARN(given string) string {
 	if strings.Contains(given, ":stack/") {
 		return given // The service finds a stack only by its exact id.
@@ -72,7 +72,8 @@ func (w lookup) stacksWith(physical string) []string {
 	return stacks
 }
 
-// describeStack sets the tags of the request and of the stack, and CloudFormation's own condition keys.
+// describeStack sets the IAM condition keys for the tags of the request and of the stack, and
+// CloudFormation's own condition keys.
 func describeStack(w lookup, r *policy.Request, req proto.Message) {
 	m := req.ProtoReflect()
 	requestTags(r, m)
@@ -94,7 +95,8 @@ func describeStack(w lookup, r *policy.Request, req proto.Message) {
 	}
 }
 
-// cloudControlActions returns an operation of the Cloud Control API, whose actions policies know as CloudFormation's.
+// cloudControlActions returns the IAM action for a Cloud Control API request. In policies, these actions
+// belong to CloudFormation.
 func cloudControlActions(_ lookup, _ string, method protoreflect.MethodDescriptor, _ proto.Message) []action {
 	return []action{{"cloudformation:" + string(method.Name()), []string{"*"}}}
 }

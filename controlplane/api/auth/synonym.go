@@ -42,7 +42,8 @@ func withPartition(arn, id string) string {
 	return "arn:" + id + ":" + parts[2]
 }
 
-// unnamed is an ARN that no policy names.
+// unnamed is a dummy ARN that appears in no policy. deniedSynonym uses it to detect a Deny that matches
+// unrelated resources too.
 const unnamed = "arn:none:none:::none"
 
 // deniedSynonym returns a synonym of the request's resource that a Deny names, or "" if there is none. It modifies r.

@@ -58,8 +58,8 @@ func (g *Gateway) fail(w http.ResponseWriter, r *http.Request, c *call, protocol
 	if protocol.GetKind() == awsv1.Protocol_KIND_REST_JSON {
 		setExact(w.Header(), "x-amzn-ErrorType", code)
 		body := []byte(`{"message":`)
-		// Only Lambda sets this option. Its errors say which side is at fault, and spell the message key in
-		// two ways.
+		// Only Lambda sets this option. Its errors state whether the client or the service is at fault, and
+		// spell the message key in two ways.
 		if protocol.GetUpperMembers() {
 			body = []byte(`{"Type":"User","message":`)
 			if status >= http.StatusInternalServerError {

@@ -44,8 +44,8 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// Limits on a request. AWS accepts imports of 6 MB; the rest is room for what JSON
-// adds to them.
+// These are the size limits for requests. AWS accepts imports of 6 MB, and the body limit adds room for
+// their JSON encoding.
 const (
 	maxBody = 7 << 20
 	// maxCode is AWS's limit for Lambda: an archive of 50 MB in base64.
@@ -70,7 +70,7 @@ type Authenticator interface {
 	AuthenticateHTTP(ctx context.Context, r *http.Request, body func(accessKeyID string) ([]byte, *apierr.Error), protocol awsv1.Protocol_Kind) (as Signed, refused *apierr.Error)
 }
 
-// Signed is what a valid signature says.
+// Signed contains the information from a verified signature.
 type Signed struct {
 	Context                                      context.Context
 	Account, AccessKeyID, Region, SigningService string
@@ -95,16 +95,18 @@ type Config struct {
 	Connect http.Handler
 	// Forward forwards requests for services that Postern does not serve. It may be nil.
 	Forward *forward.Forwarder
-	// S3 serves the requests of Amazon S3. If it returns an error, it has written nothing. The
-	// context is that of a call of the services. Nil: they are refused like those of other services.
+	// S3 serves Amazon S3 requests. If it returns an error, it has written nothing. The request's context
+	// carries the metadata for calling the gRPC services. If S3 is nil, such requests are refused like
+	// those for other missing services.
 	S3 func(http.ResponseWriter, *http.Request) *apierr.Error
-	// Functions serves the URLs of functions, which have hosts of their own. Its context is that of a
-	// call of the services. Nil: they are refused like those of other services.
+	// Functions serves Lambda function URLs, which have their own host names. The request's context carries
+	// the metadata for calling the gRPC services. If Functions is nil, such requests are refused like those
+	// for other missing services.
 	Functions http.Handler
 	// Extra maps path prefixes, such as "/readyz/", to handlers.
 	Extra map[string]http.Handler
-	// Console serves the web pages under /console/. Browsers that ask for / are sent there.
-	// Nil: there are none.
+	// Console serves the web pages under /console/. Browsers that request / are redirected there. If
+	// Console is nil, there are no web pages.
 	Console http.Handler
 }
 
@@ -125,8 +127,8 @@ type Gateway struct {
 
 	services map[string][]service // The key is the signing name.
 	order    []service            // order contains the same services in the order of rows.
-	// siblings are the services of AWS that share a signing name with one of these, and that
-	// Postern lacks.
+	// siblings contains the AWS services that Postern does not implement, but that share a signing name
+	// with a service that it does.
 	siblings map[string][]*awsmodel.Service
 }
 
@@ -263,8 +265,8 @@ func (g *Gateway) ofClient(r *http.Request) bool {
 	return c.service != "" || g.foreign(r, c) != ""
 }
 
-// asksForPage reports whether a person has typed the address of the API into a browser: no AWS
-// client accepts HTML.
+// asksForPage reports whether a request comes from a browser that opens the API's address. Browsers accept
+// HTML, which no AWS client does.
 func asksForPage(r *http.Request) bool {
 	return r.Method == http.MethodGet && r.URL.Path == "/" && r.URL.RawQuery == "" && strings.Contains(r.Header.Get("Accept"), "text/html")
 }
@@ -292,8 +294,9 @@ func (g *Gateway) serveAWS(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	// A bad scope wins over other refusals. On its own, it does not stop a request for another
-	// server, which may accept regions that Postern does not know.
+	// An invalid credential scope takes precedence over other errors. If it is the only error, a request
+	// for another server is still forwarded, because that server may accept regions that Postern does not
+	// know.
 	refusal := g.refuse(r, badQuery)
 	if refusal != nil || to.kind != toOtherServer {
 		refusal = cmp.Or(badScope, refusal)
@@ -348,7 +351,7 @@ func (g *Gateway) serveOwn(w http.ResponseWriter, r *http.Request, c *call, quer
 	g.dispatch(w, r, c, protocol, values, data)
 }
 
-// receive reads the body of a request, after it has verified the signature if there must be one.
+// receive reads the body of a request, and verifies the signature if one is required.
 func (g *Gateway) receive(w http.ResponseWriter, r *http.Request, c *call, protocol *awsv1.Protocol, signed bool) (*http.Request, []byte, *apierr.Error) {
 	in := r
 	body := sync.OnceValues(func() ([]byte, *apierr.Error) { return readBody(w, in, protocol) })
@@ -394,7 +397,8 @@ func (g *Gateway) authenticate(r *http.Request, c *call, body func() ([]byte, *a
 	return r.WithContext(as.Context), nil
 }
 
-// refuse makes the checks that are the same for all services.
+// refuse runs the request checks that are common to all services, such as size limits. It returns an error
+// if one fails.
 func (g *Gateway) refuse(r *http.Request, badQuery error) *apierr.Error {
 	switch {
 	case len(r.RequestURI) > maxTarget:

@@ -77,7 +77,7 @@ func protocolOf(desc protoreflect.ServiceDescriptor) *awsv1.Protocol {
 	return protocol
 }
 
-// invoke calls the service, and sets the headers of its answer.
+// invoke calls the operation's gRPC method, and copies the response metadata to the HTTP headers.
 func (g *Gateway) invoke(
 	header http.Header, r *http.Request, c *call, op *operation, in protoreflect.Message,
 ) (protoreflect.Message, *apierr.Error) {
@@ -97,8 +97,8 @@ func (g *Gateway) invoke(
 	return out, nil
 }
 
-// lacking is the error for an operation, or a member of a request, that AWS has and Postern
-// lacks.
+// lacking returns the error for an operation or request field that exists on AWS but that Postern does not
+// implement.
 func lacking(operation string) *apierr.Error {
 	return apierr.Unsupported("Postern does not implement %s", operation)
 }

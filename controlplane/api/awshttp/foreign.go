@@ -63,9 +63,11 @@ func (g *Gateway) failS3(w http.ResponseWriter, r *http.Request, c *call, e *api
 
 // foreignCall is a request to a service that Postern does not serve.
 type foreignCall struct {
-	service   *awsmodel.Service
-	operation string // "" if it can't be told
-	protocol  string // as awsmodel names it
+	service *awsmodel.Service
+	// operation is "" if it cannot be determined.
+	operation string
+	// protocol is the protocol's name in package awsmodel.
+	protocol string
 }
 
 // maxForeignForm is how much of a form is searched for the name of the operation.
@@ -106,7 +108,8 @@ func identify(r *http.Request, c *call, query url.Values) *foreignCall {
 		f.protocol, f.operation = "query", query.Get("Action")
 		if f.operation == "" {
 			body, _ := io.ReadAll(io.LimitReader(r.Body, maxForeignForm))
-			values, _ := url.ParseQuery(string(body)) // has what could be read
+			// After an error, values still contains the parameters that could be parsed.
+			values, _ := url.ParseQuery(string(body))
 			f.operation = values.Get("Action")
 		}
 	}
@@ -156,8 +159,8 @@ func (g *Gateway) failForeign(w http.ResponseWriter, r *http.Request, c *call, f
 	}
 }
 
-// appendTypedError appends an error as the JSON protocols have it. Services differ in the
-// name of the member with the message.
+// appendTypedError appends an error in the format of AWS's JSON protocols. member is the JSON key of the
+// message, which differs between services.
 func appendTypedError(b []byte, code, member, message string) []byte {
 	b = appendJSONString(append(b, `{"__type":`...), code)
 	b = appendJSONString(append(b, ','), member)

@@ -21,8 +21,8 @@ const (
 	maxDepth      = 12
 )
 
-// form is the parameters of a query request as a tree: `Filter.1.Value.2=x` is
-// the value x below Filter, 1, Value and 2.
+// form holds the parameters of a Query protocol request as a tree. For example, `Filter.1.Value.2=x` stores
+// x at the path Filter, 1, Value, 2.
 type form struct {
 	value    string
 	set      bool

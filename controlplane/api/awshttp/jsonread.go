@@ -206,7 +206,8 @@ func javaClass(value any) string {
 	return "com.amazon.coral.value.json.numbers.TruncatingBigNumber"
 }
 
-// inconvertible is AWS's message; the article is wrong in the original.
+// inconvertible returns AWS's error for a value that cannot be converted to a type. The wrong article in
+// the message is copied from AWS.
 func inconvertible(value any, to string) *apierr.Error {
 	return serialization("class %s can not be converted to an %s", javaClass(value), to)
 }

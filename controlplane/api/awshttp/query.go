@@ -60,8 +60,8 @@ func (s *queryService) answer(header http.Header, r *http.Request, c *call, valu
 	return s.document(op, c, out), nil
 }
 
-// document writes the answer. EC2 has the members directly below the root, after
-// the request id. The older query protocol wraps them, and has the request id last.
+// document returns the XML body of a response. In EC2's protocol, the fields follow the request ID directly
+// below the root. The older Query protocol wraps them in an element, and puts the request ID last.
 func (s *queryService) document(op *operation, c *call, out protoreflect.Message) []byte {
 	var b bytes.Buffer
 	root := cmp.Or(shapeOf(out.Descriptor()).xmlRoot, op.name+"Response")

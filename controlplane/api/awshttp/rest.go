@@ -18,7 +18,7 @@ import (
 type restService struct {
 	codec
 	routes []*route
-	// unknown is the error for a request line that AWS does not recognize either.
+	// unknown is the error for an HTTP method and path that match no operation, not even on AWS.
 	unknown *apierr.Error
 }
 
@@ -106,7 +106,7 @@ func (s *restService) answer(
 	return to.operation, out, err
 }
 
-// lacking returns the error for a request line that no RPC serves.
+// lacking returns the error for a request whose HTTP method and path match none of Postern's RPCs.
 func (s *restService) lacking(r *http.Request) *apierr.Error {
 	if name := s.known.Match(r); name != "" && s.operations[name] == nil {
 		return lacking(name)
@@ -154,7 +154,7 @@ func (s *restService) read(
 	return in, nil
 }
 
-// readQuery reads a member from the values that it has in a query.
+// readQuery sets a field of the request from the values of its query string parameter.
 func readQuery(into protoreflect.Message, m *member, values []string) *apierr.Error {
 	if len(values) > 1 && !m.desc.IsList() {
 		return apierr.BadRequest("The parameter %s may only be specified once", m.json)
@@ -173,7 +173,7 @@ func readQuery(into protoreflect.Message, m *member, values []string) *apierr.Er
 	return nil
 }
 
-// document writes the body of an answer.
+// document returns the encoded body of a response.
 func (s *restService) document(op *operation, out protoreflect.Message) []byte {
 	shape := shapeOf(out.Descriptor())
 	switch {

@@ -27,13 +27,14 @@ import (
 	stsv1 "github.com/posternhq/postern/proto/postern/sts/v1"
 )
 
-// row is one service of AWS. Its signing name, protocol and operations are in the .proto file.
+// row describes one AWS service that Postern serves. Its signing name, protocol and operations come from
+// the .proto file.
 type row struct {
 	// id is the service's ID in package awsmodel.
 	id   string
 	file protoreflect.FileDescriptor
-	// unknown is the error for a request line that AWS does not recognize either. It is set only for REST
-	// protocols.
+	// unknown is the error for an HTTP method and path that match no operation, not even on AWS. It is set
+	// only for REST protocols.
 	unknown *apierr.Error
 	// yields marks a service that Postern implements only as far as deployment tools need it. If
 	// --other-services has a server for the service, whether by name or as the default, its requests go to

@@ -20,9 +20,9 @@ type shape struct {
 	members []*member
 	query   map[string]*member
 	headers []*member
-	// inQuery are the members that are in the query of a request with a body.
+	// inQuery lists the members that are sent in the query string although the request has a body.
 	inQuery []*member
-	// lacking are members that AWS has and Postern lacks.
+	// lacking lists the members that exist on AWS but that Postern does not implement.
 	lacking []*member
 	xmlRoot string
 	// payload is the member that forms the whole body of a response, or nil.
@@ -132,8 +132,9 @@ func newShape(desc protoreflect.MessageDescriptor) *shape {
 	return s
 }
 
-// protocolFor returns the protocol of the service that a message belongs to, if that depends on
-// the service. The messages of such services are in the same file.
+// protocolFor returns the protocol of the service that is defined in the same .proto file as a message, or
+// nil if the file has no service. Services whose messages depend on the protocol define them in their own
+// file.
 func protocolFor(desc protoreflect.MessageDescriptor) *awsv1.Protocol {
 	if services := desc.ParentFile().Services(); services.Len() > 0 {
 		return protocolOf(services.Get(0))

@@ -146,7 +146,8 @@ func validPatch(request proto.Message, names []string) bool {
 // violation describes a member that breaks a constraint. Its path is built as the recursion returns, so
 // that valid requests build no paths.
 type violation struct {
-	// value includes the space that precedes "at" in the message.
+	// value is the invalid value as the error message shows it, including the space before the following
+	// word "at".
 	value  string
 	path   string
 	broken string
@@ -212,7 +213,8 @@ func shortened(text string) string {
 	return strings.ToValidUTF8(text[:maxShown], "") + "..."
 }
 
-// outside returns the bound that n violates, if any.
+// outside returns AWS's error message if n is below the field's minimum or above its maximum, and nil
+// otherwise.
 func (f *field) outside(n int64, of string) []string {
 	switch {
 	case f.min != nil && n < *f.min:

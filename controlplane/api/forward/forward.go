@@ -148,8 +148,8 @@ func (f *Forwarder) Has(service string) bool { return f != nil && f.targets.of(s
 // Named reports whether a service has a target of its own.
 func (f *Forwarder) Named(service string) bool { return f != nil && f.targets[service] != nil }
 
-// Serve passes a request on and writes the answer. It returns an error, and has written
-// nothing, if the target gave no answer.
+// Serve forwards a request to the target of its service, and writes the response. If the target sent no
+// response, Serve returns an error and has written nothing.
 func (f *Forwarder) Serve(w http.ResponseWriter, r *http.Request, service string) error {
 	start := time.Now()
 	p := &passed{target: f.targets.of(service)}

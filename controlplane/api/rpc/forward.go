@@ -23,14 +23,13 @@ const leaderPatience = 10 * time.Second
 // has taken over. A healthy node needs only a fraction of that time.
 const supersededGrace = 500 * time.Millisecond
 
-// errSuperseded means that the node that was asked no longer leads, and has not
-// answered.
+// errSuperseded means that a call was forwarded to a leader that was replaced before it responded.
 var errSuperseded = unavailable(reasonUnknownOutcome,
 	"another node became the leader before the previous leader answered: the outcome of the write is unknown")
 
-// forward runs writes on the leader. It forwards the request rather than a decision. The leader's service
-// checks the request on the leader's own View, so writers of one root record queue there instead of failing
-// each other's guards.
+// forward runs writes on the leader. It forwards the request itself, not a prepared transaction. The
+// leader's service validates the request against the leader's own View, so concurrent writes to one
+// resource queue there instead of conflicting with each other.
 //
 // Reads run on this node unless they have to write first, like an account's first EC2 call in a region,
 // which creates the default VPC. Postern's own writes that are marked as stale also start on this node,

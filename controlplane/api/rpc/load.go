@@ -41,8 +41,8 @@ type load struct {
 	answered time.Time
 }
 
-// enter counts a call, or returns how long its client should wait before the next
-// attempt.
+// enter admits a call and returns 0. If the node is overloaded, it rejects the call and returns how long
+// the client should wait before retrying.
 func (l *load) enter(now time.Time) (wait time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -62,7 +62,7 @@ func (l *load) enter(now time.Time) (wait time.Duration) {
 	return 0
 }
 
-// leave ends a call that was counted.
+// leave records the end of a call that enter has admitted.
 func (l *load) leave(began, now time.Time, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

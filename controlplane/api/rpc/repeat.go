@@ -54,14 +54,16 @@ func hasReason(err error, reason string) bool {
 	})
 }
 
-// isUnknownOutcome reports whether a write with an invocation id may be sent again.
+// isUnknownOutcome reports whether an error means that a write may or may not have been committed. Such a
+// write may be retried if it has an invocation ID.
 func isUnknownOutcome(err error) bool { return hasReason(err, reasonUnknownOutcome) }
 
 // headerOnce marks the responses of leaders that support invocation IDs. A leader of an older version would
 // apply a repeated write twice.
 const headerOnce = "x-postern-once"
 
-// appliesOnce reports whether a repeated write takes effect once.
+// appliesOnce reports whether the method is a write that the leader deduplicates, so that retrying it is
+// safe.
 func (m *method) appliesOnce() bool { return m.write && m.aws }
 
 // identified gives a write an invocation id if it has none.

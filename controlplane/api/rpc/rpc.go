@@ -84,7 +84,8 @@ type Server struct {
 	seconds  *prometheus.HistogramVec
 	// reads and writes track the calls in flight.
 	reads, writes load
-	// knowOnce is the set of addresses of the nodes that have sent headerOnce.
+	// knowOnce is the set of addresses of the nodes that are known to deduplicate writes, because they have
+	// sent headerOnce.
 	knowOnce sync.Map
 }
 

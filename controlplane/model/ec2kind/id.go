@@ -19,7 +19,7 @@ type ID struct {
 	MalformedText string
 }
 
-// EndpointText ends the message about a malformed id in the operations on endpoints.
+// EndpointText is the suffix of the error message for a malformed ID in operations on VPC endpoints.
 const EndpointText = "; the Id may only contain lowercase alphanumeric characters and a single dash')"
 
 // CheckAll returns an error for the first malformed id.

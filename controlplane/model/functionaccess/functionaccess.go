@@ -83,7 +83,7 @@ func (s *Stage) policy(uri, credentials string) string {
 	return denyAll
 }
 
-// nameOfAnother reports whether another account has a function with the name.
+// nameOfAnother reports whether a function with this name exists in an account other than the stage's.
 func (s *Stage) nameOfAnother(name string) bool {
 	for r := range s.View.All(statev1.Type_TYPE_FUNCTION) {
 		if r.GetKey().GetId() == name && r.GetKey().GetAccount() != s.Account {

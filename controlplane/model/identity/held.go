@@ -8,7 +8,7 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// Held holds the compiled policies that apply to a Holder.
+// Held contains the compiled IAM policies that apply to the owner of an access key (a Holder).
 type Held struct {
 	// Root is set for the root user of the account, who may do everything in it
 	// that the session policies do not prevent.
@@ -19,7 +19,7 @@ type Held struct {
 	Identity, Boundary, Session []*policy.Program
 }
 
-// Held returns the holder's policies as they are in a View.
+// Held looks up the holder's policies in a View and compiles them.
 func (h *Holder) Held(v *state.View, c *Compiler) (Held, error) {
 	out := Held{Root: h.User == nil && h.Role == nil}
 	policies := h.Policies(v)

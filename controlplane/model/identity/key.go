@@ -87,9 +87,9 @@ func MFADevice(v *state.View, serial string) (*statev1.MfaDevice, *statev1.Recor
 	return nil, nil
 }
 
-// Operator returns the account that runs the cluster: the first one that was
-// created, or "" if there is none yet. Only its identities may be allowed
-// operations that concern all accounts.
+// Operator returns the ID of the account that operates the cluster, which is the first account that was
+// created, or "" if there is none yet. Only identities of this account can be granted operations that
+// affect all accounts.
 func Operator(v *state.View) string {
 	account, first := "", uint64(0)
 	for r := range v.All(statev1.Type_TYPE_IAM_ACCOUNT) {

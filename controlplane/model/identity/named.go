@@ -12,9 +12,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Unnameable returns the users and roles that a policy names as principals although they do not exist or
-// are too new, each with the reason. now is a DNS-clock instant, and account owns the policy. Other
-// accounts may be outside the cluster, so their principals are checked only if the cluster has the account.
+// Unnameable returns the principals in a policy that are invalid because the user or role does not exist or
+// was created too recently, each with the reason. now is a time on the DNS clock, and account owns the
+// policy. Other accounts may be outside the cluster, so their principals are checked only if the cluster
+// has the account.
 //
 // region is the region of the policy's resource, or "" for a global resource. Callers in a region have ARNs
 // of its partition, so principals of other partitions match nobody and are refused.

@@ -85,7 +85,8 @@ func eachProvided(do func(arn string, fields []string) bool) {
 // the document.
 var providedRead sync.Map
 
-// provided returns the policy of AWS with an ARN, or nil. It must not be modified.
+// provided returns the AWS managed policy with the given ARN, or nil if there is none. The caller must not
+// modify it.
 func provided(arn string) *statev1.ManagedPolicy {
 	if known, ok := providedRead.Load(arn); ok {
 		return known.(*statev1.ManagedPolicy)

@@ -107,8 +107,8 @@ func open(k *pki.Keyring, place string, s *statev1.Sealed) (string, error) {
 	return string(secret), err
 }
 
-// These places must never change: a sealed secret opens only with the place that it
-// was sealed with.
+// keyPlace returns the label with which the secret of an access key is encrypted. Such labels must never
+// change, because a secret can be decrypted only with its original label.
 func keyPlace(account, id string) string { return "access-key/" + account + "/" + id }
 func seedPlace(serial string) string     { return "mfa-seed/" + serial }
 

@@ -26,8 +26,8 @@ type ServiceRole struct {
 	ARN             string // The ARN of the role.
 }
 
-// Assume returns the holder as which the service acts. It returns nil unless the role exists in the
-// account and its trust policy allows the service to assume it.
+// Assume returns the identity that the service has while it uses the role. It returns nil unless the role
+// exists in the account and its trust policy allows the service to assume it.
 func (s ServiceRole) Assume(v *state.View, now time.Time) *Holder {
 	global := GlobalARN(s.ARN)
 	account, path, name, ok := SplitARN(global, "role")

@@ -12,8 +12,8 @@ import (
 // httpsPort is the port of endpoints.
 const httpsPort = 443
 
-// Client is a client of a peered VPC, with the addresses of endpoints that routes, peering
-// and network ACLs let it reach.
+// Client is a client in a peered VPC, with the addresses of the VPC endpoints that it can reach according
+// to routes, peering and network ACLs.
 type Client struct {
 	Interface *ec2v1.NetworkInterface
 	VPC       *statev1.Vpc

@@ -147,7 +147,7 @@ func inactive(v *state.View, connection string) string {
 	return ": the peering connection does not exist"
 }
 
-// other returns the VPC that a peering connection connects with this one.
+// other returns the VPC at the other end of a peering connection from vpc.
 func other(p *ec2v1.VpcPeeringConnection, vpc *statev1.Record) string {
 	switch vpc.GetKey().GetId() {
 	case p.GetRequesterVpcInfo().GetVpcId():

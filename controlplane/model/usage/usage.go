@@ -19,8 +19,8 @@ import (
 // KeptDays is how many days before today are kept.
 const KeptDays = 90
 
-// Record is the usage of one API key under the quota of its plan, which may be nil. The
-// methods that change it must not be called on a record of the state, but on a Copy.
+// Record is the usage of one API key, with the quota of its usage plan, which may be nil. Records in the
+// replicated state are immutable, so call Copy before using a method that modifies the record.
 type Record struct {
 	*statev1.Usage
 	Quota *apigatewayv1.QuotaSettings
@@ -62,7 +62,7 @@ func (r Record) quotaAt(day int32) (remaining int64, limit *int64) {
 	return r.Days[i].GetRemaining(), r.Days[i].Limit
 }
 
-// now is quotaAt under the plan's current limit.
+// now is like quotaAt, but adjusts the remaining quota if the plan's limit has changed since.
 func (r Record) now(day int32) (remaining int64, limit *int64) {
 	remaining, limit = r.quotaAt(day)
 	if limit != nil {
@@ -112,8 +112,8 @@ func (r Record) Day(day, today int32) (used, remaining int64) {
 	return used, max(remaining, 0)
 }
 
-// Use returns the usage in the latest period that edges must know about, or nil if the plan alone is
-// enough.
+// Use returns the calls used and allowed in the latest quota period, for edges to enforce. It returns nil
+// if edges need nothing beyond the plan's limit.
 func (r Record) Use() *edgev1.QuotaUse {
 	if r.Quota == nil || len(r.GetDays()) == 0 {
 		return nil
