@@ -61,7 +61,7 @@ type Config struct {
 	Port    int
 	Public  string
 	Network netx.Network
-	// Credentials sign the calls of functions.
+	// Credentials are the AWS credentials that sign requests to Lambda functions.
 	Credentials aws.Credentials
 	// Faults injects disk faults into operations on Dir. It may be nil.
 	Faults *fault.Set
@@ -82,8 +82,9 @@ type Config struct {
 	// Lab is the state shared by the edges of one process, so that they behave like a single edge. It may
 	// be nil.
 	Lab *edge.Lab
-	// Leave, if set, is called when Run ends because its context did, after the
-	// cache was discarded. It removes the edge from barriers.
+	// Leave, if set, deregisters the edge, so that barriers (waits until every edge has applied a version)
+	// no longer wait for it. Run calls Leave when its context is canceled, after it has discarded the
+	// cache.
 	Leave func(ctx context.Context, place string) error
 
 	Logger     *slog.Logger
@@ -151,7 +152,8 @@ func New(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// assigned returns the addresses that integrations, authorizers and fetches of keys must not reach.
+// assigned returns the address ranges that the edge must not connect to when it calls integrations and
+// authorizers or fetches token signing keys.
 func (n *Node) assigned() (netx.Assigned, error) { return n.edge.Table().Settings().Assigned, nil }
 
 // lacks returns the endpoints that have an address which the edge can't serve.
@@ -171,7 +173,8 @@ func (n *Node) degraded() float64 {
 
 func (n *Node) freshness() time.Duration { return n.receive.Freshness() }
 
-// signSilence is how long a node may be silent before the signing request goes to another node.
+// signSilence is how long the edge waits without receiving any data from a control-plane node before it
+// sends its certificate signing request to another node.
 const signSilence = 5 * time.Second
 
 var errSilent = errors.New("the node stopped sending")
@@ -264,8 +267,8 @@ func (n *Node) writeLogs(ctx context.Context) (end func()) {
 // leavePatience is the timeout for Config.Leave.
 const leavePatience = 10 * time.Second
 
-// leave removes the edge from barriers. Its listeners are already closed. The
-// cache is discarded first, because it must not be served from again afterwards.
+// leave deregisters the edge, so that barriers no longer wait for it. The edge's listeners are already
+// closed. The cache is discarded first, because a deregistered edge must not serve from it again.
 func (n *Node) leave(ctx context.Context) error {
 	if err := n.receive.Discard(); err != nil {
 		return fmt.Errorf("discard the cache: %w", err)

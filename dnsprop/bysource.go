@@ -8,9 +8,9 @@ import (
 	"github.com/posternhq/postern/dnsprop/resolver"
 )
 
-// bySource answers VPC clients at the public resolver's address. It is used on networks without address
-// translation, where this server can't bind a VPC's base address + 2, but a client's source address
-// identifies its VPC.
+// bySource serves VPC clients at the public resolver's address, and picks the VPC by the query's source
+// address. It is used on networks without address translation, where this server can't bind a VPC's base
+// address + 2.
 type bySource struct {
 	public *resolver.Resolver
 	vpcs   atomic.Pointer[[]origin]

@@ -21,7 +21,8 @@ import (
 )
 
 const (
-	// maxInstants bounds how many future instants are examined for one answer.
+	// maxInstants limits how many future points in time Explain examines when it looks for the next change
+	// of an answer.
 	maxInstants = 1000
 	// maxAsked bounds the text of a question, in bytes. In presentation form, a name
 	// of 255 bytes takes up to four times as many.
@@ -106,14 +107,15 @@ func newQuery(q *dnsv1.Question) (message.Query, error) {
 	return message.Query{Name: key, Key: key, Type: qtype}, nil
 }
 
-// inquiry is one question to all places at one instant.
+// inquiry is the state of one Explain call: a question that is put to every authority and resolver at the
+// same DNS time.
 type inquiry struct {
 	query   message.Query
 	set     *zone.Set
 	at      int64
 	forward string
-	// upcoming holds the instants at which each authority's answers can change; any
-	// holds those of all authorities.
+	// upcoming holds the future times at which each authority's answers can change. The field any holds
+	// those times for all authorities together.
 	upcoming [propagation.Authorities][]int64
 	any      []int64
 }
@@ -124,8 +126,8 @@ type reply struct {
 	next int64 // the reply stays the same until this instant
 }
 
-// ask returns a place's answer at an instant. first is the authority that a resolver tries first. asked
-// reports whether an authority's data contributed to the answer.
+// ask returns the answer of an authority or resolver at the DNS time at. first is the authority that a
+// resolver tries first. asked reports whether an authority's data contributed to the answer.
 func (i *inquiry) ask(p *place, at int64, first int, visit func(*dnsv1.Link)) (r reply, asked bool) {
 	upcoming := i.any
 	if p.authority != nil {
@@ -190,9 +192,9 @@ func (i *inquiry) explain(p place) *dnsv1.PlaceAnswer {
 	return out
 }
 
-// change returns the first instant at which the answer of a place differs from
-// now, and the new answer; zone.Never if it never changes. If looked is false, the
-// search ended early, and the answer stays the same at least until at.
+// change returns the first time at which p's answer differs from its current answer, and the new answer.
+// The time is zone.Never if the answer never changes. If looked is false, the search stopped early, and the
+// answer stays the same at least until at.
 func (i *inquiry) change(p *place, first int, now reply, key string) (at int64, then reply, looked bool) {
 	then = now
 	for range maxInstants {
@@ -207,8 +209,8 @@ func (i *inquiry) change(p *place, first int, now reply, key string) (at int64, 
 	return at, then, false
 }
 
-// wall converts an instant to wall time. It returns 0 if the DNS clock is frozen
-// before that instant.
+// wall converts a DNS clock time to wall-clock time. It returns 0 if the DNS clock is frozen and never
+// reaches that time.
 func (i *inquiry) wall(at int64) int64 {
 	wall, ok := i.set.Clock.Wall(time.Unix(0, at))
 	if !ok {
@@ -217,8 +219,7 @@ func (i *inquiry) wall(at int64) int64 {
 	return wall.UnixNano()
 }
 
-// located replaces the source address of a client in a link with its address
-// inside the VPC.
+// located rewrites the client address in one step of an explanation to the client's address inside the VPC.
 func (p *place) located(link *dnsv1.Link) {
 	if c := link.GetCached(); c != nil && p.client != nil {
 		if seen, err := netip.ParseAddr(c.GetPlantedBy()); err == nil {
@@ -251,8 +252,8 @@ func (i *inquiry) result(r message.Reply, forwards bool) *dnsv1.Result {
 	return out
 }
 
-// same returns a key that is equal for replies of a place with the same content,
-// whatever their TTLs.
+// same returns a comparison key for a reply from p. Replies with the same content get the same key, even if
+// their TTLs differ.
 func (i *inquiry) same(p *place, r message.Reply) string {
 	if p.authority != nil || i.forward == "" && r.Targets == nil {
 		r = r.Here()

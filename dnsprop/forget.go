@@ -8,15 +8,16 @@ import (
 )
 
 const (
-	// releaseEvery is the minimum interval between sweeps for forgotten changes that are no longer needed.
+	// releaseEvery is the minimum interval between sweeps that free the changes which the control plane has
+	// deleted and this server no longer needs.
 	releaseEvery = time.Second
 	// skew is how far the clock of this machine may be behind that of the control plane.
 	skew = 10 * time.Minute
 )
 
-// The control plane forgets a change once no authority's answer depends on it. On this machine, however,
-// the clock may not have reached that point yet, or a cache may still hold an older answer. The change is
-// kept until then, so that forgetting does not affect answers, versions or explanations.
+// The control plane deletes ("forgets") a change once no authority's answer depends on it. On this machine,
+// however, the clock may not have reached that point yet, or a cache may still hold an older answer. The
+// change is kept until then, so that the deletion does not affect answers, versions or explanations.
 
 // forget marks the changes that the control plane no longer has. Changes that still affected answers are
 // removed immediately, and forget reports whether there were any. That happens if the state was replaced by
@@ -66,8 +67,8 @@ func (s *Server) drop(edit *zone.Edit, c *zone.Change) {
 	}
 }
 
-// release removes the forgotten changes that are no longer needed, at most once per releaseEvery. s.mu is
-// held.
+// release frees the changes that the control plane has deleted and this server no longer needs. It runs at
+// most once per releaseEvery. s.mu is held.
 func (s *Server) release() {
 	now := s.cfg.Now()
 	if len(s.forgotten) == 0 || now.Sub(s.released).Abs() < releaseEvery {

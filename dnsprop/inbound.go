@@ -58,7 +58,7 @@ func (s *Server) openInbound(ctx context.Context, id string, addresses []string,
 	return nil
 }
 
-// letIn updates the VPC resolvers that forwardTo can reach. s.mu is held.
+// letIn rebuilds the map of VPC resolvers to which forwardTo can forward queries. s.mu is held.
 func (s *Server) letIn() {
 	all := make(map[string]*message.Handler, len(s.vpcs))
 	for id, v := range s.vpcs {

@@ -130,7 +130,8 @@ func (s *Server) Install(ctx context.Context, u delivery.Update) []delivery.Reje
 			s.setCaches()
 		}
 	}
-	// Older control planes have no eras and never forget changes, so there a removed change means a reset.
+	// Older control planes send no era and never delete old changes, so with them a removed change means
+	// that the cluster was reset.
 	reset := s.settings.era != era || s.settings.era == 0 && len(in.removed["change"]) > 0
 	if reset {
 		s.reset(in.removed["change"])

@@ -14,12 +14,13 @@ import (
 )
 
 const (
-	// notifyTries and notifyWait bound the messages to a secondary that does not
-	// answer: five for each zone, with a wait that doubles each time. RFC 1996,
-	// 3.6, suggests longer waits than a lab needs.
+	// notifyTries and notifyWait limit the NOTIFY retries to a secondary that does not respond: five
+	// messages for each zone, with a wait that doubles each time. RFC 1996, 3.6, suggests longer waits than
+	// a test setup needs.
 	notifyTries = 5
 	notifyWait  = time.Second
-	// notifyPause lets changes that follow each other closely share a message.
+	// notifyPause is a short delay before a NOTIFY is sent, so that changes in quick succession share one
+	// message.
 	notifyPause = 100 * time.Millisecond
 )
 

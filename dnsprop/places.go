@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/dnsprop/resolver"
 )
 
-// maxPlaces bounds how many places one answer or one scrape covers.
+// maxPlaces limits how many authorities and resolver caches one explanation or one metrics scrape covers.
 const maxPlaces = 500
 
 // place is a server that answers on its own: an authority, or the cache of a

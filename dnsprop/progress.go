@@ -43,8 +43,8 @@ func (s *Server) Progress(q *dnsv1.ProgressQuestion) *dnsv1.Progress {
 	return out
 }
 
-// progress returns the state of a change at a place, and the instant at which that state next advances, or
-// 0 if it never does.
+// progress returns how far a change has propagated to p, and the time at which it reaches the next state,
+// or 0 if it never does.
 func (p *place) progress(set *zone.Set, c *zone.Change, at int64) (dnsv1.ProgressState, int64) {
 	state, until := dnsv1.ProgressState_PROGRESS_STATE_DONE, int64(0)
 	if p.authority != nil {
@@ -63,7 +63,8 @@ func (p *place) progress(set *zone.Set, c *zone.Change, at int64) (dnsv1.Progres
 	return state, until
 }
 
-// rank orders unfinished states by how long they last.
+// rank returns a sort key that orders the states of a change that is still propagating by how long they
+// will last.
 func rank(state dnsv1.ProgressState, until int64) int64 {
 	switch {
 	case state == dnsv1.ProgressState_PROGRESS_STATE_DONE:

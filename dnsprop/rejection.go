@@ -10,15 +10,15 @@ import (
 	"github.com/posternhq/postern/internal/delivery"
 )
 
-// PlaceVersion describes which version a place shows.
+// PlaceVersion describes which configuration version an authority or resolver serves.
 type PlaceVersion struct {
 	Place string
-	// Index is the newest version that the place shows, except for Rejections.
+	// Index is the newest version that the place serves, apart from the resources in Rejections.
 	Index uint64
-	// Whole is the newest version that it shows without exception. Whole <= Index,
-	// and they are equal if there are no Rejections.
+	// Whole is the newest version that the place serves completely. Whole <= Index, and they are equal if
+	// there are no Rejections.
 	Whole uint64
-	// Rejections are the resources that the place lacks, sorted by name.
+	// Rejections lists the resources that could not be applied at the place, sorted by name.
 	Rejections []delivery.Rejection
 }
 
@@ -27,11 +27,12 @@ type PlaceVersion struct {
 // Server.
 const bindEvery = 5 * time.Second
 
-// rejected is a resource whose newest form is not in effect.
+// rejected records a resource whose latest version could not be applied.
 type rejected struct {
 	reason string
-	since  uint64 // the oldest version that may contain a form that is not in effect
-	vpc    []byte // the rules of a VPC whose address could not be bound
+	// since is the oldest snapshot version from which the resource may have been out of date.
+	since uint64
+	vpc   []byte // the rules of a VPC whose address could not be bound
 }
 
 // unbound is the error for a VPC whose resolver address can't be bound.
@@ -88,8 +89,7 @@ func (s *Server) planBinding() {
 	s.metrics.rejected.Set(float64(len(s.rejected)))
 }
 
-// Rejections returns all resources whose newest form is not in effect, sorted by
-// name.
+// Rejections returns all resources whose latest version could not be applied, sorted by name.
 func (s *Server) Rejections() []delivery.Rejection {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -20,11 +20,11 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// minPause is the minimum sleep between evaluations, so that a burst of scheduled instants wakes the Server
-// only once.
+// minPause is the minimum sleep between two updates of the versions, so that many changes scheduled close
+// together wake the Server only once.
 const minPause = 5 * time.Millisecond
 
-// Server is a DNS server with all its places.
+// Server is a DNS server with all its authorities and resolvers.
 type Server struct {
 	cfg     Config
 	metrics *metrics
@@ -42,7 +42,7 @@ type Server struct {
 
 	// notify signals that versions have changed. Its capacity is 1.
 	notify chan struct{}
-	// wake signals that the next instant has changed. Its capacity is 1.
+	// wake signals that the time of the next scheduled version update has changed. Its capacity is 1.
 	wake chan struct{}
 
 	mu          sync.Mutex
@@ -60,8 +60,9 @@ type Server struct {
 	released  time.Time // when forgotten changes were last removed
 	vpcs      map[string]*vpc
 	tracker   tracker
-	next      int64                // instant at which the tracker must run again
-	rejected  map[string]*rejected // by the name of the resource
+	// next is the DNS time at which the tracker must run again.
+	next     int64
+	rejected map[string]*rejected // by the name of the resource
 	// again is when to retry binding addresses. It is zero if all are bound.
 	again time.Time
 }
@@ -282,7 +283,7 @@ func (s *Server) pause() (pause time.Duration, ok bool) {
 	return max(pause, minPause), ok
 }
 
-// evaluate updates the versions of the places. s.mu is held.
+// evaluate recomputes the version that each authority and resolver serves. s.mu is held.
 func (s *Server) evaluate() {
 	before := slices.Clone(s.tracker.versions)
 	set := s.zones.Load()
@@ -314,7 +315,7 @@ func signal(c chan struct{}) { sched.Signal(c) }
 // receive. It supports one receiver.
 func (s *Server) Notify() <-chan struct{} { return s.notify }
 
-// Versions returns what each place shows.
+// Versions returns the version that each authority and resolver serves.
 func (s *Server) Versions() []PlaceVersion {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -351,10 +352,10 @@ func (s *Server) Places() []*syncv1.PlaceInfo {
 
 func (s *Server) authorityID(i int) string { return fmt.Sprintf("%s-ns%d", s.cfg.ID, i+1) }
 
-// vpcID is the place of a VPC's resolver.
+// vpcID returns the place ID of a VPC's resolver.
 func (s *Server) vpcID(vpc string) string { return s.cfg.ID + "-" + vpc }
 
-// resolverID is the place of the public resolver (0) or of a named one.
+// resolverID returns the place ID of the public resolver (number 0) or of a named resolver.
 func (s *Server) resolverID(place int) string {
 	if place == 0 {
 		return s.cfg.ID + "-resolver"

@@ -187,8 +187,8 @@ func ended(ctx context.Context, err error) bool {
 func addrOf(a net.Addr) netip.Addr { return addrPort(a).Addr().Unmap() }
 func portOf(a net.Addr) uint16     { return addrPort(a).Port() }
 
-// addrPort returns the zero AddrPort for an address that is not an IP address
-// with a port.
+// addrPort converts a net.Addr. It returns the zero AddrPort if the address is not an IP address with a
+// port.
 func addrPort(a net.Addr) netip.AddrPort {
 	switch a := a.(type) {
 	case *net.UDPAddr:

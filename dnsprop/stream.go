@@ -112,7 +112,7 @@ func (s *stream) size() int {
 }
 
 // answer answers one query. It returns false if the connection must be closed: after a write error, or
-// after an unanswerable packet, which on TCP cannot be a stray.
+// after a packet that can't be answered, because on TCP such a packet can only have come from this client.
 func (s *stream) answer(ctx context.Context, packet []byte) bool {
 	response, later := s.handler.Handle(packet, s.source, true)
 	switch {

@@ -10,13 +10,13 @@ import (
 	"github.com/posternhq/postern/dnsprop/zone"
 )
 
-// tracker computes the version of each place: the snapshot's index, capped just below the first change that
-// the place does not show yet.
+// tracker computes the version of each place (authority or resolver): the snapshot's index, capped just
+// below the first change that is not yet visible there.
 //
-// A place that has shown a change continues to show it, and once a cache has no answers older than an
-// INSYNC change, it cannot get any again. A change therefore leaves the tracker permanently, and the cost
-// of an evaluation depends only on the changes in flight. A reordered change, which an older change can
-// temporarily replace, leaves after all older changes.
+// A change that has become visible stays visible, and once a cache has no answers older than an INSYNC
+// change, it cannot get any again. The tracker can therefore drop a change for good, and the cost of an
+// evaluation depends only on the changes that are still propagating. A reordered change, which an older
+// change can temporarily replace, is dropped after all older changes.
 type tracker struct {
 	index uint64
 	// underway is sorted by the index and ID of the change.
@@ -24,19 +24,19 @@ type tracker struct {
 	// versions holds the versions of the authorities, the public resolver (which covers all VPC resolvers)
 	// and the named resolvers, in that order.
 	versions []uint64
-	// limits caches the highest version that the first changes in underway allow each place. It is valid
-	// from the instant since until next.
+	// limits caches, for each place, the highest version that the first known changes in underway allow.
+	// The cache is valid from the time since until the time next.
 	limits []uint64
 	// known is the number of changes that limits covers.
 	known       int
 	since, next int64
 }
 
-// underway is a change that some place does not show yet.
+// underway is a change that is still propagating: it is not yet visible at some authority or resolver.
 type underway struct {
 	change *zone.Change
-	// clearAt is, for each resolver, the earliest instant at which it may have no older
-	// answer left: at first the INSYNC of the change, then the expiry of the last stale
+	// clearAt holds, for each resolver, the earliest time at which its caches may be free of answers older
+	// than the change. It starts as the change's INSYNC time, and then becomes the expiry of the last stale
 	// answer.
 	clearAt []int64
 	// timed means that the change arrived while this server was running, so its propagation
@@ -67,7 +67,8 @@ func (t *tracker) put(c *zone.Change, timed bool) {
 	t.underway = slices.Insert(t.underway, i, u)
 }
 
-// follows reports whether some place does not show a change yet.
+// follows reports whether the tracker still tracks a change, because the change is not yet visible
+// everywhere.
 func (t *tracker) follows(c *zone.Change) bool {
 	_, found := slices.BinarySearchFunc(t.underway, c, order)
 	return found
@@ -79,10 +80,10 @@ func (t *tracker) remove(c *zone.Change) {
 	}
 }
 
-// evaluate updates the versions to an instant of a Set that contains the changes in
-// flight. stale is resolver.Stale over all caches of a resolver. evaluate returns the
-// next instant at which something changes by itself, zone.Never if there is none. Until
-// then, it visits only changes that are new.
+// evaluate updates the versions for a given DNS time, using a Set that contains the changes that are still
+// propagating. stale is resolver.Stale over all caches of a resolver. evaluate returns the next time at
+// which a version may change without new input, or zone.Never if there is none. Calls before that time
+// examine only new changes.
 func (t *tracker) evaluate(
 	set *zone.Set, at int64,
 	stale func(resolver int, c *zone.Change, at int64) int64,

@@ -15,11 +15,12 @@ type Policies struct {
 }
 
 const (
-	// maxWays is the number of ways to a stage for which bound programs are cached. It is small because a
-	// lookup scans the list.
+	// maxWays is how many entries a stage's cache of specialized policies holds (see way). It is small
+	// because a lookup scans the list.
 	maxWays = 16
-	// wayEvery is how many requests must miss a full list before one of them replaces an entry. This
-	// eventually evicts deleted endpoints, without making every miss pay for binding.
+	// wayEvery limits evictions from a full cache of specialized policies: only one in this many cache
+	// misses replaces an entry. This eventually evicts deleted endpoints, without making every miss pay for
+	// specializing the policies.
 	wayEvery = 1024
 )
 
@@ -32,17 +33,19 @@ type place struct {
 
 type endpointPlace struct{ id, vpc string }
 
-// way describes how requests reach a stage, and holds the programs bound for those requests. It records
-// everything that the programs were bound to, apart from the stage itself. The programs are used only if
-// all of that matches, so they can't be stale: an endpoint that moved to another VPC is a different way.
+// way is a cache entry for one route by which requests reach a stage: through a particular endpoint and
+// VPC, or from the public side. It holds the policies, specialized (bound) for those requests, and every
+// input that the specialization depended on, apart from the stage itself. The entry is used only if all of
+// those inputs match, so it can't be stale: an endpoint that moved to another VPC gets a new entry.
 type way struct {
 	place
 	base *policy.Program // the endpoint's policy
 	Policies
 }
 
-// ways caches the ways to a stage. Each is bound when a request first takes it.
-// The list is replaced, never modified, so readers need no lock.
+// ways is a stage's cache of specialized policies, with one entry for each route to the stage. An entry is
+// created by the first request that takes its route. The list is replaced, never modified, so readers need
+// no lock.
 type ways struct {
 	// api is the API for which agrees last returned true.
 	api    atomic.Pointer[API]
@@ -117,12 +120,13 @@ func (e *Endpoint) bind() {
 	_, e.settled = e.bound.Constant()
 }
 
-// PoliciesFor returns the programs that decide anonymous requests to the stage.
-// api is the API of the stage. e is the endpoint that the requests come
-// through, in the same region, or nil for the public side; vpc is the
-// endpoint's VPC, nil if it is unknown. The programs are bound to everything
-// known of such requests and decide them exactly as the Policy of the stage and
-// of the endpoint do. After the first request of a way, it does not allocate.
+// PoliciesFor returns the compiled policies to evaluate for anonymous requests to the stage. api is the API
+// of the stage. e is the endpoint that the requests come through, in the same region, or nil for the public
+// side; vpc is the endpoint's VPC, or nil if it is unknown.
+//
+// The policies are specialized for everything that is known about such requests, and give exactly the same
+// decisions as the Policy of the stage and of the endpoint. They are cached, so only the first call with
+// the same arguments allocates.
 func (s *Stage) PoliciesFor(api *API, e *Endpoint, vpc *VPC) Policies {
 	w := way{Policies: Policies{Resource: s.bound}}
 	settled := s.settled
@@ -156,8 +160,8 @@ func (s *Stage) PoliciesFor(api *API, e *Endpoint, vpc *VPC) Policies {
 	return s.learn(w)
 }
 
-// agrees reports whether the stage's program was bound for requests to this
-// API. It was not if the resources of API and stage contradict each other.
+// agrees reports whether the facts that the stage's policy was specialized for are true of this API. They
+// are not if the API's resource and the stage's resource in the snapshot contradict each other.
 func (s *Stage) agrees(api *API) bool {
 	if api.ID != s.APIID || api.Region != s.Region || api.Account != s.Account {
 		return false
@@ -166,9 +170,9 @@ func (s *Stage) agrees(api *API) bool {
 	return true
 }
 
-// learn binds the programs of a way further and caches them for the next
-// request. While another goroutine is doing so, it returns the more general
-// programs instead.
+// learn handles a cache miss: it specializes the policies for the requests that w describes, and caches the
+// result. If another goroutine is already updating the cache, learn returns the less specialized policies
+// instead of waiting.
 func (s *Stage) learn(w way) Policies {
 	if !s.ways.mu.TryLock() {
 		return w.Policies

@@ -29,7 +29,7 @@ const (
 	maxCacheTTL     = 3600
 )
 
-// stageCache returns nil for a stage without a cache.
+// stageCache converts a stage's response cache settings. It returns nil for a stage without a cache.
 func stageCache(m *edgev1.Stage) *stagecache.Stage {
 	if size := stagecache.Size(m.GetCacheClusterSize()); size > 0 {
 		return &stagecache.Stage{Key: m.GetApiId() + "/" + m.GetName(), Limit: size, Flushes: m.GetCacheFlushes()}
@@ -37,8 +37,8 @@ func stageCache(m *edgev1.Stage) *stagecache.Stage {
 	return nil
 }
 
-// cache returns nil for a method that does not use the cache. The stage-wide setting applies to GET only,
-// while a method's own setting applies to its verb.
+// cache returns the response cache settings of a method, or nil if the method does not use the cache. The
+// stage-wide setting applies to GET only, while a method's own setting applies to its verb.
 func (l limits) cache(m *edgev1.Stage, r *edgev1.Route) *Cache {
 	if m.GetCacheClusterSize() == "" {
 		return nil

@@ -19,7 +19,7 @@ type Caller struct {
 	Principal policy.Principal
 	// Root is true for the root user of an account, which has no identity policies.
 	Root bool
-	// Session is nil for a long-term key.
+	// Session describes temporary credentials. It is nil for a long-term access key.
 	Session *Session
 
 	principalID string
@@ -27,7 +27,7 @@ type Caller struct {
 	keys        map[string][]SigningKey
 }
 
-// SigningKey verifies signatures of one day, region and service.
+// SigningKey is a derived SigV4 key, which verifies the signatures for one day, region and service.
 type SigningKey = [sha256.Size]byte
 
 // Session holds the data that temporary credentials have in addition to an access key.
@@ -49,7 +49,7 @@ type Session struct {
 // Principal holds the policies of a user or role.
 type Principal struct {
 	Policies []NamedPolicy
-	// Boundary is nil if there is none.
+	// Boundary is the permissions boundary, or nil if there is none.
 	Boundary []NamedPolicy
 }
 
@@ -83,7 +83,7 @@ func (t *Table) Caller(accessKeyID []byte) *Caller {
 	return t.callers.piece(shardOfBytes(accessKeyID))[string(accessKeyID)]
 }
 
-// In returns the caller with the ARNs of the region's partition.
+// In returns the caller as seen in a region: its ARNs name that region's partition, such as aws-cn.
 func (c *Caller) In(region string) *Caller {
 	p := partition.Of(region)
 	if p.ID == "aws" {
@@ -191,9 +191,9 @@ func Decide(list []NamedPolicy, r *policy.Request) (v policy.Verdict, at int) {
 	return policy.Together(len(list), func(i int) *policy.Program { return list[i].Program }, r)
 }
 
-// Names reports whether the stage's policy allows a request by the caller's own
-// ARN (policy.Combination.Named). It is rarely needed, so the Program is
-// compiled on first use.
+// Names reports whether the stage's policy allows a request through a statement that lists the caller's own
+// ARN, rather than its role, its account or "*" (policy.Combination.Named). This is rarely needed, so the
+// Program for it is compiled on first use.
 func (s *Stage) Names(r *policy.Request) bool {
 	return s.Policy != nil && s.named().Eval(r).Effect == policy.Allow
 }

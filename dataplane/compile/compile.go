@@ -6,8 +6,8 @@ import (
 	"github.com/posternhq/postern/internal/delivery"
 )
 
-// Compile returns the Table that follows prev, which may be nil, and all its
-// outstanding rejections, including those of earlier updates.
+// Compile applies an update to prev, which may be nil, and returns the resulting Table. It also returns
+// every resource that is currently rejected because it did not compile, including those of earlier updates.
 func Compile(prev *Table, u delivery.Update) (*Table, []delivery.Rejection) {
 	n := newNext(prev, u.Full)
 	for _, r := range u.Changed {

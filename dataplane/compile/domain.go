@@ -35,8 +35,8 @@ type Domain struct {
 // Mapping maps a base path to an API. If Stage is empty, the request path names the stage.
 type Mapping struct{ BasePath, API, Stage string }
 
-// Map finds the mapping of a path, and what follows the base path: "" or a path that begins
-// with a slash.
+// Map finds the base path mapping that matches a request path. rest is the path after the base path: either
+// "" or a path that begins with a slash.
 func (d *Domain) Map(path string) (m Mapping, rest string, ok bool) {
 	// Like a stage name, a base path is a single segment.
 	base, rest := route.SplitStage(path)

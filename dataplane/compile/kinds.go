@@ -137,8 +137,8 @@ type message[T any] interface {
 	GetId() string
 }
 
-// plain is a kind whose resources are compiled one by one and have names of the form
-// kind/id.
+// plain returns the kind for simple resources, which are compiled independently of each other and have
+// names of the form kind/id.
 func plain[T, V any, M message[T]](compile func(M) (V, error), at store[V]) kind {
 	return kind{
 		named: true,
@@ -276,7 +276,8 @@ func (n *next) keepStage(nm name) {
 	}
 }
 
-// api returns an API that this table may modify.
+// api returns the API with this ID in a form that is safe to modify, because it is not shared with the
+// previous table.
 func (n *next) api(id string) *API {
 	old, ok := n.apis.get(id)
 	if ok && n.ownAPI[id] {

@@ -19,7 +19,7 @@ type Logs struct {
 	ExecutionName string
 }
 
-// logsOf returns nil for a stage that logs nothing.
+// logsOf compiles a stage's log settings. It returns nil for a stage that logs nothing.
 func logsOf(m *edgev1.Stage, canary bool) *Logs {
 	access := m.GetAccessLogSettings()
 	l := &Logs{

@@ -218,11 +218,10 @@ func compileVPC(m *edgev1.Vpc) (*VPC, error) {
 	return v, compileServers(v, m.GetServers())
 }
 
-// Source returns the VPC address that a peer's address on this machine
-// represents, and whether the peer has a route to an interface in the VPC; an invalid
-// address stands for any interface. On a single
-// machine every address can reach every other, so connections that a network
-// would drop must be refused here.
+// Source translates a peer's address on this machine to its address in the VPC. reachable reports whether
+// the peer has a route to the interface with the address to; an invalid to stands for any interface. On a
+// single machine every address can reach every other, so connections that a real network would drop must be
+// refused here.
 func (v *VPC) Source(peer, to netip.Addr) (source netip.Addr, reachable bool) {
 	peer = peer.Unmap()
 	if c, ok := v.routed[peer]; ok {

@@ -21,8 +21,8 @@ type Server struct {
 	ports map[uint16]netip.AddrPort
 }
 
-// At returns where this machine accepts connections to a port of the server, and false
-// if the program does not listen on it.
+// At returns the local address and port on which this machine accepts connections for a port of the server.
+// It returns false if the program does not listen on that port.
 func (s *Server) At(port uint16) (netip.AddrPort, bool) {
 	at, ok := s.ports[port]
 	return at, ok

@@ -59,7 +59,7 @@ func compileRoutes(m *edgev1.Stage) (*route.Router[*Method], error) {
 	return route.NewRouter(routes)
 }
 
-// compilePolicy returns nil for no policy.
+// compilePolicy parses and compiles a policy document. It returns nil if there is no policy.
 func compilePolicy(text string) (*policy.Program, error) {
 	if text == "" {
 		return nil, nil

@@ -62,7 +62,7 @@ type Settings struct {
 	Issuers *issuer.Pools
 	// Balancers says where load balancers are.
 	Balancers *loadbalancer.Balancers
-	// Assigned holds the addresses that the edge must not connect to on a real network.
+	// Assigned holds the address ranges that the edge must not connect to on a real network.
 	Assigned netx.Assigned
 }
 
@@ -268,7 +268,8 @@ func (t *Table) Rejections() []delivery.Rejection {
 	return list
 }
 
-// clientOf returns a client outside a VPC that is routed into it, and its machine address.
+// clientOf converts a client that is outside a VPC but has a route into it. bind is the client's address on
+// this machine.
 func clientOf(m *edgev1.Client) (bind netip.Addr, c routedClient, err error) {
 	if c.address, err = netip.ParseAddr(m.GetAddress()); err != nil {
 		return bind, c, err

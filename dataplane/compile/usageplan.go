@@ -97,7 +97,8 @@ func compileUsagePlan(m *edgev1.UsagePlan) (*UsagePlan, error) {
 	return p, nil
 }
 
-// limitOf returns nil if there is no limit. The burst defaults to one second's worth of requests.
+// limitOf converts throttle settings to a rate limit, or returns nil if they set no limit. The burst
+// defaults to one second's worth of requests.
 func limitOf(t *apigatewayv1.ThrottleSettings) *usage.Limit {
 	if t == nil || t.RateLimit == nil && t.BurstLimit == nil {
 		return nil

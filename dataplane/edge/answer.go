@@ -8,8 +8,8 @@ import (
 	"github.com/posternhq/postern/dataplane/integration"
 )
 
-// answer has the integration respond to the request. If no response was produced, the verdict gives the
-// reason.
+// answer calls the method's integration, which writes the response. If no response was written, the verdict
+// gives the reason.
 func (e *Edge) answer(q *request, r *http.Request) verdict {
 	q.outgoing = integration.Call{
 		Request:     r,

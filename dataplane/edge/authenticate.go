@@ -17,7 +17,7 @@ import (
 // service is the service that requests to APIs are signed for.
 const service = "execute-api"
 
-// authenticate requires a signature if the method does.
+// authenticate verifies the request's SigV4 signature if the method uses AWS_IAM authorization.
 func authenticate(_ *Edge, q *request, r *http.Request) verdict {
 	if q.method.Auth != policy.AuthIAM {
 		return allowed

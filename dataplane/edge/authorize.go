@@ -62,7 +62,7 @@ func authorize(e *Edge, q *request, r *http.Request) verdict {
 	return ofOutcome(o)
 }
 
-// ask evaluates the policies that are attached to the caller.
+// ask evaluates the caller's own IAM policies and stores their decisions in c.
 func (q *request) ask(c *policy.Combination) {
 	c.Auth = policy.AuthIAM
 	c.SameAccount, c.Root = q.caller.Principal.Account == q.api.Account, q.caller.Root

@@ -56,11 +56,12 @@ func (q *request) readBody(r *http.Request) verdict {
 
 func (q *request) release() { q.body.share.Release() }
 
-// roomAtOnce limits the buffer that is allocated on the strength of Content-Length alone. Beyond this size,
-// the buffer grows only as data arrives.
+// roomAtOnce is the largest buffer that is allocated in advance for a body, based only on the client's
+// Content-Length. Beyond this size, the buffer grows only as data arrives.
 const roomAtOnce = 64 << 10
 
-// readAll is io.ReadAll with a buffer for the announced length.
+// readAll is like io.ReadAll, but preallocates its buffer from the Content-Length that the client
+// announced.
 func readAll(r io.Reader, announced int64) ([]byte, error) {
 	if announced < 0 {
 		announced = 511

@@ -75,7 +75,7 @@ func (q *request) ContextValue(name string) (string, bool) {
 	case "path":
 		v = q.path
 	case "protocol":
-		// This is the value regardless of the client's protocol.
+		// The protocol is always reported as HTTP/1.1, whichever version the client used.
 		v = "HTTP/1.1"
 	case "requestId":
 		v = q.requestID

@@ -28,9 +28,9 @@ const (
 	maxKeptMethod = 64
 )
 
-// denial is a denied request with its evidence. It is immutable and shares no memory with the request,
-// which is reused. It references the compiled policies that decided, so it can be explained even after they
-// have been replaced.
+// denial records a denied request and the policy decisions that led to the denial. It is immutable and
+// shares no memory with the request, which is reused. It references the compiled policies that decided, so
+// it can be explained even after they have been replaced.
 type denial struct {
 	id      string
 	time    time.Time
@@ -167,8 +167,8 @@ func (q *request) evidence() (list []evidence) {
 	return list
 }
 
-// own appends the caller's policies of one kind. If the request was denied
-// because none of them allowed it, all of them count as deciding.
+// own appends the decisions of the caller's policies of one kind, such as its identity policies, to list.
+// If the request was denied because none of these policies allowed it, all of them are marked as deciding.
 func (q *request) own(list []evidence, source policy.Source, policies []compile.NamedPolicy, deciding int) []evidence {
 	r := q.policy.Clone()
 	for i := range policies {

@@ -40,7 +40,7 @@ type Config struct {
 	Port uint16
 	// PublicAddr is a comma-separated list of host:port addresses for public listeners. It may be empty.
 	PublicAddr string
-	// Trusted are the peers whose PROXY protocol headers are believed; none by default.
+	// Trusted lists the peers from which PROXY protocol headers are accepted. By default there are none.
 	Trusted []netip.Prefix
 	// MaxConnections bounds the open connections; 0 means DefaultMaxConnections.
 	MaxConnections int
@@ -53,7 +53,8 @@ type Config struct {
 	// Certificates returns the serving certificate for a handshake; nil means
 	// Keeper.Certificate.
 	Certificates func(*tls.ClientHelloInfo) (*tls.Certificate, error)
-	// Keeper, if set, is run by the edge and told which regions it serves.
+	// Keeper, if set, obtains and renews the serving certificate. The edge runs it and tells it which
+	// regions the certificate must cover.
 	Keeper *listen.Keeper
 	// Backends calls the backends of the methods; nil means a Pool with defaults.
 	Backends *integration.Pool

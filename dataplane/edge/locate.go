@@ -21,8 +21,8 @@ const (
 	maxARN           = 1600
 )
 
-// measure checks the lengths that net/http leaves unbounded or bounds loosely. Private
-// APIs have lower limits than others.
+// measure rejects requests that exceed API Gateway's length limits, which net/http enforces loosely or not
+// at all. Private APIs have lower limits than other APIs.
 func measure(_ *Edge, q *request, r *http.Request) verdict {
 	url, header := maxURL, maxHeader
 	if q.arrival != nil && q.arrival.Private() {
@@ -43,7 +43,8 @@ func measure(_ *Edge, q *request, r *http.Request) verdict {
 	return allowed
 }
 
-// locate finds API, stage and method, and describes the request for the policies.
+// locate finds the request's API, stage and method, and fills in the policy.Request that the policies are
+// evaluated against.
 func locate(e *Edge, q *request, r *http.Request) verdict {
 	switch {
 	case q.in == nil || q.in.Table == nil || q.arrival == nil:
@@ -59,7 +60,7 @@ func locate(e *Edge, q *request, r *http.Request) verdict {
 
 // resolve finds API, stage and method.
 func (q *request) resolve(r *http.Request) verdict {
-	// The path is never decoded: router, policy and backend must see the same.
+	// The path is never decoded, so that the router, the policies and the backend all see the same path.
 	q.path = route.OneSlash(r.URL.EscapedPath())
 	host := route.ParseHost(r.Host)
 	if host.Kind == route.HostOther {
@@ -112,7 +113,7 @@ func (q *request) reach(id, region string, r *http.Request) verdict {
 	return allowed
 }
 
-// enter finds the stage, and the method for the rest of the path.
+// enter looks up the stage by name, and then the method that matches the rest of the path.
 func (q *request) enter(stage, rest string, r *http.Request) verdict {
 	q.rest = route.OneSlash(rest)
 	if q.stage = q.api.Stage(stage); q.stage == nil {

@@ -29,7 +29,8 @@ type noticed struct {
 	reasons map[string]bool
 }
 
-// due reports whether a warning about the request's method is due, and counts it.
+// due reports whether a warning about the request's method may be logged now. If so, it counts the warning
+// against the rate limit.
 func (n *notices) due(q *request, reason string) bool {
 	method, now := q.stage.DeploymentID+"/"+q.method.Key, q.time
 	n.mu.Lock()

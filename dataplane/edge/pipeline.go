@@ -12,7 +12,8 @@ type step func(e *Edge, q *request, r *http.Request) verdict
 // The steps of a request, in order. The first step that refuses the request determines the response. If
 // none does, answer calls the integration.
 var (
-	// admission decides who may call what. It reads the body of a signed request.
+	// admission lists the steps that route, authenticate and authorize a request. They read the body if the
+	// request is signed.
 	admission = [...]step{locate, authenticate, authorize}
 	// conditions are checked after the caller has been authorized. These steps never see a signature.
 	conditions = [...]step{checkKey, throttle, validate, useCache}

@@ -17,7 +17,7 @@ type record struct {
 		end time.Time
 		v   verdict
 	}
-	// asked describes the authorizer's part in the last step.
+	// asked records the authorizer's share of the authorize step.
 	asked struct {
 		done bool
 		took time.Duration
@@ -43,7 +43,7 @@ func (q *request) observe() {
 	}
 }
 
-// passed notes the end of a step of admission.
+// passed records the result and end time of an admission step.
 func (r *record) passed(step int, v verdict) {
 	r.steps[step].end, r.steps[step].v = time.Now(), v
 }

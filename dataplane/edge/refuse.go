@@ -11,7 +11,7 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// refuse answers a request that the backend does not answer.
+// refuse writes the gateway's own error response for a request that was denied or that failed.
 func (e *Edge) refuse(q *request, r *http.Request, v verdict) {
 	a, w := &refusals[v], &q.out
 	header := w.Header()

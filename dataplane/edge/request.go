@@ -87,7 +87,8 @@ type request struct {
 	extendedID string
 }
 
-// again resets the decision, but keeps what was received from the client.
+// again resets the request so that it can be authorized again with the table in. It keeps the data that was
+// already received from the client.
 func (q *request) again(in *installed) {
 	*q = request{
 		in: in, arrival: q.arrival, time: q.time, requestID: q.requestID, extendedID: q.extendedID,

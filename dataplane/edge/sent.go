@@ -23,7 +23,8 @@ type sent struct {
 	closed atomic.Bool
 }
 
-// receive replaces the body of a request with a sent. It returns nil if the request has no body.
+// receive wraps a request's body in the type sent, and returns the wrapper. It returns nil if the request
+// has no body.
 func receive(r *http.Request) *sent {
 	if r.Body == nil || r.ContentLength == 0 {
 		return nil

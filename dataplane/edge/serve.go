@@ -20,8 +20,8 @@ var (
 	typeJSON        = []string{"application/json"}
 )
 
-// ServeHTTP answers a request. Requests that did not come through one of the
-// edge's listeners have no arrival and are denied.
+// ServeHTTP serves a request. A request that did not come through one of the edge's listeners is denied,
+// because its origin (vpce.Arrival) is unknown.
 func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q, began := requests.Get().(*request), time.Now()
 	var span *tracing.Span

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// maxSeen is how many requests are remembered of each kind. A request takes about 1 KB.
+	// maxSeen is the capacity of each ring buffer of recent requests. A request takes about 1 KB.
 	maxSeen = 32
-	// maxKinds bounds the memory for all stages.
+	// maxKinds is the maximum number of ring buffers, which bounds the memory for all stages.
 	maxKinds = 512
 )
 
@@ -23,11 +23,12 @@ const (
 type recent struct {
 	mu    sync.Mutex
 	kinds map[kind]*ring
-	// replaced is when a kind was last evicted.
+	// replaced is when a ring buffer was last evicted.
 	replaced time.Time
 }
 
-// kind identifies a ring. Refused requests have their own ring, so that allowed requests don't evict them.
+// kind identifies a ring buffer of recent requests. Refused requests have their own buffer, so that allowed
+// requests don't evict them.
 type kind struct {
 	api, stage string
 	refused    bool
@@ -38,7 +39,7 @@ type ring struct {
 	next  int
 }
 
-// seen is a request with the decisions of all policies.
+// seen is a stored request, with the decision of each policy that was evaluated for it.
 type seen struct {
 	request  policy.Request
 	arrival  vpce.Arrival
@@ -129,7 +130,7 @@ func (r *recent) of(api, stage string) (all []seen) {
 	return all
 }
 
-// tried is a compiled resource policy under trial.
+// tried is a proposed resource policy, compiled for TryPolicy.
 type tried struct{ program, named *policy.Program }
 
 // try compiles a resource policy for a trial. A nil document means no policy.
@@ -220,7 +221,7 @@ func (e *Edge) TryPolicy(t *edgev1.PolicyTrial) (*edgev1.TrialResult, error) {
 	return out, nil
 }
 
-// exemplify makes the request the example, if there is none yet.
+// exemplify stores the request in *example, unless an example was already chosen.
 func (s *seen) exemplify(example **edgev1.Call) {
 	if *example != nil {
 		return

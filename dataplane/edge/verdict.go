@@ -1,7 +1,7 @@
 package edge
 
-// verdict is the result of the decision about a request. The edge itself
-// answers every verdict but allowed.
+// verdict is the result of checking a request: allowed, or the reason for refusing it. For every verdict
+// except allowed, the edge writes the response itself.
 type verdict uint8
 
 const (

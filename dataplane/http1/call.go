@@ -124,7 +124,8 @@ func ReadResponse(in *bufio.Reader, to *http.Request) (*http.Response, error) {
 	return http.ReadResponse(in, to)
 }
 
-// parseResponse returns nil for a head that is not plain, or not complete.
+// parseResponse parses a response's status line and headers. It returns nil if they are incomplete, or not
+// plain (see the package comment) and so need net/http.
 func parseResponse(data []byte) (res *http.Response, length int) {
 	text, length := headOf(data)
 	line, rest, found := cutLine(text)

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// headSize is the maximum length of the head of a plain request, in bytes.
+	// headSize is the maximum length of the request line and headers, in bytes, that this package parses
+	// itself. Longer requests go to net/http.
 	headSize = 4 << 10
 	// slack is how late a deadline may fire. A deadline that is already set is left alone if it is within
 	// this margin.
@@ -33,8 +34,8 @@ type conn struct {
 	names  *names
 	began  time.Time
 
-	// turn starts at 0 and counts up. It is odd from the first byte of a request to the end of its
-	// response, and even between requests.
+	// turn is a counter that shows whether the connection is busy. It starts at 0, is odd from the first
+	// byte of a request to the end of its response, and is even between requests.
 	turn atomic.Uint64
 
 	readBy, writeBy time.Time // the deadlines that are set
@@ -61,8 +62,8 @@ const ended = 1 << 63
 
 func busy(turn uint64) bool { return turn%2 == 1 }
 
-// next reads the head of the next request. It returns false if there is no further request, or if the
-// request is not plain.
+// next reads the request line and headers of the next request. It returns false if there is no further
+// request, or if the request must be handed to net/http.
 func (c *conn) next() bool {
 	if turn := c.turn.Load(); turn == 0 {
 		c.readUntil(c.began.Add(c.server.HeaderTimeout))
@@ -152,7 +153,7 @@ func (c *conn) answer() (again bool) {
 	return w.finish()
 }
 
-// rest ends the current request's turn and stops watching the connection.
+// rest marks the connection as idle after a request, and stops watching for the client to disconnect.
 func (c *conn) rest() {
 	c.names.end()
 	c.mu.Lock()

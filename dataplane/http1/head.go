@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// maxBody is the maximum body length of a plain request, in bytes. It equals the amount of unread body that
-// net/http drains in order to reuse a connection.
+// maxBody is the maximum body length, in bytes, of a request that this package serves itself. It equals the
+// amount of unread body that net/http drains in order to reuse a connection.
 const maxBody = 256 << 10
 
 // finding classifies the data at the start of a connection's buffer.
@@ -129,7 +129,7 @@ func cutLine(text string) (line, rest string, f finding) {
 	return text[:end-1], text[end+1:], plain
 }
 
-// methods lists the methods that a plain request may have.
+// methods lists the HTTP methods that this package serves itself. Other methods go to net/http.
 var methods = [...]string{"GET", "POST", "PUT", "HEAD", "DELETE", "OPTIONS", "PATCH"}
 
 func requestLine(line string, r *http.Request) bool {
@@ -151,7 +151,8 @@ func requestLine(line string, r *http.Request) bool {
 	return r.URL != nil
 }
 
-// parseTarget returns nil for a target that is not valid.
+// parseTarget parses the request target (path and query) of a request line. It returns nil if the target is
+// invalid.
 func parseTarget(target string) *url.URL {
 	// simple is true while the path needs no decoding or escaping.
 	simple := true
@@ -182,7 +183,7 @@ func parseTarget(target string) *url.URL {
 }
 
 // accepts inspects the headers that determine the message's framing, connection handling or host. It
-// reports whether the message is still plain.
+// returns false if the header requires the message to be handed to net/http.
 func (m *message) accepts(name, value string) bool {
 	switch name {
 	case "Host":

@@ -219,7 +219,7 @@ func (w *response) send(p []byte) {
 	}
 }
 
-// text writes to the buffer, which is only sent when it is full.
+// text appends a string to the response buffer, which is flushed only when it is full.
 func (w *response) text(s string) {
 	if len(*w.out)+len(s) > cap(*w.out) {
 		w.flush()

@@ -28,8 +28,8 @@ func (s *Server) look(seen map[*conn]uint64) {
 	time.AfterFunc(watchTime, func() { s.look(now) })
 }
 
-// slow returns the turns of all active requests, and starts watching the connections whose turn is the same
-// as in seen.
+// slow returns the turn counter of every connection that is serving a request. If a counter is unchanged
+// from seen, the same request is still running, and slow starts watching for its client to disconnect.
 func (s *Server) slow(seen map[*conn]uint64) map[*conn]uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

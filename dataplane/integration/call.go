@@ -56,7 +56,7 @@ type Call struct {
 	TraceID string
 	// Servers finds backends in VPCs; nil if there are none.
 	Servers Servers
-	// Balancer is where the integration's VPC link leads, if it has one.
+	// Balancer holds the load balancer addresses of the integration's VPC link, if it has one.
 	Balancer []loadbalancer.Address
 	// Certificate is presented to backends that request a certificate. It may be nil.
 	Certificate *edgev1.ClientCertificate
@@ -71,7 +71,8 @@ type Call struct {
 	upload *upload
 }
 
-// InputOf returns a request as mappings read it, without path parameters and context.
+// InputOf converts an HTTP request to the input for mappings. It does not set the path parameters or the
+// context.
 func InputOf(r *http.Request) mapping.Input {
 	return mapping.Input{Method: r.Method, Host: r.Host, Header: r.Header, RawQuery: r.URL.RawQuery}
 }

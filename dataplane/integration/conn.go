@@ -74,9 +74,10 @@ func (c *conn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// untouched reports whether the backend closed the connection without receiving anything beyond the first
-// sent bytes. That is known after an orderly close, because a FIN acknowledges all the data that arrived
-// before it. It is unknown after a reset, which acknowledges nothing.
+// untouched reports whether the backend closed the connection before it received any byte past the offset
+// sent, so that the current request is safe to retry. That is known after an orderly close, because a FIN
+// acknowledges all the data that arrived before it. It is unknown after a reset, which acknowledges
+// nothing.
 func (c *conn) untouched(sent int64) bool {
 	if !c.ended.Load() {
 		return false

@@ -28,11 +28,12 @@ const (
 	bufferSize       = 4 << 10
 )
 
-// direct sends in-memory requests on the caller's goroutine. A net/http Transport hands each request to one
-// goroutine and each response to another, which costs as much as sending both.
+// direct is an HTTP client transport for requests whose body is in memory. It does all I/O on the caller's
+// goroutine. A net/http Transport hands each request to one goroutine and each response to another, which
+// costs as much as sending both.
 //
 // No goroutine reads an idle connection, so direct checks that the backend has not closed it before reusing
-// it. Where that check is unavailable, direct serves no further calls.
+// it. On platforms where that check is unavailable, direct serves no further calls.
 type direct struct {
 	dial  dialer
 	once  time.Duration // see onceTimeout
@@ -255,7 +256,8 @@ func (d *direct) connect(ctx context.Context, r *http.Request) (*line, error) {
 // backends close every connection after a response without announcing it.
 const minIdle = 10 * time.Millisecond
 
-// take returns an idle connection to a backend, nil if there is none for the request.
+// take removes an idle connection to a backend from the pool and returns it, or nil if none is suitable for
+// the request.
 func (d *direct) take(to origin, safe bool) *line {
 	for {
 		d.mu.Lock()

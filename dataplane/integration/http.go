@@ -305,7 +305,8 @@ func firstBytes(ctx context.Context, c *Call, res *http.Response) ([]byte, error
 		size = min(size, res.ContentLength)
 	}
 	buf, n := make([]byte, size), 0
-	for n < len(buf) { // io.ReadFull doesn't tell a short body from a broken one
+	// Don't use io.ReadFull here: it can't distinguish a short body from a broken connection.
+	for n < len(buf) {
 		got, err := res.Body.Read(buf[n:])
 		n += got
 		if err == io.EOF {

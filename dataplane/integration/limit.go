@@ -27,10 +27,12 @@ func limit(client context.Context, timeout time.Duration) *limited {
 	return &limited{Context: client, timeout: timeout, until: time.Now().Add(timeout)}
 }
 
-// longestRequest exceeds the time that a client is given to send its request.
+// longestRequest is the timeout that applies while the client sends its body. It is longer than the server
+// allows for a whole request, so it never fires first.
 const longestRequest = time.Hour
 
-// sending suspends the time limit while the edge waits for the client, and sent resumes it.
+// sending pauses the call's timeout while the edge waits for the client to send its body. The method sent
+// restarts the timeout.
 func (c *limited) sending() { c.allow(longestRequest) }
 func (c *limited) sent()    { c.allow(c.timeout) }
 

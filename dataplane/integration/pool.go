@@ -48,8 +48,8 @@ func (p *Pool) resenders(shown []tls.Certificate) (strict, insecure *resender) {
 }
 
 const (
-	// idleTimeout is below the 60 seconds after which common load balancers close an
-	// idle connection.
+	// idleTimeout is how long an idle connection to a backend is kept. It is below the 60 seconds after
+	// which common load balancers close an idle connection.
 	idleTimeout = 55 * time.Second
 	// onceTimeout is the idle timeout for requests that must not be retried. It is below the idle timeouts
 	// of web servers, the shortest of which are 2 s (gunicorn) and 5 s (Node.js, Apache). A request that is
@@ -65,7 +65,7 @@ func (p *Pool) resender(cfg *tls.Config) *resender {
 }
 
 func transport(dial dialer) *http.Transport {
-	// conns returns nil in place of a nil *conn.
+	// conns adapts a dial function for net/http. It returns a nil interface, never a typed nil *conn.
 	conns := func(dial func(context.Context, string, string) (*conn, error)) func(context.Context, string, string) (net.Conn, error) {
 		return func(ctx context.Context, network, address string) (net.Conn, error) {
 			c, err := dial(ctx, network, address)

@@ -15,10 +15,10 @@ import (
 // rewind their body.
 type resender struct {
 	direct *direct // for requests that are in memory
-	// again sends the other requests that net/http may retry.
+	// again is the transport for requests that direct can't send and that net/http may retry.
 	again *http.Transport
-	// once sends all remaining requests, each on a new connection, which costs little compared with a large
-	// body.
+	// once is the transport for all remaining requests, which must not be retried. It opens a new
+	// connection for each, which costs little compared with sending a large body.
 	once *http.Transport
 }
 

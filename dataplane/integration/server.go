@@ -11,8 +11,8 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// Servers finds the backends that are programs of this machine with an address in a
-// VPC. Their names exist only there, so this machine's resolver does not know them.
+// Servers looks up backends that run as local programs with a simulated address in a VPC. Their names exist
+// only in the VPC, so this machine's resolver does not know them.
 type Servers interface {
 	// Server returns the server for the host and port of a URI. ok is false if the host is not a server.
 	// The error is ErrNotListening if the server does not listen on the port.
@@ -22,8 +22,7 @@ type Servers interface {
 // Server is a server in a VPC.
 type Server struct {
 	Name string
-	// At is where this machine accepts the connection, From the address that it must
-	// come from.
+	// At is the local address to connect to. From is the source address that the connection must use.
 	At   netip.AddrPort
 	From netip.Addr
 }

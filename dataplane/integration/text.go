@@ -13,7 +13,8 @@ import (
 // UTF-8 and are streamed with their announced length. Replacing invalid bytes changes the length, so the
 // start of the body is checked first: images, archives and documents are recognizable there.
 
-// textHead is how much of a request's body is read before the call of the backend, in bytes.
+// textHead is how many bytes of a request's body are read and checked for valid UTF-8 before the backend is
+// called.
 const textHead = 4 << 10
 
 // upload is a body that is streamed to the backend. It records the error if

@@ -8,7 +8,7 @@ import (
 
 // Trace records a call for the logs of an API. Methods of a nil Trace do nothing.
 type Trace struct {
-	// Data asks for the request's URI and headers, and for the beginning of both bodies.
+	// Data enables recording of the request's URI and headers, and of the beginning of both bodies.
 	Data bool
 
 	URI     string

@@ -72,11 +72,11 @@ func (s *Server) ServeFrom(from, to netip.Addr, w http.ResponseWriter, r *http.R
 	return admitted
 }
 
-// connKey is the context key for the arrival of a request's connection.
+// connKey is the context key for the origin (vpce.Arrival) of a request's connection.
 type connKey struct{}
 
-// WithArrival makes the arrival available to requests. Only packages of the edge can set
-// it: nothing that a client sends ends up under this key.
+// WithArrival returns a context from which ArrivalOf reads the connection's origin. Only the edge's own
+// packages can set it: nothing that a client sends ends up under this key.
 func WithArrival(ctx context.Context, a func() *vpce.Arrival) context.Context {
 	return context.WithValue(ctx, connKey{}, a)
 }

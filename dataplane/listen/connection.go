@@ -34,8 +34,8 @@ func (s *Server) take(l net.Listener) error {
 	}
 }
 
-// serveConn serves the plain requests on a connection, and hands the connection to net/http at the first
-// other request.
+// serveConn serves a connection with the fast server of package http1, and hands the connection to net/http
+// at the first request that http1 does not support.
 func (s *Server) serveConn(conn *tls.Conn) {
 	ctx := withConn(context.Background(), conn)
 	if err := handshake(ctx, conn); err != nil {
@@ -65,7 +65,8 @@ func handshake(ctx context.Context, conn *tls.Conn) error {
 	return err
 }
 
-// looksLikeHTTP reports whether a client began with a request in place of a handshake.
+// looksLikeHTTP reports whether a connection starts with a plaintext HTTP request instead of a TLS
+// handshake.
 func looksLikeHTTP(begin [5]byte) bool {
 	switch string(begin[:]) {
 	case "GET /", "HEAD ", "POST ", "PUT /", "OPTIO":

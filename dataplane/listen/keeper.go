@@ -35,7 +35,7 @@ type KeeperConfig struct {
 	// Issuer returns the name of the current CA. A certificate from any other CA is replaced. Nil means
 	// that the CA never changes.
 	Issuer func() string
-	// Regions are covered from the beginning; none means DefaultRegion.
+	// Regions lists the regions that the first certificate covers. Empty means DefaultRegion.
 	Regions []string
 	Logger  *slog.Logger
 }
@@ -78,7 +78,8 @@ const (
 	// lookEvery is how often the validity of the certificates is checked, in case the clock has been
 	// corrected.
 	lookEvery = 5 * time.Second
-	// gatherTime lets regions that are added together share one signing request.
+	// gatherTime is a short delay before a signing request, so that regions that are added together share
+	// one request.
 	gatherTime = 5 * time.Millisecond
 )
 
@@ -314,7 +315,7 @@ func (k *Keeper) tell() {
 	k.changed = make(chan struct{})
 }
 
-// request lets the CA sign a certificate for names.
+// request asks the CA to sign a certificate for the DNS names.
 func (k *Keeper) request(ctx context.Context, names []string) (*tls.Certificate, error) {
 	csr, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{DNSNames: names}, k.key)
 	if err != nil {

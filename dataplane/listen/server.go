@@ -31,7 +31,7 @@ type Config struct {
 	Port uint16
 	// Public is a comma-separated list of host:port addresses for public listeners. It may be empty.
 	Public string
-	// Trusted are the peers whose PROXY protocol headers are believed.
+	// Trusted lists the peers from which PROXY protocol headers are accepted.
 	Trusted []netip.Prefix
 	// MaxConnections bounds the open connections.
 	MaxConnections int
@@ -42,7 +42,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Certificates returns the serving certificate for a handshake.
 	Certificates func(*tls.ClientHelloInfo) (*tls.Certificate, error)
-	// Keeper, if set, is run by the server and told which regions it serves.
+	// Keeper, if set, obtains and renews the serving certificate. The server runs it and tells it which
+	// regions the certificate must cover.
 	Keeper     *Keeper
 	Registerer prometheus.Registerer
 
@@ -55,8 +56,8 @@ const (
 	// readHeader is the maximum size of a request head, in bytes. It is far above the edge's own limit,
 	// because beyond it net/http sends its own error, or closes an HTTP/2 connection.
 	readHeader = 1 << 20
-	// idleTimeout exceeds the 60-second idle timeout of common load balancers, so that the side that sends
-	// requests closes the connection first.
+	// idleTimeout is how long an idle client connection stays open. It exceeds the 60-second idle timeout
+	// of common load balancers, so that the side that sends requests closes the connection first.
 	idleTimeout = 75 * time.Second
 	// drainTime is how long open connections have to finish when the server stops.
 	drainTime = 5 * time.Second
@@ -67,9 +68,10 @@ const (
 // Server accepts and serves connections.
 type Server struct {
 	cfg Config
-	// plain receives every connection first.
+	// plain is the fast HTTP/1.1 server, which receives every connection first.
 	plain *http1.Server
-	// http takes over the connections whose requests are not plain, through the listener others.
+	// http takes over the connections that plain can't serve. It receives them through the listener in the
+	// field others.
 	http    *http.Server
 	others  *handover
 	tls     *tlsConfigs
@@ -165,8 +167,8 @@ func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
 	s.cfg.Handler.ServeHTTP(w, r)
 }
 
-// Draining reports whether the server is about to end. Responses then tell their clients
-// to close the connection.
+// Draining reports whether the server is shutting down. Responses then tell their clients to close the
+// connection.
 func (s *Server) Draining() bool { return s.draining.Load() }
 
 // Ready returns nil if the server accepts connections, and otherwise the reason why it does not. An address
@@ -229,9 +231,9 @@ func (s *Server) serve(ctx, own context.Context) error {
 	return err
 }
 
-// part waits so that active clients learn from their next response that the connection will close. A
-// request that is sent just as its connection closes is lost, and the client can't know whether it took
-// effect.
+// part delays the shutdown so that active clients learn from their next response that the connection will
+// close. A request that is sent just as its connection closes is lost, and the client can't know whether it
+// took effect.
 func (s *Server) part() {
 	begin := time.Now()
 	last := begin

@@ -60,8 +60,8 @@ func (s *Server) wanted(t *compile.Table) map[netip.AddrPort]string {
 	return want
 }
 
-// isZone reports whether a zone, such as us-west-2a, is the one that a flag names. A letter
-// names that zone of every region.
+// isZone reports whether an availability zone, such as us-west-2a, matches a flag value. A single letter,
+// such as "a", matches that zone in every region.
 func isZone(flag, zone string) bool {
 	return flag == zone || len(flag) == 1 && strings.HasSuffix(zone, flag)
 }
@@ -95,7 +95,7 @@ func (s *Server) follow() {
 		default:
 		}
 	}
-	// Read under the lock: an older table must not be followed after a newer one.
+	// Read the table under the lock, so that an older table is never applied after a newer one.
 	t := s.cfg.Table()
 	since := t.Index()
 	if !s.followed {
@@ -263,7 +263,7 @@ func (s *Server) watch(ctx context.Context) error {
 	}
 }
 
-// drain closes all listeners, each when it is quiet.
+// drain closes all listeners, each one after new connections have stopped arriving on it.
 func (s *Server) drain() {
 	s.mu.Lock()
 	s.closed = true

@@ -57,8 +57,8 @@ func (c *tlsConfigs) choose(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	return c.narrow, nil
 }
 
-// withConn is the http.Server's ConnContext, for connections with TLS. The arrival of a
-// connection from a trusted peer is not known yet, so requests look it up later.
+// withConn is the http.Server's ConnContext hook for TLS connections. The origin of a connection from a
+// trusted peer is not known yet at this point, so requests look it up later.
 func withConn(ctx context.Context, c net.Conn) context.Context {
 	ctx = http1.ConnContext(ctx, c)
 	if t, ok := c.(interface{ NetConn() net.Conn }); ok {

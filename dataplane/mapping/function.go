@@ -23,8 +23,8 @@ type Invocation struct {
 	Header  map[string][]string
 }
 
-// compileFunction reads the uri of an AWS or AWS_PROXY integration. Functions are the only
-// service of AWS that can be called.
+// compileFunction parses the uri of an AWS or AWS_PROXY integration. Lambda is the only AWS service that an
+// integration can call.
 func (i *Integration) compileFunction(in *apigatewayv1.Integration, api API) error {
 	uri, err := FillVariables(in.GetUri(), api.Variables)
 	if err != nil {

@@ -18,36 +18,38 @@ func names(list ...string) map[string]bool {
 }
 
 var (
-	// hiddenFromMappings can't be read by request mappings.
+	// hiddenFromMappings lists the headers that request mappings can't read.
 	hiddenFromMappings = names("Connection", "Content-Length", "Content-MD5", "Expect", "Max-Forwards",
 		"Proxy-Authenticate", "Server", "TE", "Trailer", "Transfer-Encoding", "Upgrade", "WWW-Authenticate")
 
-	// notProxied are not passed to an HTTP_PROXY backend. Besides the observed ones
-	// these are hop-by-hop headers, and headers that only the gateway may set.
+	// notProxied lists the headers that are not passed to an HTTP_PROXY backend: those that AWS was
+	// observed to drop, hop-by-hop headers, and headers that only the gateway may set.
 	notProxied = names("Connection", "Content-Encoding", "Content-Length", "Content-MD5", "Expect", "Host",
 		"Max-Forwards", "Proxy-Authenticate", "Server", "TE", "Trailer", "Transfer-Encoding", "Upgrade", "Via",
 		"WWW-Authenticate", "Keep-Alive", "Proxy-Connection", "Proxy-Authorization",
 		"X-Amzn-Apigateway-Api-Id", "X-Amzn-Vpc-Id", "X-Amzn-Vpce-Id", "X-Amzn-Vpce-Config",
 		"X-Amzn-Cipher-Suite", "X-Amzn-Tls-Version", "X-Amzn-Vpce-Policy-Url")
 
-	// mappedDropped are the headers that a request mapping sets in vain, because they are dropped. Mapping
-	// one of mappedRefused fails the call.
+	// mappedDropped lists the headers that are silently dropped if a request mapping sets them. Setting a
+	// header in mappedRefused fails the call instead.
 	mappedDropped = names("Connection", "Expect", "Proxy-Authenticate", "TE", "Via")
 	mappedRefused = names("Content-Length", "Transfer-Encoding", "X-Amzn-Trace-Id", "X-Amzn-Apigateway-Api-Id")
 
-	// refusedByFunctions make the call of a function fail, besides mappedRefused.
+	// refusedByFunctions lists the headers, in addition to mappedRefused, that fail a Lambda call if a
+	// mapping sets them.
 	refusedByFunctions = names("Authorization", "Connection", "Expect", "Proxy-Authenticate", "TE")
 
-	// remapped are renamed in responses to x-amzn-Remapped-NAME.
+	// remapped lists the response headers that are renamed to x-amzn-Remapped-NAME.
 	remapped = names("Authorization", "Connection", "Content-Length", "Content-MD5", "Date", "Expect", "Host",
 		"Max-Forwards", "Proxy-Authenticate", "Server", "Trailer", "Upgrade", "User-Agent", "WWW-Authenticate",
 		"X-Amzn-Requestid", "X-Amz-Apigw-Id")
 
-	// notReturned are dropped from responses.
+	// notReturned lists the headers that are dropped from responses.
 	notReturned = names("Transfer-Encoding", "Keep-Alive", "Proxy-Connection")
 
-	// writtenByGateway are always shown in canonical form, whatever the client wrote. Events from AWS show
-	// that this includes Authorization and User-Agent, even with HTTP/2.
+	// writtenByGateway lists the headers whose names functions and templates always see in canonical form,
+	// however the client spelled them. Events from AWS show that this includes Authorization and
+	// User-Agent, even with HTTP/2.
 	writtenByGateway = names("Authorization", "Host", "User-Agent", "X-Amzn-Trace-Id",
 		"X-Forwarded-For", "X-Forwarded-Port", "X-Forwarded-Proto")
 )

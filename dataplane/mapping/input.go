@@ -82,7 +82,7 @@ func (in *Input) Wrote(name string) bool {
 	return name == canonical
 }
 
-// complete calls Late if name could be one of the headers that it adds.
+// complete adds the gateway's lazily added headers (see Late) if name could be one of them.
 func (in *Input) complete(name string) {
 	if in.Late != nil && (len(name) < 2 || name[0]|0x20 == 'x' && name[1] == '-') {
 		in.Late.AddHeaders()

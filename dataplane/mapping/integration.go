@@ -132,7 +132,8 @@ func (i *Integration) compile(in *apigatewayv1.Integration, api API) (err error)
 // Broken returns why no call can be made, nil if calls can be made.
 func (i *Integration) Broken() error { return i.broken }
 
-// Calls reports whether there is a backend to call, which then gets a trace id.
+// Calls reports whether the integration calls a backend, which is true of every type except MOCK. Only such
+// integrations need a trace ID.
 func (i *Integration) Calls() bool { return i.Type != Mock }
 
 // Transforms reports whether some template depends on the request or the backend's response.

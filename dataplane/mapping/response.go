@@ -141,7 +141,8 @@ func (r *Response) Reply(in *Input, from *Result, header map[string][]string) (R
 			ReturnHeader(header, name, values)
 		}
 		if len(header["Content-Type"]) == 0 {
-			header["Content-Type"] = nil // else net/http would guess one
+			// A nil value stops net/http from guessing a Content-Type.
+			header["Content-Type"] = nil
 		}
 		return reply, nil
 	}

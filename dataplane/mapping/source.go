@@ -19,7 +19,7 @@ const (
 	responseSide
 )
 
-// place is what a mapping sets.
+// place is the part of a message that a mapping sets, such as a header.
 type place uint8
 
 const (
@@ -250,5 +250,5 @@ func errorField(body []byte, path *jsonpath.Path) (string, bool) {
 	return field([]byte(text), path)
 }
 
-// maxVisited is how many values a path into a body can visit.
+// maxVisited limits how many JSON values one JSONPath lookup in a body may visit.
 const maxVisited = 1 << 20

@@ -14,7 +14,8 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// template is a mapping template for a content type. A null one leaves the body as it is.
+// template is a mapping template for a content type. A template that is configured as null passes the body
+// through unchanged.
 type template struct {
 	null      bool
 	program   *vtl.Template
@@ -36,8 +37,8 @@ type template struct {
 
 var typeJSON = []string{"application/json"}
 
-// replaces reports whether the template's output takes the place of a body. It does
-// not if there is no template, or null.
+// replaces reports whether the template's output replaces the body. It returns false if there is no
+// template, or if the template is configured as null.
 func (t *template) replaces() bool { return t != nil && !t.null }
 
 // render returns the output of a template that replaces the body. body is the template's input: the body of
@@ -64,7 +65,7 @@ func (t *template) renderTo(dst []byte, in *Input, body []byte) ([]byte, error) 
 	return out, err
 }
 
-// maxRoom bounds what is allocated before a template has rendered anything.
+// maxRoom limits the size of the output buffer that is preallocated for rendering a template.
 const maxRoom = 16 << 10
 
 // readsBody reports whether rendering needs the body.

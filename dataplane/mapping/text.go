@@ -50,7 +50,8 @@ func TextPart(part []byte, last, sized bool) (text []byte, rest int) {
 	return part, rest
 }
 
-// IsText reports whether the beginning of a body is valid.
+// IsText reports whether the beginning of a body is valid UTF-8. It ignores an incomplete character at the
+// end.
 func IsText(head []byte) bool { return utf8.Valid(head[:len(head)-unfinished(head)]) }
 
 // unfinished returns the number of trailing bytes that may be an incomplete character.

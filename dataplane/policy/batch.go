@@ -17,7 +17,8 @@ type batch struct {
 	// rules retain only the conditions that no mask covers.
 	rules []rule
 	all   uint64
-	// The rules that apply to DefaultAction, and those that apply to anonymous callers.
+	// These masks mark the rules that apply to DefaultAction, and the rules that apply to anonymous
+	// callers.
 	invoke    uint64
 	anonymous uint64
 	// actions is used for actions other than DefaultAction.
@@ -28,16 +29,19 @@ type batch struct {
 	bools    []boolMask
 	keys     []keyMask // cheapest first
 	networks []networkMask
-	// plain is true if all rules have the same resources and masks cover all their conditions.
+	// plain is true if all rules have the same resources and the masks cover all their conditions, so that
+	// no rule has to be tested individually.
 	plain bool
-	// lone is set if the batch is plain, applies to all callers, and has only this one mask.
+	// lone is the batch's only mask, if the batch has exactly one, is plain, and applies to all callers.
+	// Otherwise it is nil.
 	lone *keyMask
 	// text is set if the common resources reduce to a single prefix (see resourceSet.usual).
 	text string
 	// resources is the set that all rules share. If it is nil, heads or text is used instead.
 	resources *resourceSet
 	heads     []headMask
-	// headed marks the rules in heads, for which only the resource's path remains to be matched.
+	// headed is a bit mask of the rules that are listed in heads. For these rules, once the head (the first
+	// five ARN parts) matches, only the path remains to be matched.
 	headed uint64
 	paths  []pathMask
 }
@@ -48,7 +52,7 @@ type actionMask struct {
 	rules uint64
 }
 
-// headMask holds the rules whose resources have the same head.
+// headMask holds the rules whose resources have the same head, that is, the same first five ARN parts.
 type headMask struct {
 	head  *arnHead
 	rules uint64
@@ -151,8 +155,8 @@ func (b *batch) acting(r *Request, invoke bool) uint64 {
 	return alive
 }
 
-// satisfied narrows alive to the rules whose masked conditions are satisfied. It skips the keys that no
-// rule in alive tests.
+// satisfied takes alive, a bit mask of the rules that may still apply, and clears the rules that fail a
+// condition covered by a mask. It skips the keys that no rule in alive tests.
 func (b *batch) satisfied(r *Request, alive uint64) uint64 {
 	for i := range b.bools {
 		if m := &b.bools[i]; alive&m.asked != 0 {
@@ -172,7 +176,8 @@ func (b *batch) satisfied(r *Request, alive uint64) uint64 {
 	return alive
 }
 
-// search returns the best rule that applies, or best if there is no better one.
+// search returns the highest-ranking rule of the batch that applies to the request (see finding), or best
+// if no rule outranks it.
 func (b *batch) search(r *Request, invoke bool, best finding) finding {
 	alive := b.acting(r, invoke)
 	// path is the same for every head that matches.

@@ -79,7 +79,8 @@ func (p *Program) Bind(k *Known) *Program {
 
 type binder struct {
 	Known
-	// These maps let rules that shared a head or a set share its bound form too.
+	// These maps memoize binding, so that rules that shared an ARN head or a resource set also share its
+	// bound form.
 	heads     map[*arnHead]boundHead
 	resources map[*resourceSet]boundSet
 
@@ -87,7 +88,8 @@ type binder struct {
 	parts [arnParts]string
 	// whole is the number of complete parts.
 	whole int
-	// held is set if the resource's whole head is known. It replaces the heads that match.
+	// held is an ARN head that always matches. It is set if the first five parts of the resource are known,
+	// and replaces every head that matches them.
 	held *arnHead
 }
 
@@ -195,8 +197,8 @@ func (b *binder) knowsVariables(p *pattern) bool {
 	return true
 }
 
-// bindResources returns the set of patterns that still have to be matched, nil
-// if the result is already known.
+// bindResources specializes a resource set. It returns the patterns that still have to be matched per
+// request, or a nil set if the result is already known.
 func (b *binder) bindResources(s *resourceSet) boundSet {
 	left := &resourceSet{negated: s.negated}
 	for i := range s.patterns {
@@ -215,8 +217,8 @@ func (b *binder) bindResources(s *resourceSet) boundSet {
 	return boundSet{left, unknown}
 }
 
-// bindResource returns what is known about the match of a pattern, and drops
-// the parts that match.
+// bindResource specializes a resource pattern: it drops the parts that are known to match, and returns
+// whether the pattern matches always, never or only sometimes.
 func (b *binder) bindResource(p *resourcePattern) truth {
 	switch {
 	case p.never:
@@ -247,7 +249,8 @@ func (b *binder) bindResource(p *resourcePattern) truth {
 	return unknown
 }
 
-// bindHead replaces a head that is known to match by held.
+// bindHead specializes the first five parts of an ARN pattern. If they are known to match, it replaces them
+// with b.held.
 func (b *binder) bindHead(h *arnHead) boundHead {
 	for i := range min(b.whole, arnColon) {
 		if !h.parts[i].match(b.parts[i], nil) {
@@ -260,7 +263,8 @@ func (b *binder) bindHead(h *arnHead) boundHead {
 	return boundHead{h, unknown}
 }
 
-// path returns whether a text that begins with known matches a pattern.
+// path returns whether a pattern matches always, never or only sometimes, for strings that begin with
+// known.
 func (b *binder) path(p *pattern, known string) truth {
 	lead := p.leading()
 	n := min(len(lead), len(known))

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// collector collects candidate changes for one place of a request. It derives them from the policy's
-// values: a matching string for a pattern, or one value inside and one outside a range. Each candidate is
-// then evaluated.
+// collector collects candidate values for one part of a request (see place), in the search for near misses.
+// It derives them from the policy's values: a matching string for a pattern, or one value inside and one
+// outside a range. Each candidate is then evaluated.
 type collector struct {
 	*explainer
 	place place
@@ -88,7 +88,7 @@ func (c *collector) entry(text string) {
 	c.add(NearMiss{Element: "principal", Value: text, Text: "if the caller were " + plain(text) + who}, func(r *Request) { signedAs(r, p) })
 }
 
-// value adds a candidate value for the place of a condition; why explains the value.
+// value adds a candidate value for the part of the request that a condition tests; why explains the value.
 func (c *collector) value(t *elementTest, v, why string) {
 	text := func(v string) string {
 		s := "if " + plain(t.key.name) + " were " + quote(v)
@@ -213,7 +213,7 @@ func (c *collector) like(t *elementTest, pattern, fill string) {
 	}
 }
 
-// sample returns a text that matches tokens; false if a variable has no value.
+// sample builds a string that matches tokens. It returns false if a variable has no value.
 func (c *collector) sample(tokens []token, fill string) (string, bool) {
 	var b strings.Builder
 	for i := range tokens {

@@ -255,7 +255,7 @@ func (c *Combination) resourceGrants(own bool) bool {
 func (v *Verdict) allows() bool { return v.Attached && v.Effect == Allow }
 func (v *Verdict) denies() bool { return v.Attached && v.Effect == ExplicitDeny }
 
-// by returns the outcome for the case that this verdict, from source s, is the deciding one.
+// by returns the Outcome in which this verdict, from the policy kind s, decides the request.
 func (v *Verdict) by(s Source) Outcome {
 	if v.Effect == Silent {
 		return silent(s)

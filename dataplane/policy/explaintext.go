@@ -308,7 +308,8 @@ func principalText(s *statement, g grant, p *Principal) string {
 	return who + "; the policy names its role " + plain(p.RoleARN)
 }
 
-// unlisted says at which level a caller is missing in the NotPrincipal of a Deny.
+// unlisted describes which of a caller's identities (its account, its role or the caller itself) is missing
+// from the NotPrincipal of a Deny.
 func (s *principalSet) unlisted(p *Principal) string {
 	switch {
 	case p == nil:

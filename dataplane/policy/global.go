@@ -33,7 +33,8 @@ func (k *keyRef) unsetByPostern() bool {
 	return unsetKeys[k.name] || strings.HasPrefix(k.name, "aws:resourcetag/")
 }
 
-// inNoAPICall reports whether it is known that no call of an API has the key, here or on AWS.
+// inNoAPICall reports whether the key is known to be absent from every API request, both in Postern and on
+// AWS.
 func (k *keyRef) inNoAPICall() bool {
 	if k.key != keyExtra || k.unsetByPostern() {
 		return false

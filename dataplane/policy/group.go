@@ -6,17 +6,17 @@ import (
 )
 
 // group evaluates any number of rules. Up to 64 rules form a single batch. Larger groups are indexed: a
-// rule that requires a key to have one of several exact values is filed under those values, so that a
-// request is tested only against the rules for its own values. The remaining rules are in batches.
+// rule that requires a key to have one of several exact values is indexed ("filed") under those values, so
+// that a request is tested only against the rules for its own values. The remaining rules are in batches.
 type group struct {
 	batches []batch
 	index   []filing
 	callers *callerFiling
-	// alone is set if the group consists of a single filing and nothing else.
+	// alone is the group's only index, if all rules are in that one index. Otherwise it is nil.
 	alone *filing
 }
 
-// filing holds the rules that are filed under the values of one key.
+// filing is an index of rules by the values that they require for one condition key.
 type filing struct {
 	key keyRef
 	// inPlace and slot are as in keyMask.
@@ -25,8 +25,8 @@ type filing struct {
 	folders
 }
 
-// callerFiling holds the rules that are filed under the principals that they
-// name, as in principalSet.
+// callerFiling is an index of rules by the principals that they name. Its fields correspond to those of
+// principalSet.
 type callerFiling struct {
 	exact, roles, accounts folders
 }
@@ -114,7 +114,7 @@ func put[V any](m *map[string]V, key string, v V) {
 	(*m)[key] = v
 }
 
-// cabinet assigns each rule to the values under which it is filed.
+// cabinet builds a group's indexes: it assigns each rule to the values under which the rule is indexed.
 type cabinet struct {
 	keys                   []cabinetKey
 	exact, roles, accounts map[string][]rule
@@ -127,9 +127,9 @@ type cabinetKey struct {
 	byValue map[string][]rule
 }
 
-// newCabinet files each rule under its most selective key, which is the key whose listed values are shared
+// newCabinet indexes each rule by its most selective key, which is the key whose listed values are shared
 // with the fewest other rules. A rule is copied once for each value, so there are at most as many copies as
-// the document has values. To preserve that bound, folders are not indexed recursively.
+// the document has values. To preserve that bound, the rules under one value are not indexed again.
 func newCabinet(rules []rule) *cabinet {
 	c := &cabinet{exact: make(map[string][]rule), roles: make(map[string][]rule), accounts: make(map[string][]rule)}
 	named := make(map[string]int) // how many rules name each principal
@@ -198,8 +198,8 @@ func newCabinet(rules []rule) *cabinet {
 	return c
 }
 
-// filable reports whether the condition can only hold if the key has one of its
-// values.
+// filable reports whether a rule can be indexed by this condition, which is so if the condition holds only
+// when the key has one of the listed values.
 func (c *condition) filable() bool { return c.exactStrings() && !c.op.negated && !c.op.ifExists }
 
 // names yields the names in a Principal element; none for NotPrincipal or a wildcard.
@@ -218,7 +218,7 @@ func (ru *rule) names() func(yield func(string) bool) {
 	}
 }
 
-// fileByCaller files a rule under the principals that it names. The rule keeps its principal test, which
+// fileByCaller indexes a rule by the principals that it names. The rule keeps its principal test, which
 // distinguishes a named caller from a caller whose account is named.
 func (c *cabinet) fileByCaller(ru *rule) {
 	for name := range ru.principals.exact.all() {
@@ -232,7 +232,8 @@ func (c *cabinet) fileByCaller(ru *rule) {
 	}
 }
 
-// search returns the best rule that applies, or best if there is no better one.
+// search returns the highest-ranking rule of the group that applies to the request (see finding), or best
+// if no rule outranks it.
 func (g *group) search(r *Request, invoke bool, best finding) finding {
 	if g.alone != nil && r.present&g.alone.inPlace != 0 {
 		return g.alone.open(r.values[g.alone.slot], r, invoke, best)

@@ -5,15 +5,17 @@ import (
 	"strings"
 )
 
-// keyMask holds all exactStrings and Null conditions on one key.
+// keyMask evaluates, with one lookup, all exact string and Null conditions that the rules of a batch have
+// on one key. Its masks have one bit for each rule.
 type keyMask struct {
 	inPlace uint64 // the key's bit in Request.present, if its value is stored in Request.values
 	// slot is the index of the value in Request.values.
 	slot Key
-	// nowhere is true if Request.Extra is the only other source of a value.
+	// nowhere is true if a value that is not in Request.values can only be in Request.Extra.
 	nowhere bool
-	// A present key satisfies the rules that list its value, XORed with flip. flip has the bits of negated
-	// conditions and of rules that do not test the key.
+	// flip inverts bits of the lookup result: if the key is present, the satisfied rules are the rules that
+	// list its value, XORed with flip. flip has the bits of negated conditions and of rules that do not
+	// test the key.
 	flip   uint64
 	values maskSet
 	absent uint64 // the rules that an absent key satisfies
@@ -97,8 +99,8 @@ type maskSet struct {
 	// bytes is fast.
 	lasts string
 	many  map[string]uint64
-	// sole replaces many if all values come from one condition. It is that condition's own set, so bound
-	// Programs share it. soleRules is the mask of the condition's rule.
+	// sole is used instead of many if all values come from one condition. It is that condition's own set,
+	// so bound Programs share it. soleRules is the mask of the condition's rule.
 	sole      map[string]struct{}
 	soleRules uint64
 }

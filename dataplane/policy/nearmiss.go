@@ -39,8 +39,8 @@ const (
 	placeAction
 )
 
-// placeOfKey returns the place of a condition key. Both time keys are the time
-// of the request, and aws:PrincipalArn is the caller.
+// placeOfKey returns the part of a request that determines a condition key's value. For example, both time
+// keys depend on the request's time, and aws:PrincipalArn on the caller.
 func placeOfKey(k *keyRef) place {
 	switch k.key {
 	case KeyCurrentTime, KeyEpochTime:
@@ -96,8 +96,8 @@ func (x *explainer) nearMisses(d Decision) []NearMiss {
 	return out
 }
 
-// changeable returns the places whose change could reverse the decision. Condition keys come first, and
-// each kind is in document order.
+// changeable returns the parts of the request whose change could reverse the decision. Condition keys come
+// first, and each kind is in document order.
 func (x *explainer) changeable(d Decision) []place {
 	var out []place
 	add := func(p place) {
@@ -121,8 +121,8 @@ func (x *explainer) changeable(d Decision) []place {
 	return out
 }
 
-// onlyFailure returns the place that keeps a statement from applying; alone is
-// false if there are several or none.
+// onlyFailure returns the one part of the request that keeps statement i from applying. alone is false if
+// there are several such parts, or none.
 func (x *explainer) onlyFailure(i int) (p place, alone bool) {
 	for j := range x.tests[i] {
 		t := &x.tests[i][j]
@@ -140,8 +140,8 @@ func (x *explainer) onlyFailure(i int) (p place, alone bool) {
 // maxNearCandidates is how many values of one place are tried.
 const maxNearCandidates = 24
 
-// candidates returns changes of a place. Those derived from the statements that
-// made the place relevant come first.
+// candidates returns the changes to try for one part of the request. Changes derived from the statements
+// that made this part relevant come first.
 func (x *explainer) candidates(p place, d Decision) []candidate {
 	c := collector{explainer: x, place: p, seen: make(map[string]bool)}
 	concerned := func(i int) bool {

@@ -195,8 +195,8 @@ func (k *keyConditions) candidates() (values []string, known bool) {
 	return append(values, more...), known
 }
 
-// numbers returns all thresholds, with the next lower and higher numbers at a
-// finer scale than that of any threshold.
+// numbers returns test values for Numeric conditions: each number in the conditions, plus a number just
+// below and just above it, with more decimal places than any of them has.
 func (k *keyConditions) numbers() (out []string, known bool) {
 	const tooLong = 100 // digits; no realistic threshold
 	fraction := 0
@@ -231,7 +231,8 @@ func (k *keyConditions) numbers() (out []string, known bool) {
 	return out, true
 }
 
-// dates returns all thresholds, with the instants before and after.
+// dates returns test values for Date conditions: each date in the conditions, plus the times just before
+// and after it.
 func (k *keyConditions) dates() (out []string, known bool) {
 	for i := range k.list {
 		for _, t := range k.list[i].instants {
@@ -247,7 +248,8 @@ func (k *keyConditions) dates() (out []string, known bool) {
 	return out, true
 }
 
-// addresses returns the first address of each interval that no range divides.
+// addresses returns test values for IP address conditions. The conditions' ranges divide the address space
+// into intervals, and addresses returns the first address of each.
 func (k *keyConditions) addresses() []string {
 	// The last address comes just after the IPv4-mapped range, which counts as IPv4.
 	out := []string{"0.0.0.0", "::", "::1:0:0:0"}

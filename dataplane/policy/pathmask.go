@@ -1,8 +1,7 @@
 package policy
 
-// pathMask excludes rules by one byte of the path. Rules for different stages,
-// methods and resources differ in some bytes, so that only few patterns are
-// left to match.
+// pathMask is a prefilter that rules out rules by looking at one byte of the request's path. Rules for
+// different stages, methods and resources differ in some bytes, so only a few patterns are left to match.
 type pathMask struct {
 	at    int        // position of the byte in the sixth part of the ARN
 	class [256]uint8 // index in masks, by the value of the byte

@@ -156,8 +156,8 @@ type pattern struct {
 	// open is true if the pattern is just prefix followed by a star.
 	open bool
 	last byte // the last byte of every match, 0 if it can differ
-	// piece is used in a resourceSet. It numbers the piece after the leading star, and is 0 if there is
-	// none.
+	// piece identifies the literal text after the pattern's leading star, so that the patterns of a
+	// resourceSet with the same text share one search for it. It is 0 if there is no such text.
 	piece  int
 	tokens []token
 	vars   bool // tokens include variables

@@ -215,7 +215,8 @@ func (s *principalSet) add(text string, id identity) {
 	}
 }
 
-// grant is how a statement applies to a caller, weakest first.
+// grant describes whether and how a statement's principal matches a caller. Its constants are ordered from
+// the weakest match to the strongest.
 type grant uint8
 
 const (

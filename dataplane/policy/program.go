@@ -138,7 +138,7 @@ func (p *Program) Eval(r *Request) Decision {
 	default:
 		return p.root.search(r, invoke, finding{rank: unfound}).decision()
 	}
-	// All rules that are left after the masks apply, if the resource matches.
+	// Fast path: every rule that passes the masks applies, provided that the resource matches.
 	var alive uint64
 	if b.lone != nil && invoke {
 		alive = b.invoke & b.lone.satisfied(r)
@@ -162,8 +162,9 @@ func (p *Program) Eval(r *Request) Decision {
 	return Decision{Effect: ru.effect, Statement: int(ru.statement)}
 }
 
-// finding is the best applying rule found so far, with its rank; lower is better. A Deny, or an Allow that
-// names the caller, ranks by its order. Allows that name only the caller's account rank after all of those.
+// finding is the highest-ranking applicable rule found so far, with its rank; lower is better. A Deny, or
+// an Allow that names the caller, ranks by its order. Allows that name only the caller's account rank after
+// all of those.
 type finding struct {
 	ru   *rule
 	rank uint32
@@ -174,7 +175,8 @@ const (
 	unfound       uint32 = 1<<32 - 1
 )
 
-// better returns the better of f and the rule ru, which applies by the grant g.
+// better returns whichever ranks higher: f, or the rule ru, whose principal matched the caller as g
+// describes.
 func (f finding) better(ru *rule, g grant) finding {
 	rank := ru.order
 	if g == grantDelegate && !ru.deny {

@@ -15,8 +15,8 @@ type rule struct {
 	notPerson bool
 	// usual is true if resources.usual is set and the set is not negated, so that comparing text is enough.
 	usual bool
-	// simple is true if a request for DefaultAction needs only text to be tested. It is set only for rules
-	// in folders.
+	// simple is true if, for a request with DefaultAction, comparing the resource with text is the only
+	// test. It is set only for indexed rules (see folders).
 	simple     bool
 	text       string
 	principals *principalSet

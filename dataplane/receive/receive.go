@@ -38,13 +38,15 @@ type Installer interface {
 	Install(*compile.Table)
 }
 
-// Decisions explains the edge's denials, and tells what another policy would change.
+// Decisions explains the edge's denials, and reports which recent requests a proposed policy would decide
+// differently.
 type Decisions interface {
 	// FindDecision returns the denial with this ID. If the edge does not have it, the DecisionSearch
 	// describes the denials that the edge does have.
 	FindDecision(id string) (*edgev1.Decision, *edgev1.DecisionSearch)
 	ListDecisions(*edgev1.DecisionQuery) *edgev1.DecisionList
-	// TryPolicy returns an error for a policy that does not compile.
+	// TryPolicy evaluates a proposed resource policy against the edge's recent requests. It returns an
+	// error if the policy does not compile.
 	TryPolicy(*edgev1.PolicyTrial) (*edgev1.TrialResult, error)
 }
 
@@ -55,8 +57,8 @@ type Logs interface {
 
 // Config configures a Receiver.
 type Config struct {
-	// ID is the edge's ID. It also serves as the ID of the carrier and of the place (see
-	// syncclient.Config).
+	// ID is the edge's ID. The sync client also uses it to identify both the process (the carrier) and the
+	// server whose version it acknowledges (the place); see syncclient.Config.
 	ID      string
 	AZ      string
 	Address string
@@ -81,7 +83,7 @@ type Config struct {
 	Installer Installer
 	Decisions Decisions // nil: nothing is explained
 	Logs      Logs      // nil: there are none
-	// Usage has the limits and counts of the edge; nil: nothing is counted.
+	// Usage enforces the edge's rate limits and quotas. If it is nil, nothing is counted.
 	Usage *usage.Meter
 	// Lacks returns the resources that are installed but not in effect (see syncclient.Config). It may be
 	// nil.

@@ -98,7 +98,7 @@ func withoutPort(host string) string {
 	return host // no port, or an IPv6 address, which names no API anyway
 }
 
-// lower allocates only if there is an upper-case letter.
+// lower returns s in lower case. It allocates only if s contains an upper-case letter.
 func lower(s string) string {
 	for i := range len(s) {
 		if s[i] >= 'A' && s[i] <= 'Z' {

@@ -10,16 +10,17 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// shape is the part of a schema that can be checked while scanning a body, without building its values.
-// Nearly all bodies are valid, and most models need nothing more. A body that a shape does not accept may
-// still be valid: the schema library then decides, and describes any errors.
+// shape is a fast-path form of a JSON schema: the keywords that can be checked while scanning a body,
+// without building its values. Nearly all bodies are valid, and most models need nothing more. A body that
+// a shape does not accept may still be valid: the schema library then decides, and describes any errors.
 type shape struct {
 	// unsure is true if the schema has keywords that a shape can't check.
 	unsure bool
 	types  kinds
 
 	properties map[string]*property
-	// few repeats the properties if there are so few that a linear search is faster than hashing.
+	// few holds a copy of the properties as a list, if there are so few that a linear search is faster than
+	// hashing.
 	few []named
 	// required has one bit set for each required property.
 	required uint64
@@ -389,7 +390,8 @@ func (c *scan) number(s *shape) bool {
 	if v /= powers[places]; negative {
 		v = -v
 	}
-	// A fraction may have been rounded onto the limit.
+	// A number with a fraction may have been rounded to exactly the limit, so only an integer is accepted
+	// when it equals the limit.
 	return (v > s.least || v == s.least && places == 0 && !s.aboveLeast) && (v < s.most || v == s.most && places == 0 && !s.belowMost)
 }
 

@@ -90,7 +90,8 @@ func wording(e *jsonschema.ValidationError, document any) string {
 	return e.ErrorKind.LocalizedString(english)
 }
 
-// typesOf returns the types as the Java library counts them: integers are numbers.
+// typesOf returns the list of types as AWS's Java validator reports it, for which an integer is also a
+// number.
 func typesOf(types []string) []string {
 	types = slices.Clone(types)
 	if slices.Contains(types, "number") {
@@ -100,7 +101,7 @@ func typesOf(types []string) []string {
 	return slices.Compact(types)
 }
 
-// at returns a part of a document.
+// at returns the value at a path in a JSON document.
 func at(document any, location []string) any {
 	for _, name := range location {
 		switch v := document.(type) {

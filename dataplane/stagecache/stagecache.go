@@ -16,8 +16,9 @@ import (
 const (
 	// MaxEntry is the largest response that AWS's caches take, in bytes.
 	MaxEntry = 1 << 20
-	// memoryOfGB is the memory allowed for each GB of a stage's cacheClusterSize. It is small because each
-	// edge holds only a share, on a machine that also runs other programs.
+	// memoryOfGB is how many bytes of memory an edge allows for each GB of a stage's cacheClusterSize. It
+	// is far less than a GB, because each edge holds only a share of the cache, on a machine that also runs
+	// other programs.
 	memoryOfGB = 64 << 20
 	// maxMemory bounds all caches of an edge together.
 	maxMemory = 1 << 30
@@ -41,7 +42,7 @@ func Size(clusterSize string) int64 {
 	return min(int64(gb*memoryOfGB), maxMemory)
 }
 
-// Response is a response that is kept. It is immutable.
+// Response is a cached response. It is immutable.
 type Response struct {
 	Status int
 	Header map[string][]string
@@ -131,7 +132,7 @@ func (c *Caches) of(s *Stage) *cache {
 		c.stages = map[string]*cache{}
 	}
 	in = &cache{Stage: *s}
-	// The limit is one of bytes, not of entries.
+	// The cache is limited by its size in bytes, so the limit on the number of entries is disabled.
 	in.entries, _ = simplelru.NewLRU(math.MaxInt, func(_ string, r *Response) {
 		in.size -= r.size
 		c.size -= r.size

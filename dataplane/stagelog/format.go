@@ -99,7 +99,7 @@ func (f *Format) Append(line []byte, value func(name string) (string, bool)) []b
 
 const hexDigits = "0123456789abcdef"
 
-// AppendEscaped appends a text as it stands between the quotes of a JSON string.
+// AppendEscaped appends v with JSON string escaping, without the surrounding quotes.
 func AppendEscaped(line []byte, v string) []byte {
 	for _, r := range v {
 		switch {

@@ -8,8 +8,7 @@ import (
 // shown is how many trailing characters of a secret appear in AWS's logs.
 const shown = 6
 
-// Hide returns a secret as it stands in AWS's logs, such as ********bMZHBg. A short one is
-// hidden completely.
+// Hide masks a secret as AWS's logs do, such as ********bMZHBg. A short secret is masked completely.
 func Hide(secret string) string {
 	if len(secret) < 2*shown {
 		return strings.Repeat("*", len(secret))

@@ -28,11 +28,11 @@ func (q *Quota) known(use *edgev1.QuotaUse, first int32) (allowed, used int64) {
 	return q.Limit, 0
 }
 
-// Counts counts the calls of clients and reports them to the control plane. The zero value is ready for
-// use.
+// Counts counts the calls of clients for their quotas, and reports the counts to the control plane. The
+// zero value is ready for use.
 //
 // A client is refused when either the control plane's count or this edge's own count has reached its quota,
-// so a quota never runs out early. An edge reports sooner as the remainder shrinks (quota.Reserve), so a
+// so a quota never runs out early. The less quota remains, the sooner an edge reports (quota.Reserve), so a
 // quota is exceeded only by the calls made during one round trip.
 type Counts struct {
 	mu      sync.RWMutex

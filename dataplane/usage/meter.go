@@ -74,9 +74,9 @@ func (m *Meter) Share(edges int) error {
 	return m.keep(nil)
 }
 
-// Take counts a client's call at the time now, unless its quota is used up. use is the control plane's
-// report for one period; it is nil if the quota's own limit applies and little of it is used. Without a
-// quota, all calls are counted.
+// Take counts a client's call at the time now, unless the client's quota is used up, and reports whether
+// the call is allowed. use is the usage that the control plane reported for one period; it is nil if the
+// quota's own limit applies and little of it is used. Without a quota, all calls are counted.
 func (m *Meter) Take(client Client, q *Quota, use *edgev1.QuotaUse, now time.Time) bool {
 	return m.take(client, q, use, m.Edges(), now)
 }

@@ -35,8 +35,8 @@ func (r *reports) add(c *counter) {
 // Wake sets the function that is called when a report becomes urgent.
 func (c *Counts) Wake(f func()) { c.wake.Store(&f) }
 
-// Report returns the report to send at the time now, nil if none is due. It returns the
-// same one until that is Recorded.
+// Report returns the usage report to send at the time now, or nil if none is due. It keeps returning the
+// same report until Recorded is called for it.
 func (c *Counts) Report(now time.Time) *edgev1.Usage {
 	r := &c.reports
 	r.mu.Lock()
@@ -55,7 +55,8 @@ func (c *Counts) Report(now time.Time) *edgev1.Usage {
 	return r.unsent[0]
 }
 
-// make makes a report of the calls in the queue, if there are any. The caller holds r.mu.
+// make builds a usage report from the queued counters, if they have unreported calls. The caller holds
+// r.mu.
 func (r *reports) make() {
 	n := min(len(r.queue), maxReport)
 	if n == 0 {

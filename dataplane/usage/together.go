@@ -13,7 +13,7 @@ type Together struct {
 	periods map[Client]*period
 }
 
-// period has the calls of one client in the period of its quota.
+// period counts one client's calls in the current quota period (a day, week or month).
 type period struct {
 	mu    sync.Mutex
 	first int32 // its first day

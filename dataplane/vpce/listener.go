@@ -56,9 +56,9 @@ type Config struct {
 	Directory Directory
 	// Public is true for the public listener, false for that of a network interface.
 	Public bool
-	// Trusted are the peers whose PROXY protocol headers are believed. They must send one.
+	// Trusted lists the peers from which PROXY protocol headers are accepted. These peers must send one.
 	Trusted []netip.Prefix
-	// Silence takes the connections that are not admitted.
+	// Silence holds rejected connections open without responding, which imitates dropped packets.
 	Silence *Silence
 }
 
@@ -98,7 +98,7 @@ func (l *Listener) trusts(remote netip.Addr) bool {
 	return slices.ContainsFunc(l.cfg.Trusted, func(p netip.Prefix) bool { return p.Contains(remote) })
 }
 
-// Arrival decides whether a direct connection is admitted.
+// Arrival returns the origin of a direct (not proxied) connection, and whether the connection is admitted.
 func (l *Listener) Arrival(remote, local netip.Addr) (*Arrival, bool) {
 	if l.cfg.Public {
 		return &Arrival{Source: remote}, true

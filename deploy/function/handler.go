@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// The loops run a handler with the interpreter alone: they load the module that _HANDLER
-// names, and talk to the Runtime API.
+// These scripts are minimal Lambda runtimes that need only the interpreter: they load the module that
+// _HANDLER names, and talk to the Runtime API.
 var (
 	//go:embed loop.js
 	nodeLoop string

@@ -46,10 +46,11 @@ type Config struct {
 }
 
 const (
-	// DefaultTimeout is above the 29 s that API Gateway waits, so that what a developer
-	// sees is the gateway's own answer.
+	// DefaultTimeout is the default of Config.Timeout. It exceeds API Gateway's 29 s, so that a developer
+	// sees the gateway's timeout response rather than the function's.
 	DefaultTimeout = 30 * time.Second
-	// DefaultConcurrency is enough for tests with parallel calls, and bounds the memory.
+	// DefaultConcurrency is the default limit on a function's processes. It is enough for tests with
+	// parallel calls, and bounds the memory.
 	DefaultConcurrency = 10
 	// startTime is how long a process may take to ask for its first event. AWS allows 10 s, but on
 	// dedicated machines.

@@ -77,8 +77,8 @@ func (h *Host) invoke(w http.ResponseWriter, r *http.Request, call Call) {
 	_, _ = w.Write(result.Payload)
 }
 
-// Called returns the function that a request of the Invoke API names, as its path has it. An ARN's
-// colons may be encoded.
+// Called returns the function name in the path of an Invoke API request. The colons of an ARN may be
+// percent-encoded.
 func Called(r *http.Request) (name string, ok bool) {
 	rest, ok := strings.CutPrefix(r.URL.EscapedPath(), "/2015-03-31/functions/")
 	if !ok {

@@ -36,7 +36,7 @@ func (h *Host) launch(cmd *exec.Cmd) (release func(), err error) {
 			connections.Logger.Warn("a process of this function can no longer open connections", "error", err)
 			return
 		}
-		// Processes that the function has left behind lose the network, so that they can't reach AWS.
+		// Child processes that outlive the function lose network access, so that they can't reach AWS.
 		_ = supervisor.Close(func(*os.File) error { return nil })
 	}()
 	return func() {

@@ -137,7 +137,7 @@ func New(cfg Config) (_ *Cluster, err error) {
 	if nodes, err := controlplane.NodesIn(c.addresses.Data); err != nil {
 		return nil, err
 	} else if len(nodes) > 0 && len(nodes) != cfg.Nodes {
-		// Further nodes would elect a leader that lacks the cluster's data.
+		// Starting the missing nodes empty could elect a leader that lacks the cluster's data.
 		return nil, fmt.Errorf("data folder %s has %d of %d nodes: start it with --nodes %d, or choose another folder with --data",
 			c.addresses.Data, len(nodes), cfg.Nodes, len(nodes))
 	}
@@ -168,8 +168,8 @@ func (c *Cluster) Addresses() Addresses {
 	return all
 }
 
-// Ready is closed when every role is ready, the settings are committed and all
-// places have registered.
+// Ready returns a channel that is closed when every role is ready, the settings are committed, and all
+// edges and DNS servers have registered.
 func (c *Cluster) Ready() <-chan struct{} { return c.ready }
 
 func (c *Cluster) registerer(label, id string) prometheus.Registerer {
@@ -497,9 +497,9 @@ func (c *Cluster) start(ctx context.Context, functions string) error {
 	return nil
 }
 
-// dropStalePlaces removes the places of earlier runs that this run does not start, because they would block
-// every barrier. It also removes the places of the cluster from which the data was restored, so that the
-// new places can take their names.
+// dropStalePlaces deregisters the places (edges, name servers and resolvers) of earlier runs that this run
+// does not start, because every wait for propagation would block on them. It also deregisters the places of
+// the cluster from which the data was restored, so that the new places can take their names.
 func (c *Cluster) dropStalePlaces(ctx context.Context, client adminv1.AdminClient) error {
 	known, err := c.nodes[0].Node().ReadView(ctx)
 	if err != nil {

@@ -4,5 +4,5 @@ package processes
 
 import "syscall"
 
-// apart makes a process independent of this one and its terminal.
+// apart returns process attributes that detach a child from this process and its terminal.
 func apart() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }

@@ -4,6 +4,6 @@ package processes
 
 import "syscall"
 
-// bound keeps an interrupt from the terminal away from the processes. The test
-// that started them stops them.
+// bound returns process attributes that put a child in its own process group, so that Ctrl-C in the
+// terminal does not reach it. The test that started the child stops it.
 func bound() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

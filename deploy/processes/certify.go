@@ -19,8 +19,8 @@ func pkiRole(r fault.Role) pki.Role {
 	return pki.RoleDNS
 }
 
-// certify gives a member a new certificate from the cluster's CA, with the flaw that a fault demands, if
-// any. s.mu is held.
+// certify issues a new certificate for a member from the cluster's CA. If a certificate fault is active for
+// the member, the certificate gets that defect. s.mu is held.
 func (s *Supervisor) certify(m *member) error {
 	ca, err := pki.LoadOrCreateCA(s.data())
 	if err != nil {

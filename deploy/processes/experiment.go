@@ -28,7 +28,8 @@ type Experiment struct {
 const (
 	// silentFor is how long an experiment may go without a report before it counts as dead.
 	silentFor = 30 * time.Second
-	// readEvery exceeds the interval at which viewers poll the page.
+	// readEvery is how long after the last read the page still counts as being viewed. It exceeds the
+	// interval at which viewers poll the page.
 	readEvery = 5 * time.Second
 )
 

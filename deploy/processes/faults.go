@@ -34,10 +34,10 @@ type FaultsConfig struct {
 	Logger *slog.Logger
 }
 
-// Held is a fault in force.
+// Held describes an active fault.
 type Held struct {
 	ID string
-	// Fault has names in place of roles.
+	// Fault is the fault, with its role selectors resolved to member names.
 	Fault fault.Fault
 	// Left is how long the fault lasts unless it is renewed; 0 if it has no end.
 	Left time.Duration
@@ -84,7 +84,7 @@ type Faults struct {
 	records records
 }
 
-// lease is a fault in force.
+// lease is an active fault and its expiry.
 type lease struct {
 	id    string
 	fault fault.Fault
@@ -143,7 +143,7 @@ func (w Wanted) lasting() time.Duration {
 // Added is the response to adding a fault.
 type Added struct {
 	Fault Held `json:"fault"`
-	// Silent are the processes that have not confirmed the fault, with the reason.
+	// Silent maps each process that has not confirmed the fault to the reason.
 	Silent map[string]string `json:"silent,omitempty"`
 }
 
@@ -157,13 +157,13 @@ type Cleared struct {
 	Silent map[string]string `json:"silent,omitempty"`
 }
 
-// Add puts a fault in force indefinitely, and returns it with roles resolved to names.
+// Add activates a fault with no expiry, and returns it with its role selectors resolved to member names.
 func (f *Faults) Add(ctx context.Context, wanted fault.Fault) (Held, error) {
 	added, err := f.add(ctx, wanted, nil)
 	return added.Fault, err
 }
 
-// add puts a fault in force for as long as w says; nil means without an end.
+// add activates a fault for the duration in w. If w is nil, the fault does not expire.
 func (f *Faults) add(ctx context.Context, wanted fault.Fault, w *Wanted) (Added, error) {
 	if wanted.Kind == "" {
 		return Added{}, misuse("fault: must be the text of one")
@@ -227,7 +227,7 @@ func (f *Faults) renew(id string, lasting time.Duration) (Held, error) {
 	return f.held[i].held(), nil
 }
 
-// List returns the faults in force.
+// List returns the active faults.
 func (f *Faults) List() []Held {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -18,8 +18,8 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// front is the single API address that clients use. It passes each connection to a node that has contact
-// with the leader, so that clients need not know which nodes are healthy.
+// front is a TCP load balancer that gives clients a single API address. It passes each connection to a node
+// that has contact with the leader, so that clients need not know which nodes are healthy.
 //
 // It copies bytes, whatever their protocol. If a node becomes unhealthy, its connections are closed and
 // their clients reconnect.
@@ -37,15 +37,15 @@ type front struct {
 }
 
 const (
-	// healthEvery is how often the nodes are asked whether they have contact with the
-	// leader; healthPatience is how long they may take.
+	// healthEvery is the interval between health checks, which ask each node whether it has contact with
+	// the leader. healthPatience is the timeout of one check.
 	healthEvery    = time.Second
 	healthPatience = time.Second
 	// givenUp is the number of failed health checks after which a node's connections are closed.
 	givenUp = 2
 	// firstWords is how long a client may take to send its first bytes.
 	firstWords = 2 * time.Minute
-	// frontPatience is how long a client waits for a node that can be reached.
+	// frontPatience is how long a client's connection waits for a reachable node.
 	frontPatience = 5 * time.Second
 )
 

@@ -110,7 +110,8 @@ func (s *Supervisor) repeat(members []*member, every time.Duration, do func(*mem
 	}
 }
 
-// revived starts the members that have exited, and returns once they can confirm that they have no faults.
+// revived restarts the members that have exited, and waits until they are up far enough to confirm that
+// they have no faults.
 func (s *Supervisor) revived(members []*member) error {
 	if err := s.launch(members...); err != nil {
 		return err
@@ -135,7 +136,7 @@ func (s *Supervisor) revived(members []*member) error {
 // memoryEvery is how often the memory of processes is compared with a limit.
 const memoryEvery = 200 * time.Millisecond
 
-// memory returns how much memory a process uses, as its own metrics tell.
+// memory returns a process's memory use, as reported by its own metrics.
 func (m *member) memory(ctx context.Context) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, askPatience)
 	defer cancel()

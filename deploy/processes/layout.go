@@ -25,7 +25,7 @@ type Layout struct {
 	AZs []string
 	// MaxStaleness lists the staleness bounds of the first edges, in order. Zero means no bound.
 	MaxStaleness []time.Duration
-	// FreePorts gives all addresses that are not set here free ports.
+	// FreePorts picks a free port for every address that is not set here.
 	FreePorts bool
 	// Addresses of the cluster, of its first node (GRPC) and its first DNS server (Resolver).
 	// Port 0 means a free port.

@@ -1,9 +1,9 @@
-// Package processes runs the roles of a cluster as real processes on this machine,
-// with real disks and sockets. It can kill, stop, pause and restart them.
+// Package processes runs the roles of a cluster as real processes on this machine, with real disks and
+// sockets. It can kill, stop, pause and restart them.
 //
-// It owns the processes that it started, their addresses and their folder, and
-// ends no other processes. The caller decides what the cluster is for, and checks
-// whether it kept its promises.
+// It owns the processes that it started, their addresses and their directory, and never kills any other
+// process. The caller decides what the cluster is used for, and checks whether the cluster behaved
+// correctly.
 package processes
 
 import (

@@ -55,7 +55,7 @@ func (r *records) newest(t target) *recorded {
 	return nil
 }
 
-// inRecord records the fault of a lease in the cluster.
+// inRecord commits a lease's fault to the cluster's replicated state.
 func (f *Faults) inRecord(ctx context.Context, l *lease) error {
 	request := fault.Record(l.fault)
 	w := &recorded{targetOf(request), request}

@@ -32,7 +32,7 @@ func nodesIn(data string) ([]string, error) {
 	return names, nil
 }
 
-// adopt makes the nodes without data join those that have it.
+// adopt configures the nodes that have no data to join the nodes that have restored data.
 func (s *Supervisor) adopt() error {
 	if len(s.restored) == 0 {
 		return nil

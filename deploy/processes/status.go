@@ -38,7 +38,8 @@ type MemberStatus struct {
 	Leader bool   `json:"leader"`
 	// Server is the node from which an edge or a DNS server gets its configuration.
 	Server string `json:"server,omitempty"`
-	// Version is the version that the member shows, and Lag is how many versions it is behind.
+	// Version is the configuration version that the member serves, and Lag is how many versions it is
+	// behind.
 	Version uint64 `json:"version"`
 	Lag     uint64 `json:"lag"`
 	// Crashes lists the member's unexpected exits since the supervisor started.
@@ -164,7 +165,7 @@ func (m *member) describe(ctx context.Context, out *MemberStatus) {
 	}
 }
 
-// place adds what the cluster knows of a member.
+// place fills in the fields of a member's status that come from the cluster's own status response.
 func (m *MemberStatus) place(cluster *adminv1.StatusResponse) {
 	known := false
 	note := func(version uint64) {
@@ -193,8 +194,8 @@ func (m *MemberStatus) place(cluster *adminv1.StatusResponse) {
 	}
 }
 
-// ownerOf returns the member that has a place: a DNS server has one for each of its name
-// servers and resolvers, such as dns1-ns1.
+// ownerOf returns the name of the member that runs a place. A DNS server runs one place for each of its
+// name servers and resolvers, such as dns1-ns1.
 func ownerOf(place string) string {
 	name, _, _ := strings.Cut(place, "-")
 	return name

@@ -135,7 +135,7 @@ func NewSupervisor(cfg SupervisorConfig) (_ *Supervisor, err error) {
 	return s, nil
 }
 
-// open reads the state and completes it.
+// open reads the state file and fills in any missing values.
 func (s *Supervisor) open() error {
 	old, err := readState(s.cfg.Dir)
 	switch {
@@ -461,8 +461,8 @@ func (s *Supervisor) prepare(ctx context.Context) ([]setup.Account, error) {
 	return accounts, s.awaitPlaces(ctx, client)
 }
 
-// awaitPlaces waits until the edges and DNS servers are registered, so that barriers wait
-// for them.
+// awaitPlaces waits until the edges and DNS servers have registered with the control plane, so that later
+// waits for propagation include them.
 func (s *Supervisor) awaitPlaces(ctx context.Context, client adminv1.AdminClient) error {
 	for {
 		status, err := client.Status(ctx, &adminv1.StatusRequest{})

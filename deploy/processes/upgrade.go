@@ -105,7 +105,7 @@ func (s *Supervisor) replace(ctx context.Context, m *member, binary string) erro
 	return fmt.Errorf("%w (it is running the former binary again)", err)
 }
 
-// caughtUp waits until a member shows the version that was the newest when it was called.
+// caughtUp waits until a member serves the version that was the newest when caughtUp was called.
 func (s *Supervisor) caughtUp(ctx context.Context, m *member) error {
 	ctx, cancel := context.WithTimeout(ctx, readyPatience)
 	defer cancel()

@@ -43,7 +43,7 @@ func ConsoleAt(api string) string { return "http://" + api + "/console/" }
 
 // Config holds the settings and accounts that a start requests.
 type Config struct {
-	// Settings are committed; nil leaves what is recorded.
+	// Settings are the settings to commit. Nil keeps the settings that the cluster already has.
 	Settings *adminv1.Settings
 	// DefaultProfile is the DNS profile if none is given and no settings were recorded
 	// before.

@@ -11,9 +11,9 @@ import (
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 )
 
-// Explain returns what Respond answers to a question at an instant of a Set, with
-// addresses in the order of the set. If visit is not nil, Explain calls it with the
-// source of the answer for each name of the chain.
+// Explain returns the answer that Respond would give with the zones in set at the DNS time at, without
+// shuffling the addresses. If visit is not nil, Explain calls it with the source of the answer for each
+// name in the CNAME chain.
 func (a *Authority) Explain(set *zone.Set, q message.Query, at int64, visit func(*dnsv1.Link)) message.Reply {
 	asRecorded := func(int, func(int, int)) {}
 	if visit == nil {
@@ -66,8 +66,7 @@ func (a *Answer) Describe(link *dnsv1.Link, number int, qtype uint16, at int64) 
 	}
 }
 
-// waiting returns the changes of a set that this authority does not show, newest
-// first.
+// waiting returns the changes of a record set that are not yet visible at this authority, newest first.
 func (a *Authority) waiting(z *zone.Zone, name string, qtype uint16, at int64) []*dnsv1.Waiting {
 	types := []uint16{qtype}
 	if z.Hosted() && qtype != dns.TypeCNAME {

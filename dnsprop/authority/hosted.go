@@ -78,7 +78,7 @@ func (a *Authority) glue(set *zone.Set, answer *Answer, at int64) (out []dns.RR)
 	return out
 }
 
-// Facts returns the answer in the form of a message, with the TTLs that the client
+// Facts converts the answer to the input for building a DNS response, with the TTLs that the client
 // receives.
 func (a *Answer) Facts(ttl, negative uint32) message.Facts {
 	return message.Facts{

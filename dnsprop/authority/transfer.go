@@ -17,19 +17,17 @@ import (
 const (
 	// maxTransfers limits the concurrent transfers of one authority.
 	maxTransfers = 8
-	maxGiven     = 64 // versions of a zone from which IXFR can start
+	// maxGiven is how many past versions of a zone are kept as starting points for IXFR.
+	maxGiven = 64
 )
 
-// journal holds the versions of its zones that an Authority has transferred to
-// secondaries.
+// journal holds the versions of its zones that an Authority has transferred to secondaries.
 //
-// Serials and contents are functions of recorded data, so a journal could be
-// computed from the changes alone. That would be wrong for a change that
-// reached this server after its instant: until then, the server used the serial
-// of that change for the content that followed. The journal therefore keeps the
-// transferred versions as they were, and an IXFR is the difference between two
-// contents. Old versions share everything but their differences with the newest
-// one.
+// Serials and contents are functions of recorded data, so a journal could be computed from the changes
+// alone. That would be wrong for a change that reached this server after its scheduled time: until it
+// arrived, the server used the serial of that change for the content that followed. The journal therefore
+// keeps the transferred versions as they were, and an IXFR is the difference between two contents. Old
+// versions share all unchanged data with the newest one.
 type journal struct {
 	mu    sync.Mutex
 	zones map[string][]given // by apex, newest last
@@ -99,8 +97,8 @@ func refuse(rcode int, code uint16, text string) *message.Reply {
 // newer compares serials as RFC 1982 does.
 func newer(a, b uint32) bool { return int32(a-b) > 0 }
 
-// give records that a version is transferred, and returns the version with the
-// given serial; false if that version is not known for certain.
+// give records g in the journal as transferred, and returns the journal's version with the given serial. It
+// returns false if that version is not known for certain.
 func (j *journal) give(g *given, serial uint32) (given, bool) {
 	g.print = g.fingerprint(j.seed)
 	j.mu.Lock()
@@ -149,7 +147,7 @@ func (g *given) fingerprint(seed maphash.Seed) uint64 {
 
 func (g *given) ttl(s zone.RRset) uint32 { return g.set.Clock.TTL(min(s.TTL, g.set.PositiveTTL)) }
 
-// facts returns the facts about the apex, with TTLs in the client's wall time.
+// facts returns the data for the zone's apex records, with TTLs converted to the client's wall time.
 func (g *given) facts() message.Facts {
 	negative := g.set.Clock.TTL(g.set.NegativeTTL)
 	return message.Facts{Apex: g.view.Apex(), Exists: true, Serial: g.serial, SOATTL: negative, Minimum: negative}

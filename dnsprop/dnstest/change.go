@@ -126,8 +126,8 @@ func (l *Lab) lost() (out []*Change) {
 // ID returns the id of the change, in the form of Route 53.
 func (c *Change) ID() string { return c.id }
 
-// Arrives returns the instant from which an authority shows the change; false if
-// the change is lost there, or if the place is not an authority.
+// Arrives returns the time from which an authority serves the change. It returns false if the change is
+// lost there, or if the place is not an authority.
 func (c *Change) Arrives(at Place) (time.Time, bool) {
 	n, ok := at.authority()
 	if !ok {
@@ -138,8 +138,8 @@ func (c *Change) Arrives(at Place) (time.Time, bool) {
 	return propagation.Instant(c.msg.GetChange(), n)
 }
 
-// Insync returns the instant from which all authorities show the change, when
-// Route 53 would report INSYNC; false if it is lost at one of them.
+// Insync returns the time from which all authorities serve the change, which is when Route 53 would report
+// INSYNC. It returns false if the change is lost at one of them.
 func (c *Change) Insync() (time.Time, bool) {
 	c.lab.mu.Lock()
 	defer c.lab.mu.Unlock()

@@ -93,8 +93,8 @@ func Seed(seed uint64) Option {
 	return func(o *options) error { o.seed = seed; return nil }
 }
 
-// PublicZone adds public zones that every place has from the beginning. Lab.Zone
-// creates a zone that has to propagate first.
+// PublicZone adds public zones that every server has from the start. In contrast, Lab.Zone creates a zone
+// that has to propagate first.
 func PublicZone(names ...string) Option {
 	return func(o *options) error { o.zones = append(o.zones, names...); return nil }
 }

@@ -215,7 +215,8 @@ func (p *player) at(s statement) error {
 	return p.lab.advanceTo(instant)
 }
 
-// instant parses a time since the start, or an instant of a change.
+// instant parses a time in a script: either a duration since the start, or an event of a change, such as
+// NAME.insync.
 func (p *player) instant(text string) (time.Time, error) {
 	name, which, ofChange := strings.Cut(text, ".")
 	c := p.changes[name]

@@ -13,10 +13,9 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// The net package reads the system's configuration on first use, and protects it
-// with a channel. If the first use were in a bubble of testing/synctest, the
-// channel would belong to that bubble for ever. So this uses the package before any
-// test runs.
+// The net package reads the system's configuration on first use, and protects it with a channel. If the
+// first use were in a testing/synctest bubble, the channel would belong to that bubble forever. So init
+// uses the package before any test runs.
 func init() {
 	nobody := net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		return nil, errors.New("nobody is asked")

@@ -182,7 +182,7 @@ func (z *Zone) set(name string, addresses []string) (*Change, error) {
 	return z.commit(records)
 }
 
-// holds reports whether the zone has the set of a record.
+// holds reports whether the zone has a record set with the name and type of r.
 func (z *Zone) holds(r *statev1.RecordChange) bool {
 	z.lab.mu.Lock()
 	defer z.lab.mu.Unlock()

@@ -8,7 +8,8 @@ import (
 	"github.com/posternhq/postern/dnsprop/rdata"
 )
 
-// Facts is what a place knows about a name. TTLs are those that the client receives.
+// Facts holds the data about a name from which an authority or resolver builds its response. The TTLs are
+// those that the client receives.
 type Facts struct {
 	// Apex is the name of the zone that contains the name.
 	Apex   string

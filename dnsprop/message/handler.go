@@ -13,8 +13,8 @@ import (
 
 const (
 	headerSize = 12
-	// maxUDP is the largest response that passes all paths without fragmentation (DNS
-	// flag day 2020).
+	// maxUDP is the maximum size of a UDP response, in bytes. It is the largest size that avoids IP
+	// fragmentation on all network paths (DNS flag day 2020).
 	maxUDP = 1232
 	// forwardTimeout bounds a forwarded query; stub resolvers give up at 5 s.
 	forwardTimeout = 4 * time.Second
@@ -40,12 +40,13 @@ type Reply struct {
 	Additional    []dns.RR // without the OPT record
 	// Errors add detail to the rcode, for clients that sent an OPT record.
 	Errors []ExtendedError
-	// Foreign marks a refusal because the name is in no zone here. A Handler with a
-	// Forward function forwards the query instead. If Answer leads to a foreign name,
-	// Next is that name.
+	// Foreign is true if the query is refused because the name is in none of this server's zones. A Handler
+	// with a Forward function forwards the query instead. If the CNAMEs in Answer lead to such a name, Next
+	// is that name.
 	Foreign bool
 	Next    string
-	// Targets are asked for a foreign name, in place of Handler.Forward.
+	// Targets lists the servers to which a name outside this server's zones is forwarded. If it is set,
+	// Handler.Forward is not used.
 	Targets []Target
 	// Silent means that no response is sent.
 	Silent bool
@@ -56,13 +57,13 @@ type Target struct {
 	Address string // IP:port
 	// VPC is the VPC whose inbound endpoint has the address, "" if none has.
 	VPC string
-	// Assigned means that the address belongs to something else in the simulated network, so it must
-	// not be dialled.
+	// Assigned means that the address belongs to something else in the simulated network, so it must not be
+	// dialed.
 	Assigned bool
 }
 
-// Here returns the reply that a place gives if it does not forward. A partial CNAME chain is not an answer
-// if the rest of the chain fails.
+// Here returns the reply to send if the query is not forwarded. It omits a partial CNAME chain, which is
+// not an answer if the rest of the chain fails.
 func (r Reply) Here() Reply {
 	if r.Foreign && r.Rcode == dns.RcodeServerFailure {
 		r.Answer = nil
@@ -84,8 +85,8 @@ type Responder interface {
 // Handler answers packets with the answers of a Responder.
 type Handler struct {
 	Responder Responder
-	// Forward answers queries that are foreign to the Responder. If it is nil, they
-	// are refused.
+	// Forward answers queries for names outside the Responder's zones. If it is nil, such queries are
+	// refused.
 	Forward func(context.Context, *dns.Msg) (*dns.Msg, error)
 	// ForwardTo answers the queries for which the Responder names targets. If it is nil, they are refused.
 	ForwardTo func(context.Context, []Target, *dns.Msg) (*dns.Msg, error)

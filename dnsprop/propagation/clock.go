@@ -30,9 +30,8 @@ func ClockOf(c *statev1.DnsClock) Clock {
 	}
 }
 
-// latest is the time at which the clock stops. Instants are int64 nanoseconds
-// since 1970, which overflow in 2262. The difference leaves room for delays and
-// TTLs.
+// latest is the maximum DNS time; the clock stops there. Times are int64 nanoseconds since 1970, which
+// overflow in 2262. The remaining years leave room for delays and TTLs.
 var latest = time.Date(2250, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // Proto returns the clock in the form in which it is recorded.

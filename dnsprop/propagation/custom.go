@@ -12,9 +12,9 @@ import (
 // maxTTL bounds the TTLs of a custom profile, as resolvers do (RFC 8767, 4).
 const maxTTL = 7 * 24 * time.Hour
 
-// Resolve returns the profile with a name and its recorded content. No content
-// means a built-in profile. Resolve validates all content except the resolver
-// options, which package resolver validates.
+// Resolve builds a Profile from its name and its stored definition. Without a definition, the name must be
+// that of a built-in profile. Resolve validates everything except the resolver options, which package
+// resolver validates.
 func Resolve(name string, content *statev1.DnsProfile) (Profile, error) {
 	if content == nil {
 		return Lookup(name)

@@ -10,9 +10,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Distribution is the distribution of a stage's delay. Delays are whole
-// milliseconds, so that the last-bit differences between the floating-point
-// units of two machines cannot change an instant.
+// Distribution is the probability distribution of one propagation stage's delay. Delays are whole
+// milliseconds, so that floating-point rounding differences between two machines cannot change a schedule.
 type Distribution interface {
 	// Quantile returns the delay that a fraction q of all draws does not exceed, 0
 	// < q < 1. It does not allocate.

@@ -11,11 +11,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// The kinds of faults. The first three apply to a change at its commit and are
-// stored in its record, so setting or clearing a fault does not affect changes
-// in flight. The next two determine how an authority answers while they are in
-// force. The last one applies to an endpoint at its commit, and delays its
-// network interfaces, not its names.
+// The kinds of faults. The first three are applied to a change when it is committed and are stored with it,
+// so setting or clearing a fault does not affect changes that are already propagating. The next two
+// determine how an authority answers while they are active. The last one is applied when an endpoint is
+// committed, and delays its network interfaces, not its names.
 const (
 	FaultLost     = "dns-lost"
 	FaultReorder  = "dns-reorder"
@@ -99,8 +98,7 @@ func authorityNumber(place string) int {
 // PlaceOf returns the name of an authority in faults and traces: ns1 to ns4.
 func PlaceOf(authority int) string { return fmt.Sprintf("ns%d", authority+1) }
 
-// InForce reports whether a recorded fault is still in force at an instant of
-// the DNS clock, in Unix nanoseconds.
+// InForce reports whether a fault is still active at a DNS clock time, given in Unix nanoseconds.
 func InForce(f *statev1.DnsFault, at int64) bool {
 	return f.GetEndsAt() == 0 || at < f.GetEndsAt()
 }
@@ -122,9 +120,9 @@ func At(f *statev1.DnsFault, authority int) bool {
 	return f.GetPlace() == "" || authorityNumber(f.GetPlace()) == authority
 }
 
-// Befall records on a new change the effects of its profile and of the faults currently in force. The
-// change must have only its first attempt. A fault that matches one name of the change applies to the whole
-// change, because a change arrives as a unit.
+// Befall applies the change's profile and the active faults to a new change, by storing their effects in
+// it. The change must have only its first attempt. A fault that matches one name of the change applies to
+// the whole change, because a change arrives as a unit.
 func Befall(change *statev1.DnsChange, faults []*statev1.DnsFault) {
 	committed := change.GetAttempts()[0]
 	var lag [Authorities]int64

@@ -8,8 +8,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// MaxInstants is the maximum number of instants at which one change alters a zone at a name server: once
-// when it shows, and once when it settles.
+// MaxInstants is how many times, at most, one change can alter a zone at a name server: once when it
+// becomes visible, and once when it becomes permanent (see Settled).
 const MaxInstants = 2
 
 // Committed is a change with the index of its commit.
@@ -40,12 +40,13 @@ func setOf(change *statev1.DnsChange, r *statev1.RecordChange) set {
 	return s
 }
 
-// Spent returns the changes that no longer affect any name server's answer from the instant at onward,
-// oldest first. changes must contain every change that is not yet spent; Spent sorts it by commit.
+// Spent returns the changes that can be garbage-collected, oldest first: those that affect no name server's
+// answer from the time at onward. changes must contain every change that is not yet spent; Spent sorts it
+// by commit.
 //
 // A change is spent once newer changes have permanently replaced each of its record sets at every name
-// server. The removal of a set is also spent if all older changes of the set are, because a set without
-// history does not exist either. The returned changes must therefore be forgotten in order.
+// server. The deletion of a record set is also spent if all older changes of that set are, because a set
+// without history does not exist either. The returned changes must therefore be deleted in order.
 //
 // The newest change of each region is never spent, because a region's zones exist only while they contain a
 // change.
@@ -69,7 +70,7 @@ func Spent(changes []Committed, at time.Time) []Committed {
 		}
 	}
 	settled := schedules{changes: changes, at: at, known: make([]uint8, len(changes))}
-	// deciding counts the sets of a change that newer changes have not replaced.
+	// deciding counts, for each change, the record sets that newer changes have not replaced.
 	deciding := make([]int, len(changes))
 	for _, versions := range sets {
 		for _, v := range versions[settled.first(versions):] {

@@ -5,12 +5,11 @@ import (
 	"time"
 )
 
-// Authorities is the number of public name servers; each shows a change at an
-// instant of its own. Valid server numbers are 0 <= authority < Authorities.
+// Authorities is the number of public name servers. A change becomes visible on each of them at a different
+// time. Valid server numbers are 0 <= authority < Authorities.
 const Authorities = 4
 
-// cut is the quantile at which every draw is capped, so that each change has a
-// known last instant.
+// cut is the quantile at which every random delay is capped, so that each change has a known maximum delay.
 const cut = 0.999
 
 // Profile is a delay model. Its numbers are Postern's own: AWS publishes only
@@ -18,11 +17,11 @@ const cut = 0.999
 type Profile struct {
 	// Name identifies the profile in settings and in the records of changes.
 	Name string
-	// Enqueue is stage S1, from the commit to the DNS worker. It is drawn once for
-	// each change.
+	// Enqueue is the delay from the commit until the DNS worker picks up the change (stage S1). It is
+	// sampled once for each change.
 	Enqueue Distribution
-	// Sync is stage S2, from the worker to one name server. It is drawn
-	// independently for each.
+	// Sync is the delay from the DNS worker to one name server (stage S2). It is sampled independently for
+	// each name server.
 	Sync Distribution
 	// Lost is the probability that an attempt never takes effect anywhere.
 	Lost float64
@@ -33,8 +32,8 @@ type Profile struct {
 	// creation, and "deleting" after its deletion. The draw depends on the
 	// endpoint's id.
 	Endpoint Distribution
-	// Principal is how long after its creation a user or role can't be named in the
-	// policies of other services. The draw depends on its id.
+	// Principal is the delay until a new user or role can be named in the policies of other services. The
+	// sample depends on the user's or role's ID.
 	Principal Distribution
 	// Reorder and Lag are faults that belong to the profile. Reorder reorders
 	// every change. Lag delays one authority, which the seed selects.
@@ -126,7 +125,7 @@ func (p Profile) Deleting(seed uint64, endpoint string) time.Duration {
 	return p.endpointDelay(seed, endpoint, stageDeleting)
 }
 
-// Unknown returns how long after its creation a user or role can't be named in policies.
+// Unknown returns the delay until a new user or role can be named in policies.
 func (p Profile) Unknown(seed uint64, id string) time.Duration {
 	return p.Principal.Quantile(uniform(seed, id, 0, stagePrincipal, 0))
 }
@@ -155,9 +154,9 @@ const (
 	stagePrincipal stage = 7
 )
 
-// uniform hashes the coordinates of a draw to a number in (0, 1). It applies
-// FNV-1a to all of them, and then the finalizer of MurmurHash3, because FNV
-// alone leaves the high bits of short inputs alike.
+// uniform derives a deterministic pseudo-random number in (0, 1) by hashing its arguments. It applies
+// FNV-1a to all of them, and then the finalizer of MurmurHash3, because FNV alone leaves the high bits of
+// short inputs alike.
 func uniform(seed uint64, id string, attempt int, s stage, authority int) float64 {
 	const prime = 1099511628211
 	h := uint64(14695981039346656037)

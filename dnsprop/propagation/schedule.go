@@ -7,18 +7,16 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Instant returns the moment of the DNS clock at which a name server begins to
-// show a change: the earliest over its attempts. It returns false if no attempt
-// takes effect, because all were lost or because this binary does not know the
-// recorded profile.
+// Instant returns the DNS time at which a change becomes visible on a name server, which is the earliest
+// arrival of any of its attempts. It returns false if no attempt takes effect, because all were lost or
+// because this binary does not know the recorded profile.
 func Instant(change *statev1.DnsChange, authority int) (time.Time, bool) {
 	return earliest(change, authority, 0)
 }
 
-// Settled returns the moment from which no older change can replace this one at
-// a name server. That is the moment at which the change shows or, if it was
-// reordered there, at which a later attempt arrives. It returns false as
-// Instant does.
+// Settled returns the time from which a change is permanent on a name server, so that no older change can
+// replace it. That is when the change becomes visible or, if it was reordered there, when a later attempt
+// arrives. It returns false in the same cases as Instant.
 func Settled(change *statev1.DnsChange, authority int) (time.Time, bool) {
 	if !Reordered(change, authority) {
 		return earliest(change, authority, 0)
@@ -60,8 +58,8 @@ func lagOf(change *statev1.DnsChange, authority int) time.Duration {
 	return 0
 }
 
-// Insync returns the moment at which the last name server shows a change. It
-// returns false as Instant does.
+// Insync returns the time at which a change becomes visible on the last name server. It returns false in
+// the same cases as Instant.
 func Insync(change *statev1.DnsChange) (time.Time, bool) {
 	var last time.Time
 	for a := range Authorities {
@@ -76,16 +74,15 @@ func Insync(change *statev1.DnsChange) (time.Time, bool) {
 	return last, true
 }
 
-// Lost reports whether a change never takes effect at some name server. It
-// stays invisible there until a deployment re-drives it.
+// Lost reports whether a change never takes effect at some name server. It stays invisible there until a
+// deployment sends it again.
 func Lost(change *statev1.DnsChange) bool {
 	_, ok := Insync(change)
 	return !ok
 }
 
-// AllSettled reports whether, at an instant, every name server shows a change
-// and no older change can replace it. Changes that are not settled can be
-// re-driven.
+// AllSettled reports whether, at the time at, a change is visible on every name server and no older change
+// can replace it. A change for which this is false can be sent again.
 func AllSettled(change *statev1.DnsChange, at time.Time) bool {
 	for a := range Authorities {
 		if !settledBy(change, a, at) {

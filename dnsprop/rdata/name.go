@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Domain is Name, but accepts the root, which stands for all names.
+// Domain is like Name, but also accepts the root, which stands for all names.
 func Domain(text string) (string, error) {
 	if text == "." {
 		return text, nil
@@ -85,8 +85,7 @@ func Name(text string) (string, error) {
 // special reports whether the dns library prints a character with a backslash.
 func special(c byte) bool { return strings.IndexByte(`. '@;()"\`, c) >= 0 }
 
-// Owner is Name for the owner of a record. Its first label may be the wildcard,
-// written as * or \052.
+// Owner is like Name, for the name of a record. Its first label may be the wildcard, written as * or \052.
 func Owner(text string) (string, error) {
 	rest, wild := strings.CutPrefix(text, "*.")
 	if !wild {

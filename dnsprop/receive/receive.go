@@ -1,9 +1,8 @@
-// Package receive connects a DNS server to the control plane. It follows the
-// stream of DNS snapshots, installs them, and acknowledges a version for each
-// place when that place shows it, which is later than its arrival.
+// Package receive connects a DNS server to the control plane. It follows the stream of DNS snapshots and
+// installs them. It acknowledges a version separately for each authority and resolver, once the version's
+// changes are visible there, which is later than the snapshot's arrival.
 //
-// It owns only the connection between dnsprop.Server and the sync client. A
-// Receiver can run once.
+// It owns only the connection between dnsprop.Server and the sync client. A Receiver can run once.
 package receive
 
 import (

@@ -25,8 +25,7 @@ type cache struct {
 	capacity int
 	names    map[string]*list.Element
 	recent   list.List // of *cached, most recently used first
-	// aliases maps the targets of aliases to the cached names whose answers they led
-	// to.
+	// aliases maps each alias target to the cached names whose answers were resolved through it.
 	aliases map[string]map[string]bool
 	lookups Lookups
 }
@@ -98,7 +97,7 @@ func (c *cache) failing(name string, at int64) bool {
 	return el != nil && el.Value.(*cached).failure.Holds(at)
 }
 
-// fail records a failure. spare means that a stale answer is available in the
+// fail records that all authorities failed for a name. spare is true if a stale answer can be served in the
 // meantime. c.mu is held.
 func (c *cache) fail(name string, at int64, spare bool) {
 	k := c.name(name)

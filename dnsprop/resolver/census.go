@@ -2,9 +2,9 @@ package resolver
 
 // Census counts the entries in the caches of an availability zone at an instant.
 type Census struct {
-	// Positive and Negative count the answers that may be given, Stale those that
-	// may be given only while all authorities fail, and Failures the names for
-	// which the authorities failed recently.
+	// Positive and Negative count the unexpired answers. Stale counts the expired answers that may still be
+	// served while all authorities fail. Failures counts the names for which the authorities failed
+	// recently.
 	Positive, Negative, Stale, Failures int
 	Lookups                             Lookups
 }

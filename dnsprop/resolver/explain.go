@@ -12,8 +12,8 @@ import (
 // VPCs there is one with an empty name.
 func (r *Resolver) AvailabilityZones() []string { return r.rules.Load().zones }
 
-// Inquiry is a question to the caches of an availability zone at an instant of a Set.
-// It does not modify the caches.
+// Inquiry describes a read-only query for Explain: it asks the caches of one availability zone, with a
+// given Set and DNS time, and does not modify them.
 type Inquiry struct {
 	AZ  string
 	Set *zone.Set
@@ -28,11 +28,11 @@ type Inquiry struct {
 // Inquired is the result of an Inquiry.
 type Inquired struct {
 	message.Reply
-	// Asked means that authorities took part in the answer.
+	// Asked is true if an authority had to be asked for the answer.
 	Asked bool
-	// Next is the first instant after that of the Inquiry at which the cached data and
-	// VPC rules behind the answer change by themselves; zone.Never if they do not. It
-	// does not include changes at the authorities.
+	// Next is the first time after that of the Inquiry at which the answer's cached data or VPC rules
+	// change through the passage of time alone, or zone.Never if they never do. It does not include changes
+	// at the authorities.
 	Next int64
 }
 
@@ -91,7 +91,7 @@ func (out *Inquired) until(instant, at int64) {
 	}
 }
 
-// consider is resolve without its side effects.
+// consider is like resolve, but does not modify the cache.
 func (r *Resolver) consider(c *cache, private string, q message.Query, i Inquiry, out *Inquired) (message.Reply, string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

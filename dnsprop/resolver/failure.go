@@ -21,9 +21,8 @@ type Failure struct {
 	wait  time.Duration
 }
 
-// Again returns the Failure after one more failure at an instant. Each wait is
-// twice as long as the previous one. spare means that a stale answer is
-// available in the meantime.
+// Again returns the backoff state after another failure at the time at. Each wait is twice as long as the
+// previous one. spare is true if a stale answer can be served in the meantime.
 func (f Failure) Again(at int64, spare bool) Failure {
 	wait := max(2*f.wait, minFailure)
 	if spare {
@@ -33,7 +32,7 @@ func (f Failure) Again(at int64, spare bool) Failure {
 	return Failure{until: at + int64(wait), wait: wait}
 }
 
-// Holds reports whether the authorities must not be asked yet.
+// Holds reports whether the backoff is still running, so that the authorities must not be asked yet.
 func (f Failure) Holds(at int64) bool { return at < f.until }
 
 // Forgotten reports whether the backoff has been reset, so that the next failure starts with the shortest

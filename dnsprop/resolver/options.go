@@ -35,7 +35,7 @@ type Bounds struct {
 	Max time.Duration // 0: no ceiling; Nothing: nothing is cached
 }
 
-// Nothing is the ceiling of a cache that keeps no answers.
+// Nothing is the value of Bounds.Max that disables caching.
 const Nothing time.Duration = -1
 
 // Apply returns a TTL within the bounds.

@@ -186,8 +186,8 @@ func because(code uint16, text string) []message.ExtendedError {
 	return []message.ExtendedError{{Code: code, Text: text}}
 }
 
-// facts returns the entry in the form of a message. left is its remaining lifetime
-// in nanoseconds.
+// facts converts the entry to the input for building a DNS response. left is its remaining lifetime in
+// nanoseconds.
 func (e *entry) facts(set *zone.Set, left int64) message.Facts {
 	remaining := set.Clock.TTL(time.Duration(max(left, 0)))
 	facts := e.Facts(remaining, remaining)
@@ -214,8 +214,8 @@ func (r *Resolver) step(rules *rules, q message.Query) (reply message.Reply, fol
 	return r.resolve(caches.hosted[p.Hosted], p.Hosted, q)
 }
 
-// resolve answers from a cache, or asks an authority and stores the answer. A name
-// in no zone is foreign. The cache is that of public names or of a private zone.
+// resolve answers from the cache c, or asks an authority and stores the answer. For a name outside all
+// zones, the reply has Foreign set. c is the cache for public names or for one private zone.
 func (r *Resolver) resolve(c *cache, private string, q message.Query) (reply message.Reply, follow string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -242,7 +242,7 @@ func (r *Resolver) resolve(c *cache, private string, q message.Query) (reply mes
 	return say(set, q, at, e, stale, r.cfg.Shuffle)
 }
 
-// say answers from a live or new entry, or otherwise from a stale one.
+// say builds the reply from an unexpired or newly fetched entry or, if there is none, from a stale entry.
 func say(
 	set *zone.Set, q message.Query, at int64, e, stale *entry, shuffle func(int, func(i, j int)),
 ) (reply message.Reply, follow string) {

@@ -10,14 +10,13 @@ import (
 	"github.com/posternhq/postern/dnsprop/zone"
 )
 
-// stale returns until when the cache may still answer for a set with data older
-// than a version; 0 if it cannot. A live entry may answer until it expires. An
-// entry that is kept to be served stale may answer until any query replaces it;
-// for such an entry, the result is the instant of the next check.
+// stale returns the time until which the cache may still serve a record set with data older than the
+// version than, or 0 if it cannot. An unexpired entry may be served until it expires. An entry that is kept
+// for serving stale may be served until any query replaces it; for such an entry, the result is the time of
+// the next check.
 //
-// If an answer depends on more than the set's own history, versions cannot be
-// compared, and the age of the answer decides. It is older if it was given
-// before the change was visible everywhere.
+// If an answer depends on more than the record set's own history, versions cannot be compared, and the age
+// of the answer decides. It counts as older if it was fetched before the change was visible everywhere.
 func (c *cache) stale(than zone.Version, at int64) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -33,8 +32,7 @@ func (c *cache) stale(than zone.Version, at int64) int64 {
 		for e := range k.entries() {
 			switch {
 			case up != r.Name:
-				// A set below a name makes the name exist, or keeps a wildcard from applying
-				// to it.
+				// A record set below a name makes that name exist, or keeps a wildcard from applying to it.
 				if !e.Exists || hosted && (!e.Others || e.Wildcard != "") {
 					last = max(last, e.aged(than, at))
 				}
@@ -51,11 +49,10 @@ func (c *cache) stale(than zone.Version, at int64) int64 {
 	return max(last, c.aliased(r.Name, than, at))
 }
 
-// staleBelow is stale for names whose answers depend on the set of another name:
-// a wildcard, a delegation, the beginning or end of a zone, or a name between a
-// wildcard and the queried name. It visits every cached name. The version
-// tracker of dnsprop therefore calls Stale only once a change is visible
-// everywhere. c.mu is held.
+// staleBelow is like stale, for names whose answers depend on another name's record set: a wildcard, a
+// delegation, the creation or deletion of a zone, or a name between a wildcard and the queried name. It
+// visits every cached name. The version tracker of dnsprop therefore calls Stale only once a change is
+// visible everywhere. c.mu is held.
 func (c *cache) staleBelow(r zone.Record, than zone.Version, at int64) (last int64) {
 	apex, wild := strings.CutPrefix(r.Name, "*.")
 	all := wild || r.Type == dns.TypeNS || r.Type == dns.TypeSOA
@@ -77,7 +74,7 @@ func (c *cache) staleBelow(r zone.Record, than zone.Version, at int64) (last int
 	return last
 }
 
-// staleAliases is stale for names of another zone whose aliases lead to the set.
+// staleAliases is like stale, for names in another zone that are aliases of the changed record set.
 func (c *cache) staleAliases(than zone.Version, at int64) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -75,8 +75,8 @@ func (s caches) all() iter.Seq[*cache] {
 	}
 }
 
-// older returns until when any of the caches may answer for a set of a change
-// with older data; 0 if none can.
+// older returns the time until which any of the caches may serve data from before the change c, or 0 if
+// none can.
 func (s caches) older(c *zone.Change, at int64) (last int64) {
 	if s.public == nil {
 		return 0
@@ -157,9 +157,9 @@ func (s *rules) private(name string, at int64) *PrivateZone {
 	return nil
 }
 
-// facts returns the facts about any name of the zone. They are the same for all
-// names, because the apex and the wildcard hold the same addresses, and the
-// wildcard covers any number of labels (RFC 4592).
+// facts returns the response data for any name in an endpoint's private zone. It is the same for all names,
+// because the apex and the wildcard hold the same addresses, and the wildcard covers any number of labels
+// (RFC 4592).
 func (p *PrivateZone) facts(set *zone.Set) message.Facts {
 	negative := set.Clock.TTL(set.NegativeTTL)
 	return message.Facts{

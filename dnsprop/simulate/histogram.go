@@ -9,8 +9,8 @@ import (
 // Histogram counts times, with a resolution of a millisecond up to 16 s, and of one part
 // in 8,192 above. The zero Histogram is empty.
 type Histogram struct {
-	// counts holds the buckets of the first range, and then those of each doubling. A part
-	// is nil until it counts something.
+	// counts holds the buckets in parts: first the range with millisecond resolution, and then one part for
+	// each doubling of the time. A part is nil until it counts something.
 	counts [parts][]uint64
 	// number counts all events, including those that never happened.
 	number uint64

@@ -30,9 +30,9 @@ type Result struct {
 	// Authority is when each authority begins to show the change permanently. Insync is when the last of
 	// the four does.
 	Authority, Insync Histogram
-	// The First histograms record the first answer that shows the change. The Good histograms record the
-	// answer after which every answer shows it. Resolvers and clients without a query after the commit are
-	// not counted.
+	// The First histograms record when the first answer that reflects the change was given. The Good
+	// histograms record the time from which every answer reflects it. Resolvers and clients without a query
+	// after the commit are not counted.
 	ResolverFirst, ResolverGood Histogram
 	ClientFirst, ClientGood     Histogram
 	// Wrong is how long clients received outdated answers, such as NXDOMAIN for an added name: from the

@@ -2,7 +2,7 @@ package simulate
 
 import "math"
 
-// never is later than all instants.
+// never is the time of an event that does not happen. It is later than every other time.
 const never = math.MaxInt64
 
 // watch tracks the answers that one client receives, or one resolver gives, after a commit. Times are

@@ -38,8 +38,8 @@ type RRset struct {
 // Empty reports whether there is no set at all.
 func (s RRset) Empty() bool { return len(s.Addresses)+len(s.Data) == 0 && s.Alias == "" }
 
-// Change is one committed change of public names, with the instant at which
-// each authority begins to show it.
+// Change is one committed change of public names, with the time at which it becomes visible on each
+// authority.
 type Change struct {
 	ID string
 	// Index is the index of the commit. It orders the changes of a name.
@@ -51,8 +51,8 @@ type Change struct {
 	Records []Record
 
 	shown [propagation.Authorities]int64
-	// settled is the instant from which no older change replaces this one. It
-	// equals shown, unless the change was reordered there.
+	// settled holds, for each authority, the time from which no older change replaces this one. It equals
+	// shown, unless the change was reordered there.
 	settled [propagation.Authorities]int64
 	insync  int64
 	lag     [propagation.Authorities]time.Duration
@@ -141,17 +141,16 @@ func (r *Record) read(after *statev1.RRset) error {
 		r.RRset.Addresses = append(r.RRset.Addresses, a)
 	}
 	r.RRset.TTL = time.Duration(after.GetTtl()) * time.Second
-	// An empty set is no set: deleting a name's last address deletes the name.
+	// An empty record set does not exist: deleting a name's last address deletes the name.
 	r.Exists = !r.RRset.Empty()
 	return nil
 }
 
-// ShownAt is the instant at which an authority begins to show the change.
+// ShownAt returns the DNS time at which the change becomes visible on an authority.
 func (c *Change) ShownAt(authority int) int64 { return c.shown[authority] }
 
-// SettledAt is the instant from which an authority no longer shows an older
-// change in place of this one. It equals ShownAt, unless the change was
-// reordered there.
+// SettledAt returns the DNS time from which an authority never again serves an older change in place of
+// this one. It equals ShownAt, unless the change was reordered there.
 func (c *Change) SettledAt(authority int) int64 { return c.settled[authority] }
 
 // Reordered reports whether an older change can replace this one at some
@@ -165,7 +164,7 @@ func (c *Change) instants(authority int) []int64 {
 	return slices.DeleteFunc(slices.Compact(all), func(at int64) bool { return at == Never })
 }
 
-// Insync is the instant at which the last authority shows the change.
+// Insync returns the DNS time at which the change becomes visible on the last authority.
 func (c *Change) Insync() int64 { return c.insync }
 
 // Same reports whether two changes have the same content and schedule.
@@ -179,8 +178,8 @@ func (c *Change) Same(d *Change) bool {
 		})
 }
 
-// Version identifies what one change says about a name and type. The zero
-// Version is older than all others: it stands for the set before any change.
+// Version identifies one version of a record set: the record that one change wrote for a name and type. The
+// zero Version is older than all others: it stands for the record set before any change.
 type Version struct {
 	Change  *Change
 	Ordinal int // position in Change.Records

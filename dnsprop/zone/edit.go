@@ -84,8 +84,8 @@ func (e *Edit) Remove(c *Change) {
 	e.Drop(c)
 }
 
-// Forget stops counting a change in the zones' serials; Serials compensates for that. The change still
-// determines answers until Drop removes it.
+// Forget stops counting a change in the zones' SOA serials, after the control plane has deleted it; Serials
+// compensates for that. The change still determines answers until Drop removes it.
 func (e *Edit) Forget(c *Change) {
 	for z := range e.touched(c) {
 		for a := range z.dropped {
@@ -175,8 +175,8 @@ func (z *zoneEdit) remove(v Version) {
 	z.names.Insert(key, all)
 }
 
-// Set ends the edit at an instant of the DNS clock. The new Set has the settings
-// of the Set that was edited.
+// Set finishes the edit at the DNS time at, and returns the resulting Set. The new Set has the settings of
+// the Set that was edited.
 func (e *Edit) Set(at int64) *Set {
 	s := &Set{
 		Clock:       e.from.Clock,
@@ -229,8 +229,8 @@ func (z *zoneEdit) zone(at int64) *Zone {
 	return next
 }
 
-// count updates the counts of an authority to an instant, after some instants were
-// added and others dropped.
+// count updates the counters behind an authority's SOA serial (Zone.passed and Zone.toCome) to the time at.
+// add and dropped are the times of the changes that were added and removed.
 func (z *Zone) count(authority int, add, dropped []int64, at int64) {
 	instants := z.toCome[authority]
 	if len(add)+len(dropped) > 0 {

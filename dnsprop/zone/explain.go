@@ -10,8 +10,8 @@ import (
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 )
 
-// Upcoming returns the instants after the given one at which an authority's answers
-// can change by themselves, sorted: a change shows or settles, or a fault ends.
+// Upcoming returns, in order, the times later than after at which an authority's answers can change without
+// new input: when a change becomes visible or permanent, or when a fault ends.
 func (s *Set) Upcoming(authority int, after int64) []int64 {
 	var all []int64
 	for _, zones := range []map[string]*Zone{s.zones, s.public, s.private} {
@@ -63,15 +63,14 @@ func (z *Zone) ID() string { return z.user.ID }
 // Private reports whether only the resolvers of some VPCs may query the zone.
 func (z *Zone) Private() bool { return z.user.Private }
 
-// Decided returns the version of a set that an authority shows; zero if it has
-// shown none.
+// Decided returns the version of a record set that an authority serves at the time at, or the zero Version
+// if no change has reached it.
 func (z *Zone) Decided(name string, rtype uint16, authority int, at int64) Version {
 	return z.set(name, rtype).at(authority, at).Version
 }
 
-// Hidden returns the changes of a set that are newer than the one that an authority
-// shows, newest first. In Postern's own zones a name has only one set, whatever the
-// type.
+// Hidden returns the changes of a record set that are newer than the version that an authority serves,
+// newest first. In Postern's own zones a name has only one record set, whatever the type.
 func (z *Zone) Hidden(name string, rtype uint16, authority int, at int64) []*Change {
 	h := z.set(name, rtype)
 	if !z.Hosted() {

@@ -13,7 +13,7 @@ func (s *Set) Spent(c *Change, at int64, gone func(*Change) bool) bool {
 	return true
 }
 
-// without reports whether a history gives the same answers without a version.
+// without reports whether the history would give the same answers if the version v were removed.
 func (h history) without(v Version, at int64, gone func(*Change) bool) bool {
 	for a := range propagation.Authorities {
 		if !h.replaced(v, a, at) && !h.implied(v, a, at, gone) {

@@ -10,8 +10,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Set is one version of all zones, with the settings that apply to lookups. The
-// zero Set has no zones.
+// Set is an immutable snapshot of all zones, with the settings that apply to lookups. The zero Set has no
+// zones.
 type Set struct {
 	Clock propagation.Clock
 	// PositiveTTL caps the TTL of Postern's own records, so that switching to a
@@ -21,7 +21,8 @@ type Set struct {
 	// authorities answer; the changes contain the effects of the others. The slice
 	// must not be modified.
 	Faults []*statev1.DnsFault
-	// Serials is added to the serials of all zones, for changes that were forgotten.
+	// Serials is an offset that is added to the SOA serials of all zones. It accounts for the old changes
+	// that were garbage-collected.
 	Serials uint32
 
 	zones map[string]*Zone

@@ -23,19 +23,19 @@ type Zone struct {
 	// therefore a prefix of the keys of all names below it, which the search for empty
 	// non-terminals uses (RFC 8020).
 	names *iradix.Tree
-	// For each authority, passed counts the changes of this zone that it showed at the
-	// last edit, and toCome holds the instants of later ones, sorted. Time does not go
-	// back, so a count is sufficient for the past.
+	// passed and toCome determine the SOA serial. For each authority, passed counts this zone's changes
+	// that were visible at the last edit, and toCome holds the times of the later changes, sorted. Time
+	// does not go back, so a count is sufficient for the past.
 	passed [propagation.Authorities]uint32
 	toCome [propagation.Authorities][]int64
-	// forgotten is added to the serial in place of the forgotten changes. See Set.Serials.
+	// forgotten is added to the SOA serial to account for garbage-collected changes. See Set.Serials.
 	forgotten uint32
 }
 
 // history holds the versions of a set, newest first.
 type history []Version
 
-// sets are the histories of a name, by type. There is at least one.
+// sets holds the history of each record type of one name. It is never empty.
 type sets []typed
 
 type typed struct {
@@ -55,7 +55,7 @@ func (s sets) of(rtype uint16) history {
 
 func (s sets) name() string { return s[0].history[0].record().Name }
 
-// exist reports whether an authority shows any set of the name.
+// exist reports whether an authority serves any record set of the name at the time at.
 func (s sets) exist(authority int, at int64) bool {
 	for i := range s {
 		if s[i].at(authority, at).Exists {
@@ -99,10 +99,10 @@ func newZone(apex string, user Ref) *Zone { return &Zone{apex: apex, user: user,
 // Apex is the zone's name.
 func (z *Zone) Apex() string { return z.apex }
 
-// Lookup answers for a canonical name in the zone. Of the changes of the set whose
-// instant at this authority has passed, the newest applies. If it is reordered and
-// not yet settled, Lookup also considers the older changes, down to the first that
-// is settled, and applies the one that arrived last.
+// Lookup returns an authority's answer for a canonical name in the zone. The answer comes from the newest
+// change of the record set that has reached this authority. If that change is reordered and not yet
+// settled, Lookup also considers the older changes, down to the first that is settled, and applies the one
+// that arrived last.
 //
 // Postern's own zones hold only addresses. These are the answer, whatever the type.
 func (z *Zone) Lookup(name string, rtype uint16, authority int, at int64) Answer {
@@ -193,9 +193,10 @@ func (z *Zone) existsBelow(key []byte, authority int, at int64) bool {
 	return found
 }
 
-// Serial returns 1 plus the number of instants at which an authority's content has
-// changed, plus a number for forgotten changes. It depends on the same data as the
-// content, so a restarted server continues the sequence. The instant must not be before that of the last edit.
+// Serial returns the zone's SOA serial at an authority: 1, plus the number of times that the authority's
+// content has changed, plus an offset for garbage-collected changes. It depends on the same data as the
+// content, so a restarted server continues the sequence. The time at must not be before that of the last
+// edit.
 func (z *Zone) Serial(authority int, at int64) uint32 {
 	return 1 + z.forgotten + z.passed[authority] + uint32(passedBy(z.toCome[authority], at))
 }

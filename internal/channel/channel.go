@@ -28,9 +28,9 @@ import (
 // that a server sends may be larger. gRPC's own limit of 4 MiB is below one large API.
 const MaxMessage = 256 << 20
 
-// Window is how much one side may send before the other side has read it: 20 MB/s over
-// 100 ms. A fixed window spares both sides the pings with which gRPC measures the
-// connection, one for almost each message of a quiet stream.
+// Window is the HTTP/2 flow-control window, in bytes: enough for 20 MB/s at a round-trip time of 100 ms. A
+// fixed window avoids the pings with which gRPC would measure the connection, almost one for each message
+// on a quiet stream.
 const Window = 2 << 20
 
 const (
@@ -80,7 +80,8 @@ type Conn struct {
 	progress *netx.Progress
 }
 
-// Heard returns when the other process last sent enough data to indicate a real message.
+// Heard returns when the other process last sent a substantial amount of data, as opposed to mere
+// acknowledgments.
 func (c *Conn) Heard() time.Time { return c.progress.Heard() }
 
 // Dialer connects to "host:port".
@@ -146,7 +147,7 @@ func Over(network netx.Network) Dialer {
 
 var errSilentHandshake = errors.New("the other side stopped answering during the handshake")
 
-// patient gives a handshake as much time as it needs, as long as data arrives.
+// patient wraps a handshake so that it does not time out as long as data keeps arriving.
 type patient struct {
 	credentials.TransportCredentials
 }

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// wrong describes a skewed clock: its offset at an instant, and the rate at which it has run since. It is
-// immutable.
+// wrong describes a skewed clock: its offset at a point in time, and the rate at which it has run since. It
+// is immutable.
 type wrong struct {
 	since time.Time
 	// ahead is the offset at the instant since.

@@ -20,11 +20,11 @@ type Resource struct {
 	Body []byte
 }
 
-// Rejection names a resource whose newest form could not be used. Its last valid form stays in
+// Rejection names a resource whose latest version could not be applied. Its last valid version stays in
 // effect.
 type Rejection struct {
 	Resource, Reason string
-	// Since is the oldest version that may contain a form that is not in effect, or 0 if the rejection does
-	// not specify one.
+	// Since is the oldest snapshot version from which the resource may have been out of date, or 0 if that
+	// is not specified.
 	Since uint64
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// argument is a word after an effect.
+// argument describes one parameter of an effect in a fault's text, such as the duration after "delay".
 type argument struct {
 	// name is the argument's name in error messages.
 	name string
@@ -93,7 +93,8 @@ func readTime(word string) (time.Duration, error) {
 	return d, nil
 }
 
-// maxJump keeps clocks within what certificates and UnixNano can express.
+// maxJump is the largest offset that a clock fault may add. It keeps the time within the range that
+// certificates and UnixNano can represent.
 const maxJump = 50 * 365 * 24 * time.Hour
 
 func readJump(f *Fault, word string) error {
@@ -105,7 +106,7 @@ func readJump(f *Fault, word string) error {
 	return nil
 }
 
-// writeTime is Duration.String without minutes and seconds that are 0.
+// writeTime formats a duration like Duration.String, but omits minutes and seconds that are 0.
 func writeTime(d time.Duration) string {
 	s := d.String()
 	if strings.HasSuffix(s, "m0s") {
@@ -129,7 +130,8 @@ func readPercent(f *Fault, word string) error {
 
 func writePercent(f Fault) string { return strconv.FormatFloat(f.Percent, 'f', -1, 64) + "%" }
 
-// maxFactor is far above the error of any real clock.
+// maxFactor is the highest speed factor that a clock fault may set. It is far above the error of any real
+// clock.
 const maxFactor = 1000
 
 func readFactor(f *Fault, word string) error {

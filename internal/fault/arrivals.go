@@ -11,7 +11,7 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// piece is an item in transit: data, the end of a stream, or a network error.
+// piece is a delayed item on a connection: a chunk of data, the end of the stream, or a network error.
 type piece struct {
 	at   time.Time // when it arrives
 	data []byte
@@ -154,7 +154,7 @@ func (a *arrivals) insert(p piece) {
 	a.size += len(p.data)
 }
 
-// insert adds a piece behind those that are due at the same time.
+// insert adds a piece to a queue that is sorted by due time, after any pieces with the same time.
 func insert(queue []piece, p piece) []piece {
 	i := len(queue)
 	for i > 0 && queue[i-1].at.After(p.at) {

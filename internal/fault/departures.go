@@ -73,7 +73,7 @@ func (s *stream) Write(b []byte) (int, error) {
 	return sent, nil
 }
 
-// depart queues a piece as soon as there is room.
+// depart queues data for delayed sending. It blocks until the queue has room.
 func (s *stream) depart(data []byte) error {
 	d := &s.out
 	d.mu.Lock()

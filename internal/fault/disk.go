@@ -118,7 +118,7 @@ func (s *Set) disk(now *state, op Operation) Outcome {
 	return Outcome{}
 }
 
-// Reaches returns the data that reaches the disk when p is written: p itself, a part of it, nothing, or a
+// Reaches returns the data that is actually stored when p is written: p itself, a part of it, nothing, or a
 // copy with a flipped bit. The writer gets no error.
 func (o Outcome) Reaches(p []byte) []byte {
 	if len(p) == 0 {

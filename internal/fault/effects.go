@@ -88,12 +88,13 @@ func (p *path) receiving() *effects {
 // peer is the other end of a connection.
 type peer struct {
 	// name is the name of a member, or Clients. It is empty for any other peer.
-	name    string
-	dialled string // the address as the dialler gave it; "" for Clients
+	name string
+	// dialled is the address that was passed to Dial, or "" for Clients.
+	dialled string
 	// address is the resolved, numeric form of dialled, once it is known.
 	address string
-	// over lists the IDs of faults that apply only to the first N requests and no longer apply to the
-	// current one.
+	// over lists the IDs of the faults that are limited to the first N requests and whose N requests have
+	// passed.
 	over []string
 }
 
@@ -136,17 +137,19 @@ const (
 	connecting = time.Second
 	// overtaken is the extra delay of a reordered packet.
 	overtaken = 20 * time.Millisecond
-	// pieceSize is the largest unit of a stream that is lost, corrupted or delayed together.
+	// pieceSize is the largest chunk of a stream, in bytes, that is lost, corrupted or delayed as a unit.
 	pieceSize = 16 << 10
-	// slice is the time's worth of data that a rate-limited link delivers at once.
+	// slice sets the chunk size on a rate-limited link: one chunk is the data that the link carries in this
+	// time.
 	slice = 20 * time.Millisecond
 )
 
 // schedule computes the arrival times for one direction of a connection.
 type schedule struct {
 	random *rand.Rand
-	free   time.Time // when a link with a limited rate can take more
-	last   time.Time // when the newest data of a stream arrives
+	// free is when a rate-limited link has finished sending the earlier data.
+	free time.Time
+	last time.Time // when the newest data of a stream arrives
 }
 
 // rest records that nothing is in transit, so that later data need not wait for earlier data.
@@ -177,7 +180,8 @@ func (s *schedule) travel(e *effects) time.Duration {
 // maxLosses is the number of consecutive losses after which TCP gives up.
 const maxLosses = 6
 
-// again returns the delay that a stream suffers from retransmitting data, which may be lost several times.
+// again returns the extra delay that TCP retransmissions add to a piece of data, which may be lost several
+// times.
 func (s *schedule) again(e *effects, first time.Duration) (late time.Duration) {
 	for range maxLosses {
 		if !s.happens(e.loss) {
@@ -230,7 +234,7 @@ func (s *schedule) corrupted(e *effects, data []byte) []byte {
 	return data
 }
 
-// piece returns how many bytes of a stream travel together.
+// piece returns the size of the chunks, in bytes, into which a stream is split under these faults.
 func (e *effects) piece() int {
 	if e.rate == 0 {
 		return pieceSize

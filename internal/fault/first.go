@@ -53,8 +53,8 @@ func (n *network) request(w *wire) {
 	n.look(w)
 }
 
-// asks reports whether data begins a request rather than a TLS handshake, which is recognized by its record
-// types. Only Write calls it.
+// asks reports whether data is the start of a request, as opposed to part of a TLS handshake, which is
+// recognized by its record types. Only Write calls it.
 func (s *stream) asks(data []byte) bool {
 	const changeCipherSpec, handshake = 20, 22
 	if len(data) == 0 || data[0] == changeCipherSpec || data[0] == handshake || s.asked && s.answered.Load() == 0 {

@@ -40,7 +40,7 @@ type network struct {
 	open map[*wire]struct{}
 }
 
-// wire is the state that stream and packets share: the peer, and the faults on the path to it.
+// wire is the state that is common to TCP and UDP connections: the peer, and the faults on the path to it.
 type wire struct {
 	network *network
 	peer    peer
@@ -55,7 +55,7 @@ type wire struct {
 
 func (n *network) wire(p peer) wire { return wire{network: n, peer: p, number: n.set.streams.Add(1)} }
 
-// add keeps the path of w up to date until remove.
+// add registers a connection, so that its faults are kept up to date until remove is called.
 func (n *network) add(w *wire) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

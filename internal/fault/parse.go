@@ -102,7 +102,7 @@ func (p *parser) fault() (f Fault, err error) {
 	return f, nil
 }
 
-// whom reads the targets of a fault.
+// whom parses the targets of a fault.
 func (p *parser) whom(f *Fault) (err error) {
 	if _, effect := forms[f.Kind][Effect(p.peek())]; effect || p.peek() == "" {
 		return fmt.Errorf("the target is missing after %q, such as %s", f.Kind, examples[f.Kind])

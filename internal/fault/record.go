@@ -9,8 +9,9 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Words formats a record in the syntax of `postern fault add`, if that syntax can express it. It omits the
-// end time, because `postern cluster` keeps extending that time for as long as the fault is wanted.
+// Words formats a fault that is stored in the cluster's state in the syntax of `postern fault add`, if that
+// syntax can express it. It omits the end time, because `postern cluster` keeps extending that time for as
+// long as the fault is wanted.
 func Words(r *adminv1.DnsFault) string {
 	if known, ok := Recorded(r); ok {
 		return known.String()
@@ -24,7 +25,8 @@ func Words(r *adminv1.DnsFault) string {
 // eniLate is the kind of record that stands for a fault of endpoints.
 const eniLate = "eni-late"
 
-// Record converts a fault to its record. It requires that f.Recorded is true.
+// Record converts a fault to the request that stores it in the cluster's state. It requires that f.Recorded
+// is true.
 func Record(f Fault) *adminv1.SetDnsFaultRequest {
 	request := &adminv1.SetDnsFaultRequest{Kind: "dns-" + string(f.Effect), LagMs: f.Time.Milliseconds()}
 	target := f.On.String()
@@ -54,8 +56,8 @@ func Record(f Fault) *adminv1.SetDnsFaultRequest {
 
 func fullName(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) + "." }
 
-// Recorded returns the fault that a record stands for. It returns false for a record that no
-// Fault can express, such as one of endpoints in all regions below a domain.
+// Recorded converts a fault that is stored in the cluster's state to a Fault. It returns false if no Fault
+// can express it, as for a fault of the endpoints in all regions below a domain.
 func Recorded(r *adminv1.DnsFault) (Fault, bool) {
 	name := strings.TrimSuffix(r.GetName(), ".")
 	if r.GetZone() != "" {

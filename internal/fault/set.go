@@ -16,13 +16,14 @@ import (
 // dies.
 const Lease = 3 * time.Second
 
-// Leased is a fault in force.
+// Leased is an active fault.
 type Leased struct {
 	ID    string `json:"id"`
 	Fault Fault  `json:"fault"`
 }
 
-// Set has the faults in force in one process. Their targets are names, as after Resolve.
+// Set holds the active faults of one process. Their targets are member names, not role selectors (see
+// Resolve).
 type Set struct {
 	name string
 	now  atomic.Pointer[state] // nil without faults
@@ -178,8 +179,8 @@ func (s *Set) List() ([]Leased, time.Duration) {
 	return slices.Clone(faults), max(0, time.Until(s.until))
 }
 
-// Snapshots returns the effect on the snapshots that a process receives, and a channel that is closed when
-// that may have changed. Without a fault, both are zero.
+// Snapshots returns the effect of the active fault on the snapshots that a process receives, and a channel
+// that is closed when that effect may have changed. Without a fault, both are zero.
 func (s *Set) Snapshots(process string) (Effect, <-chan struct{}) {
 	if s == nil {
 		return "", nil

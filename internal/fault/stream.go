@@ -32,7 +32,7 @@ func (n *network) stream(inner net.Conn, p peer) *stream {
 	return s
 }
 
-// change applies a new path. It must not block, and not take network.mu.
+// change reacts to a change of the faults on the connection's path. It must not block or take network.mu.
 func (s *stream) change() {
 	if s.path.Load().cut() {
 		s.reset()

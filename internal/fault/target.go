@@ -10,17 +10,18 @@ import (
 )
 
 // Targets lists the processes that a fault or command applies to. Each element is a selector: a name, a
-// role, or a selector whose constant begins with "of". Resolve converts the selectors to names.
+// role, or a phrase such as "edges of n2". Resolve converts the selectors to names.
 type Targets []string
 
 // The selectors other than names.
 const (
-	all       = "all"
-	nodes     = "nodes"
-	edges     = "edges"
-	dns       = "dns"
-	leader    = "leader"
-	follower  = "follower" // the first one by name that is not down
+	all    = "all"
+	nodes  = "nodes"
+	edges  = "edges"
+	dns    = "dns"
+	leader = "leader"
+	// follower selects the first follower, in order of name, that is not down.
+	follower  = "follower"
 	followers = "followers"
 	// majority selects the smallest majority of nodes that includes the leader.
 	majority = "majority"

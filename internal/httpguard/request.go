@@ -46,8 +46,8 @@ func CheckHost(r *http.Request) error {
 		"Use a name without a dot, an address, or a name that ends in .internal", r.Host)
 }
 
-// ownName reports whether a Host header is an address, the machine's host name, or a name that public
-// DNS never gives to strangers.
+// ownName reports whether a Host header is safe from DNS rebinding: it is an IP address, the machine's host
+// name, or a name that nobody can register in public DNS.
 func ownName(host string) bool {
 	name := host
 	if h, _, err := net.SplitHostPort(host); err == nil {
@@ -67,9 +67,9 @@ func ownName(host string) bool {
 	return err == nil && strings.EqualFold(name, machine)
 }
 
-// publicEnding reports whether a public name can end in this label: it has only letters, or is an
-// internationalized label (RFC 3696, 2). Container engines create names that end in other labels, such
-// as postern.project_default.
+// publicEnding reports whether label could be a public top-level domain: it has only letters, or is an
+// internationalized label (RFC 3696, 2). Container engines create names that end in other labels, such as
+// postern.project_default.
 func publicEnding(label string) bool {
 	return strings.HasPrefix(label, "xn--") || strings.Trim(label, "abcdefghijklmnopqrstuvwxyz") == ""
 }

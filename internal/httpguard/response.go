@@ -50,7 +50,8 @@ func (s *sandbox) Write(p []byte) (int, error) {
 	return s.ResponseWriter.Write(p)
 }
 
-// FlushError keeps http.ResponseController from sending the header past the sandbox.
+// FlushError flushes the response. It exists so that http.ResponseController can't send the header without
+// the sandbox's additions.
 func (s *sandbox) FlushError() error {
 	s.protect()
 	s.sent = true

@@ -36,7 +36,7 @@ const (
 	shared    = "shared-"
 	exclusive = "single-"
 
-	// The port range for doors whose listener asks for any port, and for their clients.
+	// The port range for emulated listeners (doors) that ask for any free port, and for their clients.
 	firstPort = 32768
 	portCount = 28232
 	portTries = 64
@@ -76,8 +76,9 @@ func (f *folder) check() error {
 
 func (f *folder) of(a netip.AddrPort) string { return filepath.Join(f.path, "tcp-"+a.String()) }
 
-// open creates a door. Port 0 picks a port that no other door of the address uses. The error is EADDRINUSE
-// if another listener has the address, unless both listeners share it.
+// open creates a door, the Unix socket that emulates a listener on the loopback address a. Port 0 picks a
+// port that no other door of the address uses. The error is EADDRINUSE if another listener has the address,
+// unless both listeners share it.
 func (f *folder) open(a netip.AddrPort, share bool) (*door, netip.AddrPort, error) {
 	f.sweep.Do(f.clean)
 	if a.Port() != 0 {
@@ -103,7 +104,7 @@ func (f *folder) freePort(a netip.Addr) uint16 {
 	}
 }
 
-// door is the socket through which clients reach a listener.
+// door is a Unix socket that emulates a TCP listener on a loopback address. See folder.
 type door struct {
 	*net.UnixListener
 }
@@ -190,7 +191,8 @@ func alive(path string) bool {
 	return false
 }
 
-// clean removes the doors of dead processes. It probes one door of each process.
+// clean removes the Unix sockets that dead processes have left behind. It probes one socket of each
+// process.
 func (f *folder) clean() {
 	dead := map[string]bool{}
 	for _, sub := range names(f.path) {
@@ -220,8 +222,8 @@ func anyAddress(a netip.AddrPort) netip.AddrPort {
 // busyPause is the wait before another attempt to reach a listener whose queue is full.
 const busyPause = 5 * time.Millisecond
 
-// dial connects to the door of a listener. If several listeners share the address, it chooses one at
-// random, as the system does. The error is ECONNREFUSED if there is no listener.
+// dial connects to the Unix socket (door) of the listener on the address to. If several listeners share the
+// address, it chooses one at random, as the system does. The error is ECONNREFUSED if there is no listener.
 func (f *folder) dial(ctx context.Context, from, to netip.AddrPort) (*net.UnixConn, error) {
 	refused := os.NewSyscallError("connect", syscall.ECONNREFUSED)
 	if err := f.check(); errors.Is(err, fs.ErrNotExist) {

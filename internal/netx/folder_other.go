@@ -8,7 +8,8 @@ import (
 	"path/filepath"
 )
 
-// userFolder is in the temporary folder, which belongs to the user alone on Windows.
+// userFolder returns the directory for this user's sockets. It is in the temporary directory, which on
+// Windows belongs to the user alone.
 func userFolder() *folder { return &folder{path: filepath.Join(os.TempDir(), "postern-sockets")} }
 
 func ownedByUser(fs.FileInfo) bool { return true }

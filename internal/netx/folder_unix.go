@@ -10,9 +10,9 @@ import (
 	"syscall"
 )
 
-// userFolder is in /tmp rather than $TMPDIR, because a socket's path is limited to 104 bytes on macOS, and
-// all of the user's programs must find it. On Linux each network namespace has its own directory, just as
-// it has its own loopback.
+// userFolder returns the directory for this user's sockets. It is in /tmp rather than $TMPDIR, because a
+// socket's path is limited to 104 bytes on macOS, and all of the user's programs must find it. On Linux
+// each network namespace has its own directory, just as it has its own loopback.
 func userFolder() *folder {
 	path := fmt.Sprintf("/tmp/postern-sockets-%d", os.Getuid())
 	if namespace, err := os.Readlink("/proc/self/ns/net"); err == nil {

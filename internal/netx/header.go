@@ -8,9 +8,9 @@ import (
 	"net/netip"
 )
 
-// A client at a door first sends a header of the PROXY protocol, version 2
-// (haproxy.org/download/3.2/doc/proxy-protocol.txt, 2.2), with its own address and the
-// one that it wants to reach.
+// A client that connects to an emulated listener (a door) first sends a header of the PROXY protocol,
+// version 2 (haproxy.org/download/3.2/doc/proxy-protocol.txt, 2.2), with its own address and the address
+// that it wants to reach.
 
 const (
 	proxySignature = "\r\n\r\n\x00\r\nQUIT\n"

@@ -18,7 +18,8 @@ import (
 // sockets called doors (see folder), which only programs that use this Network can reach.
 func Host() Network { return local() }
 
-// odd is a loopback address that nobody would add individually, so it exists only if all of 127/8 does.
+// odd is an arbitrary loopback address that is used to test whether the machine has all of 127/8. Nobody
+// would add this address individually.
 var odd = netip.AddrFrom4([4]byte{127, 173, 94, 211})
 
 var local = sync.OnceValue(func() Network {
@@ -28,8 +29,8 @@ var local = sync.OnceValue(func() Network {
 	return &doors{folder: userFolder(), has: bindable}
 })
 
-// Doors returns the folder of the sockets that stand for the loopback addresses that
-// this machine lacks. It is empty if the machine has all of them.
+// Doors returns the directory of the Unix sockets that emulate the loopback addresses which this machine
+// lacks. It returns "" if the machine has all of them.
 func Doors() string {
 	if d, ok := local().(*doors); ok {
 		return d.folder.path
@@ -71,8 +72,8 @@ func loopbackAddress(address string) (netip.AddrPort, bool) {
 	return a, loopback4.Contains(a.Addr())
 }
 
-// doorOf returns the address under which the door of a listener is found, false if it
-// needs none.
+// doorOf returns the address under which clients look up a listener's Unix socket (its door). It returns
+// false if the listener needs no door.
 func doorOf(bound net.Addr) (netip.AddrPort, bool) {
 	a, err := netip.ParseAddrPort(bound.String())
 	if err != nil {
@@ -125,7 +126,8 @@ func (d *doors) Listen(ctx context.Context, network, address string, opts ...Opt
 	return newStreams(a, door, real), nil
 }
 
-// ListenPacket returns a socket that receives nothing until the machine has its address.
+// ListenPacket opens a UDP socket. If the machine lacks the address, the socket receives nothing until the
+// address is added.
 func (d *doors) ListenPacket(ctx context.Context, network, address string, opts ...Option) (net.PacketConn, error) {
 	a, ok := loopbackAddress(address)
 	if !ok || d.has(a.Addr()) {
@@ -158,8 +160,8 @@ func (d *doors) bindLater(ctx context.Context, a netip.AddrPort, bind func() err
 	}
 }
 
-// Dial may return a stream for UDP. Postern's programs use UDP only for DNS, and DNS servers give the same
-// answers over TCP.
+// Dial connects to an address. It may return a stream connection even for UDP: Postern's programs use UDP
+// only for DNS, and DNS servers give the same answers over TCP.
 func (d *doors) Dial(ctx context.Context, network, address string, opts ...Option) (net.Conn, error) {
 	to, ok := loopbackAddress(address)
 	from := options(opts).From.Unmap()

@@ -2,9 +2,8 @@ package netx
 
 import "net/netip"
 
-// On a single host, each VPC has an octet x, and the VPC's address a.b.c.d is
-// bound as 127.x.c.d, which keeps the low 16 bits. Octet 0 means that addresses
-// are not translated.
+// On a single host, each VPC is assigned a number x (its octet), and the VPC's address a.b.c.d is bound as
+// 127.x.c.d, which keeps the low 16 bits. Octet 0 means that addresses are not translated.
 const (
 	// OnPremOctet is the octet of the on-premises network behind Direct Connect.
 	OnPremOctet = 255

@@ -40,8 +40,8 @@ func (p *Progress) add(n int) {
 // Heard returns when data last arrived, or when the connection was made.
 func (p *Progress) Heard() time.Time { return p.began.Add(time.Duration(p.last.Load())) }
 
-// HeardOf returns the method Heard of a connection that keeps track of its progress,
-// or nil. Package channel makes such connections.
+// HeardOf returns conn's Heard method, or nil if conn does not track when data last arrived. The
+// connections of package channel do.
 func HeardOf(conn any) func() time.Time {
 	if c, ok := conn.(interface{ Heard() time.Time }); ok {
 		return c.Heard
@@ -62,7 +62,7 @@ func (c progressing) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Silence calls a function once nothing was heard from a peer for a certain time.
+// Silence is an idle timer: it calls a function when no data has arrived from a peer for a certain time.
 type Silence struct {
 	sched sched.Scheduler
 	limit time.Duration
@@ -142,8 +142,8 @@ func (s *Silence) isOver(turn int) bool {
 	return true
 }
 
-// WhileHeard returns a context that is canceled with cause when nothing has been heard for limit. It is an
-// idle timeout for transfers of any length.
+// WhileHeard returns a context that is canceled with cause when no data has arrived for the duration limit.
+// heard returns when data last arrived. This gives transfers of any length an idle timeout.
 func WhileHeard(ctx context.Context, limit time.Duration, heard func() time.Time, cause error) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	silence := NewSilence(limit, heard, func() { cancel(cause) })

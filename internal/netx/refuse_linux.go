@@ -12,7 +12,8 @@ const (
 	// settleTime is how long the accept queue must stay empty before a listener is closed. On most
 	// networks, handshakes in progress finish within that time.
 	settleTime = 20 * time.Millisecond
-	// settleLimit bounds the wait for a program that accepts nothing.
+	// settleLimit is the maximum wait for the accept queue to empty, in case the program accepts no
+	// connections.
 	settleLimit = time.Second
 )
 

@@ -8,9 +8,10 @@ import (
 )
 
 const (
-	// settleTime is how long a client that has found a door may take to reach it.
+	// settleTime is how long a client that has looked up a listener's Unix socket may take to connect to
+	// it.
 	settleTime = 20 * time.Millisecond
-	// settleLimit bounds the wait for a program that accepts nothing.
+	// settleLimit is the maximum wait for pending connections, in case the program accepts none.
 	settleLimit = time.Second
 )
 

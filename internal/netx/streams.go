@@ -12,16 +12,16 @@ import (
 )
 
 const (
-	// headerTime is how long a client at a door may take to send its header, which it does as soon as it
-	// connects.
+	// headerTime is the timeout for the PROXY header, which a client sends as soon as it connects to the
+	// Unix socket.
 	headerTime = 10 * time.Second
 	// maxArriving bounds the connections of a door that wait for Accept. More wait in
 	// the system's queue.
 	maxArriving = 128
 )
 
-// streams is a TCP listener with a door. It accepts connections from the door and, if the machine has the
-// address, from a real socket.
+// streams is a TCP listener that also has a Unix socket (a door). It accepts connections from the door and,
+// if the machine has the address, from a real TCP socket.
 type streams struct {
 	addr  *net.TCPAddr
 	door  *door
@@ -99,7 +99,7 @@ func (l *streams) acceptDoor() {
 	})
 }
 
-// greet reads the header of a client at the door.
+// greet reads the PROXY header from a client that has connected to the Unix socket.
 func (l *streams) greet(conn *net.UnixConn) net.Conn {
 	stop := context.AfterFunc(l.ctx, func() { conn.Close() })
 	conn.SetReadDeadline(time.Now().Add(headerTime))
@@ -183,7 +183,7 @@ func dialStream(ctx context.Context, f *folder, from netip.Addr, to netip.AddrPo
 	return c, nil
 }
 
-// failed gives an error the addresses of the connection, in place of the socket's path.
+// failed wraps an error so that it names the connection's TCP addresses instead of the Unix socket's path.
 func (c *stream) failed(op string, err error) error {
 	if err == nil || err == io.EOF { // callers compare it, so it must not be wrapped
 		return err

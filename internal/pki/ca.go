@@ -29,9 +29,9 @@ const (
 	caLife      = 10 * 365 * 24 * time.Hour
 	roleLife    = 365 * 24 * time.Hour
 	servingLife = 90 * 24 * time.Hour
-	// Certificates are valid from a little in the past, because the clocks of a
-	// cluster differ. The CA's certificate starts before any that it signs, so that
-	// a chain can be verified as of the start of its leaf.
+	// Certificates are backdated a little, because the clocks in a cluster differ. The CA's certificate is
+	// backdated further than any certificate that it signs, so that a chain can be verified at its leaf's
+	// NotBefore time.
 	caBackdate   = 24 * time.Hour
 	leafBackdate = time.Hour
 )
@@ -85,8 +85,8 @@ func used(dir string) bool {
 	return false
 }
 
-// Missing returns which of the files that all nodes of a cluster share are missing
-// in a data folder.
+// Missing checks a data directory for the files that all nodes of a cluster share, and returns the names of
+// those that are missing.
 func Missing(dir string) (names []string) {
 	for _, name := range []string{caFile(dir), caKeyFile(dir), sealingKeyFile(dir)} {
 		if absent(name) {

@@ -79,7 +79,7 @@ func (c *CA) Identity(role Role, id string, hosts ...string) (*Identity, error) 
 	return i, nil
 }
 
-// loopback returns the hosts of every role's certificate.
+// loopback returns the host names and addresses that every role's certificate includes.
 func loopback() []string { return []string{"localhost", "127.0.0.1", "::1"} }
 
 // issueFiles creates a key and a certificate for it.

@@ -21,8 +21,8 @@ const (
 	maxSealingKeys = 16 // in one file
 )
 
-// ErrSealed is wrapped in the error of Open if a secret was sealed with a key that
-// this keyring lacks: its file is not the one with which the secret was sealed.
+// ErrSealed is wrapped in the error of Open if a secret was encrypted with a key that is not in this
+// keyring. That means that the keyring was loaded from a different key file.
 var ErrSealed = errors.New("sealed with a key that is not in the file of sealing keys")
 
 // Keyring encrypts secrets that are stored on disk. The control plane has one keyring (CA.Keyring), and
@@ -68,10 +68,9 @@ func (k *Keyring) KeyIDs() (ids []string) {
 	return ids
 }
 
-// Keyring returns the keyring for what the role itself stores on disk. Its file is
-// ROLE-ID.seal next to the role's key, and is created if it is missing. The role's
-// key can't serve for this: it changes with each renewal of the certificate, and
-// what was sealed before must still open afterwards.
+// Keyring returns the keyring that encrypts the role's own data on disk. Its file is ROLE-ID.seal next to
+// the role's private key, and is created if it is missing. The private key can't be used for this: it
+// changes with each renewal of the certificate, and older data must stay readable.
 func (i *Identity) Keyring() (*Keyring, error) {
 	k, err := LoadOrCreateKeyring(strings.TrimSuffix(i.keyFile, ".key") + ".seal")
 	if err != nil {
@@ -147,8 +146,8 @@ func newSealingKey(key []byte) (sealingKey, error) {
 // KeyID returns the ID of the key that Seal uses.
 func (k *Keyring) KeyID() string { return k.keys[0].id }
 
-// Seal encrypts a secret. Only Open with the same place can decrypt it. place names
-// the record and field that the secret is kept in.
+// Seal encrypts a secret. place names the record and field that store the secret; Open succeeds only if it
+// is given the same place.
 func (k *Keyring) Seal(secret []byte, place string) (keyID string, box []byte) {
 	first := k.keys[0]
 	return first.id, first.aead.Seal(nil, nil, secret, []byte(place))

@@ -8,8 +8,8 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// acks returns the acknowledgements that are due. That is an Ack or a Nack for the installed version or,
-// with ManualAck, for the place versions that this stream has not acknowledged yet.
+// acks returns the acknowledgments to send now: an Ack or a Nack for the installed version or, with
+// ManualAck, for the versions that were passed to Client.Ack and not yet sent on this stream.
 func (s *stream) acks() []*syncv1.SubscribeRequest {
 	c := s.c
 	c.mu.Lock()
@@ -36,9 +36,10 @@ func (s *stream) acks() []*syncv1.SubscribeRequest {
 	return []*syncv1.SubscribeRequest{s.ack(versions...)}
 }
 
-// manualAcks returns one Ack for all places, and a Nack for each place that has rejections. To a server, an
-// Ack means that the place has every resource of every version up to the acknowledged one. So a place with
-// rejections acknowledges no later version, and its last Ack precedes its Nack. The caller holds c.mu.
+// manualAcks returns one Ack for all places (authorities and resolvers), and a Nack for each place that has
+// rejected resources. To a server, an Ack means that the place has every resource of every version up to
+// the acknowledged one. So a place with rejections acknowledges no later version, and its last Ack precedes
+// its Nack. The caller holds c.mu.
 func (s *stream) manualAcks() (list []*syncv1.SubscribeRequest) {
 	var versions []*syncv1.PlaceVersion
 	for _, id := range slices.Sorted(maps.Keys(s.c.shown)) {

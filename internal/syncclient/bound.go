@@ -2,11 +2,10 @@ package syncclient
 
 import "time"
 
-// The cluster's leader assumes that a silent place denies all requests once its
-// staleness bound has passed. It uses the bound that the place registered last.
-// So a place that restarts with a longer bound, or none, must not serve its
-// cached data before the cluster knows the new bound. The data folder therefore
-// stores the shortest bound that may be registered.
+// The cluster's leader assumes that an unreachable edge denies all requests once its staleness bound
+// (MaxStaleness) has passed. It uses the bound that the edge registered last. So an edge that restarts with
+// a longer bound, or none, must not serve its cached data before the cluster knows the new bound. The data
+// directory therefore stores the shortest bound that the cluster may have on record.
 
 // bound returns the shortest staleness bound of the places, 0 for none.
 func (c *Client) bound() time.Duration {
@@ -19,13 +18,14 @@ func (c *Client) bound() time.Duration {
 	return shortest
 }
 
-// outgrown reports whether the cluster may assume a shorter bound than this process has.
+// outgrown reports whether the cluster may have a shorter staleness bound on record than this process now
+// uses.
 func (c *Client) outgrown() bool {
 	return c.promised > 0 && (c.bound() == 0 || c.bound() > c.promised)
 }
 
-// promise stores this process's bound, if it is shorter than the stored one, before the bound is
-// registered.
+// promise saves this process's staleness bound to disk, if it is shorter than the saved one. It is called
+// before the bound is registered with the cluster.
 func (c *Client) promise() error {
 	if bound := c.bound(); bound > 0 && (c.promised == 0 || bound < c.promised) {
 		return c.setPromised(bound)
@@ -33,8 +33,8 @@ func (c *Client) promise() error {
 	return nil
 }
 
-// registered records that the cluster uses the bound of this process now. A
-// server sends nothing but refusals before the registration is complete.
+// registered records that the cluster now uses this process's staleness bound. Any message from a server
+// other than a refusal proves that the registration is complete.
 func (c *Client) registered() {
 	if c.promised == c.bound() {
 		return

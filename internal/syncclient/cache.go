@@ -28,15 +28,16 @@ import (
 // missing key, which is no reason to drop the file.
 const (
 	cacheMagic = "postern2"
-	// frameLimit is above any message that a stream may carry.
+	// frameLimit is the maximum size of a frame in the cache file, in bytes. It exceeds any message that a
+	// stream may carry.
 	frameLimit = 256 << 20
 	// partSize is the approximate size of a frame in a rewritten snapshot.
 	partSize = 1 << 20
-	// slack prevents frequent rewrites of small files.
+	// slack is extra growth, in bytes, that the file is allowed before it is rewritten, so that small files
+	// are not rewritten often.
 	slack = 128 << 10
-	// overgrown is the excess size at which the file is rewritten even though a
-	// rejection is outstanding. The rewrite loses the last good form of the
-	// rejected resource.
+	// overgrown is the excess size, in bytes, at which the file is rewritten even though a resource is
+	// currently rejected. The rewrite loses the last valid version of that resource.
 	overgrown = 256 << 20
 )
 
@@ -44,7 +45,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Sealer encrypts data at rest.
 type Sealer interface {
-	// Seal encrypts plain and returns the id of the key. place is authenticated, not stored.
+	// Seal encrypts plain and returns the ID of the key that it used. place is additional authenticated
+	// data: it is not stored, and Open needs the same value.
 	Seal(plain []byte, place string) (keyID string, box []byte)
 	// Open decrypts a box that Seal returned for the same place.
 	Open(keyID string, box []byte, place string) ([]byte, error)
@@ -67,10 +69,11 @@ type cache struct {
 	base int64 // size of the full snapshot
 }
 
-// envelope seals the frames of one carrier's cache.
+// envelope encrypts and decrypts the frames of one process's cache file.
 type envelope struct {
 	sealer Sealer
-	// place is authenticated with each frame, so frames of other carriers or domains fail to decrypt.
+	// place is the additional authenticated data of each frame, so that frames of another process or domain
+	// fail to decrypt.
 	place string
 }
 
@@ -159,11 +162,10 @@ func (f *frames) next() (*syncv1.CachedSnapshot, error) {
 	return f.envelope.open(sealed)
 }
 
-// outlived reports whether good frames follow a damaged one. Every snapshot is
-// synced before the next one is written, so a crash tears only the end of the
-// file. If good frames follow, the damaged one had been complete and
-// acknowledged. (Large changes have several frames, and a crash may destroy
-// only the first. Then nothing was acknowledged, and the result errs on the safe side.)
+// outlived reports whether valid frames follow a damaged one. Every snapshot is synced before the next one
+// is written, so a crash tears only the end of the file. If valid frames follow, the damaged frame had been
+// complete and acknowledged. (Large changes have several frames, and a crash may destroy only the first.
+// Then nothing was acknowledged, and the result errs on the safe side.)
 func (f *frames) outlived() bool {
 	for {
 		if _, err := f.next(); !errors.Is(err, errDamaged) {
@@ -317,7 +319,7 @@ func (c *Client) compact(ch *change) error {
 	if c.cache.size < 3*c.cache.base+slack {
 		return nil
 	}
-	// Only the old frames have the last good form of a rejected resource.
+	// Only the old frames contain the last valid version of a rejected resource.
 	if c.outstanding() && c.cache.size < 3*c.cache.base+overgrown {
 		return nil
 	}
@@ -380,10 +382,9 @@ func (c *Client) outstanding() bool {
 	return len(c.rejected) > 0
 }
 
-// noteRejected records which resources are not used in their newest form, so
-// that a restart uses the same forms. The write is not synced. If a crash loses
-// it, requests for those resources are denied after the restart until the
-// resources are replaced.
+// noteRejected records in the cache which resources were rejected, so that a restart falls back to the same
+// earlier versions of them. The write is not synced. If a crash loses it, requests for those resources are
+// denied after the restart until the resources are replaced.
 func (c *Client) noteRejected(names []string) {
 	if err := c.cache.append(false, &syncv1.CachedSnapshot{Domain: c.cfg.Domain, Rejections: true, Rejected: names}); err != nil {
 		c.cfg.Logger.Error("can't save rejections in the cache", "version", c.Index(), "error", err)

@@ -33,7 +33,8 @@ var ErrRemoved = errors.New("the place was removed from the cluster")
 // Config configures a Client. Fields with a default may be zero.
 type Config struct {
 	Domain syncv1.Domain
-	// Carrier is the id of this process. If the process is a single place, it is the place's id.
+	// Carrier is the ID of this process. If the process runs a single Place, as an edge does, it is also
+	// that place's ID.
 	Carrier string
 	Places  []Place
 	// VPCs limits endpoints and security groups to these VPCs; empty means all.
@@ -54,8 +55,8 @@ type Config struct {
 	Dial func(address string) (grpc.ClientConnInterface, error)
 	// Verify checks the signature of a set hash.
 	Verify func(domain int32, index uint64, setHash, signature, signer []byte) error
-	// Install applies an update and returns all resources that are not in use in
-	// their newest form, including those of earlier updates.
+	// Install applies an update. It returns all resources whose latest version could not be applied,
+	// including those of earlier updates.
 	Install func(delivery.Update) []delivery.Rejection
 	// Lacks returns the resources that are installed but not in effect because of a problem on this
 	// machine. They are reported as rejected while that lasts. Lacks may be nil.
@@ -90,7 +91,7 @@ type Config struct {
 	Mend time.Duration
 }
 
-// Place is a place of this process, such as an edge or a resolver.
+// Place is a server in this process that acknowledges versions on its own, such as an edge or a resolver.
 type Place struct {
 	ID           string
 	Kind         string // edge, authority, resolver
@@ -100,12 +101,13 @@ type Place struct {
 	MaxStaleness time.Duration // 0: none
 }
 
-// PlaceVersion says that a place shows Index or later, except for Rejections.
+// PlaceVersion says that a place serves the version Index or a later one, except for the resources in
+// Rejections.
 type PlaceVersion struct {
 	Place string
 	Index uint64
-	// Whole is the newest version that the place shows without exception. It counts
-	// only if there are Rejections.
+	// Whole is the newest version that the place serves completely. It is used only if there are
+	// Rejections.
 	Whole      uint64
 	Rejections []delivery.Rejection
 }
@@ -128,7 +130,9 @@ type Client struct {
 
 	// index is written under mu, together with rejected.
 	index atomic.Uint64
-	echo  atomic.Int64 // clock reading at which the data was known to be current; 0 if never
+	// echo is the latest reading of Config.Clock at which the data was known to be up to date, or 0 if it
+	// never was.
+	echo atomic.Int64
 
 	mu       sync.Mutex
 	places   []Place
@@ -210,8 +214,8 @@ func (c *Client) Server() string {
 // Index returns the installed version, 0 for none.
 func (c *Client) Index() uint64 { return c.index.Load() }
 
-// Freshness returns the time since the last instant at which this client is
-// known to have had the newest version, or math.MaxInt64 if there is none.
+// Freshness returns how long ago this client was last known to have the newest version, or math.MaxInt64 if
+// it never was.
 func (c *Client) Freshness() time.Duration {
 	as := time.Duration(c.echo.Load())
 	if as == 0 {
@@ -220,8 +224,8 @@ func (c *Client) Freshness() time.Duration {
 	return max(0, c.cfg.Clock()-as)
 }
 
-// Ack reports the versions that places show, with ManualAck. It ignores
-// versions older than those reported before.
+// Ack acknowledges the versions that places serve. It is used with ManualAck, and ignores versions older
+// than those reported before.
 func (c *Client) Ack(versions []PlaceVersion) {
 	c.mu.Lock()
 	for _, v := range versions {

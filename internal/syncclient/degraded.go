@@ -20,11 +20,13 @@ const (
 	// mendMost limits the delay between attempts to rebuild the cache. The delay starts at Config.Mend and
 	// doubles, since each attempt may transfer a full snapshot.
 	mendMost = 5 * time.Minute
-	// probeSize is how much must fit on the disk before all resources are requested.
+	// probeSize is the size of a test write, in bytes, that must succeed before the client requests all
+	// resources to rebuild its cache.
 	probeSize = 64 << 10
 )
 
-// mending is the state of a lost cache. The zero value means that none was lost.
+// mending tracks the attempts to rebuild the disk cache after a disk failure. The zero value means that the
+// cache is intact.
 type mending struct {
 	// at is the time of the next attempt.
 	at    time.Time

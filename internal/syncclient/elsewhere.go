@@ -22,8 +22,9 @@ import (
 const (
 	// askPatience limits how long a server may take to say whether it has contact.
 	askPatience = 2 * time.Second
-	// settling is the maximum delay before a client moves. After an election, nodes find the new leader
-	// within milliseconds of each other, and their clients should not all move to the first of them.
+	// settling is the maximum delay before a client switches to another server. After an election, nodes
+	// find the new leader within milliseconds of each other, and their clients should not all switch to the
+	// first of them.
 	settling = 200 * time.Millisecond
 	// askAgain and askAgainMost are the minimum and maximum delay between unsuccessful searches.
 	askAgain     = 250 * time.Millisecond
@@ -96,14 +97,16 @@ func (c *Client) hasContact(ctx context.Context, address string) bool {
 		defer closer.Close()
 	}
 	answer, err := healthv1.NewHealthClient(conn).Check(ctx, &healthv1.HealthCheckRequest{Service: syncv1.EdgeSync_ServiceDesc.ServiceName})
-	// An older node can't report whether it has contact. It is running, which is better than being cut off.
+	// A node of an older release can't report whether it has contact with the leader. It is at least
+	// running, which is better than a node that is known to be cut off.
 	if code := status.Code(err); code == codes.NotFound || code == codes.Unimplemented {
 		return true
 	}
 	return err == nil && answer.GetStatus() == healthv1.HealthCheckResponse_SERVING
 }
 
-// movedTo returns the server to which a client moves after an error.
+// movedTo reports whether err ended the stream in order to switch servers, and returns the index of the new
+// server.
 func movedTo(err error) (server int, moved bool) {
 	m, moved := errors.AsType[movedError](err)
 	return m.to, moved

@@ -60,8 +60,8 @@ func openFolder(files durable.Files, dir string, random io.Reader) (instance str
 	return instance, removed, nil
 }
 
-// readBound returns the staleness bound that the cluster may assume for this
-// folder's place, 0 for none.
+// readBound returns the staleness bound that the cluster may have on record for this data directory, or 0
+// for none.
 func readBound(files durable.Files, dir string) (time.Duration, error) {
 	if dir == "" {
 		return 0, nil

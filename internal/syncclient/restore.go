@@ -17,7 +17,7 @@ import (
 type restored struct {
 	set    *set
 	bodies map[string][]byte
-	// held maps rejected resources to their last good form, nil if there is none.
+	// held maps each rejected resource to its last valid version, or to nil if there is none.
 	held map[string][]byte
 	// end is the offset after the last verified snapshot, base the offset after the full one.
 	end, base int64
@@ -125,9 +125,9 @@ func (out *restored) reject(names []string) {
 	out.held = held
 }
 
-// updates returns the updates that restore the state: a full one and, if
-// resources were rejected, a second one. The first has the rejected resources
-// in their last good form, the second in their newest.
+// updates returns the updates that restore the state: a full one and, if resources were rejected, a second
+// one. The first contains the last valid version of each rejected resource, and the second the latest
+// version.
 func (out *restored) updates() []delivery.Update {
 	first := delivery.Update{Index: out.set.index, Full: true}
 	second := delivery.Update{Index: out.set.index}

@@ -24,8 +24,8 @@ var (
 	errSilent      = errors.New("the server stopped sending")
 )
 
-// receiveLimit is above the size of any message that a server sends. Snapshots
-// are sent in parts, but a single resource is never split.
+// receiveLimit is the maximum size of a received message, in bytes. It exceeds any message that a server
+// sends. Snapshots are sent in parts, but a single resource is never split.
 const receiveLimit = frameLimit
 
 // stream is one stream to one server. Run's goroutine receives. A second one
@@ -60,7 +60,7 @@ type stream struct {
 	lacks []delivery.Rejection
 }
 
-// refusal is the refusal of a whole snapshot.
+// refusal is the error for a snapshot that the client rejects as a whole.
 type refusal struct {
 	index  uint64
 	reason error
@@ -221,9 +221,9 @@ func (s *stream) take(parts []*syncv1.Snapshot) error {
 	return nil
 }
 
-// current processes a Current: its index was the newest version at some instant
-// after the echoed reading of this client's clock. Echoes of readings from
-// before this stream are ignored, since they may be from another clock.
+// current processes a Current message, which confirms that the client is up to date. The message echoes a
+// reading of this client's clock, and states that its index was the newest version at some time after that
+// reading. Echoes of readings from before this stream are ignored, since they may be from another clock.
 func (s *stream) current(m *syncv1.Current) {
 	echo := time.Duration(m.GetEcho())
 	if m.GetIndex() > s.c.set.index || echo < s.opened || echo > s.c.cfg.Clock() {

@@ -12,8 +12,8 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// unpack replaces the compressed resources of a part with the resources themselves.
-// room is how many bytes they may have.
+// unpack decompresses the resources in one part of a snapshot, in place. room limits their decompressed
+// size, in bytes.
 func unpack(s *syncv1.Snapshot, room int) error {
 	if len(s.GetPacked()) == 0 {
 		return nil

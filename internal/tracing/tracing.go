@@ -29,7 +29,7 @@ import (
 	"github.com/posternhq/postern/internal/buildinfo"
 )
 
-// protocol is the only one that is supported. It is the default of OpenTelemetry.
+// protocol is the only OTLP protocol that is supported. It is OpenTelemetry's default.
 const protocol = "http/protobuf"
 
 // stopPatience limits how long an exiting process waits for the collector.

@@ -92,7 +92,7 @@ func ordered(left, right any) (int, bool) {
 	return a.Cmp(b), true
 }
 
-// exact returns a number without rounding it.
+// exact converts a number to a big.Float without rounding it.
 func exact(v any) (*big.Float, bool) {
 	switch n := v.(type) {
 	case int64:

@@ -263,7 +263,8 @@ func (p *parser) member() error {
 	return nil
 }
 
-// memberValue is like value, but returns a string in its lazy form, unread.
+// memberValue parses an object member's value. It is like value, but returns a string as the lazy type
+// unread, to avoid an allocation.
 func (p *parser) memberValue() (any, error) {
 	p.space()
 	if p.shared || p.at == len(p.text) || p.text[p.at] != '"' && p.text[p.at] != '\'' {

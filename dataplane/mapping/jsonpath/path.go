@@ -325,7 +325,7 @@ func (r *reader) one(steps []step, v any) (any, bool, error) {
 	return v, true, nil
 }
 
-// single takes a step that has at most one value.
+// single applies a path step that selects at most one value.
 func (r *reader) single(s *step, v any) (any, bool, error) {
 	if err := r.spend(1); err != nil {
 		return nil, false, err
@@ -392,7 +392,7 @@ func (r *reader) walk(steps []step, v any, required bool, depth int) (bool, erro
 	return err == nil, err
 }
 
-// several takes a step that can have several values.
+// several applies a path step that can select several values.
 func (r *reader) several(s *step, v any) ([]any, error) {
 	list, ok := v.(*List)
 	if !ok {
@@ -456,7 +456,8 @@ func bound(i, n int) int {
 	return min(max(i, 0), n)
 }
 
-// descend applies the steps to a value, then to each one below it.
+// descend implements recursive descent (..): it applies the steps to a value and then to each of its
+// descendants.
 func (r *reader) descend(steps []step, v any, depth int) error {
 	if depth > MaxDepth {
 		// A template has made the value contain itself.

@@ -8,7 +8,8 @@ import (
 	"github.com/posternhq/postern/dataplane/mapping/jsonpath"
 )
 
-// members lists the members of the built-in objects whose members are the same for every request.
+// members lists the valid property and method names of built-in objects such as $input and $util, for which
+// these names do not depend on the request.
 var members = map[int][]string{
 	slotInput: {"body", "json/1", "path/1", "params/1", "params/0", "getBody/0"},
 	slotUtil:  {"escapeJavaScript/1", "parseJson/1", "urlEncode/1", "urlDecode/1", "base64Encode/1", "base64Decode/1"},
@@ -19,7 +20,7 @@ var members = map[int][]string{
 // with an invalid JSON path, which fail the call.
 func (t *Template) Doubts() []*Error { return t.doubts }
 
-// check records a doubt for a reference that can never have a value.
+// check records a warning (see Doubts) for a reference that can never have a value.
 func (n *names) check(r *reference) {
 	known := members[r.slot]
 	if len(known) == 0 || len(r.parts) == 0 || r.parts[0].kind == index {
@@ -49,7 +50,7 @@ func (n *names) check(r *reference) {
 	})
 }
 
-// checkPath records a doubt for a constant JSON path that can't be parsed.
+// checkPath records a warning (see Doubts) for a constant JSON path that can't be parsed.
 func (n *names) checkPath(p *part) {
 	c, _ := p.args[0].(constant)
 	text, ok := c.value.(string)

@@ -80,7 +80,7 @@ func item(list *jsonpath.List, i int64) (any, error) {
 	return list.Items[at], nil
 }
 
-// position0 returns the position of an index, which can count from the end.
+// position0 converts a list index, in which negative values count from the end, to a zero-based position.
 func position0(list *jsonpath.List, i int64) int {
 	n := int64(len(list.Items))
 	if i < 0 {

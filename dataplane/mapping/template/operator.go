@@ -209,7 +209,8 @@ func calculate(op operator, left, right any) (any, error) {
 // isShort reports whether n is small enough that no operation on two such integers can overflow.
 func isShort(n int64) bool { return n == int64(int32(n)) }
 
-// short is the allocation-free path of integers, for operands that satisfy isShort.
+// short applies an arithmetic operator to two integers without allocating. Both operands must satisfy
+// isShort.
 func short(op operator, a, b int64) any {
 	switch op {
 	case opAdd:

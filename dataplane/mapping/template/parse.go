@@ -174,7 +174,7 @@ func (p *parser) word(at int) (string, int) {
 func isLetter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' }
 func isDigit(c byte) bool  { return c >= '0' && c <= '9' }
 
-// blanks returns the end of the blanks at an offset.
+// blanks returns the offset just past the run of blanks that starts at the offset at.
 func (p *parser) blanks(at int) int {
 	for at < len(p.text) && (p.text[at] == ' ' || p.text[at] == '\t') {
 		at++

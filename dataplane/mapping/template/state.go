@@ -29,7 +29,7 @@ type state struct {
 	broken *loop // the loop that a #break ends, if it named one
 
 	known [2]known
-	// reads counts the reads of $context.
+	// reads counts how many times $context values have been read.
 	reads int
 
 	document any // the parsed body, in room
@@ -110,7 +110,7 @@ func (s *state) assign(slot int, v any) {
 	s.vars[slot] = v
 }
 
-// capture returns what a block renders.
+// capture renders a block to a string instead of to the output.
 func (s *state) capture(n node) (string, error) {
 	start := len(s.out)
 	err := n.render(s)

@@ -7,10 +7,10 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// A caller is encoded as pieces between separators. The pieces are in the order
-// in which they occur in the caller's ARN and condition keys, so that each of
-// these is a projection of the encoding. The first space is the anonymous
-// caller, which has no texts.
+// A caller is encoded as one string, made of pieces between separators. The pieces are in the order in
+// which they occur in the caller's ARN and condition keys, so that the ARN and each key can be formed by
+// selecting pieces (see projection). The first space of the caller dimension is the anonymous caller, which
+// has no strings.
 
 // callerKind describes a kind of caller: the shapes of its encoding, and the facts that are derived from
 // the encoding.

@@ -61,8 +61,8 @@ func (p *problem) lacking(c *policy.ConditionView, closed meaning, open func() [
 	return holds(a)
 }
 
-// meanings splits a condition's values. It returns the meaning of the values without open variables, and a
-// function that returns one formula for each value with open variables.
+// meanings splits a condition's values into two groups. closed is the property of matching a value that has
+// no unresolved policy variables. open returns one formula for each value that does have such variables.
 func (p *problem) meanings(c *policy.ConditionView) (closed meaning, open func() []*formula) {
 	var list [][]item
 	var opened []variantGlob
@@ -194,7 +194,7 @@ func (p *problem) absent(key string) *atom {
 	})
 }
 
-// exists returns an atom that is true if some value of the key has the meaning m or, if lacking is set,
+// exists returns an atom that is true if some value of the key has the property m or, if lacking is set,
 // does not have it. For a set operator, a single empty string counts as no value.
 func (p *problem) exists(key string, m meaning, lacking, set bool) *atom {
 	dim := p.dim(key)
@@ -224,8 +224,8 @@ func (p *problem) exists(key string, m meaning, lacking, set bool) *atom {
 	})
 }
 
-// timeProperty returns the meaning of a time key as a property of the time in
-// the format of aws:CurrentTime.
+// timeProperty converts a property of aws:CurrentTime or aws:EpochTime to a property of the request's time,
+// written in the format of aws:CurrentTime.
 func (p *problem) timeProperty(key string, m meaning, lacking bool) property {
 	text := isoText
 	if key == epochTime {

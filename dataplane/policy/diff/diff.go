@@ -113,10 +113,11 @@ func text(d *policy.Document) []byte {
 type direction struct {
 	name string
 	slot func(*Result) **Witness
-	// goals returns the formulas that hold for such a request. The first formula follows from the others,
-	// but lets the search skip the statements that the policies share: if only the new policy allows a
-	// request, a new Allow or an old Deny must apply to it. shows reports whether two effects differ in
-	// this direction.
+	// goals returns the formulas that a request must satisfy to differ in this direction. The first formula
+	// follows from the others, but lets the search skip the statements that the policies share: if only the
+	// new policy allows a request, a new Allow or an old Deny must apply to it.
+	//
+	// shows reports whether two effects differ in this direction.
 	goals func(old, new ruling) []*formula
 	shows func(old, new policy.Effect) bool
 }
@@ -180,12 +181,12 @@ const (
 	reasonTypes     = "no difference was found, but a condition key is compared as text and as an address, number or date at once"
 )
 
-// errReplay means a bug in this package: a supposed witness does not show the
-// difference.
+// errReplay indicates a bug in this package: when the example request that the search found was evaluated,
+// the policies did not differ as expected.
 var errReplay = errors.New("a witness failed its replay")
 
-// find looks for a witness of a direction. If it finds none, an empty reason means that none exists;
-// otherwise reason explains why one may still exist.
+// find looks for a witness: an example request on which the policies differ in the direction d. If it finds
+// none, an empty reason means that none exists; otherwise reason explains why one may still exist.
 func (c *comparison) find(d *direction) (w *Witness, reason string) {
 	if len(c.variables) == 0 {
 		if c.exact == nil {
@@ -289,8 +290,8 @@ func appendGoal(goals []*formula, f *formula) []*formula {
 	return append(goals, f)
 }
 
-// words returns candidates for the values of variables: the words of the
-// policies and of the request that was found with variables left open.
+// words returns candidate values for policy variables. It takes them from the words in the policies, and
+// from the request that the search found while variables were unconstrained.
 func (c *comparison) words(model []*value) []string {
 	var out []string
 	add := func(text string) {

@@ -86,8 +86,8 @@ type predicate struct {
 // typed is a property of strings that represent values of a type, such as numbers or addresses.
 type typed struct {
 	kind typeKind
-	// holds reports whether a string has the property. representatives are sample strings of the type, at
-	// least one on each side of each bound.
+	// holds reports whether a string has the property. representatives are sample strings of the type, with
+	// at least one on each side of every boundary at which holds changes.
 	holds           func(string) bool
 	representatives []string
 }
@@ -116,8 +116,9 @@ type atom struct {
 	id   int
 	dim  int
 	on   []property // by space
-	// relaxed is true if the property also depends on other dimensions. A true atom then implies the
-	// property in on, and a false atom implies nothing.
+	// relaxed is true if the atom is only an approximation, because the real property also depends on other
+	// dimensions. If such an atom is true, the property in the field on holds; if it is false, nothing
+	// follows.
 	relaxed bool
 }
 
@@ -133,8 +134,8 @@ type value struct {
 	texts []string
 	// truth caches the atoms evaluated so far.
 	truth map[*atom]bool
-	// doubt is true if the strings do not meet all demands, although the demands of each type can be met
-	// separately.
+	// doubt is true if the value is uncertain: its strings do not meet all constraints, although the
+	// constraints of each type can be met separately.
 	doubt bool
 }
 
@@ -159,14 +160,15 @@ func (a *atom) of(v *value) bool {
 	return slices.ContainsFunc(v.texts, func(t string) bool { return on.pred.holds(t) != on.lacking })
 }
 
-// demand is an atom with its required truth value.
+// demand is a constraint for the search: an atom and the truth value that it must have.
 type demand struct {
 	atom *atom
 	want bool
 }
 
-// solve returns a value that meets the demands. If it finds none but can't rule one out, it returns a value
-// with doubt set. Nil means that no value exists, or that the budget is spent.
+// solve returns a value of the dimension that satisfies all constraints in demands. If it finds none but
+// can't rule one out, it returns a value with doubt set. Nil means that no value exists, or that the work
+// budget is spent.
 func (d *dimension) solve(m mode, demands []demand, b *budget) *value {
 	key := demandKey(m, demands)
 	if v, ok := d.memo[key]; ok {

@@ -103,8 +103,8 @@ type search struct {
 	doubt bool
 }
 
-// position is the state of a branch of the search: for each dimension the
-// demands so far and a value that meets them.
+// position is the state of one branch of the search. For each dimension, it holds the constraints so far
+// and a value that satisfies them.
 type position struct {
 	demands [][]demand
 	values  []*value
@@ -143,7 +143,7 @@ func (p *position) met(f *formula) bool {
 	return slices.ContainsFunc(f.parts, p.met)
 }
 
-// refuted reports whether the demands so far exclude that the formula holds.
+// refuted reports whether the constraints collected so far make the formula impossible to satisfy.
 func (p *position) refuted(f *formula) bool {
 	switch f.kind {
 	case isFalse:
@@ -176,8 +176,8 @@ func (s *search) run(goals []*formula) []*value {
 	return s.extend(goals, p)
 }
 
-// extend satisfies the unmet goals one by one, in such a way that later demands can't invalidate them. It
-// modifies p.
+// extend continues the search from p. It satisfies the unmet goals one by one, in such a way that later
+// constraints can't invalidate them. It modifies p.
 func (s *search) extend(goals []*formula, p *position) []*value {
 	for {
 		if !s.budget.spend(10 + len(goals)) {

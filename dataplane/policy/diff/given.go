@@ -267,8 +267,8 @@ func (g *given) callers(ids bool) *dimension {
 	return d
 }
 
-// withID returns the given caller with any unique id, which is the fourth piece
-// of a session and the last one of other callers.
+// withID returns a glob that matches the encoding of the given caller with any unique ID. The ID is the
+// fourth piece of a session's encoding, and the last piece for other callers.
 func (g *given) withID() []item {
 	pieces := strings.Split(g.caller, string(separator))
 	id := []item{{kind: itemOne, class: classes['t']}, {kind: itemStar, class: classes['t']}}

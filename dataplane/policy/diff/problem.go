@@ -160,7 +160,8 @@ func (p *problem) ruling(d *policy.Document) ruling {
 	return r
 }
 
-// atom interns an atom of a dimension; property returns its property in each space.
+// atom returns the dimension's atom with this name, and creates it on first use. property returns the
+// atom's property in each space.
 func (p *problem) atom(dim int, name string, property func(space int) property) *atom {
 	name = fmt.Sprintf("%d %s", dim, name)
 	if a, ok := p.atoms[name]; ok {
@@ -174,7 +175,7 @@ func (p *problem) atom(dim int, name string, property func(space int) property) 
 	return a
 }
 
-// predicate interns a predicate of a dimension's texts.
+// predicate returns the dimension's string predicate with this name, and creates it with made on first use.
 func (p *problem) predicate(dim int, name string, made func() predicate) *predicate {
 	name = fmt.Sprintf("%d %s", dim, name)
 	if have, ok := p.preds[name]; ok {
@@ -215,7 +216,7 @@ func wildcards(s string) []item {
 	return out
 }
 
-// text returns a formula that is true if the dimension's string has the meaning m. The dimension's value
+// text returns a formula that is true if the dimension's string has the property m. The dimension's value
 // must always be a single string.
 func (p *problem) text(dim int, m meaning) *formula {
 	pred := p.predicate(dim, m.name, func() predicate { return predicate{language: m.language()} })
@@ -282,9 +283,8 @@ func longForm(prefix string, rest []policy.Piece) [][]policy.Piece {
 	return parts
 }
 
-// open returns the formula for a pattern with open variables. Its atom can be
-// true only if the pattern matches with * for each variable, and if the
-// variables have values.
+// open returns the formula for a pattern with unresolved policy variables. Its atom can be true only if the
+// pattern matches with * for each variable, and if the variables have values.
 func (p *problem) open(g *glob, made func(meaning) *atom) *formula {
 	a := made(p.globMeaning([][]item{g.items}))
 	a.relaxed = true
@@ -462,8 +462,8 @@ func (p *problem) fact(fact string, texts []string) *formula {
 	return holds(p.callerAtom(fact, p.globMeaning(list), false))
 }
 
-// callerAtom returns an atom that is true if a fact about the caller has the meaning m or, if lacking is
-// set, does not have it.
+// callerAtom returns an atom that is true if an attribute of the caller, such as its ARN, has the property
+// m or, if lacking is set, does not have it.
 func (p *problem) callerAtom(fact string, m meaning, lacking bool) *atom {
 	return p.atom(dimCaller, fmt.Sprintf("%s %v %s", fact, lacking, m.name), func(i int) property {
 		if i == 0 {

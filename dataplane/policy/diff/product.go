@@ -28,7 +28,8 @@ var fresh = [][]rune{
 	[]rune("~!$&'()+,;=@%#^éøþßæœđħłŋ"),
 }
 
-// shapely lists the characters that shapes mention.
+// shapely lists the punctuation that occurs literally in shapes, the string formats that the function shape
+// describes.
 const shapely = "-_./:"
 
 // alphabet returns enough characters to distinguish everything that the languages distinguish: the

@@ -12,7 +12,8 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// meaning is a property of a key's value, independent of the key's dimension.
+// meaning is a property that a string can have, such as matching a glob or being in an address range. It is
+// not tied to a particular dimension.
 type meaning struct {
 	name string
 	// language is nil for a typed property.
@@ -24,8 +25,8 @@ type meaning struct {
 	date   bool
 }
 
-// meaningOf returns the meaning of a condition's positive operator, for its
-// values without variables.
+// meaningOf returns the property of matching one of a condition's values under the non-negated form of its
+// operator. Values with variables are left out.
 func (p *problem) meaningOf(c *policy.ConditionView, globs [][]item) meaning {
 	values := slices.Clone(c.Values)
 	slices.Sort(values)

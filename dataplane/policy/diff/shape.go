@@ -42,9 +42,9 @@ func alphanumeric(r rune) bool {
 	return r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z'
 }
 
-// shape is the language of the given forms: text, and {c} for one character of
-// class c, {c*} for any number, {c+} for at least one, {c12} for twelve.
-// A bar stands for the separator of pieces.
+// shape returns the set of strings that match one of the given formats. A format consists of literal text,
+// {c} for one character of class c, {c*} for any number, {c+} for at least one, and {c12} for twelve. A
+// vertical bar stands for the separator between the pieces of an encoded caller.
 func shape(forms ...string) language {
 	list := make([][]item, len(forms))
 	for i, f := range forms {

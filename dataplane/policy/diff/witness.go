@@ -38,7 +38,8 @@ func decide(p *policy.Program, r *policy.Request) Outcome {
 	return out
 }
 
-// shows reports whether a request is a witness of a direction.
+// shows evaluates a request with both policies, and reports whether their decisions differ in the direction
+// d.
 func (j *judge) shows(q *policy.Query, d *direction) (old, new Outcome, ok bool) {
 	r, err := q.Request()
 	if err != nil {

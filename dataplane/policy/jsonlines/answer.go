@@ -26,7 +26,7 @@ type (
 	}
 )
 
-// maxCompiled is how long the texts of the compiled policies may be together, in bytes. A
+// maxCompiled limits the cache of compiled policies by the total length of their source text, in bytes. A
 // Program takes up to about thirty times the memory of its text.
 const maxCompiled = 8 << 20
 

@@ -51,7 +51,7 @@ func oneEndpoint(t *traffic) []byte {
 	)
 }
 
-// tenants makes W3: each tenant has its own paths and its own endpoint.
+// tenants generates workload W3, in which each tenant has its own paths and its own endpoint.
 func tenants(t *traffic, n int) []byte {
 	prefix := func(tenant int) string {
 		method := []string{"GET", "POST", "PUT", "GET"}[tenant%4]
@@ -84,7 +84,7 @@ func tenants(t *traffic, n int) []byte {
 	return textOf(list...)
 }
 
-// networks makes W4: ranges of different sizes, a tenth of them IPv6.
+// networks generates workload W4: address ranges of different sizes, a tenth of them IPv6.
 func networks(t *traffic) []byte {
 	const n = 1000
 	var ranges []netip.Prefix
@@ -128,7 +128,7 @@ func endpoints(t *traffic) []byte {
 	return textOf(clause("Allow", "*", apiARN+"*", object{"StringEquals": object{"aws:SourceVpce": ids}}))
 }
 
-// callers makes W6: users and roles, and paths with inner wildcards.
+// callers generates workload W6: users and roles, and paths with inner wildcards.
 func callers(t *traffic) []byte {
 	const n = 200
 	patterns := []string{

@@ -147,7 +147,7 @@ func (r *Runner) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 }
 
 const (
-	// askPatience limits how long a call waits for the cluster to report the revision of a function that is
+	// askPatience is the timeout for asking the cluster for the current revision of a function that is
 	// already running.
 	askPatience = time.Second
 	// loadPatience limits the wait for a function's credentials and network when it is loaded.
@@ -201,7 +201,8 @@ func unreachable(err error) bool {
 	return status.Code(err) == codes.Unavailable || status.Code(err) == codes.DeadlineExceeded
 }
 
-// asOwner returns a context for calling the cluster in the account and region of a function's ARN.
+// asOwner returns a context whose calls to the cluster are made in the account and region of a function's
+// ARN.
 func asOwner(ctx context.Context, arn string) context.Context {
 	if parts := strings.SplitN(arn, ":", 6); len(parts) == 6 {
 		return metadata.AppendToOutgoingContext(ctx, "x-postern-account", parts[4], "x-postern-region", parts[3])

@@ -59,7 +59,8 @@ func (r *Runner) environment(cfg *lambdav1.FunctionConfiguration, home, layers s
 	return env
 }
 
-// searchPath returns a variable that lists directories: first, then those that this process has, then last.
+// searchPath returns a PATH-like variable whose value is first, followed by this process's own value of the
+// variable, followed by last.
 func searchPath(name, first, last string) string {
 	paths := slices.DeleteFunc([]string{first, os.Getenv(name), last}, func(p string) bool { return p == "" })
 	return name + "=" + strings.Join(paths, string(filepath.ListSeparator))

@@ -24,8 +24,8 @@ func placeOf(*lambdav1.FunctionConfiguration) vpcclient.Where {
 	return vpcclient.Where{VPC: "internet"}
 }
 
-// join prepares the network of a function. ctx names the function's account and region, and warn gets the
-// reasons why connections fail.
+// join connects a function to the simulated network. ctx carries the function's account and region, and
+// warn is called with the reason whenever a connection fails.
 func (r *Runner) join(ctx context.Context, cfg *lambdav1.FunctionConfiguration, warn func(string)) (*network, error) {
 	placer := &vpcclient.Placer{
 		Admin:           r.admin,

@@ -23,7 +23,9 @@ type session struct {
 	warn        func(problem string)
 	credentials atomic.Pointer[adminv1.EnsureFunctionSessionResponse] // nil until the cluster has issued any
 
-	mu      sync.Mutex // held during a check, so that no call overtakes a renewal
+	// mu is held while the credentials are checked, so that no call proceeds with old credentials during a
+	// renewal.
+	mu      sync.Mutex
 	checked time.Time
 	problem string // the last one that was logged
 }

@@ -22,8 +22,8 @@ import (
 const (
 	// refreshAfter is the age at which keys are fetched again, in the background.
 	refreshAfter = 15 * time.Minute
-	// pause is the minimum interval between attempts to fetch an issuer's keys, whichever key IDs tokens
-	// name.
+	// pause is the minimum interval between attempts to fetch an issuer's keys, even if tokens name unknown
+	// key IDs.
 	pause = 10 * time.Second
 	// fetchTimeout bounds one attempt, for which requests may wait.
 	fetchTimeout = 5 * time.Second

@@ -48,8 +48,8 @@ type Token struct {
 	scopes []string
 }
 
-// Admits reports whether the token is good for a method with these scopes: an access token
-// with one of them or, if there are none, an identity token.
+// Admits reports whether the token may call a method that lists these scopes. It must be an access token
+// with at least one of the scopes or, if the method lists none, an identity token.
 func (t *Token) Admits(scopes []string) bool {
 	if len(scopes) == 0 {
 		return t.Use != Access
@@ -149,7 +149,7 @@ func use(claims map[string]any, header jose.Header) (use string, ok bool) {
 	return "", false
 }
 
-// instant reads a NumericDate (RFC 7519 §2).
+// instant converts a JWT NumericDate claim (RFC 7519 §2) to a time.
 func instant(v any) (time.Time, bool) {
 	n, ok := v.(json.Number)
 	if !ok {

@@ -19,8 +19,8 @@ const secondsPerDay = 24 * 60 * 60
 // DayOf returns the day of a time.
 func DayOf(t time.Time) int32 { return int32(t.Unix() / secondsPerDay) }
 
-// FirstDay returns the first day of the period that contains a day. The offset moves the
-// beginning of a week from Sunday, and of a month from its first day, to a later one.
+// FirstDay returns the first day of the quota period that contains day. Weeks start on Sunday and months on
+// their first day, unless offset moves the start to a later day.
 func FirstDay(period string, offset, day int32) int32 {
 	switch period {
 	case Week:
@@ -38,10 +38,10 @@ func FirstDay(period string, offset, day int32) int32 {
 
 func modulo(n, by int32) int32 { return (n%by + by) % by }
 
-// Known rounds a client's usage to the value that edges are told. The value changes only when the remainder
-// falls to a quarter, a sixteenth and so on, and when it reaches zero. Edges therefore get only a few
-// updates per key and period, however many calls there are, and overestimate the remainder by at most a
-// factor of four.
+// Known rounds a client's quota usage to the value that the control plane sends to edges. The value changes
+// only when the remaining quota falls to a quarter, a sixteenth and so on, and when it reaches zero. Edges
+// therefore get only a few updates per key and period, however many calls there are, and overestimate the
+// remaining quota by at most a factor of four.
 func Known(allowed, used int64) int64 {
 	left := allowed - used
 	if left <= 0 {

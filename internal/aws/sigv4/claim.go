@@ -31,8 +31,8 @@ const (
 	maxCredNote = 512 // bytes of a header that an error quotes
 )
 
-// Claim is what a request says about its signature. Its byte slices are valid until
-// the Verifier parses the next request.
+// Claim holds the unverified signature parameters of a request, such as its access key, scope and time. Its
+// byte slices are valid until the Verifier parses the next request.
 type Claim struct {
 	KeyID, Date, Region, Service []byte
 	// Token is the session token. It is empty for a long-term key.
@@ -373,7 +373,7 @@ func quoted(s string) string {
 	return s
 }
 
-// Error is a refusal in AWS's words.
+// Error is a signature error, with AWS's code and message.
 type Error struct {
 	// Code is AWS's error code. In some protocols it ends in "Exception".
 	Code    Code

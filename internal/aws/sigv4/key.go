@@ -43,6 +43,6 @@ func mac[T ~string | ~[]byte](key []byte, message T) [32]byte {
 	return sha256.Sum256(outer[:])
 }
 
-// maxMessage is more than the length of any string to sign, because maxScope limits
-// the scope in it.
+// maxMessage is the maximum length of a message for mac, in bytes. Every string to sign is shorter, because
+// maxScope limits the scope in it.
 const maxMessage = 1024

@@ -33,7 +33,7 @@ func Result(r *dnsv1.Result) string {
 	return r.GetRcode()
 }
 
-// Link returns lines about the source of the answer for one name.
+// Link returns lines of text that describe where the answer for one name in a CNAME chain came from.
 func Link(e *dnsv1.Explanation, p *dnsv1.PlaceAnswer, o *dnsv1.Outcome, link *dnsv1.Link) (lines []string) {
 	now := time.Unix(0, e.GetNow())
 	zone := "zone " + link.GetZone()
@@ -119,7 +119,7 @@ func Link(e *dnsv1.Explanation, p *dnsv1.PlaceAnswer, o *dnsv1.Outcome, link *dn
 	return lines
 }
 
-// Change returns when the answer of a place changes, and to what.
+// Change describes when the answer of an authority or resolver will change, and to what.
 func Change(e *dnsv1.Explanation, p *dnsv1.PlaceAnswer) string {
 	if p.GetChangesAt() == 0 {
 		return "not scheduled"

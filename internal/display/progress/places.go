@@ -30,8 +30,8 @@ func Names(all []string, most int) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(all[:most], ", "), len(all)-most)
 }
 
-// Remarks describes the problems of places, including whatever keeps them from showing a version. The most
-// serious remarks come first, and each remark lists all the places that it applies to.
+// Remarks describes the problems of places, including whatever keeps them from serving the given version.
+// The most serious remarks come first, and each remark lists all the places that it applies to.
 func Remarks(places []*adminv1.Place, version uint64) []Remark {
 	var out []Remark
 	note := func(p *adminv1.Place, serious bool, format string, args ...any) {
@@ -86,7 +86,7 @@ func Unheard(places []*adminv1.Place) int {
 	return n
 }
 
-// Shows counts the places that show a version and have rejected no resources.
+// Shows counts the places that serve the given version and have rejected no resources.
 func Shows(places []*adminv1.Place, version uint64) int {
 	n := 0
 	for _, p := range places {

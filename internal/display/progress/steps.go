@@ -10,7 +10,7 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Step is the state of one change at one place.
+// Step describes how far one DNS change has propagated to one name server or resolver.
 type Step struct {
 	Change *adminv1.DnsChangeStatus
 	Place  string
@@ -67,7 +67,8 @@ func Steps(answer *adminv1.FollowDnsChangesResponse) []Step {
 	return out
 }
 
-// instant converts a time of a message, in which 0 means none.
+// instant converts Unix nanoseconds to a time.Time. It returns the zero Time for 0, which means that the
+// field is unset.
 func instant(nanos int64) time.Time {
 	if nanos == 0 {
 		return time.Time{}

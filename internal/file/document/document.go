@@ -22,7 +22,8 @@ const (
 	// maxValues bounds a document after its aliases are replaced: a few lines of them
 	// can stand for billions of values.
 	maxValues = 4 << 20
-	// Aliases may add as many bytes as the document itself may have, within these bounds.
+	// These constants bound how many bytes the expansion of YAML aliases may add. Within the bounds, the
+	// limit equals the document's own size limit.
 	minAliasLimit = 1 << 20
 	maxAliasLimit = 16 << 20
 )

@@ -24,9 +24,10 @@ const (
 	offsetArgs = 16 // 8 bytes each
 )
 
-// filter returns the program that the kernel runs for each system call. It announces the calls
-// that can name a destination: connect, sendto with an address, sendmsg and sendmmsg. The last two
-// have the address in memory, which a filter can't read, so they are always announced.
+// filter returns the seccomp BPF program that the kernel runs for each system call. It notifies the
+// supervisor of the calls that can name a destination: connect, sendto with an address, sendmsg and
+// sendmmsg. The last two have the address in memory, which a filter can't read, so they always cause a
+// notification.
 func filter(arch uint32) []bpf.Instruction {
 	return []bpf.Instruction{
 		bpf.LoadAbsolute{Off: offsetArch, Size: 4},
@@ -43,12 +44,12 @@ func filter(arch uint32) []bpf.Instruction {
 	}
 }
 
-// killable asks the kernel not to interrupt calls that it has announced, except to end
-// the program. Tests set it to false.
+// killable asks the kernel to let only fatal signals interrupt a call that is waiting for the supervisor.
+// Tests set it to false.
 var killable = true
 
-// install puts the calling thread and all processes that it starts under a filter. It
-// returns the descriptor on which the kernel announces their calls.
+// install applies the seccomp filter to the calling thread and all processes that it starts. It returns the
+// file descriptor on which the kernel sends notifications of their calls.
 func install() (listener int, err error) {
 	arch, ok := architectures[runtime.GOARCH]
 	if !ok {

@@ -20,7 +20,8 @@ type notification struct {
 	args  [6]uint64
 }
 
-// The positions of the arguments of the announced calls. All have a socket first.
+// The positions of the arguments of the intercepted system calls. In all of them, the first argument is a
+// socket.
 const (
 	connectAddress  = 1
 	sendtoFlags     = 3
@@ -32,7 +33,8 @@ const (
 // socket returns the descriptor of the socket in the program.
 func (n *notification) socket() int { return int(int32(n.args[0])) }
 
-// address returns where the program's memory has the address in the call, and its length.
+// address returns the pointer to the call's socket address in the program's memory, and the address's
+// length.
 func (n *notification) address() (at uintptr, length int) {
 	i := connectAddress
 	if n.call == unix.SYS_SENDTO {
@@ -58,7 +60,7 @@ type replacement struct {
 	newFlags uint32
 }
 
-// listener is the descriptor on which the kernel announces calls.
+// listener is the seccomp notification file descriptor, on which the kernel reports intercepted calls.
 type listener int
 
 func (l listener) control(request uintptr, argument unsafe.Pointer) error {

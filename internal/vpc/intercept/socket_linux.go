@@ -32,7 +32,7 @@ func protocol(thread, descriptor int) string {
 // and the connection.
 type socket int
 
-// take returns the socket of a descriptor in the process of a thread.
+// take duplicates one of a thread's socket descriptors into this process.
 func take(thread, descriptor int) (socket, error) {
 	process, err := unix.PidfdOpen(thread, 0)
 	// The thread is not the first thread of its process.

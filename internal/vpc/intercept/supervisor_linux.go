@@ -143,8 +143,8 @@ func (s *Supervisor) Close(keep func(*os.File) error) error {
 // dying is how long the last processes of a program may take to disappear.
 const dying = 20 * time.Millisecond
 
-// Pass lets all calls continue that the kernel announces on a file from Close, until no
-// process is left that could make one.
+// Pass reads seccomp notifications from a file that Close handed over, and lets every call continue
+// unchanged. It returns when no process under the filter is left.
 func Pass(calls *os.File) error {
 	defer calls.Close()
 	l := listener(calls.Fd())

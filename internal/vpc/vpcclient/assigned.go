@@ -8,8 +8,8 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// refreshTime is how long a connection that probably leads to the real network waits for a new
-// placement. After that, the last known placement decides.
+// refreshTime is how long a connection that probably goes to the real network waits for an updated
+// Placement from the control plane. After that, the last known Placement is used.
 const refreshTime = time.Second
 
 // Remember stores a placement that the caller has obtained itself. The proxy then knows the assigned
@@ -59,7 +59,7 @@ func keptInside(to netip.AddrPort, where Where) error {
 }
 
 // leadsOutside reports whether connecting to target, as returned by Placement.target, would send traffic
-// for an assigned address to an unrelated server. For an untranslated address, that would be a host on the
+// for a simulated address to an unrelated server. For an untranslated address, that would be a host on the
 // real network. For a translated address, it would be a program that listens on all addresses of this
 // machine.
 func (p *Placement) leadsOutside(target netip.AddrPort) bool {
@@ -67,7 +67,8 @@ func (p *Placement) leadsOutside(target netip.AddrPort) bool {
 		return true
 	}
 	if p.Via != nil || target.Port() == closedPort {
-		return false // The proxy beside the cluster checks the listeners of its own machine.
+		// The cluster's own proxy checks the listeners on its machine.
+		return false
 	}
 	for _, m := range p.Mappings {
 		a, ok := netx.FromLoopback(m.Octet, []netip.Prefix{m.Prefix}, target.Addr())

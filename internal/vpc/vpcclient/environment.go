@@ -10,9 +10,11 @@ import (
 )
 
 var (
-	// replacingVariables name a file that replaces the certificates a program trusts.
+	// replacingVariables lists the environment variables that name a CA file which replaces the
+	// certificates that a program trusts.
 	replacingVariables = []string{"SSL_CERT_FILE", "CURL_CA_BUNDLE", "AWS_CA_BUNDLE", "REQUESTS_CA_BUNDLE", "GIT_SSL_CAINFO"}
-	// addingVariables name a file with certificates that a program trusts as well: Node and Bun, and Deno.
+	// addingVariables lists the environment variables that name a CA file which is trusted in addition to
+	// the defaults. Node and Bun read the first, and Deno the second.
 	addingVariables = []string{"NODE_EXTRA_CA_CERTS", "DENO_CERT"}
 	// proxyVariables hold this machine's proxy settings, which don't apply to a client in another network.
 	proxyVariables = []string{"HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY"}

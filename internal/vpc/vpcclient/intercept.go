@@ -107,7 +107,8 @@ func (p *Proxy) placeFor(ctx context.Context, where Where, to netip.AddrPort) (P
 	address, https := to.Addr(), to.Port() == portHTTPS
 	get := p.placeOrLast
 	if https && (address.IsLoopback() || address.IsPrivate()) {
-		get = p.place // This is probably a call of an API, which waits until the edges know the client.
+		// This is probably an API call, so wait until the edges know the client.
+		get = p.place
 	}
 	asked := time.Now()
 	place, err := get(ctx, where, asked.Add(-placementLife))

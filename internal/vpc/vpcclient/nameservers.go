@@ -61,8 +61,8 @@ func (n *nameservers) route(network string, to netip.AddrPort) (intercept.Route,
 	return intercept.Route{To: r.udp}, true, nil
 }
 
-// represents reports whether queries to an address are for the place's resolver: this
-// machine's name servers, and the resolver's own address.
+// represents reports whether DNS queries to an address should go to the client's simulated resolver. That
+// is so for this machine's name servers, and for the resolver's own address.
 func (n *nameservers) represents(a netip.Addr) (bool, error) {
 	if isSystemNameserver(a) {
 		return true, nil
@@ -279,7 +279,7 @@ func fitting(query, response []byte) []byte {
 	return withoutRecords(query, dnsmessage.RCodeSuccess, true)
 }
 
-// withoutRecords returns a response to the query that has its question alone.
+// withoutRecords builds a response that echoes the query's question and contains no records.
 func withoutRecords(query []byte, rcode dnsmessage.RCode, truncated bool) []byte {
 	var asked dnsmessage.Message
 	if asked.Unpack(query) != nil || len(asked.Questions) != 1 {

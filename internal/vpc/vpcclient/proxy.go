@@ -26,9 +26,8 @@ type Config struct {
 	// client of the proxy can choose any place in the network, and reach what this machine
 	// reaches.
 	Addr string
-	// Guests means that clients may be on other machines. The proxy then leads only to
-	// what belongs to the cluster: not to other listeners of this machine, nor to
-	// networks that it can reach.
+	// Guests means that clients may be on other machines. The proxy then connects only to the cluster's own
+	// servers: not to other listeners on this machine, nor to networks that this machine can reach.
 	Guests bool
 	// Resolve returns the placement of a client, creating it if necessary. The
 	// result is cached for two seconds.
@@ -38,7 +37,8 @@ type Config struct {
 	// Services, if set, receives what intercepted programs send to the host names of AWS's services, so
 	// that these names never lead to AWS. Other names then resolve even if the cluster's DNS is down.
 	Services *Services
-	// Default is the place of clients without a user name. If it is empty, they are refused.
+	// Default is the network location, in the syntax of Where, of clients that send no user name. If it is
+	// empty, they are refused.
 	Default string
 	// Failed, if set, is called with the reason why a client got no connection, once
 	// for each place, target and kind of failure, before the client gets its reply.

@@ -6,5 +6,6 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// isRefused compares with the error of Windows itself: syscall.ECONNREFUSED is never returned there.
+// isRefused reports whether a connection was refused. It checks the Winsock error, because Windows never
+// returns syscall.ECONNREFUSED.
 func isRefused(err error) bool { return errors.Is(err, windows.WSAECONNREFUSED) }

@@ -31,7 +31,7 @@ func serversOf(answer *adminv1.EnsureClientResponse) (Servers, error) {
 	return servers, nil
 }
 
-// at reports whether this host accepts connections to a server at an address.
+// at reports whether bind is a local address on which this host accepts connections for one of the servers.
 func (s Servers) at(bind netip.AddrPort) bool {
 	for _, b := range s {
 		if b == bind {
@@ -50,8 +50,8 @@ func (p *Placement) hasServer(address netip.Addr) bool {
 	return ok
 }
 
-// mayLack reports whether an address could belong to a server, or a server's port, that is newer than the
-// placement. Endpoints have only port 443.
+// mayLack reports whether the Placement may be out of date for an address, because the address or port
+// could belong to a server that was registered since. Endpoints use only port 443.
 func (p *Placement) mayLack(to netip.AddrPort) bool {
 	_, known := p.Servers[to]
 	return !known && to.Port() != 443 && to.Addr().IsPrivate()

@@ -37,7 +37,8 @@ func (through) ListenPacket(context.Context, string, string, ...netx.Option) (ne
 	return nil, errThrough
 }
 
-// Dial opens a stream even for UDP: resolvers answer the same over TCP.
+// Dial connects through the cluster's proxy. It opens a TCP stream even for UDP, since resolvers give the
+// same answers over TCP.
 func (t through) Dial(ctx context.Context, _, address string, _ ...netx.Option) (net.Conn, error) {
 	conn, err := t.server(ctx)
 	if err != nil {

@@ -107,7 +107,8 @@ func (w Where) String() string {
 	return w.VPC
 }
 
-// Placement holds the addresses with which a client at a place reaches the network.
+// Placement is a client's network configuration at its location (see Where): its source address, its
+// resolver, and the mappings from VPC addresses to this host.
 type Placement struct {
 	// LocalAddr is the source address of connections, on this host.
 	LocalAddr netip.Addr
@@ -193,7 +194,7 @@ func (p *Placement) resolverInVPC() netip.Addr {
 	return netip.Addr{}
 }
 
-// isResolver reports whether a DNS server of the client has an address on this host.
+// isResolver reports whether to is the local address of one of the client's DNS servers.
 func (p *Placement) isResolver(to netip.AddrPort) bool {
 	return to == p.Resolver || slices.Contains(p.Fallbacks, to)
 }

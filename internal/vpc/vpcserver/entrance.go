@@ -19,8 +19,8 @@ const (
 	// rulesLife is how long cached rules may be used to admit a connection. A connection is refused only by
 	// freshly fetched rules.
 	rulesLife = time.Second
-	// silence is how long a client that is not admitted waits for an answer. Linux gives
-	// up after about this time if the packets are dropped.
+	// silence is how long the connection of a client that is not admitted is held open without a response.
+	// Linux gives up after about this time if the packets are dropped.
 	silence   = 130 * time.Second
 	maxSilent = 512
 	dialTime  = 5 * time.Second
@@ -141,8 +141,8 @@ func (s *Server) admits(ctx context.Context, source netip.Addr, port uint16) boo
 	return false
 }
 
-// clientOf returns the address that a source has in the network of the VPC, and false
-// if it has no route into the VPC.
+// clientOf translates a connection's source address on this host to the client's address as the VPC sees
+// it. It returns false if the client has no route into the VPC.
 func clientOf(known *adminv1.KeepServerResponse, source netip.Addr) (netip.Addr, bool) {
 	m := known.GetMapping()
 	vpc, err := netip.ParsePrefix(m.GetCidr())

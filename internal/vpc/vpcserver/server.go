@@ -72,7 +72,8 @@ const (
 type Server struct {
 	cfg       Config
 	entrances map[uint16]*entrance
-	// news is true if the entrances have changed since they were last reported to the control plane.
+	// news is true if the server's listening ports have changed since they were last reported to the
+	// control plane.
 	news  bool
 	conns sync.WaitGroup
 	// silent limits the number of connections that are held without a response.
@@ -201,7 +202,7 @@ func targets(port uint16, at []netip.Addr) (to []netip.AddrPort) {
 
 var loopback4 = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 
-// follow opens and closes entrances until there is one for each port.
+// follow opens and closes listeners (entrances) until there is exactly one for each port in want.
 func (s *Server) follow(ctx context.Context, want map[uint16][]netip.AddrPort) error {
 	for port, r := range s.entrances {
 		if want[port] == nil {
@@ -248,7 +249,8 @@ func (s *Server) closeAll() {
 	}
 }
 
-// keep calls KeepServer, unless another call was made after since.
+// keep renews the server's registration with KeepServer. It skips the call if another one was made after
+// since.
 func (s *Server) keep(ctx context.Context, since time.Time) (*adminv1.KeepServerResponse, error) {
 	s.keeping.Lock()
 	defer s.keeping.Unlock()
