@@ -22,7 +22,8 @@ func TestNamesAndRegions(t *testing.T) {
 	postern := func(want string, args ...string) string {
 		t.Helper()
 		var out strings.Builder
-		run(t.Context(), args, &out, &out)
+		// Some of the commands are expected to fail, and their output says how.
+		_ = run(t.Context(), args, &out, &out)
 		found := regexp.MustCompile(want).FindStringSubmatch(out.String())
 		if found == nil {
 			t.Fatalf("postern %q: the output does not match %q:\n%s", args, want, out.String())

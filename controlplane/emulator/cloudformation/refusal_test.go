@@ -109,7 +109,7 @@ func TestStackWithTypos(t *testing.T) {
 	}
 	for _, c := range []struct{ template, want string }{
 		{misspelt, "[Api.EndpointConfiguraton]"},
-		{strings.Replace(misspelt, "Configuraton: {Types", "Configuration: {Type", 1), "[Api.EndpointConfiguration.Type]"},
+		{strings.Replace(misspelt, "EndpointConfiguraton: {Types", "EndpointConfiguration: {Type", 1), "[Api.EndpointConfiguration.Type]"},
 		{"Resources: {In: {Type: AWS::CloudFormation::Stack, Properties: {TemplateURL: 'https://templates.s3.amazonaws.com/inner'}}}", "[In.Api.EndpointConfiguraton]"},
 		{"Resources: {Plan: {Type: AWS::ApiGateway::UsagePlann}}", "AWS does not have the types of Plan (AWS::ApiGateway::UsagePlann)"},
 		{"Resources: {Queue: {Type: AWS::SQS::Queue, Properties: {QueueNmae: q}}}", "[Queue.QueueNmae]"},
