@@ -113,7 +113,8 @@ func (t *tracker) evaluate(
 				t.next = min(t.next, settledAt)
 			}
 		}
-		// A reordered change stays until no older one can replace it.
+		// Keep tracking a reordered change while any older change is still underway, because the older change
+		// could overwrite it at an authority.
 		last := !overtaken && (!u.change.Reordered() || len(left) == 0)
 		through := last
 		for r := range resolvers {

@@ -89,7 +89,8 @@ func (v *visit) writes() error {
 	return v.show("changes", frame{Title: "Propagation", Live: anything, Every: every, Data: page})
 }
 
-// Pages reload often while a change is progressing, and rarely while they wait for something slow.
+// These are reload intervals in seconds. A page uses the short one while a change is progressing, and the
+// long one while it waits for something slow.
 const (
 	often  = 2
 	seldom = 10

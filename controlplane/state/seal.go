@@ -38,7 +38,8 @@ func NewWithKeyring(keys Keyring) *Store {
 	return s
 }
 
-// SealingKey is the key of the record that exists in a cluster that seals its records.
+// SealingKey identifies the marker record that exists only if the cluster seals (encrypts) its records. It
+// is a state key, not an encryption key.
 func SealingKey() Key { return Key{Type: statev1.Type_TYPE_SEALING, ID: "sealing"} }
 
 // sealable reports whether records of a type are sealed. The exceptions describe the cluster itself

@@ -58,8 +58,8 @@ type headMask struct {
 	rules uint64
 }
 
-// newBatch builds a batch of at most batchSize rules. It copies the rules, because it removes the
-// conditions that its masks cover.
+// newBatch builds a batch of at most batchSize rules. It moves conditions out of the rules and into the
+// batch's bit masks where it can, so it works on a copy of the rules.
 func newBatch(rules []rule) batch {
 	b := batch{rules: slices.Clone(rules), all: ^uint64(0) >> (batchSize - len(rules))}
 	for i := range b.rules {

@@ -43,7 +43,8 @@ func (k *keyRef) inNoAPICall() bool {
 	return k.name != "aws:sourceidentity" && k.name != "execute-api:viadomainarn"
 }
 
-// describeAPI sets the keys that follow from the resource if the request is a call of an API, as an edge does.
+// describeAPI sets aws:RequestedRegion and aws:ResourceAccount from the resource's ARN, as an edge does.
+// It does nothing unless the resource is an execute-api ARN.
 func (r *Request) describeAPI() {
 	parts, n := splitARN(string(r.Resource))
 	if n != arnParts || parts[servicePart] != invokeService {

@@ -218,8 +218,9 @@ func (ru *rule) names() func(yield func(string) bool) {
 	}
 }
 
-// fileByCaller indexes a rule by the principals that it names. The rule keeps its principal test, which
-// distinguishes a named caller from a caller whose account is named.
+// fileByCaller indexes a rule by the principals that it names. The rule must still check the principal
+// after a lookup, because naming the caller grants access directly, while naming only its account
+// delegates the decision.
 func (c *cabinet) fileByCaller(ru *rule) {
 	for name := range ru.principals.exact.all() {
 		c.exact[name] = append(c.exact[name], *ru)

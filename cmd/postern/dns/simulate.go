@@ -189,8 +189,8 @@ func (c *simulateCmd) settings() ([]setting, error) {
 	return all, nil
 }
 
-// config returns the configuration of one setting. cacheFlag is the flag that its
-// resolver options come from.
+// config builds the configuration of one simulation; a sweep runs several. cacheFlag is the flag to name
+// in the error if the resolver options are invalid.
 func (c *simulateCmd) config(profile, queries, clients, cache, cacheFlag string) (cfg simulate.Config, err error) {
 	cfg = simulate.Config{
 		Profile: profile, Seed: c.Seed, Changes: c.Changes, Operation: simulate.Operation(c.Operation), Gap: c.Gap, Deployments: c.Deploy,

@@ -10,9 +10,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// WriteSigningDay records the current day if any access key was created on an earlier day. Keys created
-// today do not need the record, because their creation date is used instead. Only the leader calls it, as a
-// background task.
+// WriteSigningDay stores today's date, which determines the days for which edges get signing keys. It
+// skips the write if all access keys were created today, because their creation date serves instead. Only
+// the leader calls it, as a background task.
 func WriteSigningDay(ctx context.Context, cfg service.Config) error {
 	cfg = cfg.WithDefaults()
 	_, err := service.Commit(ctx, cfg, func(v *state.View) (*statev1.Txn, error) {
