@@ -41,19 +41,19 @@ import (
 
 // Config configures a Node.
 type Config struct {
-	// ID is the edge's name, as in its certificate. Dir is the directory for its instance number, cache and
-	// serving certificate.
+	// ID is the edge's name, as in its certificate. Dir is the data directory. It holds the edge's instance
+	// number, its cached snapshot of the configuration, and its serving certificate.
 	ID       string
 	Dir      string
 	Identity *pki.Identity
-	// Seal encrypts the cache with the role's own key.
+	// Seal holds the edge's own key, which encrypts the snapshot that is cached in Dir.
 	Seal *pki.Keyring
 	// Servers are gRPC addresses of control-plane nodes; any of them will do.
 	Servers []string
 	// Dial connects to one of the Servers.
 	Dial func(address string) (grpc.ClientConnInterface, error)
-	// AZs limits the network interfaces that are served, and VPCs limits the endpoints that are received.
-	// Empty means all.
+	// AZs limits the edge to the network interfaces in these availability zones. VPCs limits the VPC
+	// endpoints that the control plane sends to the edge. An empty list means all.
 	AZs  []string
 	VPCs []string
 	// Port is the port of the network interfaces; Public is host:port of the
@@ -82,9 +82,9 @@ type Config struct {
 	// Lab is the state shared by the edges of one process, so that they behave like a single edge. It may
 	// be nil.
 	Lab *edge.Lab
-	// Leave, if set, deregisters the edge, so that barriers (waits until every edge has applied a version)
-	// no longer wait for it. Run calls Leave when its context is canceled, after it has discarded the
-	// cache.
+	// Leave, if set, deregisters the edge from the cluster, so that callers who wait for every edge to
+	// apply a change no longer wait for this one. Run calls Leave when its context is canceled, after it
+	// has discarded the cached snapshot.
 	Leave func(ctx context.Context, place string) error
 
 	Logger     *slog.Logger
@@ -156,7 +156,8 @@ func New(cfg Config) (*Node, error) {
 // authorizers or fetches token signing keys.
 func (n *Node) assigned() (netx.Assigned, error) { return n.edge.Table().Settings().Assigned, nil }
 
-// lacks returns the endpoints that have an address which the edge can't serve.
+// lacks returns the VPC endpoints that have an address on which the edge failed to listen, each with the
+// error.
 func (n *Node) lacks() (list []delivery.Rejection) {
 	for _, u := range n.edge.Unbound() {
 		list = append(list, delivery.Rejection{Resource: "vpce/" + u.Endpoint, Reason: u.Err.Error(), Since: u.Since})
@@ -213,7 +214,8 @@ func (n *Node) signAt(ctx context.Context, server string, csr []byte) ([][]byte,
 	if err != nil {
 		return nil, err
 	}
-	// The answer may have to wait for a large snapshot on the same slow link.
+	// The response may be queued behind a large snapshot on the same slow connection, so give up only when
+	// no data at all has arrived for signSilence.
 	ctx, cancel := netx.WhileHeard(ctx, signSilence, netx.HeardOf(conn), errSilent)
 	defer cancel()
 	answer, err := syncv1.NewEdgeSyncClient(conn).SignCertificate(ctx, &syncv1.SignCertificateRequest{Csr: csr})
@@ -252,8 +254,8 @@ func (n *Node) Run(ctx context.Context) error {
 	return err
 }
 
-// writeLogs writes the logs of APIs until the returned function is called, after the last
-// request.
+// writeLogs starts a goroutine that writes the APIs' logs to Config.APILog. The caller stops it by calling
+// end, after the last request has been served.
 func (n *Node) writeLogs(ctx context.Context) (end func()) {
 	if n.logs == nil {
 		return func() {}
@@ -267,8 +269,9 @@ func (n *Node) writeLogs(ctx context.Context) (end func()) {
 // leavePatience is the timeout for Config.Leave.
 const leavePatience = 10 * time.Second
 
-// leave deregisters the edge, so that barriers no longer wait for it. The edge's listeners are already
-// closed. The cache is discarded first, because a deregistered edge must not serve from it again.
+// leave deregisters the edge, so that callers who wait for every edge to apply a change no longer wait for
+// this one. The edge's listeners are already closed. The cached snapshot is discarded first, because a
+// deregistered edge must not serve from it again.
 func (n *Node) leave(ctx context.Context) error {
 	if err := n.receive.Discard(); err != nil {
 		return fmt.Errorf("discard the cache: %w", err)

@@ -26,7 +26,7 @@ const Timeout = 10 * time.Second
 // userPools is the type of authorizers that verify the tokens of user pools.
 const userPools = "COGNITO_USER_POOLS"
 
-// Plan is an authorizer, ready for requests. It is immutable.
+// Plan is the compiled configuration of a Lambda or user pool authorizer. It is immutable.
 type Plan struct {
 	ID string
 	// Function is the function's ARN. It is empty for a user pool authorizer.

@@ -15,8 +15,9 @@ type Policies struct {
 }
 
 const (
-	// maxWays is how many entries a stage's cache of specialized policies holds (see way). It is small
-	// because a lookup scans the list.
+	// maxWays limits the entries in a stage's cache of specialized policies. There is one entry (type way)
+	// for each VPC endpoint through which the stage is called. The limit is small because a lookup scans
+	// the list.
 	maxWays = 16
 	// wayEvery limits evictions from a full cache of specialized policies: only one in this many cache
 	// misses replaces an entry. This eventually evicts deleted endpoints, without making every miss pay for
@@ -47,7 +48,8 @@ type way struct {
 // created by the first request that takes its route. The list is replaced, never modified, so readers need
 // no lock.
 type ways struct {
-	// api is the API for which agrees last returned true.
+	// api is the last API that was checked to have the stage's ID, region and account (see agrees).
+	// Remembering it saves that check on later requests.
 	api    atomic.Pointer[API]
 	list   atomic.Pointer[[]way]
 	missed atomic.Uint32
@@ -55,8 +57,9 @@ type ways struct {
 	next   int        // index of the entry that is replaced next
 }
 
-// stageKnows returns the facts that are true of every anonymous request to a stage. They must agree with
-// the condition keys that package edge sets for a request.
+// stageKnows returns the values that are the same for every anonymous request to a stage, such as its ARN
+// prefix and account, so that policies can be partly evaluated in advance. They must agree with the
+// condition keys that package edge sets for a request.
 func stageKnows(s *Stage) policy.Known {
 	k := edgeKnows(s.Region)
 	k.Resource += s.Account + ":" + s.APIID + "/" + s.Name + "/"
@@ -64,7 +67,8 @@ func stageKnows(s *Stage) policy.Known {
 	return k
 }
 
-// edgeKnows returns the facts that are true of every anonymous request in a region. It omits facts that
+// edgeKnows returns the values that are the same for every anonymous request in a region, such as the
+// action and aws:RequestedRegion, so that policies can be partly evaluated in advance. It omits values that
 // depend on Settings, because a change of Settings recompiles nothing.
 func edgeKnows(region string) policy.Known {
 	k := policy.Known{
@@ -73,7 +77,7 @@ func edgeKnows(region string) policy.Known {
 	}
 	k.Set(policy.KeySecureTransport, "true")
 	k.Set(policy.KeyRequestedRegion, region)
-	// These are unknown for callers that have not signed the request.
+	// Requests without a signature never have these condition keys.
 	for _, key := range []policy.Key{
 		policy.KeySourceARN, policy.KeyTokenIssueTime, policy.KeyMultiFactorAuthPresent, policy.KeyMultiFactorAuthAge,
 	} {
@@ -87,7 +91,8 @@ func arnPrefix(region string) string {
 	return "arn:" + policy.PartitionOf(region) + ":execute-api:" + region + ":"
 }
 
-// knowPlace adds the facts that are true of every request that arrives at a place.
+// knowPlace adds to k the condition keys that depend on where a request arrives, such as aws:SourceVpce and
+// aws:SourceVpc. For the public listener, it marks them as absent.
 func knowPlace(k *policy.Known, p place) {
 	k.SetAbsent(policy.KeySourceVpcARN)
 	if p.vpc != (place{}).vpc {
@@ -103,15 +108,17 @@ func knowPlace(k *policy.Known, p place) {
 	k.Set(policy.KeySourceVpc, p.endpoint.Value().vpc)
 }
 
-// bind specializes the stage's policy for the facts known about the stage.
+// bind partly evaluates the stage's policy with the values that all anonymous requests to the stage share,
+// and stores the simplified program in s.bound.
 func (s *Stage) bind() {
 	k := stageKnows(s)
 	s.bound, s.ways = s.Policy.Bind(&k), &ways{}
 	_, s.settled = s.bound.Constant()
 }
 
-// bind specializes the endpoint's policy for the facts known about the endpoint. These exclude the ARN of
-// its VPC, which comes from another resource.
+// bind partly evaluates the endpoint's policy with the values that all anonymous requests through it share,
+// such as aws:SourceVpce, and stores the simplified program in e.bound. The VPC's ARN is not among the
+// values, because it comes from another resource.
 func (e *Endpoint) bind() {
 	k := edgeKnows(e.Region)
 	k.Set(policy.KeySourceVpce, e.ID)
@@ -160,8 +167,8 @@ func (s *Stage) PoliciesFor(api *API, e *Endpoint, vpc *VPC) Policies {
 	return s.learn(w)
 }
 
-// agrees reports whether the facts that the stage's policy was specialized for are true of this API. They
-// are not if the API's resource and the stage's resource in the snapshot contradict each other.
+// agrees reports whether api has the ID, region and account for which the stage's policy was specialized.
+// They can differ only if the snapshot's API resource and stage resource contradict each other.
 func (s *Stage) agrees(api *API) bool {
 	if api.ID != s.APIID || api.Region != s.Region || api.Account != s.Account {
 		return false
@@ -186,9 +193,12 @@ func (s *Stage) learn(w way) Policies {
 	for i := range list {
 		switch other := &list[i]; {
 		case other.place == w.place && other.base == w.base:
-			return other.Policies // another request was faster
+			// Another request has already added the entry.
+			return other.Policies
 		case other.of() == w.of():
-			at = i // this one is out of date
+			// This entry is for the same endpoint, but the endpoint's policy or VPC has changed since.
+			// Replace it.
+			at = i
 		}
 	}
 	switch {

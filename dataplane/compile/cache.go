@@ -37,8 +37,9 @@ func stageCache(m *edgev1.Stage) *stagecache.Stage {
 	return nil
 }
 
-// cache returns the response cache settings of a method, or nil if the method does not use the cache. The
-// stage-wide setting applies to GET only, while a method's own setting applies to its verb.
+// cache returns the response cache settings of a method, or nil if the method does not use the cache.
+// Enabling caching for the whole stage affects only GET requests; enabling it on the method itself affects
+// requests of any verb.
 func (l limits) cache(m *edgev1.Stage, r *edgev1.Route) *Cache {
 	if m.GetCacheClusterSize() == "" {
 		return nil
@@ -67,7 +68,8 @@ func (l limits) cache(m *edgev1.Stage, r *edgev1.Route) *Cache {
 	c.TTL, c.anyVerb = time.Duration(ttl)*time.Second, anyVerb
 	c.prefix += strconv.Quote(cmp.Or(in.GetCacheNamespace(), r.GetResourceId())) + "/"
 	for _, name := range in.GetCacheKeyParameters().GetValues() {
-		// For an integration parameter, the key uses the expression that the parameter is mapped from.
+		// If the cache key parameter is an integration request parameter, read its value from the source
+		// that it is mapped from, such as method.request.header.X.
 		expression := cmp.Or(in.GetRequestParameters().GetEntries()[name], name)
 		// An expression that can't be parsed has no value, as in mappings.
 		if p, err := mapping.ParseParameter(expression, m.GetVariables().GetEntries()); err == nil {

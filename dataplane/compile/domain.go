@@ -38,7 +38,7 @@ type Mapping struct{ BasePath, API, Stage string }
 // Map finds the base path mapping that matches a request path. rest is the path after the base path: either
 // "" or a path that begins with a slash.
 func (d *Domain) Map(path string) (m Mapping, rest string, ok bool) {
-	// Like a stage name, a base path is a single segment.
+	// Like a stage name, a base path is the first segment of the path, so SplitStage can split it off.
 	base, rest := route.SplitStage(path)
 	if m, ok = d.mappings[base]; ok && base != "" {
 		return m, rest, true

@@ -117,8 +117,9 @@ type store[V any] struct {
 	last   func(t *Table, id string) (V, bool)
 }
 
-// ownShards returns a store for resources that have their own shards. touch, if not nil, marks whatever
-// depends on a changed resource.
+// ownShards returns a store for a kind of resource that is kept in a map of its own in the table. in
+// returns that map in the table under construction, and before returns it in the previous table. touch, if
+// not nil, is called for each changed ID, to mark whatever must be recomputed.
 func ownShards[V any](in func(*next) *edit[V], before func(*Table) *shards[V], touch func(n *next, id string)) store[V] {
 	if touch == nil {
 		touch = func(*next, string) {}
@@ -226,7 +227,8 @@ func compileAPI(m *edgev1.Api) (*API, error) {
 	}, nil
 }
 
-// declare copies every field of an API except the stages, which are separate resources.
+// declare marks the API as existing in the table under construction, and copies its account, region, type
+// and ARN from the compiled resource. Its stages are separate resources and are left as they are.
 func (n *next) declare(id string, from *API) {
 	a := n.api(id)
 	a.declared = true
@@ -338,8 +340,8 @@ func (n *next) dropEndpoint(id string) {
 	delete(n.unresolved, id)
 }
 
-// unresolve marks the endpoints whose rules refer to a changed group, so that
-// finish resolves their sources again.
+// unresolve marks the VPC endpoints whose ingress rules refer to a changed security group, so that finish
+// recomputes which client addresses they admit.
 func (n *next) unresolve(group string) {
 	list, _ := n.namedBy.get(group)
 	for _, id := range list {

@@ -15,8 +15,9 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// Method is the plan for one method: everything that an edge has to do for its requests, computed when the
-// stage arrives. Mutable state is stored elsewhere, under Key.
+// Method holds everything that an edge needs to serve requests to one API method. It is computed when the
+// stage is compiled, and is immutable. State that changes, such as rate limit counters, is stored elsewhere
+// under Key.
 type Method struct {
 	// Key is api/stage/resource/verb. It stays the same for all tables, and is shared by
 	// a stage and its canary.
@@ -96,7 +97,8 @@ func authorizerOf(stage *edgev1.Stage, m *apigatewayv1.Method) *authorizer.Plan 
 	auth := authOf(m.GetAuthorizationType())
 	for _, a := range stage.GetAuthorizers() {
 		if a.GetId() == m.GetAuthorizerId() && (auth == policy.AuthCustom || auth == policy.AuthCognito) {
-			// A change of this key invalidates the authorizer results that edges have cached.
+			// The key includes the stage's count of authorizer cache flushes, so a flush invalidates the
+			// results that edges have cached.
 			key := stage.GetApiId() + "/" + stage.GetName() + "/" + strconv.FormatUint(stage.GetAuthorizerFlushes(), 10)
 			return authorizer.Compile(a, key, stage.GetVariables().GetEntries())
 		}

@@ -26,7 +26,8 @@ type Endpoint struct {
 	Policy *policy.Program
 	ENIs   []Eni
 
-	// bound is Policy, specialized for the facts known about the endpoint.
+	// bound is Policy, partly evaluated with the values that all anonymous requests through the endpoint
+	// share, such as aws:SourceVpce.
 	bound *policy.Program
 	// settled is true if bound gives the same decision for every request.
 	settled bool
@@ -138,9 +139,9 @@ func compileEndpoint(m *edgev1.VpcEndpoint) (*Endpoint, error) {
 	return e, nil
 }
 
-// admitting returns a copy of the endpoint with its sources resolved: the
-// ranges of its rules and the current members of the groups that they refer to.
-// An unknown group admits no sources.
+// admitting returns a copy of the endpoint with its set of admitted client addresses computed: the CIDR
+// ranges of its ingress rules, plus the current members of the security groups that the rules refer to. An
+// unknown group admits no one.
 func (e *Endpoint) admitting(groups *edit[*group]) *Endpoint {
 	resolved := *e
 	resolved.admit = &bart.Lite{}
@@ -228,7 +229,8 @@ func (v *VPC) Source(peer, to netip.Addr) (source netip.Addr, reachable bool) {
 		return c.address, !to.IsValid() || len(c.reaches) == 0 || slices.Contains(c.reaches, to)
 	}
 	if v.LoopbackOctet == 0 {
-		return peer, true // the network has already decided
+		// Addresses are not mapped, so this is a real network, and it has already delivered the connection.
+		return peer, true
 	}
 	if !peer.Is4() {
 		return netip.Addr{}, false

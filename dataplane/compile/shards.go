@@ -9,7 +9,8 @@ import (
 // shards is an immutable map with string keys, split into pieces so that the next version copies only the
 // pieces that change. With ten thousand entries, changing one entry copies about forty.
 type shards[V any] struct {
-	pieces *[shardCount]map[string]V // nil while there are no entries
+	// pieces holds the sub-maps, indexed by a hash of the key. It is nil while there are no entries.
+	pieces *[shardCount]map[string]V
 }
 
 const shardCount = 256
@@ -58,16 +59,19 @@ func (s *shards[V]) len() (n int) {
 	return n
 }
 
-// edit is a version of shards under construction. It belongs to one goroutine
-// until another version is based on it.
+// edit is a copy-on-write version of a shards map that is being modified for the next table. It belongs to
+// one goroutine until another version is based on it.
 type edit[V any] struct {
 	shards[V]
-	owned *[shardCount]bool // nil until something changes
+	// owned marks the pieces that were already copied and so may be modified. It is nil until something
+	// changes.
+	owned *[shardCount]bool
 }
 
 func (s *shards[V]) edit() *edit[V] { return &edit[V]{shards: *s} }
 
-// own returns the piece of a key, copied if it is still shared.
+// own returns the sub-map that holds key, ready to be modified. It copies the sub-map first if it is still
+// shared with the previous version.
 func (e *edit[V]) own(key string) map[string]V {
 	if e.owned == nil {
 		var pieces [shardCount]map[string]V

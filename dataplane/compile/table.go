@@ -62,7 +62,8 @@ type Settings struct {
 	Issuers *issuer.Pools
 	// Balancers says where load balancers are.
 	Balancers *loadbalancer.Balancers
-	// Assigned holds the address ranges that the edge must not connect to on a real network.
+	// Assigned holds the address ranges that the edge must not connect to on a real network when it calls
+	// backends and authorizers (see netx.Fence).
 	Assigned netx.Assigned
 }
 
@@ -87,7 +88,8 @@ type API struct {
 	// Owner is account/{account}/{region}, the key under which an account's calls are counted.
 	Owner string
 
-	// declared is true once the API's own resource has arrived. Stages alone don't make an API.
+	// declared is true once the API's own resource has arrived. Its stages may arrive earlier, but the API
+	// is not served until then.
 	declared bool
 	stages   map[string]*Stage
 }
@@ -95,7 +97,8 @@ type API struct {
 // Stage returns a stage of the API, nil if there is none.
 func (a *API) Stage(name string) *Stage { return a.stages[name] }
 
-// Stage is a deployment as one stage serves it.
+// Stage is a compiled stage of an API: the methods and policy of its deployment, together with the stage's
+// own settings.
 type Stage struct {
 	APIID        string
 	Account      string
@@ -106,8 +109,8 @@ type Stage struct {
 	DefaultEndpointDisabled bool
 	// Policy is nil if the deployment has none.
 	Policy *policy.Program
-	// Router finds the plan of a request's method. A resource without methods is routed to
-	// a nil Method.
+	// Router finds the Method for a request's path and verb. A resource without methods is routed to a nil
+	// Method.
 	Router *route.Router[*Method]
 	// KeysFromAuthorizers is true if API keys come from the authorizer instead of the x-api-key header.
 	KeysFromAuthorizers bool
@@ -126,7 +129,8 @@ type Stage struct {
 	Canary   *Canary
 	IsCanary bool
 
-	// bound is Policy, specialized for the facts known about the stage.
+	// bound is Policy, partly evaluated with the values that all anonymous requests to the stage share,
+	// such as its ARN prefix.
 	bound *policy.Program
 	// settled is true if bound gives the same decision for every request.
 	settled bool

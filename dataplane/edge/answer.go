@@ -32,7 +32,8 @@ func (e *Edge) answer(q *request, r *http.Request) verdict {
 	case q.method.Integration.Calls(), q.method.Integration.Transforms() && (q.record != nil || q.cached.plan != nil):
 		q.forwarded(r)
 	case q.method.Integration.Transforms():
-		// Few templates read the forwarded headers, so they are added on demand.
+		// Few templates read X-Forwarded-For and the other headers that q.forwarded adds, so add them only
+		// when a template asks for one.
 		q.outgoing.Input.Late = q
 	}
 	if q.method.Integration.Calls() {
@@ -58,7 +59,8 @@ func (e *Edge) answer(q *request, r *http.Request) verdict {
 		if q.outgoing.Balancer, err = q.in.Balancer(q.api.Account, q.api.Region, id); err != nil {
 			q.reason = err.Error()
 			if e.cfg.Headers {
-				// The reason is not confidential, and AWS's response does not explain the failure.
+				// Tell the client why the VPC link failed. The reason is not confidential, and AWS's
+				// response does not explain the failure.
 				header["x-postern-warning"] = []string{q.reason}
 			}
 			delete(header, "X-Amzn-Trace-Id")

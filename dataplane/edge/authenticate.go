@@ -119,8 +119,8 @@ func (q *request) astray(r *http.Request) verdict {
 	return noRoute
 }
 
-// complain returns the verdict for an invalid signature, and keeps the message
-// for the response.
+// complain converts a SigV4 error to a verdict, and stores the error's message in q.complaint for the
+// response body.
 func (q *request) complain(err error) verdict {
 	var e *sigv4.Error
 	if !errors.As(err, &e) || e.Code == sigv4.MissingAuthenticationToken {

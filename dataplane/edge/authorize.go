@@ -16,10 +16,11 @@ func authorize(e *Edge, q *request, r *http.Request) verdict {
 	c.Private, c.Resource = q.arrival.Private(), by.Resource.Verdict(&q.policy)
 	q.evaluated = true
 	if _, open := c.Gate(); open && by.Endpoint != nil {
-		// An endpoint with a policy of its own verifies a signature whatever the method's
-		// authorization is. Any other Authorization header, such as a bearer token, leaves
-		// the caller anonymous (API Gateway Developer Guide, "Use VPC endpoint policies for
-		// private APIs in API Gateway"). For the API's policy these callers stay anonymous.
+		// If the VPC endpoint has its own policy, a signature is verified even when the method does not use
+		// AWS_IAM, so that the endpoint's policy sees the caller. Any other Authorization header, such as a
+		// bearer token, leaves the caller anonymous (API Gateway Developer Guide, "Use VPC endpoint
+		// policies for private APIs in API Gateway"). The API's resource policy still treats all these
+		// callers as anonymous.
 		if !signed && hasSignature(r) {
 			if v := q.identify(r); v != allowed {
 				q.evaluated = false
@@ -107,7 +108,7 @@ var denialsBySource = map[policy.Source]struct{ deny, silent verdict }{
 	policy.SourceSession:    {sessionDeny, sessionSilent},
 }
 
-// programs returns the compiled policies that decide the request.
+// programs returns the compiled resource policy and VPC endpoint policy that apply to the request.
 func (q *request) programs() compile.Policies {
 	if q.policy.Principal == nil {
 		return q.stage.PoliciesFor(q.api, q.endpoint, q.vpc)

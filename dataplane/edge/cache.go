@@ -15,7 +15,7 @@ import (
 
 // cached describes how a request uses the stage's cache.
 type cached struct {
-	// plan is nil if the request does not use the cache.
+	// plan holds the method's cache settings. It is nil if the request does not use the cache.
 	plan *compile.Cache
 	// fresh is true if the client asked to bypass the cache and is allowed to.
 	fresh bool

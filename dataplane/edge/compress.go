@@ -89,7 +89,8 @@ func (c *compressor) WriteHeader(status int) {
 	}
 }
 
-// decide sends the head, with the headers for a compressed body or a plain one.
+// decide settles whether the body is compressed, adjusts the headers to match, and sends the status and
+// headers.
 func (c *compressor) decide(compress bool) {
 	c.decided = true
 	if compress {
@@ -170,7 +171,8 @@ func decompress(r *http.Request) {
 	r.Body = http.MaxBytesReader(nil, &inflated{from: r.Body, encoding: e}, integration.MaxBody)
 }
 
-// inflated decompresses a body; the first Read reads the header of the format.
+// inflated is a request body that is decompressed as it is read. The gzip or zlib header is not parsed
+// until the first Read.
 type inflated struct {
 	from     io.ReadCloser
 	encoding encoding

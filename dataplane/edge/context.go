@@ -165,7 +165,7 @@ func (q *request) errorMessage() string {
 	if body == "" {
 		body = q.message(q.refused)
 	}
-	// The field matches both "Message" and "message".
+	// JSON decoding ignores case, so the field matches both "Message" and "message".
 	var answer struct{ Message string }
 	if json.Unmarshal([]byte(body), &answer) != nil {
 		return ""

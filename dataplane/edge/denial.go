@@ -49,7 +49,8 @@ type denial struct {
 	// shortened names the values that were truncated.
 	shortened []string
 
-	// policies are the policies that were evaluated, and request is their input.
+	// policies holds the decision of each policy that was evaluated, and request holds the values that they
+	// were evaluated against.
 	policies []evidence
 	request  *policy.Request
 }

@@ -68,8 +68,9 @@ type Config struct {
 	// Denials is how many denials are kept for FindDecision; 0 means
 	// DefaultDenials, a negative number none.
 	Denials int
-	// Lab is the state that this edge shares with the other edges in its process, or nil if it shares none.
-	// With a Lab, responses also tell clients why a call failed, which can be confidential.
+	// Lab holds the rate limits, quotas and caches that this edge shares with the other edges in its
+	// process, or nil if it shares none. With a Lab, responses also tell clients why a call failed, which
+	// can be confidential.
 	Lab *Lab
 	// Logs receives the logs of all stages. If it is nil, logs are available only through ReadLogs.
 	Logs *stagelog.Writer
@@ -100,14 +101,17 @@ type Edge struct {
 	memory      bodies.Memory
 }
 
-// installed is a table with values that are computed once per table.
+// installed is the configuration table that the edge is serving, plus values derived from it once so that
+// requests need not compute them.
 type installed struct {
 	*compile.Table
 	// version is the value of the x-postern-version header.
 	version []string
-	// classic is true if the setting deny-detail is "classic".
+	// classic is true if the setting deny-detail is "classic". Denial messages then add at most "with an
+	// explicit deny", without naming the kind of policy.
 	classic bool
-	// sourceIP is the value of the setting source-ip-on-private.
+	// sourceIP is the setting source-ip-on-private. It selects the value of aws:SourceIp for calls through
+	// a VPC endpoint: the client's address ("client"), the network interface's ("eni"), or else none.
 	sourceIP string
 }
 
@@ -222,8 +226,8 @@ func (e *Edge) Ready() error {
 // Unbound returns the addresses of endpoints that the edge can't serve.
 func (e *Edge) Unbound() []listen.Unbound { return e.listen.Unbound() }
 
-// Degraded describes any function that is unavailable although the edge is serving. It is empty if the edge
-// is healthy.
+// Degraded describes what is not working although the edge is serving, namely the VPC endpoint addresses
+// that it can't listen on. It is empty if the edge is healthy.
 func (e *Edge) Degraded() string { return e.listen.Degraded() }
 
 // Run serves until ctx ends. Then it answers waiting connections and requests in

@@ -123,7 +123,8 @@ func (x *execution) write() {
 	x.end()
 }
 
-// throttled names the limit that was reached.
+// throttled returns the log message for a throttled request. The message says whether the limit of the API
+// key, the account or the method was reached.
 func (x *execution) throttled() string {
 	q := x.q
 	text := fmt.Sprintf("throttle limit exceeded for RestApi %s, Stage %s, Resource %s, HttpMethod %s", q.stage.APIID, q.stage.Name, q.method.ResourceID, q.head.Method)

@@ -9,9 +9,9 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// AWS sends the same response for every failure behind a method. The edge therefore reports the cause where
-// the API's author will look for it: in its own log (logRefusal), in the stage's log, and in a response
-// header.
+// AWS's error response does not say why a method's backend or authorizer failed. The edge therefore reports
+// the cause where the API's author will look for it: in its own log (logRefusal), in the stage's log, and
+// in a response header.
 
 // maxWarning limits the length of the warning header, in bytes.
 const maxWarning = 1024
@@ -35,7 +35,8 @@ func (e *Edge) tellFailure(q *request, v verdict) {
 	}
 	why := q.explanation(v)
 	if e.cfg.Headers && q.out.Header()["x-postern-warning"] == nil { //nolint:staticcheck // the key is sent as written, in lower case
-		// A detailed reason can contain addresses and messages that only the API's author may see.
+		// The detailed reason can contain addresses and messages that only the API's author may see. So the
+		// header gives a general reason and points to "postern logs", unless the edge runs in a Lab.
 		text := refusals[v].reason + "; postern logs " + q.stage.APIID + "/" + q.stage.Name + " --request-id " + q.requestID + " says more"
 		if e.cfg.Lab != nil {
 			text = why

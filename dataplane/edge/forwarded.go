@@ -13,7 +13,7 @@ var onlyOurs = []string{
 	"X-Amzn-Vpc-Id", "X-Amzn-Vpce-Id", "X-Amzn-Vpce-Config", "X-Amzn-Vpce-Policy-Url", "X-Amzn-Cipher-Suite", "X-Amzn-Tls-Version",
 }
 
-// Shared header values.
+// These header values are constant, so all requests share the slices instead of allocating their own.
 var (
 	port443   = []string{"443"}
 	protoTLS  = []string{"https"}
@@ -53,13 +53,15 @@ func (q *request) forwarded(r *http.Request) {
 	}
 }
 
-// AddHeaders is called before a template reads one of the headers that forwarded adds.
+// AddHeaders adds X-Forwarded-For and the other headers that describe the connection. It is called on
+// demand, just before a mapping template reads one of them.
 func (q *request) AddHeaders() { q.forwarded(q.head) }
 
 // WrittenNames returns the header names as the client spelled them, for use in events and templates.
 func (q *request) WrittenNames() map[string]string { return http1.WrittenNames(q.head) }
 
-// Known implements mapping.Spelling.
+// Known implements mapping.Spelling. It reports whether the client's own capitalization of header names is
+// known.
 func (q *request) Known() bool { return http1.NamesKnown(q.head) }
 
 // methodARN returns the ARN that function permissions match. It contains the method's configured verb and

@@ -72,7 +72,8 @@ func (q *request) resolve(r *http.Request) verdict {
 	if q.arrival.Private() {
 		header = r.Header.Get("X-Apigw-Api-Id")
 	} else if host.Kind != route.HostAPI {
-		// The other forms of host name are served only through endpoints.
+		// Host names that contain a VPC endpoint ID, and other names that don't identify an API, work only
+		// through a VPC endpoint.
 		return unknownAPI
 	}
 	id, region, ok := route.ResolveAPI(host, header)
@@ -139,7 +140,8 @@ func (q *request) enter(stage, rest string, r *http.Request) verdict {
 	return allowed
 }
 
-// describe fills in the request as policies see it.
+// describe fills in q.policy, the input for policy evaluation: the action, the request's ARN, and condition
+// keys such as aws:SourceVpc.
 func (q *request) describe(r *http.Request) verdict {
 	b := append(q.scratch[:0], q.api.ARN...)
 	b = append(b, '/')
@@ -150,8 +152,8 @@ func (q *request) describe(r *http.Request) verdict {
 
 	p := &q.policy
 	p.Action, p.Resource = policy.DefaultAction, b
-	// The limit applies only to requests that go through authorization, as every request through an
-	// endpoint does.
+	// The limit on the ARN's length applies only if the request needs authorization: it came through a VPC
+	// endpoint, the API has a resource policy, or the method's authorization is not NONE.
 	if len(b) > maxARN && (q.arrival.Private() || q.stage.Policy != nil || q.method.Auth != policy.AuthNone) {
 		return arnTooLong
 	}

@@ -20,7 +20,7 @@ const (
 // immediately, so that someone who has just made a change can see whether it helped.
 type notices struct {
 	mu sync.Mutex
-	// last is keyed by deployment and method.
+	// last holds the warnings logged in the current interval, keyed by deployment ID and method.
 	last map[string]*noticed
 }
 

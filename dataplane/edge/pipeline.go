@@ -15,11 +15,13 @@ var (
 	// admission lists the steps that route, authenticate and authorize a request. They read the body if the
 	// request is signed.
 	admission = [...]step{locate, authenticate, authorize}
-	// conditions are checked after the caller has been authorized. These steps never see a signature.
+	// conditions lists the steps that run after the caller has been authorized. The SigV4 Authorization
+	// header has been removed by then.
 	conditions = [...]step{checkKey, throttle, validate, useCache}
 )
 
-// pass runs all the steps that precede the call of the integration.
+// pass runs every check that precedes the call of the integration, such as routing, authorization and
+// throttling. It returns the first refusal, or allowed.
 func (e *Edge) pass(q *request, r *http.Request) verdict {
 	q.in = e.now.Load()
 	if v := measure(e, q, r); v != allowed {
@@ -45,8 +47,8 @@ func (e *Edge) pass(q *request, r *http.Request) verdict {
 	return allowed
 }
 
-// decide runs the admission steps, using only the table in q. The fields of steps that are not reached stay
-// zero.
+// decide routes, authenticates and authorizes the request against the configuration table in q.in, and
+// stops at the first refusal. The fields of q that later steps would set stay zero.
 func (e *Edge) decide(q *request, r *http.Request) verdict {
 	q.memory, q.outcome.Statement = &e.memory, -1
 	q.deciding.identity, q.deciding.session = -1, -1

@@ -17,7 +17,8 @@ type record struct {
 		end time.Time
 		v   verdict
 	}
-	// asked records the authorizer's share of the authorize step.
+	// asked records the run of the method's Lambda authorizer: whether it ran, how long it took, its
+	// verdict and the HTTP call.
 	asked struct {
 		done bool
 		took time.Duration
@@ -32,8 +33,8 @@ type record struct {
 	received, answered integration.Excerpt
 }
 
-// observe starts a record if the stage has logging enabled. It can run twice for a request, with different
-// stages, if the table was replaced meanwhile.
+// observe creates q.record, which collects data for the logs, if the stage has logging enabled. It can run
+// twice for a request, with different stages, if the configuration changed while the body was being read.
 func (q *request) observe() {
 	switch {
 	case q.stage.Logs == nil:
@@ -72,7 +73,8 @@ func (q *request) calling() *integration.Trace {
 	return &q.record.backend
 }
 
-// Indexes of the steps that log variables refer to by name.
+// These are the indexes of the authenticate and authorize steps in the admission array. The log variables
+// $context.authenticate and $context.authorize report on those steps.
 const (
 	authenticating = 1
 	authorizing    = 2

@@ -14,7 +14,8 @@ import (
 	"github.com/posternhq/postern/internal/bodies"
 )
 
-// request is the state of one request. It is reused, since decide must not allocate.
+// request is the state of one request. The structs are pooled and reused, because routing and authorizing a
+// request (Edge.decide) must not allocate.
 type request struct {
 	in       *installed
 	arrival  *vpce.Arrival
@@ -52,7 +53,8 @@ type request struct {
 	claimed   *compile.Caller
 	caller    *compile.Caller
 	principal *compile.Principal
-	// deciding holds the indexes of the caller's policies that decided, -1 for none.
+	// deciding holds the index of the identity policy and of the session policy that determined the result,
+	// in the caller's lists of those policies. It is -1 if no policy did.
 	deciding struct{ identity, session int }
 	// authorization is the result of the method's authorizer.
 	authorization *authorizer.Answer
@@ -87,8 +89,8 @@ type request struct {
 	extendedID string
 }
 
-// again resets the request so that it can be authorized again with the table in. It keeps the data that was
-// already received from the client.
+// again resets the request so that it can be authorized again, this time against the configuration table
+// passed as in. It keeps the data that was already received from the client.
 func (q *request) again(in *installed) {
 	*q = request{
 		in: in, arrival: q.arrival, time: q.time, requestID: q.requestID, extendedID: q.extendedID,

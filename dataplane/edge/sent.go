@@ -23,8 +23,8 @@ type sent struct {
 	closed atomic.Bool
 }
 
-// receive wraps a request's body in the type sent, and returns the wrapper. It returns nil if the request
-// has no body.
+// receive replaces the request's body with a wrapper through which the response can wait for the whole body
+// to arrive, and returns the wrapper. It returns nil if the request has no body.
 func receive(r *http.Request) *sent {
 	if r.Body == nil || r.ContentLength == 0 {
 		return nil

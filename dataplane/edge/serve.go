@@ -13,7 +13,8 @@ import (
 
 var requests = sync.Pool{New: func() any { return new(request) }}
 
-// Shared header values; net/http only reads them.
+// These header values are constant, so all responses share the slices. That is safe because net/http only
+// reads them.
 var (
 	connectionClose = []string{"close"}
 	connectionKeep  = []string{"keep-alive"}
@@ -92,8 +93,8 @@ type recorder struct {
 	server *listen.Server
 	sent   *sent // nil: the request has no body
 
-	// record counts the bytes of the body, and is nil if they are not logged. A compressed body is counted
-	// by a counter instead.
+	// record is the log record to which the size of the response body is added, or nil if the stage has no
+	// logs. For a compressed body, the type counter adds the compressed size instead.
 	record *record
 	// keep is true if the start of the body is stored for the log.
 	keep       bool
@@ -116,8 +117,10 @@ func (w *recorder) WriteHeader(status int) {
 	if !w.wrote {
 		missing := w.sent != nil && !w.sent.arrive()
 		w.status, w.wrote = status, true
-		// If the request body has not arrived, net/http responds only on a connection that will be closed.
-		// Draining is checked this late because it may begin while the backend is working.
+		// Close the connection after this response in two cases. One is that the request body has not
+		// arrived, because net/http then responds only on a connection that will be closed. The other is
+		// that the server is shutting down, which is checked this late because it may begin while the
+		// backend is working.
 		if missing || w.http1 && w.server.Draining() {
 			w.Header()["Connection"] = connectionClose
 		}

@@ -48,8 +48,9 @@ type seen struct {
 	signed bool
 	// endpoint is the policy of the VPC endpoint.
 	endpoint *policy.Program
-	// unasked is true if the resource policy's deny skipped other checks besides the endpoint's policy.
-	// Those checks cannot be replayed.
+	// unasked is true if an explicit deny in the resource policy ended the request before it reached checks
+	// that cannot be replayed: the method's authorization, a private domain name's policy, or the
+	// verification of a signature.
 	unasked bool
 }
 
@@ -103,7 +104,7 @@ func (r *recent) note(q *request) {
 	}
 }
 
-// keep discards the requests of stages that no longer exist.
+// keep discards the stored requests of the stages for which exists returns false.
 func (r *recent) keep(exists func(api, stage string) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -148,8 +149,9 @@ func try(doc *policy.Document) (t tried, err error) {
 // judgement is the outcome that a request would have with a different resource policy.
 type judgement struct {
 	known, allowed bool
-	// resource and named are the resource policy's results. They are compared when the outcome is unknown
-	// because later policies were never evaluated.
+	// resource is the resource policy's decision, and named is true if that policy allows the caller by
+	// naming it. If the overall outcome is unknown because later policies were never evaluated, TryPolicy
+	// compares these two fields instead.
 	resource policy.Verdict
 	named    bool
 }

@@ -15,7 +15,8 @@ func validate(_ *Edge, q *request, r *http.Request) verdict {
 	if r.ContentLength > integration.MaxBody {
 		return bodyTooLong
 	}
-	// Any other body was already measured, or net/http limits it to its Content-Length.
+	// Only a body of unknown length needs a limit here. A signed body was checked when it was read, and
+	// net/http limits any other body to its Content-Length.
 	if r.ContentLength < 0 && !q.body.read {
 		// MaxBytesReader must not get the ResponseWriter: another goroutine reads the body to send it to
 		// the backend, possibly while this goroutine writes the response header.

@@ -61,8 +61,8 @@ const (
 	numVerdicts
 )
 
-// firstFault is the first of the verdicts that are not denials: the request was
-// allowed but failed.
+// firstFault divides the verdicts. The refusals before it are denials; from firstFault on, the request was
+// allowed but then failed, for example with a backend timeout.
 const firstFault = misconfigured
 
 // reply is a response that the edge generates itself. The API Gateway Developer Guide, "Gateway response

@@ -72,7 +72,8 @@ func WriteRequest(out *bufio.Writer, r *http.Request) error {
 	return err
 }
 
-// isTarget reports whether a target has only visible characters.
+// isTarget reports whether a request target (path and query) consists only of printable ASCII characters
+// other than space.
 func isTarget(s string) bool {
 	for i := range len(s) {
 		if s[i] <= ' ' || s[i] >= 0x7f {
@@ -107,7 +108,8 @@ func ReadResponse(in *bufio.Reader, to *http.Request) (*http.Response, error) {
 	if _, err := in.Peek(1); err == io.EOF {
 		return nil, io.ErrUnexpectedEOF
 	} else if err != nil {
-		// A second read would return a different error.
+		// Return the error now. If http.ReadResponse read from the connection again, it would get a
+		// different error.
 		return nil, err
 	}
 	if to.Method != http.MethodHead {
@@ -124,8 +126,8 @@ func ReadResponse(in *bufio.Reader, to *http.Request) (*http.Response, error) {
 	return http.ReadResponse(in, to)
 }
 
-// parseResponse parses a response's status line and headers. It returns nil if they are incomplete, or not
-// plain (see the package comment) and so need net/http.
+// parseResponse parses a response's status line and headers. It returns nil if they are incomplete or use
+// anything that this fast path leaves to net/http, such as a body without a Content-Length.
 func parseResponse(data []byte) (res *http.Response, length int) {
 	text, length := headOf(data)
 	line, rest, found := cutLine(text)

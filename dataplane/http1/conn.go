@@ -17,8 +17,8 @@ const (
 	// headSize is the maximum length of the request line and headers, in bytes, that this package parses
 	// itself. Longer requests go to net/http.
 	headSize = 4 << 10
-	// slack is how late a deadline may fire. A deadline that is already set is left alone if it is within
-	// this margin.
+	// slack is how much later than the configured timeout a connection's deadline may be. The margin lets
+	// consecutive requests share a deadline instead of each setting its own.
 	slack = 5 * time.Second
 )
 

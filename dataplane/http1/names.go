@@ -16,15 +16,18 @@ import (
 // head and possibly part of the body. At worst, body text can change the case of a header name.
 type names struct {
 	mu sync.Mutex
-	// head is the head of a plain request.
+	// head is the request line and headers of the current request, if this package parsed it rather than
+	// net/http.
 	head string
 	// read holds the bytes that net/http has read.
 	read []byte
-	// reading is true while net/http waits for a head.
+	// reading is true while net/http waits for the next request's line and headers. Only then are the bytes
+	// that it reads recorded.
 	reading bool
 }
 
-// begin records the head of a plain request, and end discards it after the response.
+// begin stores the request line and headers of a request that this package parsed, and end discards them
+// after the response.
 func (n *names) begin(head string) {
 	n.mu.Lock()
 	n.head = head
@@ -42,7 +45,8 @@ func (n *names) add(data []byte) {
 	}
 }
 
-// follow tracks whether net/http is waiting for a head.
+// follow starts recording the bytes that net/http reads when the connection becomes new or idle, since a
+// request's headers come next. It stops recording in any other state.
 func (n *names) follow(state http.ConnState) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -105,8 +109,8 @@ func WrittenNames(r *http.Request) map[string]string {
 	return nil
 }
 
-// NamesKnown reports whether the protocol let the client choose the case of header names and WrittenNames
-// knows that choice.
+// NamesKnown reports whether WrittenNames returns the client's own capitalization of header names. That
+// requires an HTTP/1 connection that came through a Server; HTTP/2 forces lower case.
 func NamesKnown(r *http.Request) bool {
 	_, ok := r.Context().Value(namesKey{}).(*names)
 	return ok && r.ProtoMajor == 1
@@ -121,7 +125,8 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	return ctx
 }
 
-// ConnState is the ConnState hook for the same http.Server. It tracks where request heads begin.
+// ConnState is the ConnState hook for the http.Server that takes over the connections returned by Serve. It
+// notes when a new request is about to be read, so that WrittenNames can find its header names.
 func ConnState(c net.Conn, state http.ConnState) {
 	if b, ok := c.(*begun); ok {
 		b.names.follow(state)

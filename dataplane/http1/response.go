@@ -38,8 +38,10 @@ type response struct {
 	// untyped is true if the Content-Type must be detected from the start of the body.
 	untyped bool
 	chunked bool
-	whole   bool // the head is complete
-	// held buffers the body while the head is incomplete.
+	// whole is true once all headers, and the empty line that ends them, have been written.
+	whole bool
+	// held buffers the start of the body until the headers can be finished, since Content-Length and
+	// Content-Type may depend on the body.
 	held []byte
 	out  *[]byte
 	// err is the connection's write error.
@@ -135,8 +137,9 @@ func (w *response) fields(status int) {
 	}
 }
 
-// complete finishes the head once the framing of the body is known. all is true if beginning is the entire
-// body.
+// complete writes the headers that depend on the body (Content-Type, and Content-Length or
+// Transfer-Encoding) and the empty line that ends the headers. beginning is the start of the body, or the
+// entire body if all is true.
 func (w *response) complete(beginning []byte, all bool) {
 	w.whole = true
 	if w.untyped && len(beginning) > 0 {

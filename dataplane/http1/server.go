@@ -12,9 +12,10 @@ import (
 	"time"
 )
 
-// Server serves the plain requests on connections. Its fields must not change after the first call of
-// Serve. They have the same meaning as in http.Server, except that a connection may stay idle a few seconds
-// longer, because not every request resets the deadline.
+// Server serves simple HTTP/1.1 requests on TLS connections, and leaves all other requests to net/http (see
+// the package comment). Its fields must not change after the first call of Serve. They have the same
+// meaning as in http.Server, except that a connection may stay idle a few seconds longer, because not every
+// request resets the deadline.
 type Server struct {
 	Handler  http.Handler
 	ErrorLog *log.Logger
@@ -28,15 +29,16 @@ type Server struct {
 	conns  map[*conn]struct{}
 	closed bool
 
-	watching atomic.Bool // see watch
+	// watching is true while the periodic check for slow requests is scheduled. See watch.
+	watching atomic.Bool
 }
 
 // newTime is how long a new connection may be without a request before Shutdown closes it.
 const newTime = 5 * time.Second
 
-// Serve serves requests on a connection whose handshake is complete, until a request is not plain. It then
-// returns the connection, with that request unread, for net/http to take over. It returns nil if the
-// connection has closed. Request contexts are derived from ctx.
+// Serve serves requests on a connection whose TLS handshake is complete, until it meets a request that this
+// package does not support. It then returns the connection, with that request unread, for net/http to take
+// over. It returns nil if the connection has closed. Request contexts are derived from ctx.
 func (s *Server) Serve(ctx context.Context, secured *tls.Conn) net.Conn {
 	state := secured.ConnectionState()
 	names := &names{}

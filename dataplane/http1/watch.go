@@ -14,8 +14,9 @@ func (s *Server) watch() {
 	}
 }
 
-// look starts watching the requests that were already running at the previous check, and schedules the next
-// check.
+// look is the periodic check for slow requests. If a request was already running at the previous check, as
+// recorded in seen, look starts watching for its client to disconnect. It schedules the next check unless
+// all connections are idle.
 func (s *Server) look(seen map[*conn]uint64) {
 	now := s.slow(seen)
 	if len(now) == 0 {

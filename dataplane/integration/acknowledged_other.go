@@ -4,5 +4,6 @@ package integration
 
 import "net"
 
-// acknowledged is not available on this platform, so non-idempotent requests are never retried.
+// acknowledged always reports that the number of bytes acknowledged by the peer is unknown, because only
+// Linux provides it. Non-idempotent requests are therefore never retried on this platform.
 func acknowledged(net.Conn) (int64, bool) { return 0, false }

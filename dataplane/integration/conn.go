@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// conn is a connection to a backend. It can tell whether the backend closed it
-// before it received anything of a request.
+// conn is a connection to a backend. After a failure, it can tell whether the backend closed the connection
+// before receiving any byte of the request, in which case a retry is safe.
 type conn struct {
 	net.Conn // the TCP connection, or TLS on top of it
 	wire     *wire
@@ -20,7 +20,7 @@ type conn struct {
 	reset    atomic.Bool // the backend broke the connection
 	answers  atomic.Bool // the backend has sent something
 	reading  sync.Mutex  // held while reading
-	// first is the buffer that dry reads into.
+	// first is a scratch buffer for the one-byte read with which dry probes the TLS layer.
 	first [1]byte
 }
 
@@ -63,9 +63,9 @@ func (c *conn) Read(p []byte) (int, error) {
 func (c *conn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
 	switch {
-	// The error is EPIPE if the end of the stream had arrived, and otherwise ECONNRESET. But the kernel
-	// reports a reset only once, so if a reader got that report, the error here is EPIPE too. See
-	// untouched.
+	// EPIPE means that the backend had closed the connection in an orderly way; a reset gives ECONNRESET.
+	// But the kernel reports a reset only once, so if Read already got that error, Write gets EPIPE here
+	// too. The method untouched therefore also checks whether Read saw a reset.
 	case errors.Is(err, syscall.EPIPE):
 		c.ended.Store(true)
 	case !errors.Is(err, syscall.ECONNRESET) && !(errors.Is(err, net.ErrClosed) && c.answers.Load()):
@@ -101,7 +101,8 @@ func (c *conn) dry() bool {
 	return n == 0 && errors.Is(err, errDry)
 }
 
-// errDry is a temporary error, so the TLS connection remains usable after it.
+// errDry is what the TLS layer gets instead of network data while conn.dry probes it for buffered bytes. It
+// is a temporary error, so the TLS connection remains usable after it.
 var errDry net.Error = dryError{}
 
 type dryError struct{}
@@ -113,10 +114,12 @@ func (dryError) Temporary() bool { return true }
 // wire counts the bytes written to a TCP connection and the bytes that the peer has acknowledged.
 type wire struct {
 	net.Conn
-	closedToTLS atomic.Bool // see dry
+	// closedToTLS makes Read return errDry without touching the socket. conn.dry sets it while it probes
+	// the TLS layer for buffered bytes.
+	closedToTLS atomic.Bool
 	// first is the kernel's initial count of acknowledged bytes, which may include the TCP handshake.
 	first int64
-	// counts is true if the kernel provides that count.
+	// counts is true if the kernel reports how many bytes the peer has acknowledged.
 	counts  bool
 	written atomic.Int64
 

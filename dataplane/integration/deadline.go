@@ -24,7 +24,9 @@ const (
 	// surelySent is the number of bytes that the kernel accepts without blocking, given that no data of
 	// earlier calls is in flight.
 	surelySent = 4 << 10
-	// writeSlack is how far a smaller write may overrun its deadline if it blocks after all.
+	// writeSlack is added to the write deadline of requests of at most surelySent bytes, so that later
+	// calls can reuse the deadline. Such a write should not block; if it does, it overruns the call's
+	// timeout by at most this much.
 	writeSlack = 30 * time.Second
 )
 
@@ -47,7 +49,7 @@ func (l *line) early(err error) bool {
 		return false
 	}
 	l.readBy(l.until)
-	// interrupt may have run in the meantime.
+	// Check again, because interrupt may have aborted the call while the deadline was being set.
 	return !l.stopped.Load()
 }
 

@@ -35,8 +35,10 @@ const (
 // No goroutine reads an idle connection, so direct checks that the backend has not closed it before reusing
 // it. On platforms where that check is unavailable, direct serves no further calls.
 type direct struct {
-	dial  dialer
-	once  time.Duration // see onceTimeout
+	dial dialer
+	// once is the longest that a connection may have been idle and still carry a request that can't be
+	// retried. See onceTimeout.
+	once  time.Duration
 	blind atomic.Bool
 
 	mu sync.Mutex
@@ -51,12 +53,14 @@ type origin struct{ scheme, host string }
 
 // line is a connection that carries one call at a time.
 type line struct {
-	to    origin
-	conn  *conn
-	in    *bufio.Reader
-	out   *bufio.Writer
-	open  func() bool // see watch
-	since time.Time   // when it became idle
+	to   origin
+	conn *conn
+	in   *bufio.Reader
+	out  *bufio.Writer
+	// open reports whether the idle connection is still usable, that is, the backend has neither closed it
+	// nor sent anything. See watch.
+	open  func() bool
+	since time.Time // when it became idle
 
 	// head is the number of bytes that the response header may still use, or -1 for no limit.
 	head     int
@@ -71,13 +75,14 @@ func (d *direct) serves(r *http.Request) bool {
 		return false
 	case r.Body == nil, r.Body == http.NoBody:
 	case r.GetBody == nil, r.ContentLength > smallBody:
-		// A backend may answer before it has read a large body, and wait until its answer
-		// is read.
+		// Leave large or streamed bodies to net/http. A backend may respond before it has read such a body
+		// and then wait for its response to be read, which needs a second goroutine.
 		return false
 	}
 	for i := range len(r.URL.Host) {
 		if r.URL.Host[i] >= 0x80 {
-			// The Transport converts such host names to their DNS form.
+			// Leave non-ASCII host names to net/http's Transport, which converts them to their DNS form
+			// (Punycode).
 			return false
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// limited is the context of a backend call: the client's context with a time limit. Its timer starts only
-// when something waits for the context to be done. direct never does, because a timer per call costs more
-// than writing the request.
+// limited is the context of a backend call: the client's context plus the integration's timeout. Its timer
+// starts only when something waits on Done. The fast transport (type direct) uses connection deadlines
+// instead, because a timer per call costs more than writing the request.
 type limited struct {
 	// The embedded context is the client's.
 	context.Context
@@ -48,7 +48,8 @@ func (c *limited) allow(d time.Duration) {
 func (c *limited) expire() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// Otherwise the timer fired just as it was being reset.
+	// Cancel only if the deadline has really passed. The timer may have fired just as allow was extending
+	// the deadline.
 	if !time.Now().Before(c.until) {
 		c.cancel(context.DeadlineExceeded)
 	}
@@ -67,7 +68,8 @@ func (c *limited) end() {
 	}
 }
 
-// wait returns the context with a timer; nil if there is none and start is false.
+// wait returns the derived context that is canceled when the timeout expires. It creates that context on
+// first use, but returns nil instead if start is false and the call has not ended.
 func (c *limited) wait(start bool) context.Context {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -112,7 +114,7 @@ func (c *limited) Err() error {
 	return nil
 }
 
-// limitKey is the context key under which a limited returns itself.
+// limitKey is the context key for retrieving the *limited itself from a context that was derived from it.
 type limitKey struct{}
 
 func (c *limited) Value(key any) any {
@@ -122,5 +124,6 @@ func (c *limited) Value(key any) any {
 	return c.Context.Value(key)
 }
 
-// AfterFunc is used by derived contexts, so that they need no goroutine and end with the same error.
+// AfterFunc arranges for f to run when the context is done. Package context calls it for derived contexts,
+// which then need no goroutine and end with the same error.
 func (c *limited) AfterFunc(f func()) (stop func() bool) { return context.AfterFunc(c.wait(true), f) }

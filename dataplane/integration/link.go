@@ -81,7 +81,8 @@ func linkOf(ctx context.Context) *link {
 	return l
 }
 
-// dial connects to one of the addresses, choosing them in rotation.
+// dial tries the load balancer's addresses in turn, starting at a random one, and returns the first
+// connection that succeeds.
 func (l *link) dial(ctx context.Context, in netx.Network, network string) (net.Conn, error) {
 	first := rand.IntN(len(l.hops))
 	var failed []string

@@ -104,7 +104,8 @@ func (p *Pool) Close() {
 	p.certificates.close()
 }
 
-// way returns the resender to use for a call.
+// way returns the HTTP transport for a call. The choice depends on the stage's client certificate and on
+// whether the integration skips TLS verification.
 func (p *Pool) way(c *Call) (*resender, error) {
 	strict, insecure := p.strict, p.insecure
 	if c.Certificate != nil {

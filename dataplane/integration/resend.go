@@ -46,8 +46,9 @@ func (s *resender) RoundTrip(r *http.Request) (*http.Response, error) {
 	return res, err
 }
 
-// idempotent reports whether net/http retries the request, given that its body can be rewound. PUT and
-// DELETE need the marker header that outgoing adds.
+// idempotent reports whether net/http considers the request safe to retry, provided that its body can be
+// rewound. PUT and DELETE qualify only through the Idempotency-Key header entry that the function outgoing
+// adds.
 func idempotent(r *http.Request) bool {
 	switch r.Method {
 	case http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace:

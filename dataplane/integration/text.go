@@ -25,9 +25,11 @@ type upload struct {
 	err    atomic.Pointer[error]
 
 	text bool // the backend gets it as text
-	// sized is true if the body must keep its announced length.
+	// sized is true if a Content-Length was sent to the backend, so converting the body to text must not
+	// change its length.
 	sized bool
-	// cut[:cuts] holds an incomplete character from the previous read.
+	// cut[:cuts] holds the first bytes of a multi-byte UTF-8 character that was split by the end of the
+	// previous read.
 	cut   [utf8.UTFMax]byte
 	cuts  int
 	ready []byte // converted, but not read yet

@@ -53,7 +53,8 @@ func (r *excerptReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// send records a request whose body is in memory, or is streamed from the client.
+// send records that the request is being sent now. If t.Data is set, it also records the URI, the headers
+// and, if the body is in memory, the start of the body.
 func (t *Trace) send(out *http.Request) {
 	if t == nil {
 		return

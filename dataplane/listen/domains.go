@@ -47,7 +47,8 @@ func (s *Server) domain(hello *tls.ClientHelloInfo) *compile.Domain {
 	return t.Domain(endpoint, route.Name(hello.ServerName))
 }
 
-// Serve sets the domain names that each need a certificate. The names must be sorted.
+// Serve sets the custom domain names for which the Keeper must hold a certificate, replacing the previous
+// list. The names must be sorted.
 func (k *Keeper) Serve(names []string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -64,7 +65,8 @@ func (k *Keeper) Serve(names []string) {
 				delete(k.domains, name)
 			}
 		}
-		// Run also deletes the files of names that were removed.
+		// Wake Run, which requests certificates for the new names and deletes the files of the removed
+		// ones.
 		k.awake()
 	}
 }

@@ -59,7 +59,8 @@ type Keeper struct {
 	regions map[string]bool
 	cert    *tls.Certificate
 	domains map[string]*tls.Certificate // by domain name; nil while it is being signed
-	// served is true once Serve has been called.
+	// served is true once Serve has supplied the list of custom domain names. Until then, no certificate
+	// files are deleted.
 	served  bool
 	changed chan struct{} // closed when cert or domains change
 }
@@ -138,8 +139,8 @@ func (k *Keeper) Cover(region string) {
 	}
 	k.mu.Unlock()
 	if full {
-		// If the region were added, the CA would refuse to renew the certificate for
-		// all others.
+		// The certificate is full. With one more region, the CA would refuse to sign it at all, which would
+		// break the existing regions too.
 		k.log.Debug("serving certificate can't cover another region", "region", region)
 		return
 	}
@@ -293,8 +294,9 @@ func (k *Keeper) renew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// This edge's own clock may be wrong, so a certificate that seems invalid is better than none. It is
-	// replaced soon.
+	// If the new certificate seems invalid, keep the old one, provided that it is still valid and covers
+	// all regions. Otherwise use the new one anyway: this edge's own clock may be wrong, and a doubtful
+	// certificate is better than none. It is replaced soon.
 	if err := pki.Valid(cert.Leaf, clock.Now()); err != nil && complete && pki.Valid(old.Leaf, clock.Now()) == nil {
 		return err
 	}

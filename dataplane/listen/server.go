@@ -70,8 +70,8 @@ type Server struct {
 	cfg Config
 	// plain is the fast HTTP/1.1 server, which receives every connection first.
 	plain *http1.Server
-	// http takes over the connections that plain can't serve. It receives them through the listener in the
-	// field others.
+	// http is the net/http server that takes over the connections that the fast server can't serve, such as
+	// HTTP/2. It accepts them from the in-memory listener s.others.
 	http    *http.Server
 	others  *handover
 	tls     *tlsConfigs
@@ -86,9 +86,11 @@ type Server struct {
 	bound  map[netip.AddrPort]*listener
 	failed map[netip.AddrPort]Unbound
 	seen   []compile.Listener // the table's listeners at the last Follow
-	// installed is true once Follow has been called.
+	// installed is true once Follow has been called, which means that the edge has received a table. The
+	// public listeners stay closed until then.
 	installed bool
-	// followed is true once binding the table's addresses has been attempted.
+	// followed is true once the server has made its first attempt to listen on the VPC endpoint addresses
+	// in a table.
 	followed bool
 	running  bool
 	closed   bool
@@ -97,7 +99,9 @@ type Server struct {
 	retry  chan struct{}
 	broken chan error // why the public listener could not be opened
 
-	interfaces, missing prometheus.Gauge // bound, and failed to bind
+	// interfaces counts the network interfaces that are bound, and missing counts those that failed to
+	// bind.
+	interfaces, missing prometheus.Gauge
 }
 
 // New returns a Server that does not listen yet.
@@ -245,7 +249,8 @@ func (s *Server) part() {
 	}
 }
 
-// count is the http.Server's ConnState. Connections were counted when they were accepted.
+// count is the http.Server's ConnState hook. It decrements the number of open connections when one closes;
+// the number was incremented when the connection was accepted.
 func (s *Server) count(c net.Conn, state http.ConnState) {
 	http1.ConnState(c, state)
 	if state == http.StateClosed {

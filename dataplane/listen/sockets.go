@@ -44,7 +44,8 @@ type listener struct {
 type Unbound struct {
 	Endpoint string
 	Err      error
-	// Since is the oldest version during which the address may have been unbound.
+	// Since is the earliest configuration version at which the edge may already have been failing to listen
+	// on the address.
 	Since uint64
 }
 
@@ -99,11 +100,14 @@ func (s *Server) follow() {
 	t := s.cfg.Table()
 	since := t.Index()
 	if !s.followed {
-		since = 1 // the edge may have shown earlier versions before it started
+		// On the first attempt, date any failure from version 1, because the edge may have reported earlier
+		// versions as applied before it started.
+		since = 1
 	}
 	s.followed = true
 	if list := t.Listeners(); len(list) == len(s.seen) && len(s.failed) == 0 && (len(list) == 0 || &list[0] == &s.seen[0]) {
-		return // tables share an unchanged list
+		// Nothing has changed: a new table reuses the previous table's slice if the listeners are the same.
+		return
 	}
 	s.seen = t.Listeners()
 	want := s.wanted(t)
@@ -175,8 +179,8 @@ func (s *Server) accept(l *listener) {
 	})
 }
 
-// release closes a listener that is no longer wanted, once no connections
-// arrive. The caller holds mu.
+// release closes a listener that is no longer wanted. It first waits, in the background, for a pause in
+// incoming connections. The caller holds mu.
 func (s *Server) release(l *listener) {
 	if !s.running {
 		l.Close()

@@ -35,8 +35,8 @@ func newTLSConfigs(certificates func(*tls.ClientHelloInfo) (*tls.Certificate, er
 		wide:   &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: oneAtATime, GetCertificate: certificates},
 		public: &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: append([]string{"h2"}, oneAtATime...), GetCertificate: certificates},
 	}
-	// SNI only selects the certificate: where the connection came from was decided
-	// before it was read.
+	// The server name that the client sends (SNI) only selects the certificate. It has no influence on
+	// which VPC endpoint the connection is attributed to; that was decided before the first byte was read.
 	c.outer = &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: c.choose, GetCertificate: certificates}
 	return c
 }

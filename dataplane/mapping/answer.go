@@ -116,8 +116,8 @@ type headers []struct {
 	values []string
 }
 
-// read adds the values of the member headers or multiValueHeaders. A value that occurs in both is added
-// once.
+// read adds the headers in m, which is the "headers" member of a function's result or, if multiple is true,
+// its "multiValueHeaders" member. A value that occurs in both is added once.
 func (h *headers) read(m *lambda.Member, multiple bool) error {
 	if m.Value == nil || m.Kind() == "null" {
 		return nil

@@ -86,7 +86,8 @@ var (
 	errBinary = errors.New("the request's content type is in binaryMediaTypes, and a template can't transform a binary body: set the integration's contentHandling to CONVERT_TO_TEXT")
 )
 
-// convert returns the converted body, which belongs to the request or its response.
+// convert applies the conversion to the body of a request or response. If decoding it as UTF-8 replaces
+// invalid bytes, convert sets in.Damaged.
 func (c conversion) convert(in *Input, body []byte) ([]byte, error) {
 	switch c {
 	case asText:

@@ -58,15 +58,15 @@ type requestContext struct {
 	Authorizer any `json:"authorizer,omitempty"`
 }
 
-// identity holds the members of requestContext.identity, which describe the caller, in the order of
-// identities.
+// identity holds the members of requestContext.identity in a Lambda event, which describe the caller. They
+// are in the same order as the list identities.
 type identity []struct {
 	name  string
 	value *string
 }
 
-// identities lists the members of an event's identity by their names in $context. The last ones apply only
-// to private APIs and are omitted for other APIs.
+// identities lists the members of requestContext.identity in a Lambda event, by their names in $context.
+// The last two, vpcId and vpceId, apply only to private APIs and are omitted for other APIs.
 var identities = []string{
 	"identity.accessKey", "identity.accountId", "identity.apiKey", "identity.apiKeyId", "identity.caller",
 	"identity.cognitoAuthenticationProvider", "identity.cognitoAuthenticationType", "identity.cognitoIdentityId",
@@ -127,7 +127,8 @@ func headOf(in *Input, variables map[string]string) head {
 		},
 	}
 	h.Path = value("path")
-	// If a base path matched, it stays in the path.
+	// Strip the stage name from the event's path. If the request came through a custom domain name, the
+	// path is left whole, including its base path.
 	if value("customDomain.basePathMatched") == "" {
 		h.Path = route.OneSlash(strings.TrimPrefix(h.Path, "/"+value("stage")))
 	}

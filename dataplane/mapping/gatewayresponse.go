@@ -11,8 +11,8 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// GatewayResponses holds an API's custom responses, by response type, for requests that no backend responds
-// to. It is nil if the API has none.
+// GatewayResponses holds an API's custom replacements for the gateway's own error responses, keyed by
+// response type, such as ACCESS_DENIED. It is nil if the API has none.
 type GatewayResponses map[string]*GatewayResponse
 
 // GatewayResponse is the answer for one response type.

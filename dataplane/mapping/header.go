@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// The rules for headers, as observed on AWS. The API Gateway Developer Guide, "Amazon
-// API Gateway important notes", has a table of most of them. Keys are canonical.
+// The sets below determine which headers API Gateway drops, renames or rejects, as observed on AWS. The API
+// Gateway Developer Guide, "Amazon API Gateway important notes", has a table of most of these rules. The
+// keys are canonical header names.
 
 // names returns a set of canonical header names.
 func names(list ...string) map[string]bool {

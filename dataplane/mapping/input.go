@@ -27,7 +27,8 @@ type Input struct {
 	// authorizer.
 	Authorizer any
 
-	// Late, if not nil, is called to add the gateway's X- headers before the first of them is read.
+	// Late, if not nil, adds the headers that the gateway sets, such as X-Forwarded-For. It is called only
+	// when a template is about to read a header that could be one of them.
 	Late Late
 	// Spelling supplies the spelling of header names that functions and templates see. If it is nil, the
 	// names in Header are used.
@@ -48,7 +49,8 @@ type Context interface {
 	ContextValue(name string) (string, bool)
 }
 
-// Late adds headers to a request once they are needed.
+// Late adds the gateway's own headers, such as X-Forwarded-For, to a request on demand, so that requests
+// whose templates never read them avoid the work.
 type Late interface{ AddHeaders() }
 
 // Spelling knows how the client wrote the names of headers.
@@ -82,7 +84,8 @@ func (in *Input) Wrote(name string) bool {
 	return name == canonical
 }
 
-// complete adds the gateway's lazily added headers (see Late) if name could be one of them.
+// complete makes sure that the gateway's own headers, such as X-Forwarded-For, have been added before the
+// header name is read. It adds them if name begins with "X-", or is empty, which stands for all headers.
 func (in *Input) complete(name string) {
 	if in.Late != nil && (len(name) < 2 || name[0]|0x20 == 'x' && name[1] == '-') {
 		in.Late.AddHeaders()

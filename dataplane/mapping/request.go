@@ -37,8 +37,8 @@ func (i *Integration) ReadsBody(contentType string) bool {
 	return i.binary.ofRequest(i.handling, contentType).needsWhole()
 }
 
-// TakesText reports whether a request body of this content type is converted by Text before the backend
-// gets it.
+// TakesText reports whether a request body of this content type is treated as UTF-8 text, so that invalid
+// bytes are replaced (see Text) before the backend gets it.
 func (i *Integration) TakesText(contentType string) bool {
 	return i.binary.ofRequest(i.handling, contentType) == asText
 }

@@ -40,7 +40,8 @@ type Reply struct {
 	// Replaced means that Body takes the place of the backend's body.
 	Replaced bool
 	Body     []byte
-	// Text is true if the backend's body is passed through after conversion by the function Text.
+	// Text is true if the backend's body is passed through as UTF-8 text, with invalid bytes replaced (see
+	// the function Text).
 	Text bool
 
 	length []string // value of Content-Length, if it was computed with the template
@@ -95,7 +96,8 @@ func compileResponses(in *apigatewayv1.Integration, variables map[string]string,
 // the error is an ErrNoResponse.
 func (i *Integration) Response(status int) (*Response, error) {
 	if len(i.responses) > 0 && i.responses[0].pattern == nil {
-		// Every HTTP_PROXY integration takes this path.
+		// No response has a selection pattern, since those would be sorted first, so use the default
+		// response. This is always the case for HTTP_PROXY.
 		return &i.responses[0], nil
 	}
 	if r := i.choose(strconv.Itoa(status)); r != nil {

@@ -2,9 +2,9 @@ package mapping
 
 import "github.com/posternhq/postern/internal/pattern"
 
-// substitution is the template of a gateway response: literal text with references to single values. It is
-// not a Velocity template, so # is literal, as is a $ that does not start a reference (API Gateway
-// Developer Guide, "Gateway responses for REST APIs in API Gateway").
+// substitution is the body template of a gateway response: literal text with references such as
+// $context.requestId. It is not a Velocity template, so # is literal, as is a $ that does not start a
+// reference (API Gateway Developer Guide, "Gateway responses for REST APIs in API Gateway").
 type substitution []substitutionPart
 
 // substitutionPart is text, or a value if from is set.

@@ -22,7 +22,8 @@ type template struct {
 	err       error             // why it can't be rendered
 	variables map[string]string // of the stage
 
-	contentType []string // the value of a response's header
+	// contentType is the Content-Type header of a response that this template renders.
+	contentType []string
 	// room is the largest output seen so far, which is used to size the buffer.
 	room atomic.Int32
 
@@ -164,8 +165,8 @@ func (r *requestTemplates) pick(contentType string) (*template, bool) {
 	return nil, true
 }
 
-// byAccept selects a value by media type. It prefers the first media type in Accept, then JSON, and then
-// its first entry.
+// byAccept selects a value, such as a response template, by the request's Accept header. It prefers the
+// first media type in Accept, then application/json, and then the entry whose media type sorts first.
 type byAccept[T any] struct {
 	byType map[string]T // in lower case
 	first  T
@@ -179,7 +180,7 @@ func newByAccept[T any](byType map[string]T) byAccept[T] {
 	return b
 }
 
-// pick returns the zero value if there is nothing to choose from.
+// pick returns the value that best matches the Accept header, or the zero value if there are no entries.
 func (b *byAccept[T]) pick(accept []string) T {
 	if len(b.byType) == 0 {
 		return b.first

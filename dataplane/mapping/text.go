@@ -28,10 +28,10 @@ func (in *Input) text(body []byte) []byte {
 	return text
 }
 
-// TextPart is like Text for one part of a streamed body. Unless the part is the last, its final rest bytes
-// may be an incomplete character; they are not included in text and must be prepended to the next part. If
-// sized is true, the total length was already announced, so each malformed byte is replaced in place by a
-// question mark instead.
+// TextPart is like Text for one chunk of a streamed body. A chunk other than the last may end in the middle
+// of a character. rest is the number of those trailing bytes; they are left out of text, and the caller
+// must prepend them to the next chunk. If sized is true, a Content-Length was already sent, so each
+// malformed byte is replaced in place by "?", which keeps the length.
 func TextPart(part []byte, last, sized bool) (text []byte, rest int) {
 	if !last {
 		rest = unfinished(part)

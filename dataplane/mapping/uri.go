@@ -70,10 +70,10 @@ func parseURI(text string, variables map[string]string) (uri, error) {
 	return u, nil
 }
 
-// escapeOdd escapes the characters that are not valid in URLs, except the braces
-// of placeholders. This is a security measure: if a path has a single such
-// character, net/url considers all of it unencoded, decodes it and encodes it
-// again. A client's %2F in the same path would become a slash that no policy saw.
+// escapeOdd percent-encodes the characters that are not valid in URLs, except the braces of placeholders.
+// This is a security measure. If a path contains even one such character, net/url decodes the whole path
+// and encodes it again. A %2F that the client put into the path would then reach the backend as a slash,
+// giving a path that no policy had checked.
 func escapeOdd(text string) string {
 	var b strings.Builder
 	for i := range len(text) {
@@ -158,7 +158,8 @@ func (u *uri) expand(in *Input, paths []mapping, from *message, proxy bool) (*ur
 func pathValue(name string, in *Input, paths []mapping, from *message, proxy bool) (string, bool) {
 	for _, o := range in.overrides.Path {
 		if o.Name == name {
-			// A value of $input.params is still encoded.
+			// Decode before escaping, because a value that the template took from $input.params is still
+			// percent-encoded.
 			return url.PathEscape(route.Unescape(o.Value)), true
 		}
 	}

@@ -17,8 +17,9 @@ type Function struct {
 	program *policy.Program // nil allows nothing
 }
 
-// Compile reads a policy from edgev1.Route. It returns nil for the empty string. A policy that cannot be read allows
-// nothing, so that it fails the calls of one method and not the whole deployment.
+// Compile compiles a function's permission policy, as the control plane sends it in edgev1.Route. It
+// returns nil, which allows every call, for the empty string. An invalid policy allows nothing, so that it
+// fails the calls of one method and not the whole deployment.
 func Compile(document string) *Function {
 	if document == "" {
 		return nil

@@ -57,8 +57,8 @@ type Logs interface {
 
 // Config configures a Receiver.
 type Config struct {
-	// ID is the edge's ID. The sync client also uses it to identify both the process (the carrier) and the
-	// server whose version it acknowledges (the place); see syncclient.Config.
+	// ID is the edge's ID. An edge process runs exactly one server, so the ID names both the process
+	// (syncclient.Config.Carrier) and the server whose version is acknowledged (syncclient.Place).
 	ID      string
 	AZ      string
 	Address string
@@ -68,8 +68,9 @@ type Config struct {
 	// VPCs limits endpoints to these VPCs; empty: all.
 	VPCs []string
 	// Dir is the edge's data folder; empty: memory only.
-	Dir   string
-	Files durable.Files // as in syncclient
+	Dir string
+	// Files is the file system that holds Dir. If it is nil, this machine's file system is used.
+	Files durable.Files
 	// Seal encrypts the cache in Dir.
 	Seal syncclient.Sealer
 	// Faults injects disk faults into operations on Dir. It may be nil.
@@ -85,10 +86,11 @@ type Config struct {
 	Logs      Logs      // nil: there are none
 	// Usage enforces the edge's rate limits and quotas. If it is nil, nothing is counted.
 	Usage *usage.Meter
-	// Lacks returns the resources that are installed but not in effect (see syncclient.Config). It may be
-	// nil.
+	// Lacks returns the resources that compiled but are not being served, such as a VPC endpoint whose
+	// address the edge can't listen on (see syncclient.Config). It may be nil.
 	Lacks func() []delivery.Rejection
-	// Degraded describes any function that is unavailable although the edge is serving. It may be nil.
+	// Degraded describes what is not working although the edge is serving, such as an address that it can't
+	// listen on. It may be nil.
 	Degraded func() string
 	Logger   *slog.Logger
 	Clock    func() time.Duration // nil: the system's
@@ -181,7 +183,8 @@ func (r *Receiver) answer(q *syncv1.Query) *syncv1.Answer {
 	if trial := q.GetTrial(); trial != nil {
 		result, err := r.cfg.Decisions.TryPolicy(trial)
 		if err != nil {
-			// The control plane has validated the policy, so this edge must be an older release.
+			// The policy did not compile here although the control plane has validated it, so this edge
+			// must be an older release. Give no answer.
 			return nil
 		}
 		return &syncv1.Answer{Message: &syncv1.Answer_Trial{Trial: result}}
@@ -222,8 +225,8 @@ func (r *Receiver) Ready() error {
 	return nil
 }
 
-// Degraded describes any function that is unavailable although the edge is serving. It is empty if the edge
-// is healthy.
+// Degraded describes what is not working although the edge is serving, such as a cache that can't be
+// written. It is empty if the edge is healthy.
 func (r *Receiver) Degraded() string { return r.client.Degraded() }
 
 // Instance returns the instance number of the data folder.

@@ -61,7 +61,8 @@ func ParseHost(host string) Host {
 	}
 	region, suffix, _ := strings.Cut(rest, ".")
 	suffix, endpoint := strings.CutPrefix(suffix, "vpce.")
-	// Regions outside the partition "aws" also keep the names below amazonaws.com.
+	// A region in another partition, such as China, is accepted both with its own DNS suffix and with
+	// amazonaws.com.
 	if !isLabel(region) || suffix != partition.Of(region).DNSSuffix && suffix != "amazonaws.com" {
 		return Host{}
 	}

@@ -39,7 +39,7 @@ type method[T any] struct {
 	value T
 }
 
-// anyVerb is the method that stands for the verbs of coveredByAny.
+// anyVerb is API Gateway's catch-all method. It matches the HTTP methods that coveredByAny lists.
 const anyVerb = "ANY"
 
 func coveredByAny(verb string) bool {

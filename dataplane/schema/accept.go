@@ -31,7 +31,7 @@ type shape struct {
 	items              *shape
 	minItems, maxItems int
 
-	// measured is true if the next two fields apply.
+	// measured is true if the schema limits the length of strings, with minLength or maxLength.
 	measured             bool
 	minLength, maxLength int
 	pattern              jsonschema.Regexp
@@ -66,7 +66,8 @@ func (s *shape) property(name []byte) *property {
 
 type property struct {
 	*shape
-	bit uint64 // 0 if it isn't required
+	// bit is this property's bit in shape.required, or 0 if the property is optional.
+	bit uint64
 }
 
 type kinds uint8
@@ -87,7 +88,8 @@ var kindOf = map[string]kinds{
 	"string": textKind, "array": arrayKind, "object": objectKind,
 }
 
-// shapes compiles schemas, which may refer to themselves.
+// shapes remembers the shape built for each schema, so that a schema that refers to itself is converted
+// only once.
 type shapes map[*jsonschema.Schema]*shape
 
 func (all shapes) of(s *jsonschema.Schema) *shape {
@@ -175,7 +177,8 @@ func (all shapes) object(to *shape, s *jsonschema.Schema) {
 		if p == nil {
 			p = &property{shape: to.others}
 			to.properties[name] = p
-			// No body can match, so let the library report the error.
+			// If the schema requires a property that it also forbids (undeclared, with additionalProperties
+			// false), no body can match. Leave it to the schema library to report that.
 			to.unsure = to.unsure || to.closed
 		}
 		p.bit = 1 << i
@@ -226,7 +229,7 @@ func (c *scan) next() byte {
 	return 0
 }
 
-// value reads a value. A nil shape allows any.
+// value scans one JSON value and reports whether it certainly matches s. A nil shape allows any value.
 func (c *scan) value(s *shape, depth int) bool {
 	if s != nil && s.unsure || depth > maxDepth {
 		return false
@@ -259,7 +262,8 @@ func (s *shape) fits(word []byte) bool {
 		return true
 	}
 	if s.minLength <= len(word)/utf8.UTFMax && len(word) <= s.maxLength {
-		// The string's content does not matter.
+		// The length in bytes already proves that the number of characters is within the limits, so skip
+		// counting them.
 		return true
 	}
 	n := utf8.RuneCount(word)
@@ -395,7 +399,7 @@ func (c *scan) number(s *shape) bool {
 	return (v > s.least || v == s.least && places == 0 && !s.aboveLeast) && (v < s.most || v == s.most && places == 0 && !s.belowMost)
 }
 
-// digits appends the next digits to v.
+// digits consumes a run of decimal digits, accumulates them in *v, and returns how many it read.
 func (c *scan) digits(v *float64) (n int) {
 	for ; c.at < len(c.text) && '0' <= c.text[c.at] && c.text[c.at] <= '9'; c.at++ {
 		*v = *v*10 + float64(c.text[c.at]-'0')

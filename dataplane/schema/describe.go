@@ -130,7 +130,7 @@ func list(names []string) string {
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-// maxShown is the number of characters up to which a value is shown.
+// maxShown is how many characters of a value an error message shows before truncating it.
 const maxShown = 100
 
 func value(v any) string {

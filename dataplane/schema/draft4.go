@@ -26,9 +26,9 @@ func asDraft4(c *jsonschema.Compiler) {
 	c.RegisterVocabulary(&jsonschema.Vocabulary{URL: "https://integers.invalid/", Compile: compileIntegers})
 }
 
-// integers are the types of a schema that allows integers, but no other numbers. Draft 4
-// defines them as numbers without a fraction or an exponent (JSON Schema Core, 3.5). Since
-// draft 6, and for the library, 1.0 is an integer, too.
+// integers is the "type" list of a schema that allows integers but no other numbers. It adds a check that
+// rejects numbers such as 1.0: draft 4 defines an integer as a number without a fraction or an exponent
+// (JSON Schema Core, 3.5), whereas the library follows draft 6 and later, where 1.0 is an integer too.
 type integers []string
 
 func compileIntegers(_ *jsonschema.CompilerContext, schema map[string]any) (jsonschema.SchemaExt, error) {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// The limits of a document, which keep the time and memory for one request low.
+// These limits on a JSON document bound the time and memory that validating one request can take.
 const (
 	maxDepth  = 400
 	maxValues = 1 << 20

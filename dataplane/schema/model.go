@@ -29,9 +29,10 @@ func New(texts map[string]string) *Models {
 	return m
 }
 
-// Models refer to each other by https://apigateway.amazonaws.com/restapis/API/models/NAME. The other URLs
-// are used only with the library. The model being compiled gets a separate URL, so that a relative
-// reference cannot lead to another model.
+// These are URL prefixes for schemas. Models refer to each other with host, as in
+// https://apigateway.amazonaws.com/restapis/API/models/NAME. The prefixes compiled and quick are made up,
+// and only name schemas inside the schema library. The model being compiled is loaded under compiled, so
+// that a relative reference cannot lead to another model.
 const (
 	host     = "https://apigateway.amazonaws.com/restapis/"
 	compiled = "https://compiled.invalid/"
@@ -97,7 +98,8 @@ func parseModel(text string) (any, error) {
 // Model is a compiled model.
 type Model struct {
 	shape *shape
-	// quick checks whether a body is valid without collecting errors, and full collects them.
+	// quick and full are two compiled forms of the same schema. quick only checks whether a body is valid;
+	// full also collects the errors.
 	quick, full *jsonschema.Schema
 }
 
@@ -123,7 +125,8 @@ func (m *Models) Model(name string) (*Model, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Inside a negation, the library stops at the first error and records no details.
+	// Build the quick schema by wrapping the model in "not" twice. The result is the same, but inside a
+	// negation the library stops at the first error and records no details.
 	twice := map[string]any{"not": map[string]any{"not": map[string]any{"$ref": compiled + name}}}
 	var exists *jsonschema.ResourceExistsError
 	if err := m.compiler.AddResource(quick+name, twice); err != nil && !errors.As(err, &exists) {
@@ -173,7 +176,8 @@ func compilePattern(pattern string) (jsonschema.Regexp, error) {
 	return &ecmaPattern{re, pattern}, nil
 }
 
-// ecmaPattern prints as it was written.
+// ecmaPattern is a compiled pattern whose String method returns the schema's original text rather than its
+// translation to Go syntax.
 type ecmaPattern struct {
 	*regexp.Regexp
 	text string

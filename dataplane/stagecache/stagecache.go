@@ -26,14 +26,16 @@ const (
 	overhead = 512
 )
 
-// Stage is the cache that a stage has.
+// Stage identifies the response cache of an API stage and holds its settings. When a field changes, the
+// cache is emptied.
 type Stage struct {
 	Key     string // api/stage
 	Limit   int64  // in bytes
 	Flushes uint64 // how often it was flushed
 }
 
-// Size returns the memory for a cacheClusterSize, such as 0.5 or 6.1.
+// Size returns how many bytes of memory an edge allows for a stage's cacheClusterSize, which is in GB, such
+// as "0.5" or "6.1".
 func Size(clusterSize string) int64 {
 	gb, err := strconv.ParseFloat(clusterSize, 64)
 	if err != nil || gb <= 0 {
@@ -117,8 +119,9 @@ func (c *Caches) Put(s *Stage, key string, r *Response) {
 	}
 }
 
-// of returns the cache of a stage, empty after a flush or a change of its size. It returns
-// nil for a request that began before the last flush. c.mu is held.
+// of returns the cache of a stage. It empties the cache first if the stage was flushed or resized since the
+// cache was last used. It returns nil if s predates the last flush, as it does for a request that began
+// before the flush. The caller holds c.mu.
 func (c *Caches) of(s *Stage) *cache {
 	in := c.stages[s.Key]
 	switch {

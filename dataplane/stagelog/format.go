@@ -12,7 +12,8 @@ type Format struct {
 	xml   bool
 }
 
-// part is a text, or a variable by its name without "$context.".
+// part is one piece of a log format: either literal text, or the name of a variable without its "$context."
+// prefix.
 type part struct{ text, variable string }
 
 // absent stands for a variable without a value.

@@ -16,11 +16,12 @@ const (
 	Kept = 100
 	// keptForFollowers replaces Kept while a client is following the stage's log.
 	keptForFollowers = 10_000
-	// followTime is how long after the last reading a stage counts as followed.
+	// followTime is how long a stage's log counts as being followed after a client last read it in follow
+	// mode.
 	followTime = 10 * time.Second
 	// maxKept bounds the memory for all stages together, in bytes.
 	maxKept = 32 << 20
-	// maxPage bounds one answer, in bytes.
+	// maxPage limits the size of the requests that one call of Read returns, in bytes.
 	maxPage = 1 << 20
 )
 
@@ -35,8 +36,9 @@ type Logs struct {
 	size   int
 }
 
-// kept holds the latest requests of a stage. Their positions are consecutive. The first position is a
-// timestamp, so positions keep increasing after a restart.
+// kept holds the latest logged requests of a stage. Each request has a sequence number, its position, from
+// which a reader can resume. Numbering starts at the current time in nanoseconds, so positions keep
+// increasing after a restart.
 type kept struct {
 	requests []request
 	next     uint64 // position of the next request
@@ -110,7 +112,8 @@ func (l *Logs) forget(s *kept) {
 	s.requests = s.requests[1:]
 }
 
-// Read returns the next requests that a query selects, for the edge with this id.
+// Read returns the next page of stored requests that match the query. edge is this edge's ID, under which
+// the query holds the position to resume from.
 func (l *Logs) Read(edge string, q *edgev1.LogQuery) *edgev1.LogPage {
 	after, again := q.GetAfter()[edge]
 	page := &edgev1.LogPage{Next: after}
@@ -130,7 +133,8 @@ func (l *Logs) Read(edge string, q *edgev1.LogQuery) *edgev1.LogPage {
 	from := 0
 	switch {
 	case !again || after < first:
-		// A larger gap means that the position came from an earlier process.
+		// Tell the reader how many requests were evicted before it read them. A gap of 2^32 or more is not
+		// counted: it means that the reader's position dates from before a restart.
 		if again && first-after < 1<<32 {
 			page.Missed = first - after
 		}

@@ -20,7 +20,8 @@ func Hide(secret string) string {
 // an ordinary word.
 const minSecret = 8
 
-// Hider returns a Replacer that masks the secrets wherever a mapping or an event has put them.
+// Hider returns a Replacer that masks the given secrets in log text, including their JSON-escaped and
+// URL-escaped forms. A mapping or a Lambda event may have copied a secret anywhere.
 func Hider(secrets []string) *strings.Replacer {
 	var pairs []string
 	for _, s := range secrets {

@@ -11,7 +11,8 @@ type bucket struct {
 	mu     sync.Mutex
 	tokens float64
 	at     time.Time
-	// limit and this edge's share of it have been in effect since at.
+	// limit is the limit for all edges together, as of the last refill (the field at). rate and size are
+	// this edge's share of its rate and burst.
 	limit      Limit
 	rate, size float64
 }

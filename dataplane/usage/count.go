@@ -19,8 +19,9 @@ type Quota struct {
 	Offset int32
 }
 
-// known returns the allowance for the period that begins on the day first, and a lower bound on how much of
-// it is used.
+// known returns how many calls the client may make in the quota period that begins on the day first, and
+// how many of them the control plane knows to be used. If use is nil or describes another period, it
+// returns the quota's own limit and 0.
 func (q *Quota) known(use *edgev1.QuotaUse, first int32) (allowed, used int64) {
 	if use != nil && use.GetFirstDay() == first {
 		return use.GetAllowed(), use.GetUsed()
@@ -37,7 +38,8 @@ func (q *Quota) known(use *edgev1.QuotaUse, first int32) (allowed, used int64) {
 type Counts struct {
 	mu      sync.RWMutex
 	clients map[Client]*counter
-	sweepAt int // as in Throttles
+	// sweepAt is the number of clients at which add next looks for idle clients to drop.
+	sweepAt int
 
 	together *Together // nil: this edge counts alone
 
@@ -46,7 +48,7 @@ type Counts struct {
 	reports reports
 }
 
-// counter has the calls of one client.
+// counter counts the calls of one client, that is, of one API key in a usage plan.
 type counter struct {
 	mu     sync.Mutex
 	client Client

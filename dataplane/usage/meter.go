@@ -53,14 +53,15 @@ func (m *Meter) Open(files durable.Files, dir string, random io.Reader) error {
 	}
 	kept := &edgev1.KeptUsage{}
 	if proto.Unmarshal(content, kept) != nil {
-		return nil // the control plane sends the number again
+		// Ignore a corrupt file. The control plane will send the number of edges again.
+		return nil
 	}
 	m.Throttles.Share(int(kept.GetEdges()))
 	if len(kept.GetUnsent()) == 0 {
 		return nil
 	}
-	// Load these reports only once. If the edge were killed and loaded them again, their sequence numbers
-	// could belong to other calls.
+	// Remove the unsent reports from the file, so that they are loaded only once. If the edge were killed
+	// and loaded them again, their sequence numbers could belong to other calls.
 	m.reports.unsent = kept.GetUnsent()
 	return m.keep(nil)
 }

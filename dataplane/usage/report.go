@@ -42,7 +42,8 @@ func (c *Counts) Report(now time.Time) *edgev1.Usage {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.unsent) == 0 && (c.urgent.Load() || now.Sub(r.last) >= reportEvery) {
-		// Clear the flag first, so that a call which misses this report triggers another.
+		// Clear the urgent flag before building the report, so that a call that is counted too late for
+		// this report sets it again.
 		c.urgent.Store(false)
 		if r.make(); len(r.queue) > 0 {
 			c.urgent.Store(true)

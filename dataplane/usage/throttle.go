@@ -16,7 +16,8 @@ type Limit struct {
 // Throttles limits the rate of calls, by method or by client. The zero value is ready for use.
 type Throttles struct {
 	mu sync.RWMutex
-	// apis is keyed by the ID of the API or usage plan, and then by the whole key.
+	// apis holds the token buckets, first by the ID of the API or usage plan, and then by the full key that
+	// is passed to Allow.
 	apis map[string]map[string]*bucket
 	// edges is the number of edges that share the limits, or 0 if it is unknown.
 	edges atomic.Int64

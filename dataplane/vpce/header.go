@@ -22,13 +22,14 @@ const headerSize = 4096
 // the rest.
 const startSize = 16
 
-// proxied is a trusted peer's description of a connection.
+// proxied holds what a trusted proxy said about a connection in its PROXY protocol header.
 type proxied struct {
 	// own is true if the peer connects on its own behalf, for example for a health check, or does not know
 	// the client's address. The connection's own addresses are then used.
 	own    bool
 	source netip.Addr
-	called netip.Addr // the peer's own address
+	// called is the destination address in the header: the address that the client connected to.
+	called netip.Addr
 	// endpoint is the VPC endpoint ID from the header, if there is one.
 	endpoint string
 }
@@ -149,7 +150,8 @@ var addressSize = [...]int{0, 12, 36, 216}
 func checkSum(header []byte) error {
 	family := int(header[13] >> 4)
 	if family >= len(addressSize) || startSize+addressSize[family] > len(header) {
-		return nil // the library decides
+		// The header is malformed. Leave it to the proxyproto library to accept or reject it.
+		return nil
 	}
 	for rest := header[startSize+addressSize[family]:]; len(rest) >= 3; {
 		size := int(binary.BigEndian.Uint16(rest[1:]))

@@ -39,7 +39,8 @@ type Directory interface {
 
 // Arrival says how a connection came in. It never changes.
 type Arrival struct {
-	// Endpoint and VPC are ids; both are empty for the public side.
+	// Endpoint and VPC are the IDs of the VPC endpoint and its VPC. Both are empty for a connection to the
+	// public listener.
 	Endpoint, VPC string
 	// Source is the client's address in the VPC, or its public one on the public side.
 	Source netip.Addr
@@ -81,8 +82,8 @@ func (l *Listener) Accept() (net.Conn, error) {
 		}
 		remote := addrOf(raw.RemoteAddr())
 		if l.trusts(remote) {
-			// The PROXY header is read by the first Read, so that it does not block the accepting
-			// goroutine.
+			// The peer is a trusted proxy. Its PROXY header is not read until the connection's first Read,
+			// so that a slow peer does not block the accepting goroutine.
 			return &Conn{Conn: raw, listener: l, in: bufio.NewReaderSize(raw, headerSize)}, nil
 		}
 		a, ok := l.Arrival(remote, addrOf(raw.LocalAddr()))
@@ -140,11 +141,13 @@ type Conn struct {
 	in       *bufio.Reader
 	once     sync.Once
 	err      error
-	silent   atomic.Bool // Silence owns the connection
+	// silent is true once the client was refused and the connection was handed to Silence, which holds it
+	// open without responding.
+	silent atomic.Bool
 }
 
-// ErrNotAdmitted is what a Read returns when a trusted peer's header names a
-// client that is not admitted. The connection then belongs to Silence.
+// ErrNotAdmitted is what Read returns when a trusted proxy's header names a client that may not connect.
+// The connection has then been handed to Silence, which holds it open without responding.
 var ErrNotAdmitted = errors.New("client is not admitted")
 
 // Arrival returns where the connection came from. For a trusted peer it is nil
@@ -192,7 +195,8 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// Close closes the connection, unless Silence owns it.
+// Close closes the connection, unless the client was refused. In that case Silence keeps the connection
+// open, to imitate dropped packets, and closes it later.
 func (c *Conn) Close() error {
 	if c.silent.Load() {
 		return nil

@@ -22,7 +22,7 @@ type piece struct {
 	end ending
 }
 
-// source is the real connection that arrivals reads from.
+// source is the underlying real connection, whose incoming data is delayed by the type arrivals.
 type source interface {
 	receive(b []byte) (int, net.Addr, error)
 	limit(deadline time.Time) error
@@ -38,17 +38,22 @@ type arrivals struct {
 	packets bool
 
 	// reading is held by the Read in progress, and guards the following fields.
-	reading  sync.Mutex
-	schedule *schedule // nil before the first fault
-	queue    []piece   // in the order in which they arrive
-	size     int       // bytes in queue
+	reading sync.Mutex
+	// schedule computes when each piece of data arrives. It is nil until a fault first affects the
+	// connection.
+	schedule *schedule
+	queue    []piece // in the order in which they arrive
+	size     int     // bytes in queue
 
 	mu       sync.Mutex
 	deadline time.Time // as the caller set it
-	// look is when the Read in progress must check the queue again, or zero if it need not.
+	// look is when the first queued piece is due, at which time the Read in progress must wake up. It is
+	// zero if no wake-up is needed.
 	look time.Time
-	set  time.Time // the deadline of the source
-	// again is true if Read must recheck its whole state.
+	// set is the read deadline that is currently set on the real connection.
+	set time.Time
+	// again is true if stir has interrupted the Read in progress, which must then look at the faults and
+	// the queue again.
 	again bool
 	woken chan struct{}
 }
@@ -64,7 +69,8 @@ func (a *arrivals) read(w *wire, from source, b []byte) (int, net.Addr, error) {
 		n, addr, err := from.receive(b)
 		switch {
 		case timeout(err) && !a.over():
-			// The Read was interrupted by stir, not by the caller's deadline.
+			// The timeout came from stir, which wakes the Read to recheck its state, and not from the
+			// caller's deadline. Continue with the loop below.
 		case w.path.Load() == nil, timeout(err), errors.Is(err, net.ErrClosed):
 			return n, addr, err
 		default:
@@ -191,8 +197,9 @@ func (a *arrivals) over() bool {
 	return !a.deadline.IsZero() && !time.Now().Before(a.deadline)
 }
 
-// arm sets the source's deadline to the earlier of the caller's deadline and look. It returns false if Read
-// must recheck its state immediately.
+// arm sets the real connection's read deadline to the caller's deadline or to look, the time when the next
+// queued piece is due, whichever is earlier. It returns false if Read was interrupted (see stir) and must
+// recheck its state instead of reading.
 func (a *arrivals) arm(from source, look time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -225,7 +232,8 @@ func earliest(a, b time.Time) time.Time {
 	return a
 }
 
-// wait blocks without reading from the source, until look, the caller's deadline, or a change of state.
+// wait blocks, without reading from the real connection, until the time look, the caller's deadline, or a
+// wake-up from stir or setDeadline.
 func (a *arrivals) wait(look time.Time) {
 	a.mu.Lock()
 	if a.woken == nil {

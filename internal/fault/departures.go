@@ -27,10 +27,12 @@ const linger = 30 * time.Second
 type departures struct {
 	writing sync.Mutex // held by the Write in progress
 
-	mu       sync.Mutex
-	schedule *schedule // nil before the first fault
-	queue    []piece   // in order
-	size     int       // bytes in queue
+	mu sync.Mutex
+	// schedule computes when each piece of data is sent. It is nil until a fault first affects the
+	// connection.
+	schedule *schedule
+	queue    []piece // in order
+	size     int     // bytes in queue
 	timer    *time.Timer
 	// sending is true while send is running.
 	sending  bool
@@ -116,7 +118,7 @@ func (s *stream) queue(data []byte, end ending) {
 	s.plan()
 }
 
-// plan sets the timer for the first piece. The caller holds s.out.mu.
+// plan sets a timer to send the first queued piece of data when it is due. The caller holds s.out.mu.
 func (s *stream) plan() {
 	d := &s.out
 	if d.timer != nil {
@@ -171,7 +173,8 @@ func (s *stream) send() {
 	s.plan()
 }
 
-// limitSending sets the write deadline for sending the pieces that are due. The caller holds s.out.mu.
+// limitSending replaces the caller's write deadline while queued data is sent: there is no deadline on an
+// open stream, and a closed stream gets the time linger. The caller holds s.out.mu.
 func (s *stream) limitSending() {
 	var limit time.Time
 	if s.closed.Load() {

@@ -45,7 +45,8 @@ func compare(r *reader, operator string, left, right any) (bool, error) {
 		want, number := right.(int64)
 		return ok && number && int64(n) == want, nil
 	}
-	// This is the operand of the operator "empty".
+	// The only operator left is "empty". Its right operand says whether the value must be empty (true) or
+	// not (false).
 	empty, _ := right.(bool)
 	return ok && (n == 0) == empty, nil
 }

@@ -50,7 +50,8 @@ type parser struct {
 	shared bool
 }
 
-// place is the syntactic position of a value. It determines which characters end an unquoted value.
+// place says where a value stands: at the top level, in an object or in an array. That determines which
+// characters end an unquoted value.
 type place uint8
 
 const (
@@ -263,8 +264,8 @@ func (p *parser) member() error {
 	return nil
 }
 
-// memberValue parses an object member's value. It is like value, but returns a string as the lazy type
-// unread, to avoid an allocation.
+// memberValue parses an object member's value. It is like value, but returns a quoted string as the pointer
+// type unread, because storing a string in an interface would allocate.
 func (p *parser) memberValue() (any, error) {
 	p.space()
 	if p.shared || p.at == len(p.text) || p.text[p.at] != '"' && p.text[p.at] != '\'' {

@@ -227,7 +227,8 @@ func (c *compiler) quoted() (string, error) {
 	return s, nil
 }
 
-// indexes reads 0, 0,2 or 1:3.
+// indexes parses the content of brackets that hold an index ([0]), a list of indexes ([0,2]) or a slice
+// ([1:3]).
 func (c *compiler) indexes() (step, error) {
 	end := strings.IndexByte(c.text[c.at:], ']')
 	if end < 0 {
@@ -460,7 +461,8 @@ func bound(i, n int) int {
 // descendants.
 func (r *reader) descend(steps []step, v any, depth int) error {
 	if depth > MaxDepth {
-		// A template has made the value contain itself.
+		// Parsed documents are never this deep, so a template must have inserted the value into itself.
+		// Stop the endless recursion.
 		return ErrBudget
 	}
 	var below []any

@@ -11,7 +11,8 @@ type open struct {
 
 var opens = sync.Pool{New: func() any { return new(open) }}
 
-// maxOpen is the largest capacity, in members and items, that a pooled open may retain.
+// maxOpen is the largest capacity of the parser's scratch slices (type open) at which they are still
+// returned to the pool for reuse.
 const maxOpen = 256
 
 func (o *open) release() {
@@ -65,8 +66,9 @@ func (p *pieces[T]) take(n int) []T {
 	return part
 }
 
-// reset keeps the latest chunk, or allocates one that is large enough for everything taken, since the next
-// document is probably of a similar size.
+// reset makes the memory available for the next document. It reuses the latest chunk or, if this document
+// needed more, allocates one chunk that would have held it all, since the next document is probably of a
+// similar size. After a very large document, it keeps nothing.
 func (p *pieces[T]) reset() {
 	switch {
 	case p.taken > maxKept:

@@ -32,8 +32,9 @@ type Map struct {
 // fewMembers is the size up to which a linear search is faster than hashing.
 const fewMembers = 12
 
-// unread is a member's string value that has not been read yet. It never leaves this package. Converting a
-// string to an interface value allocates, and most strings are never read.
+// unread is how the parser stores an object member's string value until it is first read. Storing a string
+// in an interface allocates, storing a pointer does not, and most strings are never read. The type never
+// leaves this package.
 type unread *string
 
 // read returns the value of a member.

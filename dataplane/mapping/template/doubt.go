@@ -8,8 +8,8 @@ import (
 	"github.com/posternhq/postern/dataplane/mapping/jsonpath"
 )
 
-// members lists the valid property and method names of built-in objects such as $input and $util, for which
-// these names do not depend on the request.
+// members lists the valid properties and methods of $input and $util, so that misspellings can be reported
+// when a template is parsed. A method's name ends with its number of arguments, as in json/1.
 var members = map[int][]string{
 	slotInput: {"body", "json/1", "path/1", "params/1", "params/0", "getBody/0"},
 	slotUtil:  {"escapeJavaScript/1", "parseJson/1", "urlEncode/1", "urlDecode/1", "base64Encode/1", "base64Decode/1"},

@@ -130,7 +130,8 @@ func (p *parser) operand() (expr, error) {
 	return e, nil
 }
 
-// primary reads an expression that is allowed wherever a value is, including arguments, lists and maps.
+// primary parses a single value without operators: a reference, string, number, boolean, list or map. Only
+// such values are allowed as method arguments and inside lists and maps.
 func (p *parser) primary() (expr, error) {
 	if err := p.enter(); err != nil {
 		return nil, err
@@ -470,7 +471,8 @@ type constant struct{ value any }
 
 func (c constant) eval(*state) (any, error) { return c.value, nil }
 
-// truth is false for all literals but true, as in Velocity.
+// truth evaluates the literal as an #if condition. As in Velocity, every literal except true counts as
+// false.
 func (c constant) truth(*state) (bool, error) { return c.value == true, nil }
 
 // interpolated is a text in double quotes with references or directives.

@@ -103,7 +103,8 @@ func (o *Overrides) Value(name string) (string, bool) {
 	return "", false
 }
 
-// selected implements $input.path and $input.json.
+// selected returns the part of the body that a JSON path selects: as a value for $input.path (name is
+// "path/1"), or as JSON text for $input.json. It parses the body on first use.
 func (s *state) selected(name string, path *jsonpath.Path) (any, error) {
 	if !s.parsed {
 		var err error
@@ -139,7 +140,7 @@ func (s *state) selected(name string, path *jsonpath.Path) (any, error) {
 
 // object is one of the objects that API Gateway gives to templates.
 type object interface {
-	// property returns nil if the object has no property with that name.
+	// property returns the value of the named property, or nil if the object has no such property.
 	property(s *state, name string) any
 	// entries returns the object as a map, and nil if it can't be one.
 	entries(s *state) *jsonpath.Map
@@ -153,7 +154,7 @@ func (inputObject) property(s *state, name string) any {
 	case name != "body":
 		return nil
 	case len(s.in.Body) == 0:
-		// This is the value observed on API Gateway.
+		// API Gateway was observed to give {} as $input.body when the body is empty.
 		return "{}"
 	}
 	return string(s.in.Body)
@@ -370,8 +371,9 @@ func (s *state) override(full string) any {
 	return nil
 }
 
-// cutGroup splits a name such as requestOverride.header.X-Name after its second part, if the first two
-// parts name a group.
+// cutGroup splits a name in $context into its group and the rest. For example,
+// requestOverride.header.X-Name yields requestOverride.header and X-Name. If the first two parts do not
+// name a group, it splits at the first dot.
 func cutGroup(full string) (group, name string) {
 	first, rest, _ := strings.Cut(full, ".")
 	second, name, _ := strings.Cut(rest, ".")

@@ -6,7 +6,8 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// The predefined variables occupy the first slots.
+// A slot is a variable's index in the array of values that a rendering uses. The predefined variables, such
+// as $input, occupy the first slots.
 const (
 	slotInput = iota
 	slotContext
@@ -19,7 +20,8 @@ const (
 
 var builtin = []string{"input", "context", "stageVariables", "util", "foreach", "velocityCount", "velocityHasNext"}
 
-// names is the state shared by the parser of a template and the parsers of its interpolated strings.
+// names holds a template's variable names, macros, line offsets and warnings during parsing. The template's
+// parser shares it with the nested parsers for its double-quoted strings.
 type names struct {
 	// slots maps variable names to their slots.
 	slots map[string]int

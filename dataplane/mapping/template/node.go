@@ -13,8 +13,9 @@ type node interface{ render(s *state) error }
 // expr is a part that has a value.
 type expr interface {
 	eval(s *state) (any, error)
-	// truth evaluates the expression as the condition of an #if. The result can differ from the truth of
-	// eval's value.
+	// truth evaluates the expression as the condition of an #if. It is separate from eval because Velocity
+	// has its own rules for conditions: for example, arithmetic expressions and string literals are always
+	// false.
 	truth(s *state) (bool, error)
 }
 
@@ -163,7 +164,8 @@ func (n *breakNode) render(s *state) error {
 	return errBreak
 }
 
-// defined is a block that is rendered wherever its variable is printed.
+// defined is a block of template code stored in a variable, as #define does. It is rendered each time the
+// variable is printed.
 type defined struct {
 	body block
 	at   position

@@ -110,7 +110,8 @@ func (p *parser) dollar(o *output) error {
 		o.text = append(o.text, '$')
 		p.at++
 		if c := p.peek(1); p.peek(0) == '!' && c != '{' && c != '[' {
-			p.at++ // Velocity drops this one
+			// Velocity drops the ! of a "$!" that does not start a reference.
+			p.at++
 		}
 	}
 	return nil

@@ -29,10 +29,12 @@ type part struct {
 	at   position
 }
 
-// prepare precomputes everything that doesn't depend on the request.
+// prepare does the work that doesn't depend on the request, at parse time: it joins dotted $context names,
+// and compiles a constant JSON path.
 func (r *reference) prepare() {
 	if r.slot == slotContext {
-		// The names of $context have dots, as in identity.sourceIp.
+		// Join nested $context properties into one dotted name, such as identity.sourceIp, so that
+		// rendering needs a single lookup.
 		for len(r.parts) > 1 && r.parts[0].kind == property && r.parts[1].kind == property && isGroup(r.parts[0].name) {
 			r.parts[1].name = r.parts[0].name + "." + r.parts[1].name
 			r.parts = r.parts[1:]

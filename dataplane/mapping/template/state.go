@@ -19,7 +19,7 @@ type state struct {
 	out []byte
 	// limit is the maximum of len(out).
 	limit int
-	// left is the number of steps remaining.
+	// left is how much of the rendering's budget of MaxSteps remains.
 	left int
 	// depth is the nesting depth of macros and defined blocks.
 	depth  int
@@ -32,9 +32,11 @@ type state struct {
 	// reads counts how many times $context values have been read.
 	reads int
 
-	document any // the parsed body, in room
+	// document is the parsed JSON body. Its values are allocated in the arena room.
+	document any
 	room     jsonpath.Room
-	// kept is true if part of document outlives the rendering.
+	// kept is true if an override may refer to part of document after the rendering ends. The arena room
+	// must then not be reused.
 	kept   bool
 	parsed bool
 	params *jsonpath.Map
@@ -47,7 +49,8 @@ func (s *state) spend(n int) error {
 	return nil
 }
 
-// built charges the steps for building a string or list of length n.
+// built deducts the cost of building a string or list of length n from the rendering's budget of steps: one
+// step per 16 bytes or items.
 func (s *state) built(n int) error { return s.spend(n / 16) }
 
 // lookup returns the value of a variable, and nil if it has none.
@@ -95,8 +98,8 @@ func (s *state) builtin(slot int) any {
 	return s.loop
 }
 
-// assign sets a variable. A macro argument keeps the new value until the macro returns, and the outer
-// variable of the same name keeps it afterwards.
+// assign sets a variable. If the variable is a parameter of a running macro, assign sets both that
+// parameter and the template-wide variable of the same name, so the value persists after the macro returns.
 func (s *state) assign(slot int, v any) {
 	for f := s.frame; f != nil; f = f.outer {
 		if i := f.param(slot); i >= 0 {

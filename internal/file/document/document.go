@@ -22,8 +22,8 @@ const (
 	// maxValues bounds a document after its aliases are replaced: a few lines of them
 	// can stand for billions of values.
 	maxValues = 4 << 20
-	// These constants bound how many bytes the expansion of YAML aliases may add. Within the bounds, the
-	// limit equals the document's own size limit.
+	// The expansion of YAML aliases may add as many bytes as the document's own size limit, but that
+	// allowance is clamped to the range between these two constants.
 	minAliasLimit = 1 << 20
 	maxAliasLimit = 16 << 20
 )
@@ -138,7 +138,8 @@ func parse(text []byte, maxBytes int, lax bool) (*Value, error) {
 	return parseYAML(text, lax, maxAliased)
 }
 
-// count computes the fields values and bytes of a list or map.
+// count totals the number of values and bytes inside a list or map, and stores them in v.values and
+// v.bytes. It returns an error if there are more than maxValues values.
 func (v *Value) count() error {
 	v.values = 1
 	for _, item := range v.Items {

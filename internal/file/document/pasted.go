@@ -14,17 +14,20 @@ import (
 // block scalars may contain any character. ParseLax rejects none, because CloudFormation accepts
 // them, and the templates of existing stacks must stay readable.
 
-// proseKeys are the keys, in lower case, whose values are written for people and are never checked.
+// proseKeys lists, in lower case, the keys whose values are prose. Typographic quotes and dashes are normal
+// there, so these values are not checked for them.
 var proseKeys = []string{"description", "constraintdescription", "summary", "title", "comment", "example"}
 
-// checkPasted returns an error if a node is an unquoted scalar with a misplaced lookalike.
+// checkPasted returns an error if a node is an unquoted scalar that contains a character that only looks
+// like ASCII syntax, such as a typographic quote.
 func (r *yamlReader) checkPasted(n *yaml.Node) error {
 	if r.lax || n.Kind != yaml.ScalarNode || n.Style&^yaml.TaggedStyle != 0 {
 		return nil
 	}
 	c, found := lookalike.Misplaced(n.Value)
 	if !found {
-		// A dash in place of the hyphen of a list item makes the item part of a scalar.
+		// Also catch a typographic dash that was meant as the "-" of a list item. YAML reads such a line as
+		// a string whose first word is the dash.
 		firstWord, _, _ := strings.Cut(n.Value, " ")
 		c, found = lookalike.Find(firstWord)
 		found = found && firstWord == string(c.Rune) && n.Value != firstWord
@@ -55,9 +58,9 @@ func (r *yamlReader) checkPastedField(key, value *yaml.Node) error {
 	return r.checkPasted(value)
 }
 
-// PastedNote returns a note about the first misplaced lookalike in a document, to be appended to an
-// error, or an empty string if there is none. It searches the whole text, because an error is often
-// reported far from its cause.
+// PastedNote returns a note about the first misplaced character that only looks like ASCII, such as a
+// typographic quote, to be appended to an error. It returns an empty string if there is none. It searches
+// the whole text, because an error is often reported far from its cause.
 func PastedNote(text string) string {
 	offset := 0
 	for line := range strings.Lines(text) {

@@ -52,7 +52,8 @@ func parseYAML(text []byte, lax bool, maxAliased int) (*Value, error) {
 	return r.value(first.Content[0], 0)
 }
 
-// after returns an error at the position that follows the text before.
+// after returns an Error located just past the end of before, which is the part of the document that
+// precedes the problem.
 func after(before, message string) error {
 	lastLine := before[strings.LastIndexByte(before, '\n')+1:]
 	return &Error{Line: strings.Count(before, "\n") + 1, Column: utf8.RuneCountInString(lastLine) + 1, Message: message}
@@ -138,7 +139,8 @@ func (r *yamlReader) value(n *yaml.Node, depth int) (*Value, error) {
 		err = r.fields(v, n.Content, depth)
 	default:
 		err = v.scan(n)
-		// The single letters y and n remain strings.
+		// In lax mode, unquoted words such as yes, no, on and off are booleans, as in YAML 1.1. The single
+		// letters y and n remain strings.
 		if is := false; r.lax && n.Style == 0 && v.Kind == Text && len(n.Value) > 1 && n.Decode(&is) == nil {
 			v.Kind, v.scalar = Bool, is
 		}

@@ -65,9 +65,9 @@ func withLines(text []byte) []byte {
 	return bytes.ReplaceAll(text, []byte{'\r'}, []byte{'\n'})
 }
 
-// utf16Order reports whether text is UTF-16, and its byte order. Without a
-// byte-order mark, the zero byte of its first character shows both: no text
-// format begins with a NUL character, or has one in second place.
+// utf16Order reports whether text is UTF-16, and its byte order. Without a byte-order mark, it looks for a
+// zero in one of the first two bytes: an ASCII character has one in UTF-16, and its position gives the byte
+// order. UTF-8 text formats never have a NUL there.
 func utf16Order(text []byte) (order unicode.Endianness, wide bool) {
 	switch {
 	case len(text) < 2:
