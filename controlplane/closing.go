@@ -21,10 +21,11 @@ const (
 	handOverPatience = 3 * time.Second
 	// drainPatience limits how long calls in flight may take at shutdown.
 	drainPatience = 10 * time.Second
-	// closeNotice is how long a stopping node asks its HTTP clients to close their connections. The node
-	// waits only if a client has sent a request within that time. The notice matters because a request that
-	// is sent while the server closes the connection is lost, and the client cannot know whether it was
-	// processed. It does not help when the whole cluster stops, because clients then have no other node.
+	// closeNotice is how long a stopping node keeps serving open HTTP connections, so that it can answer
+	// with "Connection: close". The node waits only if a client has sent a request within that time.
+	// Without this notice, a request that is sent while the server closes the connection is lost, and the
+	// client cannot know whether it was processed. The notice does not help when the whole cluster stops,
+	// because clients then have no other node, so briefCloseNotice applies instead.
 	closeNotice      = time.Second
 	briefCloseNotice = 200 * time.Millisecond
 )

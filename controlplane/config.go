@@ -47,8 +47,8 @@ type Config struct {
 	Open bool
 	// Connect serves CONNECT requests on API. If it is nil, they are refused.
 	Connect http.Handler
-	// Proxy, if not nil, returns the address of the HTTP proxy through which the console sends requests
-	// into VPCs.
+	// Proxy, if not nil, returns the address of the HTTP proxy that the web console uses to send requests
+	// from inside a simulated VPC.
 	Proxy func() string
 	// Supervisor, if not nil, runs the cluster's processes and injects the faults that the console's users
 	// request. It does not authenticate anyone, so it is only for AuthNone.
@@ -76,11 +76,11 @@ type Config struct {
 	// OtherServices lists the servers that receive requests for the AWS services that Postern does not
 	// implement.
 	OtherServices forward.Targets
-	// RootKey is called with the first access key of a new cluster's first account,
-	// once, under AuthSigV4. The secret is stored nowhere in the clear.
+	// RootKey receives the root user's first access key when a new cluster creates its first account. It is
+	// called once, and only under AuthSigV4. The secret is not stored in clear text anywhere.
 	RootKey func(account, id, secret string)
-	// NewRootKey replaces the access keys of that account's root user, and passes
-	// the new one to RootKey. It is for a cluster whose access keys are all lost.
+	// NewRootKey makes the node replace the root user's access keys in the cluster's first account at
+	// startup, and pass the new key to RootKey. It lets operators back in who have lost all access keys.
 	NewRootKey bool
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer

@@ -34,8 +34,9 @@ const catchUpPatience = 10 * time.Second
 type contact struct {
 	// lost is true once the contact has been missing for longer than an election takes.
 	lost atomic.Bool
-	// Server reports every service as SERVING while there is contact. The empty service name stands for the
-	// process itself, which always serves stale reads and its status.
+	// Server is the gRPC health server. It reports every service as SERVING while this node has contact
+	// with the leader. The empty service name stands for the process itself, which can always serve stale
+	// reads and its status.
 	*health.Server
 	// test checks the contact with the leader by making a linearizable read, with patience as its timeout.
 	test func(ctx context.Context, patience time.Duration) error

@@ -32,7 +32,8 @@ import (
 // besides API Gateway: CloudFormation, Lambda, S3, SSM, CloudWatch Logs and ECR. No other file outside the
 // directory emulator imports them.
 
-// emulator holds the parts of the emulator that the node uses after they have been registered.
+// emulator holds the emulated services that the node calls directly, for example to run stack operations or
+// to serve S3 objects.
 type emulator struct {
 	objects *objectStore
 	stacks  *cloudformation.Server

@@ -37,9 +37,9 @@ const (
 const (
 	// handshakeTimeout bounds a TLS handshake on the node's listener.
 	handshakeTimeout = 5 * time.Second
-	// maxRequest limits the size of an incoming request, and maxCalls the number of calls. Both are needed
-	// because a request is read before its caller is authenticated. The largest request is the import of an
-	// API.
+	// maxRequest limits the size of an incoming gRPC request in bytes, because a request is read into
+	// memory before its caller is authenticated. For the same reason, maxCalls limits the number of calls.
+	// The largest legitimate request is the import of an API.
 	maxRequest = 8 << 20
 	// maxForwardedRequest is the size limit for requests between nodes. It is higher than maxRequest,
 	// because such a request can contain the code of a function.
@@ -69,8 +69,8 @@ func (s *Server) listen() error {
 		grpc.ChainUnaryInterceptor(s.guard.Unary),
 		grpc.ChainStreamInterceptor(s.closing.stream, s.guard.Stream),
 	}, s.rpc.ServerOptions()...)
-	// These options are for the gRPC servers that own their connections, unlike the one behind the HTTP
-	// server.
+	// These connection-level options apply only to the gRPC servers that accept connections themselves.
+	// They do not apply to httpGRPC, which receives its requests from the HTTP server.
 	connected := append(slices.Clip(all),
 		grpc.InTapHandle(s.guard.Tap),
 		channel.AllowPings(),
@@ -153,7 +153,8 @@ func (s *Server) listenHTTP() error {
 	return nil
 }
 
-// serveGRPC serves nodes, edges and DNS servers until drain.
+// serveGRPC serves the gRPC calls of other nodes, edges and DNS servers. It returns when Server.drain stops
+// the gRPC server.
 func (s *Server) serveGRPC() error {
 	if err := s.grpc.Serve(s.splitter.Listener(alpnGRPC)); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
 		return fmt.Errorf("serve gRPC: %w", err)

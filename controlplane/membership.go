@@ -200,7 +200,9 @@ func (s *Server) members(ctx context.Context) []objectMember {
 		if p.ID != s.node.ID() {
 			var err error
 			if m.Conn, err = s.peers.Conn(p.Address); err != nil {
-				return nil // A partial list would have a smaller majority.
+				// Return no members rather than some: a majority computed from a partial list would be too
+				// small.
+				return nil
 			}
 		}
 		switch {
@@ -215,8 +217,8 @@ func (s *Server) members(ctx context.Context) []objectMember {
 	return slices.Concat(reachable, unknown, gone)
 }
 
-// peerServer serves the calls between nodes. The cluster node handles consensus, the publisher handles
-// places, and the object store handles content.
+// peerServer serves the gRPC calls between nodes. It passes calls about consensus to the cluster node,
+// calls about edges and DNS servers to the publisher, and calls about stored files to the object store.
 type peerServer struct {
 	*cluster.PeerServer
 	*objectStore
@@ -224,7 +226,8 @@ type peerServer struct {
 	group     membership
 	barrier   *publish.Barrier
 	publisher *publish.Publisher
-	// usage configures the writes that record the API key usage which edges have counted.
+	// usage is the service configuration with which RecordUsage commits the API key request counts that
+	// edges report.
 	usage service.Config
 	// sealingKeys lists the IDs of this node's sealing keys.
 	sealingKeys  []string
@@ -232,8 +235,8 @@ type peerServer struct {
 }
 
 func (p peerServer) ReportPlaces(stream grpc.BidiStreamingServer[clusterv1.ReportPlacesRequest, clusterv1.ReportPlacesResponse]) error {
-	// Run the barrier in a goroutine, because it waits for the next report, which may not arrive before
-	// this node stops.
+	// Read the stream in a goroutine, so that this handler can return when the node stops.
+	// barrier.ReportPlaces blocks until the next report arrives, which may never happen.
 	ended := make(chan error, 1)
 	go func() { ended <- p.barrier.ReportPlaces(stream) }()
 	select {
@@ -329,7 +332,8 @@ func (s *Server) join(ctx context.Context) error {
 // removalEvery is how often a node without a leader asks whether it was removed.
 const removalEvery = time.Second
 
-// belong joins the cluster, and then returns an error, which stops the node, if the cluster removes it.
+// belong joins the cluster, and then keeps checking that this node is still a member. If the node has been
+// removed, belong returns an error, which stops the node.
 func (s *Server) belong(ctx context.Context) error {
 	if err := s.join(ctx); err != nil {
 		return err

@@ -74,7 +74,8 @@ func (s *Server) recordUsage(ctx context.Context, req *clusterv1.RecordUsageRequ
 	return err
 }
 
-// leaderView returns a linearizable View for the barrier, if this node leads.
+// leaderView returns the current state by a linearizable read, or publish.ErrNotLeader if this node is not
+// the leader.
 func (s *Server) leaderView(ctx context.Context) (*state.View, error) {
 	if !s.node.IsLeader() {
 		return nil, publish.ErrNotLeader
@@ -82,8 +83,8 @@ func (s *Server) leaderView(ctx context.Context) (*state.View, error) {
 	return s.node.ReadView(ctx)
 }
 
-// signCertificate signs a serving certificate of an edge. It may contain only serving
-// names, of any region, and custom domain names.
+// signCertificate signs an edge's request for a TLS server certificate. The certificate may contain only
+// the standard host names of APIs, in any region, and existing custom domain names.
 func (s *Server) signCertificate(ctx context.Context, csr []byte) ([][]byte, error) {
 	if role, _, ok := auth.RoleOf(ctx); !ok || role != pki.RoleEdge {
 		return nil, status.Error(codes.PermissionDenied, "only edges can have certificates for the names of APIs")

@@ -21,8 +21,8 @@ const askerPatience = 3 * time.Second
 // asker sends a query to the edges or DNS servers that are connected to one node.
 type asker func(context.Context, *clusterv1.AskRequest) (*clusterv1.AskResponse, error)
 
-// questions sends questions to edges and DNS servers, whichever nodes they are
-// connected to.
+// questions sends a query to the edges or DNS servers of the whole cluster. Each of them is connected to
+// one node, so the query goes through every node.
 type questions struct {
 	self  string
 	own   asker

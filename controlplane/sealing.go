@@ -44,22 +44,26 @@ const (
 // errOlderMember is wrapped in the error for a member that can't open sealed records.
 var errOlderMember = errors.New("runs an older version")
 
-// sealer proposes the transactions of a node, and seals their records if the cluster does so.
+// sealer proposes a node's transactions to raft. If the cluster has turned on encryption of stored records
+// (sealing), sealer first encrypts the records in each transaction.
 type sealer struct {
 	node *cluster.Node
 	keys *pki.Keyring
-	// opens reports whether the node at an address can open sealed records.
+	// opens reports whether the node at an address runs a version of Postern that can decrypt sealed
+	// records.
 	opens func(ctx context.Context, address string) (bool, error)
 	// proposing is read-locked from the moment at which a proposal decides whether to seal its transaction
 	// until the transaction commits. Taking the write lock therefore waits for all such proposals.
 	proposing sync.RWMutex
 }
 
-// propose commits a transaction like cluster.Node.Propose.
+// propose commits a transaction like cluster.Node.Propose, but first encrypts its records if sealing is on.
+// The transaction that stores the cluster's first CloudFormation stack turns sealing on.
 func (s *sealer) propose(ctx context.Context, txn *statev1.Txn) (state.Result, error) {
 	if v := s.node.StaleView(); putsStack(txn) && !sealsRecords(v) && !hasStacks(v) {
-		// Do not wait for every member: one that is down must not delay sealing the first stack. During an
-		// upgrade, the stack is written in clear text, and is sealed when the upgrade is complete.
+		// Turn sealing on without requiring a reply from every member, so that a member that is down does
+		// not delay the first stack. If a member still runs an older version, the stack is written in clear
+		// text, and is sealed when the upgrade is complete.
 		if err := s.begin(ctx, false); err != nil && !errors.Is(err, errOlderMember) {
 			return state.Result{}, err
 		}
@@ -89,9 +93,9 @@ func putsStack(txn *statev1.Txn) bool {
 	return slices.ContainsFunc(txn.GetPuts(), func(r *statev1.Record) bool { return r.GetStack() != nil })
 }
 
-// begin commits the Sealing record, unless it exists. A member of an older version stops when it applies
-// that record. So a majority of the voters, or all members if everyMember is true, must first report that
-// they support it.
+// begin turns on the encryption of records by committing the Sealing record, unless that record exists. A
+// member of an older version stops when it applies that record. So a majority of the voters, or all members
+// if everyMember is true, must first report that they support it.
 func (s *sealer) begin(ctx context.Context, everyMember bool) error {
 	members, err := s.node.Peers(ctx)
 	if err != nil {
@@ -129,8 +133,8 @@ func (s *sealer) checkVersion(ctx context.Context, member cluster.Peer) error {
 	defer cancel()
 	opens, err := s.opens(ctx, member.Address)
 	if err != nil {
-		// Drop the error's status code, because it does not describe the outcome of the write that is
-		// waiting for this check.
+		// Copy only the error's text. Its gRPC status code describes this version query, and the caller
+		// would mistake it for the outcome of the pending write.
 		return fmt.Errorf("node %s does not report its version: %s", member.ID, err.Error())
 	}
 	if !opens {
@@ -139,8 +143,9 @@ func (s *sealer) checkVersion(ctx context.Context, member cluster.Peer) error {
 	return nil
 }
 
-// complete seals all records with the current key, and then writes the Sealing record, which makes the
-// nodes purge their history. It writes nothing if both have been done.
+// complete encrypts all records with the current key, and then stores that key's ID in the Sealing record.
+// That write makes each node delete its older log and snapshots from disk. complete writes nothing if both
+// steps have been done.
 func (s *sealer) complete(ctx context.Context) error {
 	if !sealsRecords(s.node.StaleView()) {
 		if err := s.begin(ctx, true); err != nil {
@@ -222,7 +227,8 @@ func (s *sealer) forBackup(v *state.View) (*state.View, error) {
 	return copied.View(), nil
 }
 
-// saveBackup writes a backup of a View.
+// saveBackup writes a backup of the state v to w. If the cluster has stacks, records that are still in
+// clear text are encrypted in the backup.
 func (s *Server) saveBackup(ctx context.Context, w io.Writer, v *state.View, at time.Time) error {
 	v, err := s.sealer.forBackup(v)
 	if err != nil {

@@ -112,8 +112,9 @@ func retry(ctx context.Context, call func() error) error {
 	}
 }
 
-// as returns a context for in-process calls to the services that identifies the caller as a cluster
-// process. That is the peer whose certificate is in ctx, or else this node.
+// as returns a context for calling the services in this process as a member of the cluster, without an
+// access key. The call is made in the name of the peer whose certificate is in ctx, or else in the name of
+// this node.
 func (s *Server) as(ctx context.Context) context.Context {
 	name := pki.Name(pki.RoleServer, s.cfg.ID)
 	if role, id, ok := auth.RoleOf(ctx); ok {

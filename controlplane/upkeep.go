@@ -24,7 +24,8 @@ const upkeepEvery = time.Minute
 // forgetEvery is how often the leader deletes old DNS changes. It limits how many of them accumulate.
 const forgetEvery = 10 * time.Second
 
-// expireEvery is how often a leader looks for servers in VPCs whose programs are gone.
+// expireEvery is how often the leader looks for servers in VPCs whose programs have stopped renewing their
+// leases.
 const expireEvery = 2 * time.Second
 
 // expireServers removes the servers in VPCs whose leases have not been renewed, while this node is the

@@ -214,7 +214,8 @@ func FromGRPC(err error) *Error {
 	for _, detail := range st.Details() {
 		switch d := detail.(type) {
 		case *errdetails.ErrorInfo:
-			// Errors of the transport (package rpc) have a reason, but no kind.
+			// Take the kind and code only from details that GRPCStatus wrote. Errors from package rpc use
+			// the same domain, but carry no kind.
 			if d.GetDomain() == domain && d.GetMetadata()[kindKey] != "" {
 				e.Kind, e.Code = kindOf(d.GetMetadata()[kindKey]), d.GetReason()
 			}

@@ -34,9 +34,10 @@ func (a *addresses) get(id string) string {
 	return a.announced[id]
 }
 
-// follow updates the addresses from a committed raft configuration. If a member's address has changed
-// there, it replaces the address that the member announced, but only if news is true. news is false for log
-// entries from before this start, which are only being replayed.
+// follow updates the addresses from a committed raft configuration. If the configuration changes a member's
+// address, the new address replaces the one that the member announced itself. That happens only if news is
+// true. news is false while the node replays log entries from before its start, whose addresses may be
+// older than the announcements.
 func (a *addresses) follow(c raft.Configuration, news bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

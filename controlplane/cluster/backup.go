@@ -106,10 +106,10 @@ func replay(log LogStore, f *fsm.FSM, index uint64) (err error) {
 // firstTerm is the term in which a restored cluster begins.
 const firstTerm = 1
 
-// Restore creates the directory of a node whose cluster starts with the state in v. All initial voters must
-// use the same View and the same list of voters. Restore returns the cluster's first index, which is
-// greater than seen. seen is a version that places may have received from another cluster restored from the
-// same View.
+// Restore creates the data directory of a node whose cluster starts with the state in v. All initial voters
+// must use the same View and the same list of voters. Restore returns the cluster's first log index, which
+// is greater than seen. seen is the highest version that edges or DNS servers may have received from an
+// earlier restore of the same backup.
 //
 // The directory appears atomically once it is complete. Before that, fill adds the files of other packages
 // to it.

@@ -43,8 +43,9 @@ func openBolt(path string, disk *fault.Set) (LogStore, error) {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
 	var log LogStore = sealedValues{store}
-	// Track the last index in a second file (see markedLog) only for the node's real log. The temporary
-	// copy of a conversion has another name, and gets that file once it has become the log.
+	// Track the last index in a second file (see markedLog) only for raft.db itself. While an old log
+	// format is converted, the copy has a temporary name, and it gets the second file once it is reopened
+	// as raft.db.
 	if filepath.Base(path) == logName {
 		if log, err = markEnd(log, path+endSuffix); err != nil {
 			return nil, errors.Join(fmt.Errorf("open %s: %w", path, err), store.Close())
@@ -173,7 +174,8 @@ func validMeta(m []byte) bool {
 
 // olderMeta reports whether a damaged meta page describes the transaction before the given one.
 func olderMeta(m []byte, txn uint64) bool {
-	// The damage may be in the transaction number itself.
+	// The stored transaction number may itself be the damaged part. So also try the page with the number
+	// txn+1: if its checksum is then valid, the page was really the newer one.
 	next := bytes.Clone(m)
 	native.PutUint64(next[48:], txn+1)
 	return native.Uint64(m[48:]) == txn-1 && !validMeta(next)

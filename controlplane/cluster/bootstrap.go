@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// introduceTimeout bounds one introduction; a slower peer counts as unreachable.
+	// introduceTimeout limits one Introduce call, in which two nodes exchange their IDs and addresses. A
+	// slower peer counts as unreachable.
 	introduceTimeout = time.Second
 	// introduceEvery is the retry interval for peers that have not answered yet.
 	introduceEvery = 2 * time.Second
@@ -122,8 +123,9 @@ func (n *Node) ask(ctx context.Context, address string) (*clusterv1.IntroduceRes
 	})
 }
 
-// meet records the instance ID, which identifies a data directory, for a node ID and returns it. If the
-// node ID still belongs to a member with a different instance ID, meet returns that other ID instead.
+// meet records which data directory (instance) the node with the given ID uses, and returns the instance
+// that is on record afterward. If a current member is already known with a different instance, meet keeps
+// and returns the old one, so the caller can tell that the node's directory was replaced.
 func (n *Node) meet(id, instance string) (known string, err error) {
 	// Until raft is running, assume that every known peer is a member.
 	member := true
@@ -133,10 +135,10 @@ func (n *Node) meet(id, instance string) (known string, err error) {
 	return n.identity.meet(id, instance, !member)
 }
 
-// introduce announces this node's instance and address to all members that have
-// not introduced themselves; an introduction informs both sides. The more
-// members know the instance, the more surely one of them recognises the node
-// after a disk loss. Members that know the address can reach a node that has moved.
+// introduce keeps sending this node's address and instance (the random ID of its data directory) to the
+// members that have not exchanged them with it yet. The more members know the instance, the more likely one
+// of them is to notice if this node returns with an empty disk. Members that know the address can reach a
+// node that has moved.
 func (n *Node) introduce(ctx context.Context, r *raft.Raft) {
 	var mu sync.Mutex
 	refused := make(map[raft.ServerID]bool)
@@ -178,7 +180,8 @@ func (n *Node) introduceAnywhere(ctx context.Context, s raft.Server) (refused bo
 	for _, address := range try {
 		switch err := n.introduceTo(ctx, string(s.ID), address); {
 		case status.Code(err) == codes.FailedPrecondition:
-			// This node has its data, so the peer's record is out of date.
+			// The peer remembers a different data directory for this node's ID. This node does have its
+			// data, so the peer's record is the outdated one.
 			n.cfg.Logger.Warn("a peer expects this node to have another data folder", "peer", s.ID, "error", err)
 			return true
 		case err == nil:

@@ -180,7 +180,8 @@ func (c Config) raft(logger hclog.Logger) *raft.Config {
 	// to retain, and retains more.
 	rc.TrailingLogs = 1
 	rc.MaxAppendEntries = readAtOnce
-	// A removed leader has to answer the call that removes it. See CheckRemoval.
+	// Keep raft running after this node is removed, because a leader that removes itself still has to
+	// respond to that call. CheckRemoval stops the node later.
 	rc.ShutdownOnRemove = false
 	rc.NoLegacyTelemetry = true
 	rc.Logger = logger

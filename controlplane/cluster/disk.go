@@ -25,7 +25,8 @@ type watchedLog struct {
 	bytes atomic.Int64
 	// stopping is closed once this node's responses can no longer reach any peer.
 	stopping chan struct{}
-	// shortened is true while the log has been truncated but raft still remembers the old last entry.
+	// shortened is true between a truncation of the log's end and the next successful append. In that time,
+	// raft still remembers the deleted last entry, so the append must not fail.
 	shortened atomic.Bool
 	// voting is the term of the vote that raft is saving.
 	voting uint64
@@ -138,7 +139,8 @@ func (l *watchedLog) SetUint64(key []byte, value uint64) error {
 	case err == nil && old == value:
 		return nil
 	case err == nil && old > value && string(key) == currentTerm:
-		// The function heartbeats recovers from this panic.
+		// Abort the heartbeat handler that tries to lower the term. The wrapper in heartbeat.go recovers
+		// from this panic.
 		panic(errTermFalls)
 	}
 	set := func() error { return l.LogStore.SetUint64(key, value) }
@@ -191,7 +193,8 @@ func (l *watchedLog) waitToRetry(err error) bool {
 	}
 }
 
-// slowDisk is the rate in bytes per second at which even a slow disk writes large entries.
+// slowDisk is the write rate, in bytes per second, that even a slow disk is assumed to reach. It gives
+// large writes extra time before they count as stalled.
 const slowDisk = 8 << 20
 
 // stalled returns how much longer the write in flight has taken than its size justifies, or 0 if no write

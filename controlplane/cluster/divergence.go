@@ -49,7 +49,9 @@ func (n *Node) compareStates(ctx context.Context) {
 	for pause := n.cfg.CompareInterval; sched.Sleep(ctx, pause); {
 		leader, address := n.Leader()
 		if leader == n.cfg.ID {
-			n.divergence.Store(nil) // The followers compare themselves with this node now.
+			// A leader has nothing to compare with, so clear any earlier finding. The followers now compare
+			// their states with this node's.
+			n.divergence.Store(nil)
 			continue
 		}
 		if leader == "" || n.cfg.PeerConn == nil {

@@ -119,9 +119,10 @@ func (n *Node) witness(ctx context.Context, address, leader string) (*clusterv1.
 	return clusterv1.NewPeerClient(conn).Witness(ctx, &clusterv1.WitnessRequest{Leader: leader})
 }
 
-// shouldCampaign reports whether a majority of the voters finds the leader down, and none of those voters
-// is a better candidate than this node. If all is true, every voter except the leader must agree. All
-// voters then compare the same candidates, so only one of them campaigns.
+// shouldCampaign reports whether this node should start an early election. A majority of the voters must
+// find the leader down, and none of them may be a better candidate (see candidate.before). If all is true,
+// every voter except the leader must agree. All voters then compare the same candidates, so only one of
+// them campaigns.
 func (n *Node) shouldCampaign(ctx context.Context, r *raft.Raft, leader string, all bool) bool {
 	own, term := n.candidate(r), r.CurrentTerm()
 	var mu sync.Mutex
@@ -192,7 +193,9 @@ func (n *Node) candidate(r *raft.Raft) candidate {
 	return c
 }
 
-// Witness implements clusterv1.Peer.
+// Witness tells another node whether this node also finds the given leader down. The response includes the
+// end of this node's log, so that the caller can decide who should start the election. It implements
+// clusterv1.Peer.
 func (s *PeerServer) Witness(ctx context.Context, req *clusterv1.WitnessRequest) (*clusterv1.WitnessResponse, error) {
 	r := s.node.raft.Load()
 	if r == nil {

@@ -154,8 +154,8 @@ type gatedConn struct {
 }
 
 const (
-	// writeBytes is the amount of data that must be written within each timeout period
-	// (gatedConn.patience).
+	// writeBytes is the size of the chunks in which Write sends data. Each chunk gets a new deadline, so a
+	// slow transfer continues as long as it makes progress.
 	writeBytes = 64 << 10
 	// slowLink is the minimum link speed, in bytes per second, at which large messages still arrive. When
 	// Write returns, the last few megabytes of a message may still be in this machine's buffers.
@@ -204,8 +204,9 @@ func (c *gatedConn) await() error {
 	return c.Conn.SetReadDeadline(until)
 }
 
-// Read reads the preamble first. Accept can't do that: it would wait for one
-// peer while others connect.
+// Read reads from the connection. On an accepted connection, the first call checks the preamble, which
+// names the node that the peer meant to reach. Accept cannot do that check, because waiting for one peer
+// would block all others.
 func (c *gatedConn) Read(b []byte) (int, error) {
 	if c.accepted && !c.greeted {
 		if err := readPreamble(c.Conn, c.gate.self); err != nil {

@@ -81,8 +81,8 @@ var expected = map[string]bool{
 	"peer has newer term, stopping replication": true,
 }
 
-// ownDoing recognises errors that this node caused by closing its connections,
-// because it stops or its disk hangs. The node logs that itself.
+// ownDoing reports whether a log argument is an error that this node caused itself by closing its
+// connections, because it is stopping or its disk hangs. The node logs those events separately.
 func ownDoing(arg any) bool {
 	err, ok := arg.(error)
 	return ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, errGateShut) || errors.Is(err, errNotReplicating))

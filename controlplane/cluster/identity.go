@@ -110,8 +110,8 @@ func (f *identityFile) setRemoved() error {
 	return f.write()
 }
 
-// meet records the instance ID of a peer, and returns the ID that is recorded afterward. A different,
-// existing ID is overwritten only if replace is true.
+// meet records the instance (the random ID of the data directory) of a peer, and returns the instance that
+// is on record afterward. A different, existing instance is overwritten only if replace is true.
 func (f *identityFile) meet(id, instance string, replace bool) (known string, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -71,8 +71,8 @@ func (l *boundedLog) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// count adds an entry to grown, which measures the entries that a restart from the last snapshot would have
-// to apply.
+// count adds an entry's size to the bytes written since the last raft snapshot, and signals when the next
+// snapshot is due.
 func (l *boundedLog) count(log *raft.Log) {
 	if l.grown.Add(int64(entryBytes(log))) > l.limit.Load() {
 		signal(l.due)

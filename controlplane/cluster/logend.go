@@ -58,7 +58,8 @@ func (l *markedLog) check() error {
 	case last >= marked:
 		return nil
 	case last == 0:
-		// Older versions of Postern do not update the mark when they empty the log for a snapshot.
+		// An empty log is not damage: older versions of Postern empty the log when they install a snapshot,
+		// without updating the recorded last index. Reset that record.
 		return l.lower(0)
 	}
 	return fmt.Errorf("%w: the log ends at index %d, but had entries up to index %d", ErrDamaged, last, marked)
@@ -123,7 +124,8 @@ func (l *markedLog) DeleteRange(from, to uint64) error {
 		return err
 	}
 	if to >= last {
-		// The log may have gaps, so its new last index is not known yet. The next append raises the mark again.
+		// Reset the recorded last index to 0 before deleting the end of the log. The log may have gaps, so
+		// its new last index is not known yet. The next append records it again.
 		if err := l.lower(0); err != nil {
 			return err
 		}

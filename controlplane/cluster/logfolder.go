@@ -133,9 +133,10 @@ func convertEarlier(dir string, disk *fault.Set) error {
 	return nil
 }
 
-// hasLog reports whether raft.db contains the node's log. If an earlier version's log also exists, raft.db
-// may be a complete copy of it or may be empty. The release before that version leaves an empty raft.db
-// when it fails to start in the directory. If raft.db contains a different log, hasLog returns an error.
+// hasLog reports whether raft.db contains the node's log. If the directory also has a log in the earlier
+// format, there are three cases. raft.db may be a complete conversion of that log, and hasLog returns true.
+// It may be empty, which an even older release leaves behind when it fails to start in the directory, and
+// hasLog returns false. If it contains a different log, hasLog returns an error.
 func hasLog(dir string) (bool, error) {
 	name := filepath.Join(dir, logName)
 	if !exists(name) {

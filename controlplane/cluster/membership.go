@@ -73,8 +73,9 @@ func (n *Node) AddPeer(ctx context.Context, id, address string, nonvoter bool) e
 	if !n.IsLeader() {
 		return ErrNotLeader
 	}
-	// Check the node first. An unreachable voter counts in every majority, and would immediately stop a
-	// single-node cluster. So would a different node at the same address.
+	// Check that the new node responds at its address before adding it. An unreachable voter still counts
+	// toward the size of the majority, so adding one would immediately stop a single-node cluster. The same
+	// happens if a different node responds at the address.
 	if err := n.inspect(ctx, id, address); err != nil {
 		return err
 	}

@@ -27,8 +27,8 @@ type Node struct {
 	disk     *disk
 
 	proposals *queue
-	// entry is a semaphore of capacity 1. It is held while a log entry is in flight, and while no entry may
-	// be proposed.
+	// entry is a semaphore of capacity 1. The proposing goroutine holds it while a log entry is being
+	// committed. HandOver holds it to block new entries during a leadership transfer.
 	entry      chan struct{}
 	reads      *rounds
 	heartbeats *sender
@@ -54,7 +54,8 @@ type Node struct {
 	diskFailed atomic.Bool
 	// divergence describes how the state differs from the leader's. It is nil if they are equal.
 	divergence atomic.Pointer[string]
-	// peersStop is set by ExpectStop.
+	// peersStop is true once ExpectStop has announced a shutdown. Raft's errors are then logged at debug
+	// level.
 	peersStop atomic.Bool
 	// failed has capacity 1 and receives the reason why the node cannot continue.
 	failed chan error
@@ -398,8 +399,8 @@ func (n *Node) watchLeadership(ctx context.Context, r *raft.Raft, changes <-chan
 		case leading := <-changes:
 			if leading {
 				n.cfg.Logger.Info("leadership gained", "term", r.CurrentTerm())
-				// Start a read round now, even without readers: it runs the barrier of the
-				// term, so that the first reader need not wait for it.
+				// Start a linearizable read now, although nobody waits for it. The first read of a term has
+				// to commit a raft barrier entry, and this spares the first real reader that wait.
 				_, _ = n.reads.join()
 			} else {
 				n.cfg.Logger.Info("leadership lost", "term", r.CurrentTerm())

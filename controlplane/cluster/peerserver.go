@@ -11,8 +11,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// PeerServer implements clusterv1.Peer except ReportPlaces, which the
-// assembling code adds.
+// PeerServer implements the gRPC service clusterv1.Peer, which nodes call on each other. Package
+// controlplane wraps it to add ReportPlaces.
 type PeerServer struct {
 	clusterv1.UnimplementedPeerServer
 	node *Node
@@ -35,9 +35,10 @@ func (s *PeerServer) ReadIndex(ctx context.Context, _ *clusterv1.ReadIndexReques
 	return &clusterv1.ReadIndexResponse{Index: index}, nil
 }
 
-// Settle ends a session of writes for a node of an earlier version. Such nodes sent writes to the leader in
-// sessions (Forward), which this version refuses, so all writes of a session predate this leader's term.
-// Once an entry of this term is committed, the outcome of each of those writes is final.
+// Settle exists for nodes of an earlier version, which call it to learn the outcome of the writes that they
+// sent to a leader with the Forward RPC. This version refuses Forward, so all such writes predate this
+// leader's term. Settle commits an empty entry in the current term, which makes the outcome of each of
+// those writes final.
 func (s *PeerServer) Settle(ctx context.Context, _ *clusterv1.SettleRequest) (*clusterv1.SettleResponse, error) {
 	result, err := s.node.Propose(ctx, &statev1.Txn{})
 	if err != nil {

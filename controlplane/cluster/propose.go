@@ -185,7 +185,7 @@ func (p *proposal) abandon(unwritten, unknown error) error {
 
 // propose packs the queued proposals into log entries and commits them one entry at a time. The queue fills
 // while an entry is in flight, so batches grow as disks and CPUs get slower. down is closed when raft has
-// stopped, because raft does not respond to every entry that it has accepted.
+// stopped. It ends the wait for the entry in flight, to which raft may then never respond.
 func (n *Node) propose(ctx context.Context, r *raft.Raft, down <-chan struct{}) {
 	for {
 		select {
@@ -200,7 +200,8 @@ func (n *Node) propose(ctx context.Context, r *raft.Raft, down <-chan struct{}) 
 }
 
 func (n *Node) proposeEntry(r *raft.Raft, down <-chan struct{}) {
-	// If another node leads by the time that raft gets the entry, raft refuses it.
+	// Drop the proposals that were decided in another term. If another node becomes the leader after this
+	// check, raft itself refuses the entry.
 	batch := inTerm(n.proposals.take(), r.CurrentTerm())
 	if len(batch) == 0 {
 		return

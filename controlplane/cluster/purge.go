@@ -32,8 +32,10 @@ type rewriter interface {
 	rewrite() error
 }
 
-// purgeHistory purges the history before each write of the Sealing record that names a key, until ctx
-// ends. A purge that is interrupted is repeated at the next start.
+// purgeHistory removes old log entries and raft snapshots from this node's disk, because they may contain
+// records in clear text or under an old key. It does so each time the leader has finished encrypting all
+// records, which it marks by writing the key's ID into the Sealing record. It runs until ctx ends. A purge
+// that is interrupted is repeated at the next start.
 func (n *Node) purgeHistory(ctx context.Context, r *raft.Raft, log LogStore, kept *snapshots) {
 	var purged uint64
 	for pause := purgeEvery; ; {

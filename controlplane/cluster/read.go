@@ -81,12 +81,13 @@ func (n *Node) ReadView(ctx context.Context) (*state.View, error) {
 // termKey is the context key for the term in which a write must be proposed.
 type termKey struct{}
 
-// WriteView returns a View on which to decide a write, without asking the other nodes. within returns the
-// context with which the write must be proposed.
+// WriteView returns this node's current state, on which a caller can validate a write without a round trip
+// to the other nodes. The caller must propose the write with the context that within returns, which ties
+// the write to the current term.
 //
 // On a leader that has applied everything from before its term, the View contains every acknowledged write,
 // unless another node has become the leader. In that case Propose refuses the write, because the term has
-// passed. A caller that proposes nothing must therefore confirm its decision on a ReadView.
+// passed. A caller that proposes nothing misses this check, and must confirm its decision on a ReadView.
 func (n *Node) WriteView(ctx context.Context) (v *state.View, within func(context.Context) context.Context, err error) {
 	if r := n.raft.Load(); r != nil && n.IsLeader() {
 		// Read the term before the View. The order matters.

@@ -29,7 +29,8 @@ func (n *Node) isMember(ctx context.Context, id string) (bool, error) {
 	if slices.Contains(n.members(), id) {
 		return true, nil
 	}
-	// The removal may still fail. It is certain to be committed once a later entry is committed.
+	// The node is missing from the newest membership, but its removal may not be committed yet. Commit a
+	// barrier entry before answering, because that also commits all earlier entries.
 	return false, n.calls.await(ctx.Done(), func() error { return r.Barrier(n.cfg.ElectionTimeout).Error() })
 }
 

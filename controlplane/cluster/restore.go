@@ -71,7 +71,9 @@ func joinErrors(errs ...error) (joined error) {
 // damaged adds advice for the operator to an error about damaged data.
 func (n *Node) damaged(err error) error {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, state.ErrUnopened) {
-		return err // The files need another owner or another key, not a replacement.
+		// The data is not damaged: the files have the wrong owner, or the sealing key is wrong. So do not
+		// advise replacing the node.
+		return err
 	}
 	if !errors.Is(err, ErrDamaged) {
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)
@@ -81,7 +83,7 @@ func (n *Node) damaged(err error) error {
 
 // advice explains how a node without usable data can rejoin the cluster.
 func (n *Node) advice() string {
-	// Only the nodes of `postern cluster` can have injected faults.
+	// Only `postern cluster` sets cfg.Disk, to inject faults. It has its own commands for replacing a node.
 	if n.cfg.Disk != nil {
 		return fmt.Sprintf("Replace it by `postern cluster remove %s` and `postern cluster add node`", n.cfg.ID)
 	}
@@ -213,7 +215,8 @@ type position struct{ index, term uint64 }
 type guardedFSM struct {
 	*fsm.FSM
 	store *state.Store
-	// recording, while it is set, receives each new View as long as the channel has room.
+	// recording is set while this node's state is being compared with the leader's. The channel then
+	// receives the View after each applied entry, as long as it has room.
 	recording atomic.Pointer[chan *state.View]
 	applied   func(*raft.Log)
 	// last is the position of the last applied entry, or nil before the first.
@@ -247,7 +250,8 @@ func (f *guardedFSM) Apply(log *raft.Log) (results any) {
 	if !intact(log) {
 		panic("it has changed since it was written")
 	}
-	// A newer version sealed the entry in an unknown way, so the state has to validate the entry itself.
+	// The entry has a checksum in an unknown format, from a newer version. Remove the checksum, so that the
+	// FSM treats the entry as unverified and validates it itself.
 	if !sealed(log) && len(log.Extensions) > 0 {
 		unsealed := *log
 		unsealed.Extensions = nil

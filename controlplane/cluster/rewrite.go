@@ -61,7 +61,8 @@ func (l *rewritableLog) rewrite() error {
 		err = os.Rename(copied, l.path)
 	}
 	err = errors.Join(err, os.RemoveAll(copied))
-	// No entry may be acknowledged from the new file while a crash could bring back the old one.
+	// Sync the directory before reopening the log. Otherwise a crash could undo the rename, and lose
+	// entries that were written to the new file and acknowledged.
 	if syncErr := durable.SyncFolder(filepath.Dir(l.path)); syncErr != nil {
 		return errors.Join(err, syncErr)
 	}

@@ -65,7 +65,8 @@ func intact(log *raft.Log) bool {
 	if hasSeal(log, entrySeal, entrySealBytes) {
 		return binary.BigEndian.Uint32(log.Extensions[dataSealBytes:]) == headerSum(log)
 	}
-	// No checksum covers the type of an older entry, but the type must fit the data.
+	// Entries from older versions have no checksum over their type. Check at least that commands and
+	// configurations have data, and that no-ops and barriers have none.
 	switch log.Type {
 	case raft.LogCommand, raft.LogConfiguration:
 		return len(log.Data) > 0

@@ -14,7 +14,7 @@ import (
 type snapshots struct {
 	raft.SnapshotStore
 	log *boundedLog
-	// least is Config.SnapshotBytes.
+	// least is the minimum growth of the log, in bytes, between two snapshots (Config.SnapshotBytes).
 	least int64
 	// fault is called for each failed write.
 	fault func(error)
@@ -64,7 +64,8 @@ func (s *snapshots) Create(
 	return &countedSink{SnapshotSink: sink, to: s, before: before}, nil
 }
 
-// countedSink tells the log when the snapshot is complete.
+// countedSink counts the bytes of a raft snapshot as it is written. When the snapshot is complete, it
+// resets the log's growth counter and sets when the next snapshot is due.
 type countedSink struct {
 	raft.SnapshotSink
 	to *snapshots

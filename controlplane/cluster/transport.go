@@ -30,7 +30,7 @@ type transport struct {
 	down map[raft.ServerID]chan struct{}
 }
 
-// contact is the latest accepted request to a peer.
+// contact records the latest AppendEntries request that a peer accepted from this node as leader.
 type contact struct {
 	term uint64
 	// sent is the time just before the request was sent.

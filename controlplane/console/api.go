@@ -95,7 +95,8 @@ func (v *visit) api() error {
 	}
 	page.Host = id + "." + partition.APIDomain(v.User.Region)
 	if page.Stage != "" {
-		// A successful export also proves that the user may read what the stage serves.
+		// Export the stage first. Besides returning the deployed policy, this checks that the user may read
+		// the stage, which Undeployed below does not check.
 		if page.LivePolicy, err = v.livePolicy(id, page.Stage); err != nil {
 			return err
 		}

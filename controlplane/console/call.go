@@ -81,8 +81,8 @@ type outcome struct {
 const (
 	// callPatience is the timeout of a call. It is longer than the timeout of an integration.
 	callPatience = 35 * time.Second
-	// stoppedPatience is the shorter timeout for a connection that is known to be blocked. The call is
-	// attempted anyway.
+	// stoppedPatience is the shorter timeout of a test call that Postern already knows to be blocked, for
+	// example by a security group. The call is attempted anyway.
 	stoppedPatience = 3 * time.Second
 	// maxAnswer is the number of bytes of a response body that the page shows.
 	maxAnswer = 64 << 10
@@ -136,8 +136,8 @@ func (v *visit) try() error {
 	return v.show("called", frame{Title: "Call", Data: o})
 }
 
-// stop describes the hop that blocks a connection from a VPC to host. It returns "" if no hop is known to
-// block it.
+// stop describes what blocks a connection from a VPC to host, such as a missing route or a security group.
+// It returns "" if nothing is known to block it.
 func (v *visit) stop(from, host string) string {
 	answer, err := v.admin.ExplainConnection(v.ctx, &adminv1.ExplainConnectionRequest{Client: from, Target: host})
 	if err != nil || len(answer.GetPaths()) == 0 {

@@ -73,7 +73,7 @@ type overview struct {
 	Experiment   string
 }
 
-// offer is a ready-made command that injects a fault.
+// offer is a button on the cluster page: a description of a fault, and the command that injects it.
 type offer struct{ What, Command string }
 
 // On returns the command with the word "leader" replaced by the current leader's name. A browser repeats a
@@ -134,7 +134,8 @@ func (v *visit) cluster() error {
 	return v.show("cluster", frame{Title: "Cluster", Live: "place settings dns-fault", Every: often, Data: page})
 }
 
-// supervise adds the supervisor's status to the overview.
+// supervise adds the processes, active faults and running experiment of a local cluster to the page. It
+// gets them from the supervisor, the process that `postern cluster up` runs.
 func (o *overview) supervise(v *visit) {
 	var s supervised
 	if err := v.cfg.Supervisor.Call(v.ctx, http.MethodGet, "/status", nil, &s); err != nil {

@@ -47,7 +47,8 @@ func (v *visit) carryOut(words []string, said *done) error {
 	switch strings.Join(words[:2], " ") {
 	case "cluster kill":
 		if v.hasEnded(rest) {
-			// The browser repeated the request, and the first request already did the work. See offer.On.
+			// The process has already exited, so report success. A browser repeats this request if the
+			// first attempt killed the node that was serving it. See offer.On.
 			return nil
 		}
 		return v.order(http.MethodPost, "/kill", map[string]any{"targets": rest}, said)

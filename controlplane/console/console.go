@@ -45,8 +45,9 @@ type Config struct {
 	// Supervisor injects faults into the cluster. It is nil if the cluster has no supervisor or
 	// authentication is on.
 	Supervisor Supervisor
-	// Undeployed lists the changes to an API that a stage does not serve yet. AWS has no such
-	// operation, so the console calls it only after the user has read the API and the stage's export.
+	// Undeployed lists the changes to an API that a stage does not serve yet. It is not an AWS operation
+	// and checks no permissions, so the console calls it only after the user has successfully read the API
+	// and exported the stage.
 	Undeployed func(ctx context.Context, account, region, api, stage string) ([]string, error)
 	// CA returns the CA certificates that sign the APIs' serving certificates.
 	CA     func() []byte

@@ -17,15 +17,16 @@ type kind struct {
 	OfAPI       bool
 	Live        string
 	Columns     []string
-	// Reveal, if set, is the label of a link from each row to the page with its secret.
+	// Reveal, if set, is the label of a link in each row that leads to the resource's secret, such as "Show
+	// value" for an API key.
 	Reveal string
 	// list returns one row per resource. The first column is the resource's ID.
 	list func(v *visit, api string) ([][]string, error)
 	// operation and remove name the operations that create and delete a resource. member is the field of
 	// the delete request that holds the resource's ID.
 	operation, remove, member string
-	// join, if set, names the operation that adds another object to a resource. joined is the form field
-	// for that object's ID.
+	// join, if set, names the operation that adds another object to a resource, such as an API key to a
+	// usage plan. joined is the form field for that object's ID.
 	join   string
 	joined field
 	create func(v *visit, api string) []field

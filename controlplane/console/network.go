@@ -18,8 +18,8 @@ type vpc struct {
 	Name      string
 	Subnets   []*ec2v1.Subnet
 	Endpoints []*ec2v1.VpcEndpoint
-	// Captured lists the public APIs whose usual names resolve to an endpoint in this VPC. The endpoint
-	// refuses calls to them.
+	// Captured lists the public APIs that clients in this VPC cannot call. Private DNS resolves their host
+	// names to the VPC's endpoint, which refuses calls to public APIs.
 	Captured []string
 	// Create is the form that creates an endpoint for private APIs.
 	Create form

@@ -17,7 +17,8 @@ import (
 func (v *visit) privateDNS(j *journey) error {
 	for _, w := range j.Writes {
 		if !strings.HasPrefix(w.GetOperation(), "ec2:") {
-			// Associating an API changes only the API's own names.
+			// Only EC2 operations change private DNS. Associating an API with an endpoint changes only that
+			// API's own DNS names.
 			continue
 		}
 		endpoints, err := v.endpoints()

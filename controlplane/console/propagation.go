@@ -96,7 +96,8 @@ const (
 	seldom = 10
 )
 
-// renewal returns the reload interval, in seconds, for a page that waits for places to apply a version.
+// renewal returns the reload interval, in seconds, for a page that waits for edges or DNS servers to apply
+// a version. The interval is short as long as a reachable one lacks the version.
 func renewal(places []*adminv1.Place, version uint64) int {
 	for _, p := range places {
 		if p.GetVersion() < version && p.GetState() != "unreachable" {
@@ -279,7 +280,7 @@ func lookAt(places []*adminv1.Place, version uint64) look {
 	return l
 }
 
-// Live reports whether every place has the version.
+// Live reports whether every edge, name server and resolver is known to serve the version.
 func (j *journey) Live() bool {
 	return progress.Shows(j.Edges, j.Version) == len(j.Edges) && len(j.Waiting())+len(j.Unasked)+len(j.Refused) == 0
 }
@@ -298,8 +299,8 @@ func (j *journey) Sentence() string {
 		return edges
 	}
 	last := waiting[len(waiting)-1]
-	// Prefer to mention a name server. It has the same name in every DNS server, and caches cannot update
-	// before it does.
+	// Prefer to mention a name server rather than a resolver. A name server's short name, such as ns2, is
+	// the same in every DNS server process, and resolvers' caches cannot update before it does.
 	for _, s := range waiting {
 		if s.Kind != "resolver" {
 			last = s

@@ -28,7 +28,8 @@ func setCookie(w http.ResponseWriter, r *http.Request, name, value string, secon
 	// Check Origin too, because a proxy in front of the node may terminate TLS.
 	secure := r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://")
 	if _, err := r.Cookie(securePrefix + name); err == nil {
-		// Browsers send no Origin header when they request a page.
+		// The browser already has a secure cookie, so it uses HTTPS. This covers plain page loads, which
+		// carry no Origin header.
 		secure = true
 	}
 	if secure {

@@ -74,7 +74,8 @@ func (v *visit) identify() bool {
 			return false
 		}
 		if refused != nil {
-			// Retry with a header, because a page without a signed-in user has no script.
+			// Make the browser retry with the Refresh header. The script that normally reloads pages is
+			// included only for signed-in users.
 			v.w.Header().Set("Refresh", "2")
 			v.fail(refused)
 			return false
@@ -112,8 +113,8 @@ func (v *visit) signedOut() {
 	}
 }
 
-// signInForm shows the sign-in form. A link from `postern console` also leads here and requires a click,
-// because chat programs fetch links to show previews.
+// signInForm shows the sign-in form. A sign-in link from `postern console` also leads here and waits for a
+// click. Otherwise a chat program that fetches the link for a preview would use it.
 func (v *visit) signInForm() error {
 	return v.askWho(http.StatusOK, v.r.URL.Query().Get("link"), "")
 }

@@ -114,8 +114,8 @@ func (b *Builder) locate(k state.Key, region string) {
 
 func (b *Builder) settings(v *state.View) {
 	s := v.Settings()
-	// Send only the faults that do not affect DNS changes. The effects of the other faults are already
-	// recorded in the changes themselves.
+	// Send only the faults that make a name server stop responding or return SERVFAIL. Faults that affect
+	// the propagation of a change are already recorded in that change.
 	var faults []*statev1.DnsFault
 	for r := range v.All(statev1.Type_TYPE_DNS_FAULT) {
 		switch f := r.GetDnsFault(); f.GetKind() {

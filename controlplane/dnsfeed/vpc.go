@@ -10,8 +10,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// change publishes the resource for a DNS change. It removes the resource once the change is marked as
-// spent, or if r is nil because the change was deleted.
+// change publishes a DNS change to the DNS servers. It withdraws the change if the record is marked as
+// spent, or if r is nil because the record was deleted.
 func (b *Builder) change(k state.Key, r *statev1.Record) {
 	name := changePrefix + k.ID
 	c := r.GetDnsChange()

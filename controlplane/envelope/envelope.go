@@ -145,7 +145,8 @@ func SetHeader(ctx context.Context, key, value string) {
 	_ = grpc.SetHeader(ctx, metadata.MD{key: {value}})
 }
 
-// Describe sets the condition keys that depend on how a call arrived.
+// Describe sets the IAM condition keys that depend on how a call arrived: aws:SourceIp,
+// aws:SecureTransport, aws:UserAgent and aws:RequestedRegion.
 func Describe(ctx context.Context, r *policy.Request) {
 	if from, err := netip.ParseAddrPort(Get(ctx, Source)); err == nil {
 		r.SetAddr(policy.KeySourceIP, from.Addr().Unmap())

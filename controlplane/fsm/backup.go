@@ -17,10 +17,10 @@ import (
 // to recognize.
 const restoreStep = 1_000_000_000
 
-// RestoreIndex returns the first index of a cluster that is restored from a backup. The index is above
-// every version that any place can have seen since the backup, unless another cluster was restored in
-// between. Places refuse versions older than their own, so this lets them follow the restored cluster
-// immediately.
+// RestoreIndex returns the first log index of a cluster that is restored from a backup taken at the index
+// saved. It is above every version that an edge or DNS server can have received from the lost cluster,
+// unless another cluster was restored in between. Edges and DNS servers refuse versions older than their
+// own, so this lets them follow the restored cluster immediately.
 func RestoreIndex(saved uint64) uint64 { return (saved/restoreStep + 2) * restoreStep }
 
 // Save writes a backup of the View. If content is not nil, Save calls it to write the data that follows the
@@ -42,7 +42,8 @@ func Load(r io.Reader) (v *state.View, saved time.Time, err error) {
 	return LoadWithContent(r, func(io.Reader) error { return nil })
 }
 
-// LoadWithContent is like Load, but calls content with the rest of the backup if that has content.
+// LoadWithContent is like Load. If the backup also contains the files of S3 objects and functions, it calls
+// content to read them from the rest of the stream.
 func LoadWithContent(r io.Reader, content func(io.Reader) error) (v *state.View, saved time.Time, err error) {
 	store := state.New()
 	in := bufio.NewReaderSize(r, batchBytes)

@@ -35,8 +35,9 @@ const (
 	progressEvery = 100 * time.Millisecond
 )
 
-// drift returns the safety margin that the leader adds to a place's staleness bound d. It covers the clock
-// drift between the two over d, and requests that the place accepted just before the bound expired.
+// drift returns the safety margin that the leader adds to d, the time without contact after which an edge
+// stops serving. The margin covers the clock drift between the leader and the edge over d, and requests
+// that the edge accepted just before d expired.
 func drift(d time.Duration) time.Duration { return d/50 + 500*time.Millisecond }
 
 // BarrierConfig configures a Barrier.
@@ -49,9 +50,9 @@ type BarrierConfig struct {
 	// detects a leadership that was lost and won back unnoticed. If it is nil, the
 	// Barrier relies on SetLeading.
 	Term func() uint64
-	// Faults holds the faults injected into the Publishers, and may be nil. A place keeps rejecting a
-	// resource that a fault added until it receives an intact snapshot, but the rejection counts only while
-	// the fault is active.
+	// Faults holds the injected faults that corrupt snapshots, and may be nil. An edge or DNS server keeps
+	// reporting a corrupt resource until it receives an intact snapshot. The Barrier uses Faults to ignore
+	// that report once the fault has ended.
 	Faults *fault.Set
 	// Sched defaults to ordinary goroutines and real time.
 	Sched sched.Scheduler
@@ -86,8 +87,9 @@ type placeState struct {
 	// node is the node that the place is connected to, or "".
 	node     string
 	degraded string
-	// current is the last time at which the place is known to have been up to date. goal is the version
-	// that was the newest at the time goalAt. When the place reaches goal, current advances to goalAt.
+	// current is the last time at which the place is known to have had the newest version, for the
+	// staleness metric. To measure it, the leader notes its newest version in goal, and the time in goalAt.
+	// When the place acknowledges goal, current advances to goalAt.
 	current, goalAt time.Time
 	goal            uint64
 }
@@ -189,8 +191,8 @@ func (b *Barrier) merge(election uint64, node string, reports []*clusterv1.Place
 	return nil
 }
 
-// forget drops the places with the given ids, or with any id if ids is nil, for
-// which stale returns true.
+// forget discards the status of the edges, name servers and resolvers for which stale returns true. It
+// checks only the given ids, or all if ids is nil.
 func (b *Barrier) forget(ids map[string]bool, stale func(id, instance string) bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -213,9 +215,10 @@ func (b *Barrier) lost(node string) {
 	b.broadcast()
 }
 
-// take merges a node's reports, and then returns the current index. That index is at least every version
-// that a Wait on any leader had reported as reached before the merge. This holds because reached versions
-// are committed, and because cfg.View, which is called after the merge, confirms the leadership.
+// take records a node's reports about its edges and DNS servers, and returns the leader's current version.
+// That version is at least as new as any that a Wait, on any leader, had reported as reached before the
+// reports were recorded. This holds because reached versions are committed, and because cfg.View, which is
+// called afterward, confirms the leadership.
 func (b *Barrier) take(ctx context.Context, election uint64, node string, reports []*clusterv1.PlaceReport) (uint64, error) {
 	if err := b.merge(election, node, reports); err != nil {
 		return 0, err
@@ -227,7 +230,9 @@ func (b *Barrier) take(ctx context.Context, election uint64, node string, report
 	return v.Index(), nil
 }
 
-// ReportPlaces implements the RPC of the same name on the leader.
+// ReportPlaces serves, on the leader, the stream on which another node reports the versions that its edges
+// and DNS servers have acknowledged. It responds to each report with the current version and the number of
+// edges.
 func (b *Barrier) ReportPlaces(stream clusterv1.Peer_ReportPlacesServer) error {
 	election := b.leadership()
 	if election == 0 {
@@ -338,8 +343,8 @@ type verdict int
 
 const (
 	shows verdict = iota
-	// denies means that the place denies all requests, because it was silent for longer than its staleness
-	// bound.
+	// denies means that the edge has been out of contact for longer than its configured maximum staleness.
+	// It then denies all requests, so the Wait need not wait for it.
 	denies
 	// blocks means that the Wait must continue, because the place does not serve the version yet, or its
 	// state is unknown.
@@ -348,8 +353,8 @@ const (
 	rejects
 )
 
-// lost reports whether a place that has acknowledged the version index currently rejects a resource of that
-// version. That can happen even if the place once accepted all of it.
+// lost reports whether an edge or DNS server has acknowledged the version index, but now reports that it
+// cannot use a resource of that version. That can happen even if it once accepted the whole version.
 func (s *placeState) lost(index uint64, rejections []*syncv1.Rejection) bool {
 	return s.index >= index && slices.ContainsFunc(rejections, func(r *syncv1.Rejection) bool {
 		return r.GetSince() != 0 && r.GetSince() <= index

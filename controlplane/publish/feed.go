@@ -18,9 +18,9 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// feed holds the newest resources of one domain (edge or DNS), shared by all streams of that domain. One
-// goroutine watches the store and wakes the streams, which then fetch the changes that their clients are
-// missing.
+// feed holds the newest resources for one kind of client (edges or DNS servers), shared by all their
+// streams. One goroutine watches the store and wakes the streams, which then fetch the changes that their
+// clients are missing.
 //
 // The entries form a list ordered by their last change, newest first. A client at version X needs exactly
 // the entries that are newer than X, so it gets each resource once, in its newest form. The cost is
@@ -78,9 +78,10 @@ type tombstone struct {
 }
 
 const (
-	// quietPerStream and quietMost delay versions that change none of the domain's resources. The delay is
-	// quietPerStream times the number of open streams, but at most quietMost. This limits the cost of
-	// sending such versions to a few percent of a core.
+	// quietPerStream and quietMost set how long to delay a version that changes nothing for this feed's
+	// clients, so that several such versions share one message. The delay is quietPerStream times the
+	// number of open streams, but at most quietMost. This limits the cost of sending such versions to a few
+	// percent of a core.
 	quietPerStream = 3 * time.Millisecond
 	quietMost      = time.Second
 	// nobodyPause is the pause between updates of the feed while no client is connected. All changes made
@@ -108,9 +109,10 @@ func newFeed(domain syncv1.Domain, source snapshot.Source, sign Signer, sent *pr
 	}
 }
 
-// run follows the store until ctx ends. Versions with changes are sent immediately. Most versions change
-// nothing in this domain, but barriers still need every place to acknowledge them. Such versions are
-// delayed, so that several of them share one message.
+// run keeps the feed up to date with the store until ctx ends. A version that changes the feed's resources
+// is sent immediately. Most versions change none, but every client must still acknowledge them, because
+// Barrier.Wait may be waiting for them. Such versions are delayed, so that several of them share one
+// message.
 func (f *feed) run(ctx context.Context, store Store) {
 	var released time.Time
 	for {
@@ -251,9 +253,9 @@ func (f *feed) unlink(e *entry) {
 	e.newer, e.older = nil, nil
 }
 
-// sum adds a resource to the set hash of each scope that contains it, or subtracts it, depending on op. It
-// computes the resource's hash element lazily, because that is expensive and a starting node has no scopes
-// yet.
+// sum updates the hash of each scope (a set of resources that some clients subscribe to) that contains r.
+// op adds the resource to the hash or removes it. The resource's own contribution is computed only if a
+// scope needs it, because that is expensive and a starting node has no scopes yet.
 func (f *feed) sum(to audience, name string, r *snapshot.Resource, op func(*sethash.Hash, *sethash.Element)) {
 	var el *sethash.Element
 	for _, s := range f.scopes {

@@ -46,7 +46,8 @@ type carrier struct {
 	proof proof
 }
 
-// place tracks the versions that one edge, name server or resolver has acknowledged. clean <= index.
+// place tracks the versions that one edge, name server or resolver has acknowledged. index is the newest of
+// them, and clean is never greater than index.
 type place struct {
 	id       string
 	instance string
@@ -56,9 +57,10 @@ type place struct {
 	rejections []*syncv1.Rejection
 }
 
-// proof is the leader's confirmation that it has received a heartbeat from a client process. count is the
-// sequence number of the heartbeat. need is the version that the client must have to count as up to date.
-// It is at least every version that had been reported as reached by then.
+// proof is the leader's confirmation that it has received a heartbeat from an edge or DNS server. count is
+// the sequence number of the heartbeat, and sentAt is its time on the client's clock. need is the leader's
+// version when it confirmed the heartbeat, which the client must have to count as up to date. need is at
+// least every version that Wait had reported as reached by then.
 type proof struct {
 	count  uint64
 	sentAt uint64
@@ -75,7 +77,8 @@ func newConnected(on sched.Scheduler) *connected {
 	}
 }
 
-// touch marks a carrier for the next report. The caller holds c.mu.
+// touch marks a client process as changed, so that the next report to the leader includes it. The caller
+// holds c.mu.
 func (c *connected) touch(ca *carrier) {
 	c.dirty[ca] = true
 	sched.Signal(c.wake)
@@ -129,8 +132,9 @@ func (c *connected) detach(s *subscription) {
 	c.touch(ca)
 }
 
-// heard records that a message has arrived from the client. Only heartbeats renew the client's freshness
-// lease, so that acknowledging a change does not cause a second message in response.
+// heard records that a message has arrived from the client. Only heartbeats are counted for the leader to
+// confirm. If acknowledgments of snapshots were counted too, each change would cause a second message to
+// the client.
 func (ca *carrier) heard(now time.Time, sentAt uint64, degraded string, heartbeat bool) {
 	ca.contact, ca.degraded = now, degraded
 	if heartbeat {
@@ -155,8 +159,8 @@ func (c *connected) acknowledged(s *subscription, m *syncv1.Ack, sent uint64) bo
 		}
 		if p := ca.places[v.GetPlace()]; p != nil {
 			p.shows(v.GetIndex())
-			// Never lower clean: a place that now lacks a resource may already have served part of a newer
-			// version.
+			// Never lower clean, the newest version acknowledged without rejections. Even if the place now
+			// acknowledges an older version, it may already have served part of the newer one.
 			p.clean, p.rejections = max(p.clean, v.GetIndex()), nil
 		}
 	}
@@ -204,8 +208,8 @@ func (p *place) shows(index uint64) {
 	p.index = max(p.index, index)
 }
 
-// forget drops the places with the given ids, or with any id if ids is nil, for
-// which stale returns true. It returns their streams.
+// forget stops tracking the edges, name servers and resolvers for which stale returns true, and returns
+// their open streams. It checks only the given ids, or all if ids is nil.
 func (c *connected) forget(ids map[string]bool, stale func(id, instance string) bool) (streams []*subscription) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -72,7 +72,7 @@ type Publisher struct {
 	metrics   *metrics
 	// stopped is closed when Run returns.
 	stopped chan struct{}
-	// cutOff is set by SetCutOff.
+	// cutOff is true while this node has lost contact with the leader. SetCutOff sets it.
 	cutOff atomic.Bool
 	// edges is the number of edges that share the rate limits, as last reported by the leader, or 0 if
 	// unknown.

@@ -50,11 +50,11 @@ func checkHello(domain syncv1.Domain, h *syncv1.Hello) error {
 	return nil
 }
 
-// register registers the places that a client lists in its Hello message, unless they are already
-// registered. fresh is true if it had to register them. The registration is then newer than everything that
-// the client has acknowledged, and the first snapshot must be at or after index, which contains the
-// registration. The caller must ensure that this node has reached the client's version, so that a missing
-// record means a removed place.
+// register records in the replicated state the places (an edge, or name servers and resolvers) that a
+// client lists in its Hello message, unless they are already registered. If it had to write, fresh is true
+// and index is a version that contains the registration. That version is newer than anything the client has
+// acknowledged, and the client's first snapshot must not be older. The caller must first wait until this
+// node has reached the client's version, so that a missing record really means that the place was removed.
 func (p *Publisher) register(ctx context.Context, domain syncv1.Domain, h *syncv1.Hello) (fresh bool, index uint64, err error) {
 	if p.cfg.Register == nil {
 		return true, 0, nil
@@ -67,7 +67,8 @@ func (p *Publisher) register(ctx context.Context, domain syncv1.Domain, h *syncv
 		case rec == nil && h.GetIndex() > 0 && domain == syncv1.Domain_DOMAIN_EDGE:
 			return false, 0, &refused{fmt.Sprintf("place %s was removed", info.GetId()), true}
 		case rec != nil && rec.GetInstance() != info.GetInstance():
-			// A client that has data must stop serving it.
+			// Another process has taken over this ID. If the client has cached data, tell it that it was
+			// removed, so that it stops serving that data.
 			return false, 0, &refused{fmt.Sprintf("place %s is registered by another instance", info.GetId()), h.GetIndex() > 0}
 		case rec == nil || !sameRegistration(rec, h.GetCarrier(), info):
 			fresh = true

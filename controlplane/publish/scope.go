@@ -29,9 +29,11 @@ type scope struct {
 	mu    sync.Mutex
 	index uint64
 	seal  seal
-	// toward caches deliveries by the client's current version. The key 0 holds the full snapshot.
+	// toward caches the snapshots that bring a client to the version index, keyed by the version that the
+	// client has now. The key 0 holds the full snapshot.
 	toward map[uint64]*delivery
-	// all is the full content as of the change at index allAt. Most versions change nothing and share it.
+	// all caches the content of a full snapshot, and allAt is the version at which that content last
+	// changed. Most versions change no resource, so they reuse it.
 	all   *content
 	allAt uint64
 }

@@ -84,7 +84,8 @@ func (s *subscription) spoil(last *syncv1.Snapshot, effect fault.Effect) error {
 		set := s.scope.hash
 		s.feed.mu.RUnlock()
 		if sum := set.Sum(); !slices.Equal(sum[:], last.GetSetHash()) {
-			// A newer version already exists, and that version will be corrupted instead.
+			// The feed's resources have changed since this snapshot was built, so its hash cannot be
+			// recomputed. Send it intact, and corrupt the next snapshot instead.
 			return nil
 		}
 		body := []byte("no message")

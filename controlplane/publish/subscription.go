@@ -136,7 +136,8 @@ func (s *subscription) serve(ctx context.Context, hello *syncv1.Hello) error {
 	}
 	defer p.connected.detach(s)
 	defer p.reported.drop(s)
-	// Check again, because a removal that happened before attach did not find this stream.
+	// Check the registration again. If an operator removed the edge just before attach, watchPlaces could
+	// not find this stream to end it.
 	if s.feed.domain == syncv1.Domain_DOMAIN_EDGE && !p.counts(hello) {
 		return errRemoved
 	}
@@ -205,8 +206,9 @@ func (s *subscription) loop(ctx context.Context, hashes map[string][]byte) error
 		if err := s.stopReason(); err != nil {
 			return err
 		}
-		// Take a newer confirmation only after the pending one has been delivered. Under steady writes, the
-		// newest confirmation would always need a version slightly ahead of this node's.
+		// Take the leader's newest heartbeat confirmation only after the pending one has been sent to the
+		// client. A confirmation can be sent only once the client has its version. Under steady writes, the
+		// newest one is always slightly ahead of this node, so none would ever be sent.
 		if pending.count == proven.count {
 			pending = s.p.connected.proofOf(s.carrier)
 		}
@@ -240,11 +242,13 @@ func (s *subscription) loop(ctx context.Context, hashes map[string][]byte) error
 			return err
 		}
 		if holds {
-			// A newer proof may be available.
+			// Loop again without waiting, because the leader may have confirmed another heartbeat in the
+			// meantime.
 			continue
 		}
 		if pending.need <= index {
-			// Wait for the client's answer rather than for a newer version.
+			// This node already has the version that the pending confirmation needs, so a newer version is
+			// no reason to wake up. Wait for the client's acknowledgment instead.
 			moved = nil
 		}
 		switch on.Wait(ctx, max(tick.Sub(on.Now()), 0), s.p.stopped, s.wake, moved) {
@@ -258,9 +262,10 @@ func (s *subscription) loop(ctx context.Context, hashes map[string][]byte) error
 	}
 }
 
-// hasAnswered reports whether no snapshot to an edge is in flight. An edge gets the next snapshot only
-// then, so a slow edge receives all the changes that it missed in one snapshot. DNS places acknowledge only
-// when names are visible, which may take minutes, so they rely on the transport's flow control instead.
+// hasAnswered reports whether the next snapshot may be sent. An edge must first acknowledge or reject the
+// previous one, so a slow edge receives all the changes that it missed in one snapshot. For a DNS server
+// the result is always true: it acknowledges only when the names are visible, which may take minutes, so it
+// relies on the transport's flow control instead.
 func (s *subscription) hasAnswered() bool {
 	return s.feed.domain != syncv1.Domain_DOMAIN_EDGE || s.answered.Load() >= s.sent.Load()
 }

@@ -14,16 +14,16 @@ import (
 )
 
 const (
-	// recordGap and recordCost limit how often this node commits API key usage. The minimum interval
-	// between two writes is recordGap, plus recordCost for each client in the previous write. The log
-	// therefore grows by at most a thousand clients per second, and with more clients each is written less
-	// often.
+	// recordGap and recordCost limit how often this node commits the request counts of API keys. The
+	// minimum interval between two writes is recordGap, plus recordCost for each counter in the previous
+	// write. The log therefore grows by at most a thousand counters per second, and with more keys in use
+	// each is written less often.
 	recordGap  = 20 * time.Millisecond
 	recordCost = time.Millisecond
 	// recordRetry is the pause after a write that failed.
 	recordRetry = time.Second
-	// maxRecorded is the number of clients in one write above which further reports wait for the next
-	// write.
+	// maxRecorded limits the number of API key counters in one write. Reports that would exceed it wait for
+	// the next write.
 	maxRecorded = 2000
 )
 

@@ -157,8 +157,8 @@ func (w *waiting) look(v *state.View) (finding, error) {
 		case shows:
 			continue
 		case denies:
-			// The place does not block, but it stays open, because it may return with an older version
-			// during the wait.
+			// This edge refuses all requests, so it does not block the wait. Keep checking it, because it
+			// may reconnect with an older version during the wait.
 		case blocks:
 			f.blocking = append(f.blocking, p)
 			if left > 0 {

@@ -99,7 +99,8 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 		permissions = permissions || affectsPermissions(c.Key.Type)
 		switch c.Key.Type {
 		case statev1.Type_TYPE_SETTINGS:
-			// The DNS clock determines when delayed interfaces start to accept clients.
+			// Rebuild the network resources, because the settings include the DNS clock, which determines
+			// when a delayed endpoint interface starts to accept clients.
 			networks = true
 		case statev1.Type_TYPE_REST_API:
 			// Every change inside an API rewrites the API's record, so check its stages only when the API
@@ -114,7 +115,8 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 		case statev1.Type_TYPE_DEPLOYMENT:
 			apiID, _, _ := strings.Cut(c.Key.ID, "/")
 			stagesOf(c.Key, apiID)
-		// A VPC's record is rewritten by every change inside the VPC.
+		// Changes to subnets, routes and network ACLs need no case here, because every change inside a VPC
+		// also rewrites the VPC's record.
 		case statev1.Type_TYPE_VPC,
 			statev1.Type_TYPE_NETWORK_INTERFACE, statev1.Type_TYPE_SERVER, statev1.Type_TYPE_VPC_PEERING_CONNECTION,
 			statev1.Type_TYPE_SECURITY_GROUP, statev1.Type_TYPE_PREFIX_LIST, statev1.Type_TYPE_VPC_ENDPOINT,

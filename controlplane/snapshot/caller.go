@@ -12,10 +12,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// These constants determine the days for which edges receive SigV4 signing keys: past days on which a still
-// valid presigned URL may have been signed (sigv4.MaxExpires), today, and the future days for which edges
-// must keep working without a control plane. The current day comes from the state, where the leader writes
-// it (SigningDay). For an access key issued after that day, the day of issue counts as today.
+// daysBefore and daysAhead determine the days for which edges receive SigV4 signing keys. Past days are
+// needed because a presigned URL stays valid that long (sigv4.MaxExpires). Future days let edges keep
+// working without a control plane. Both count from the current day as the leader has written it into the
+// state (SigningDay), or from the day on which the access key was issued if that is later.
 const (
 	daysBefore = 7
 	daysAhead  = 7
@@ -81,8 +81,8 @@ func (t *touchedCallers) changed(c *callers, k state.Key) {
 func (b *Builder) callersOf(v *state.View, t *touchedCallers) {
 	c := b.callers
 	c.day = v.Get(identity.SigningDayKey()).GetSigningDay().GetDay()
-	// Withdraw first: a renamed principal keeps its resource name, and must not
-	// lose the new resource.
+	// Remove outdated resources before publishing new ones. A renamed user or role keeps its resource name,
+	// so removing the old record's resource last would delete the new one.
 	for k := range t.principals {
 		b.withdraw(v, k)
 	}
@@ -220,7 +220,8 @@ func (b *Builder) keyMessage(v *state.View, id string, regions []string) *edgev1
 	if b.cfg.Keyring == nil {
 		return nil
 	}
-	// Expiry is checked below.
+	// Pass the zero time, so that Find treats no session as expired. Expiry is checked below, against the
+	// day in the replicated state.
 	h, status := identity.Find(v, id, time.Time{})
 	if status != identity.Active {
 		return nil
@@ -235,7 +236,8 @@ func (b *Builder) keyMessage(v *state.View, id string, regions []string) *edgev1
 		return nil
 	}
 	if h.IsAnyone() {
-		// This user has no record whose policies edges could know, so edges treat it as the root user.
+		// The default user of a cluster without authentication has no stored record, so edges cannot look
+		// up its policies. Send it as the root user instead.
 		h.User = nil
 	}
 	p := h.Principal()

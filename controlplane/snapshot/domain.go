@@ -16,7 +16,7 @@ const kindDomain = "domain"
 // deleted.
 func (b *Builder) domain(v *state.View, k state.Key, r *statev1.Record) {
 	if k.Account == "" {
-		// The record only reserves a name.
+		// A record without an account only reserves the domain name, so edges need nothing from it.
 		return
 	}
 	id := k.Region + ":" + k.ID

@@ -35,10 +35,11 @@ type action struct {
 type lookup struct {
 	Account, Region string
 	View            *state.View
-	// Caller is the default subject of user operations whose request names no user.
+	// Caller is the authenticated identity. An IAM operation on a user applies to this identity if the
+	// request names no user.
 	Caller *identity.Holder
 
-	// imports is the definition that the request imports, or nil if it is not an import.
+	// imports is the OpenAPI definition that the request imports, or nil if the request is not an import.
 	imports *openapi.API
 	// functionURL is true if the invocation comes from a signed request to a function URL.
 	functionURL bool

@@ -26,7 +26,7 @@ type Caller struct {
 	held identity.Held
 	// view is the View in which the caller was authenticated.
 	view *state.View
-	// stale means that view may be old, because the call asked for a stale answer.
+	// stale is true if view may lag behind the leader's state, because the call accepts stale reads.
 	stale bool
 }
 

@@ -69,11 +69,12 @@ func certified(ctx context.Context) bool {
 }
 
 // checkRole authorizes a call by the role in the caller's certificate. Nodes may call everything, because
-// the calls that they forward were authorized on arrival. When authentication is on, edges and DNS servers
-// may only open their stream and remove their own places. req is nil for a stream.
+// the calls that they forward were authorized on arrival. When authentication is on, an edge or DNS server
+// may only open its snapshot stream and remove its own registrations (places). req is nil for a stream.
 func (g *Guard) checkRole(ctx context.Context, method string, req any) error {
 	role, id, known := RoleOf(ctx)
-	// Streams are checked elsewhere, so that they can end with a message. See controlplane.authorizePlaces.
+	// For streams, controlplane.authorizePlaces checks revocation instead, so that it can tell the
+	// subscriber that it was removed.
 	if req != nil {
 		if err := g.CheckRevoked(ctx); err != nil {
 			return err
@@ -100,7 +101,8 @@ func (g *Guard) checkRole(ctx context.Context, method string, req any) error {
 	return status.Errorf(codes.PermissionDenied, "a certificate of role %s may not call %s", role, method)
 }
 
-// CheckPlaces lets an edge or a DNS server subscribe to its own domain only, and only under the id in
+// CheckPlaces authorizes a subscription to snapshots. An edge may subscribe only to edge snapshots, and a
+// DNS server only to DNS snapshots. carrier, the ID that the subscribing process claims, must be the ID in
 // its certificate.
 func CheckPlaces(ctx context.Context, domain syncv1.Domain, carrier string) error {
 	want := pki.RoleEdge
@@ -113,8 +115,9 @@ func CheckPlaces(ctx context.Context, domain syncv1.Domain, carrier string) erro
 	return nil
 }
 
-// stamp records a call's origin in its metadata. A forwarded call already carries the origin from the node
-// where it first arrived. Origin metadata from any other client is removed.
+// stamp writes a call's origin into its metadata: the client's address, certificate role, user agent and
+// use of TLS. A call that another node forwards already carries these values and is left unchanged. Values
+// that any other client supplies for these keys are removed.
 func stamp(ctx context.Context, md metadata.MD) {
 	role, id, known := RoleOf(ctx)
 	if known && role == pki.RoleServer && len(md[envelope.Forwarded]) > 0 {

@@ -15,11 +15,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// describe sets the condition keys that depend on the request and on r.Resource,
-// the resource that the action is about. These are the tag keys of every service
-// except Route 53, whose tags no policy can refer to, and the keys of IAM, API
-// Gateway and EC2 in AWS's Service Authorization Reference that apply to what
-// Postern implements.
+// describe sets the IAM condition keys that depend on the request and on r.Resource, the resource that the
+// action is about. It sets the tag keys for every service except Route 53, whose tags no policy can refer
+// to. For IAM, API Gateway and EC2, it also sets the keys from AWS's Service Authorization Reference that
+// apply to features that Postern implements.
 func (w lookup) describe(r *policy.Request, req proto.Message) {
 	service, _, _ := strings.Cut(r.Action, ":")
 	termsOf(service).describe(w, r, req)
@@ -34,7 +33,8 @@ func (v tagValues) add(key, value string) {
 	v[key] = append(v[key], value)
 }
 
-// set sets the condition keys that consist of the prefix and the key of a tag.
+// set adds one condition key to r for each tag. The key's name is prefix followed by the tag's key, as in
+// aws:RequestTag/team.
 func (v tagValues) set(r *policy.Request, prefix string) {
 	for key, values := range v {
 		r.SetContext(prefix+key, values...)
@@ -84,8 +84,9 @@ func eachTag(m protoreflect.Message, visit func(key, value string)) {
 	})
 }
 
-// tagged returns a describe function that sets the condition keys for the request's tags and for the tags
-// on the resource's records.
+// tagged returns a function that sets aws:RequestTag/KEY and aws:TagKeys from the tags in a request, and
+// aws:ResourceTag/KEY from the tags of the stored resource. records returns the keys under which that
+// resource is stored.
 func tagged(records func(w lookup, resource string) []state.Key) func(lookup, *policy.Request, proto.Message) {
 	return func(w lookup, r *policy.Request, req proto.Message) {
 		requestTags(r, req.ProtoReflect())

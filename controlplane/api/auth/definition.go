@@ -28,12 +28,14 @@ func (w lookup) definition(req proto.Message) *openapi.API {
 	if err != nil {
 		return nil
 	}
-	// Errors do not make the result nil: the service reads the definition with other options, and may accept it.
+	// Return the API even if the definition has errors, because the service reads it with other options and
+	// may still accept it.
 	return d.API(openapi.Options{NoDocumentation: true})
 }
 
-// describeImport sets the condition keys that the equivalent individual operations would have set. The keys
-// for methods and authorizers hold the values of all methods and authorizers in the definition.
+// describeImport sets the apigateway:Request/… condition keys for an OpenAPI import, as if the API had been
+// built with individual calls such as CreateRestApi and PutMethod. The keys for methods and authorizers
+// hold the values of all methods and authorizers in the definition.
 func (w lookup) describeImport(r *policy.Request, req proto.Message) {
 	if w.imports == nil {
 		return

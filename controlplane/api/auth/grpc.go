@@ -72,8 +72,8 @@ func (g *Guard) authenticate(ctx context.Context, fullMethod string) (context.Co
 	return With(ctx, c), nil
 }
 
-// enter returns the context of a call that came over the network, with its envelope and, if it was
-// signed, its caller. The request is nil for a stream.
+// enter authenticates a gRPC call that came over the network. It returns a context that carries the call's
+// origin metadata and, if the call was signed, its caller. req is nil for a stream.
 func (g *Guard) enter(ctx context.Context, fullMethod string, req any) (context.Context, error) {
 	if err := g.checkRole(ctx, fullMethod, req); err != nil {
 		return nil, err

@@ -151,8 +151,8 @@ func (g *Guard) caller(
 	return &Caller{Holder: h, held: held, view: view, stale: r.Stale}, scope, nil
 }
 
-// renewed looks up the owner of an access key in the newest version. It refuses the call if the key has
-// been revoked in the meantime.
+// renewed looks up the owner of an already verified access key again, in the cluster's current state. It
+// refuses the call if the key has been revoked in the meantime.
 func (g *Guard) renewed(ctx context.Context, accessKeyID string, protocol awsv1.Protocol_Kind) (*Caller, *apierr.Error) {
 	view, err := g.cfg.View(ctx)
 	if err != nil {
@@ -198,7 +198,8 @@ func scopeOf(claim *sigv4.Claim) Scope {
 	return Scope{KeyID: string(claim.KeyID), Region: string(claim.Region), Service: string(claim.Service)}
 }
 
-// verify returns the owner of the access key that signed a request, in a View.
+// verify checks a request's signature against the access keys stored in view. It returns the owner of the
+// signing key, or the reason for refusing the request.
 func (g *Guard) verify(view *state.View, r Request, v *sigv4.Verifier, claim *sigv4.Claim, scope Scope) (*identity.Holder, *refusal) {
 	now := g.cfg.Now()
 	h, status := identity.Find(view, scope.KeyID, now)

@@ -17,7 +17,8 @@ func (g *Guard) identify(ctx context.Context) context.Context {
 	if !identity.IsAccessKeyID(given) {
 		return ctx
 	}
-	// This node may not have applied yet what another node committed a moment ago.
+	// Try this node's local state first. If the key is not there, another node may have just created it, so
+	// try again with a linearizable read.
 	h, _ := identity.Find(g.cfg.Latest(), given, g.cfg.Now())
 	if h == nil && envelope.Get(ctx, envelope.Consistency) != "stale" {
 		// Without a leader, the request belongs to the account that it names.

@@ -18,8 +18,8 @@ import (
 // passRole is the action that a caller needs for each role that a request hands to a service.
 const passRole = "iam:PassRole"
 
-// callerCredentials is the value of an integration's credentials that means the API's caller rather than a
-// role.
+// callerCredentials is the end of the special ARN arn:aws:iam::*:user/*. As an integration's credentials,
+// that ARN means "use the identity of the API's caller", so it is not a role that needs iam:PassRole.
 const callerCredentials = ":iam::*:user/*"
 
 // passedRoles returns the ARNs of the roles that a request passes, and the principal of the service that gets them.
@@ -38,7 +38,8 @@ func (w lookup) passedRoles(req proto.Message) (roles []string, service string) 
 	}
 	switch r := req.(type) {
 	case *ec2v1.CreateFlowLogsRequest:
-		// The role in DeliverCrossAccountRole belongs to the destination, which decides by its trust policy.
+		// Check only the delivery role. The role in DeliverCrossAccountRole belongs to the destination
+		// account, and its own trust policy controls who may use it.
 		service = "vpc-flow-logs"
 		roles = []string{r.GetDeliverLogsPermissionArn()}
 	case *iamv1.AddRoleToInstanceProfileRequest:

@@ -14,7 +14,8 @@ type terms struct {
 	actions func(w lookup, name string, method protoreflect.MethodDescriptor, req proto.Message) []action
 	// describe sets condition keys.
 	describe func(w lookup, r *policy.Request, req proto.Message)
-	// synonyms returns the other ARNs of an action's resource. It is nil if each resource has only one.
+	// synonyms returns alternative ARNs of the same resource, so that a Deny that names one of them also
+	// applies. It is nil if each resource has only one ARN.
 	synonyms func(action, arn string) []string
 }
 

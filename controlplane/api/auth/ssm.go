@@ -38,7 +38,8 @@ func ssmActions(w lookup, name string, _ protoreflect.MethodDescriptor, req prot
 	return []action{{name, all}}
 }
 
-// pathSynonyms returns the equivalent ARN of a parameter path, with or without a trailing slash.
+// pathSynonyms returns the other spelling of a parameter path's ARN for GetParametersByPath: it removes the
+// trailing slash if there is one, and adds it otherwise.
 func pathSynonyms(action, arn string) []string {
 	if action != "ssm:GetParametersByPath" {
 		return nil

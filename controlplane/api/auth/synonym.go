@@ -46,7 +46,8 @@ func withPartition(arn, id string) string {
 // unrelated resources too.
 const unnamed = "arn:none:none:::none"
 
-// deniedSynonym returns a synonym of the request's resource that a Deny names, or "" if there is none. It modifies r.
+// deniedSynonym looks for an alternative ARN of the request's resource that the caller's policies deny
+// explicitly. It returns that ARN, or "" if there is none. It modifies r.
 func (c *Caller) deniedSynonym(r *policy.Request) (string, policy.Outcome) {
 	for _, arn := range synonyms(r) {
 		o := c.outcome(renamed(r, arn))

@@ -62,11 +62,11 @@ const (
 
 // Authenticator verifies the signatures of requests.
 type Authenticator interface {
-	// AuthenticateHTTP returns the account and the scope that a request was signed
-	// for, and a context that carries the caller, or a refusal for the given
-	// protocol. It reads the body only after all checks that do not need it, and
-	// passes the access key id that the signature names. Without a body, the request is one of
-	// Amazon S3, whose handler compares its body with the hash that is signed.
+	// AuthenticateHTTP verifies a request's signature. It returns the account and scope that the request
+	// was signed for, with a context that carries the caller, or else an error in the given protocol. It
+	// calls body, with the access key ID from the signature, only after all checks that do not need the
+	// body have passed. body is nil for Amazon S3, whose handler compares the body with the signed hash
+	// itself.
 	AuthenticateHTTP(ctx context.Context, r *http.Request, body func(accessKeyID string) ([]byte, *apierr.Error), protocol awsv1.Protocol_Kind) (as Signed, refused *apierr.Error)
 }
 
@@ -126,7 +126,9 @@ type Gateway struct {
 	bodies  bodies.Memory // bodies limits the memory for bodies whose signatures are not verified yet.
 
 	services map[string][]service // The key is the signing name.
-	order    []service            // order contains the same services in the order of rows.
+	// order lists the same services in the order in which they are tried for an unsigned request, which is
+	// that of the variable rows.
+	order []service
 	// siblings contains the AWS services that Postern does not implement, but that share a signing name
 	// with a service that it does.
 	siblings map[string][]*awsmodel.Service
@@ -194,7 +196,8 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer receiveRest(w, r.Body)
 		r.Body = io.NopCloser(r.Body)
 	}
-	// The URL of a function is an origin of its own, so nothing else may be served under its host name.
+	// A Lambda function URL has its own host name, which browsers treat as a separate origin. Serve only
+	// the function under that name, never the console or the APIs.
 	if id, _ := lambda.OfURL(r.Host); id != "" && g.urls != nil {
 		if admitted(w, g.checkHost(r)) {
 			g.serveFunction(w, r)
@@ -207,7 +210,8 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		return
 	}
-	// All other responses have the console's origin, and some contain what users have uploaded.
+	// Sandbox all other responses in the browser. They share the console's origin, and some contain files
+	// that users have uploaded.
 	w = httpguard.Sandbox(w)
 	if r.URL.Path == "/ca.pem" && (r.Method == http.MethodGet || r.Method == http.MethodHead) {
 		if admitted(w, g.checkHost(r)) {
@@ -294,9 +298,9 @@ func (g *Gateway) serveAWS(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	// An invalid credential scope takes precedence over other errors. If it is the only error, a request
-	// for another server is still forwarded, because that server may accept regions that Postern does not
-	// know.
+	// Report an invalid credential scope, such as a malformed region, in preference to other errors. But if
+	// that is the only error and the request is for an --other-services server, forward it anyway, because
+	// that server may accept regions that Postern does not know.
 	refusal := g.refuse(r, badQuery)
 	if refusal != nil || to.kind != toOtherServer {
 		refusal = cmp.Or(badScope, refusal)

@@ -14,7 +14,8 @@ import (
 type destinationKind uint8
 
 const (
-	// toOwnService is one of Postern's gRPC services. They also refuse requests that name no service of AWS.
+	// toOwnService sends the request to one of Postern's gRPC services. Requests that name no AWS service
+	// also take this route, and are refused there.
 	toOwnService destinationKind = iota
 	// toS3 is Postern's S3, which has an HTTP handler of its own.
 	toS3
@@ -65,7 +66,8 @@ func (g *Gateway) foreign(r *http.Request, c *call) string {
 		}
 		return ""
 	}
-	// Public objects are read without a signature.
+	// Recognize an unsigned S3 request by its host name, because public objects are read without a
+	// signature.
 	host, _, err := net.SplitHostPort(r.Host)
 	if err != nil {
 		host = r.Host

@@ -90,7 +90,8 @@ func readStructure(into protoreflect.Message, value any) *apierr.Error {
 		switch v := object[m.json].(type) {
 		case nil:
 		case bool, string:
-			// Most SDKs omit such values, but some send them.
+			// A member that Postern does not implement is accepted if it is false or "". Most SDKs omit
+			// such values, but some send them.
 			if v != false && v != "" {
 				return lacking(m.json)
 			}

@@ -12,8 +12,8 @@ import (
 	"github.com/posternhq/postern/controlplane/api/httprule"
 )
 
-// route describes the request line of an operation, and where the members that are not in the path are
-// sent.
+// route describes how a REST operation appears in HTTP: its method and path, and which request fields are
+// sent in the query string or as the raw body.
 type route struct {
 	*operation
 	*httprule.Rule

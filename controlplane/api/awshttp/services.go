@@ -67,7 +67,8 @@ var rows = []row{
 	{id: "ec2", file: ec2v1.File_postern_ec2_v1_ec2_proto},
 }
 
-// These services receive the unsigned requests that no service claims.
+// These are the fallbacks for an unsigned request that matches no service's operations. defaultQuery
+// receives requests to "/" with an Action parameter, and defaultService receives all others.
 const (
 	defaultService = "apigateway"
 	defaultQuery   = "ec2"

@@ -11,7 +11,8 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// shape describes a message for the codecs. It indexes the members by their names in each protocol.
+// shape describes how a protobuf message is encoded in AWS's JSON, XML and query protocols. It lists the
+// message's fields (members) with their names in each protocol.
 type shape struct {
 	// inner is the only member of a wrapper message, which is encoded as that member alone. It is nil for
 	// other messages.
@@ -72,7 +73,8 @@ func shapeOf(desc protoreflect.MessageDescriptor) *shape {
 
 func newShape(desc protoreflect.MessageDescriptor) *shape {
 	options, _ := proto.GetExtension(desc.Options(), awsv1.E_Shape).(*awsv1.Shape)
-	// The older query services use the same names in answers as in requests.
+	// Services of the Query protocol, such as IAM and STS, capitalize names in responses as they do in
+	// requests. EC2 does not.
 	protocol := protocolFor(desc)
 	kind := protocol.GetKind()
 	older := kind == awsv1.Protocol_KIND_QUERY
@@ -133,8 +135,8 @@ func newShape(desc protoreflect.MessageDescriptor) *shape {
 }
 
 // protocolFor returns the protocol of the service that is defined in the same .proto file as a message, or
-// nil if the file has no service. Services whose messages depend on the protocol define them in their own
-// file.
+// nil if the file has no service. This works because a message whose encoding depends on the protocol is
+// always defined in its service's file.
 func protocolFor(desc protoreflect.MessageDescriptor) *awsv1.Protocol {
 	if services := desc.ParentFile().Services(); services.Len() > 0 {
 		return protocolOf(services.Get(0))
@@ -142,8 +144,8 @@ func protocolFor(desc protoreflect.MessageDescriptor) *awsv1.Protocol {
 	return nil
 }
 
-// nullable reports whether a message can be null, because it stands for an optional
-// scalar.
+// nullable reports whether the message is a wrapper around one optional value, not a list or map. Such a
+// message is encoded as JSON null when the value is unset.
 func (s *shape) nullable() bool {
 	return s.inner != nil && !s.inner.desc.IsList() && !s.inner.desc.IsMap()
 }

@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// maxElements limits the memory that a body takes, and maxXMLDepth the stack. A
-	// batch of Route 53 has at most a thousand records, of about ten elements each.
+	// maxElements limits the number of XML elements in a request body, to bound memory use. maxXMLDepth
+	// limits their nesting, to bound recursion. A Route 53 change batch has at most a thousand records, of
+	// about ten elements each.
 	maxElements = 50_000
 	maxXMLDepth = 16
 )

@@ -378,7 +378,8 @@ func newShape(desc protoreflect.MessageDescriptor, seen map[protoreflect.FullNam
 		}
 		if fd.Message() != nil && !fd.IsMap() {
 			below := newShape(fd.Message(), seen)
-			// Constraints on a transparent list apply to its entries.
+			// If the field's message only wraps a list, the field's constraints apply to the entries of
+			// that list.
 			if inner := transparentList(fd.Message()); inner != nil {
 				f.list = inner
 			} else if below.inner {
@@ -396,8 +397,8 @@ func newShape(desc protoreflect.MessageDescriptor, seen map[protoreflect.FullNam
 	return s
 }
 
-// onlyOperation returns the allowed names of a patch operation if they are the only constraint in this
-// message, and nil otherwise.
+// onlyOperation returns the values allowed in the "op" field of a PatchOperation, such as "add" and
+// "replace". It returns nil if s describes another message or has any other constraint.
 func (s *shape) onlyOperation() []string {
 	if s.desc.FullName() != (*awsv1.PatchOperation)(nil).ProtoReflect().Descriptor().FullName() || len(s.fields) != 1 {
 		return nil

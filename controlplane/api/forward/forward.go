@@ -145,7 +145,8 @@ func rewrite(r *httputil.ProxyRequest) {
 // Has reports whether a service has a target. It is false for a nil Forwarder.
 func (f *Forwarder) Has(service string) bool { return f != nil && f.targets.of(service) != nil }
 
-// Named reports whether a service has a target of its own.
+// Named reports whether a target was configured for this service by name, as in s3=URL. The default target
+// does not count.
 func (f *Forwarder) Named(service string) bool { return f != nil && f.targets[service] != nil }
 
 // Serve forwards a request to the target of its service, and writes the response. If the target sent no

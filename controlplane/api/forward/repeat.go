@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// repeatPatience limits how long a client waits for a repeated request.
+// repeatPatience limits how long Repeat waits for the other server, and so how long it can delay the
+// client's response.
 const repeatPatience = 5 * time.Second
 
 // Repeat also sends a request that Postern has already served to the server of another service. It waits

@@ -171,8 +171,9 @@ func (s *Server) attempt(
 	return reply, repeatable, nil
 }
 
-// broken converts the error of a connection that broke during a call. Errors from the leader's services
-// carry status details and are returned unchanged.
+// broken returns errBroken if err means that the connection to the leader failed during a call, which
+// leaves the write's outcome unknown. Errors from the leader's services carry status details and are
+// returned unchanged.
 func broken(err error) error {
 	st, ok := status.FromError(err)
 	if !ok || st.Code() != codes.Unavailable || len(st.Details()) > 0 {

@@ -11,14 +11,16 @@ import (
 )
 
 const (
-	// loadPatience is the call latency above which new calls are refused. It is lower than the timeouts of
-	// AWS's clients.
+	// loadPatience is the overload threshold: new calls are refused when even the fastest recent call took
+	// longer than this. It is lower than the timeouts of AWS's clients.
 	loadPatience = 4 * time.Second
-	// loadFloor is the number of calls of each kind that are always admitted.
+	// loadFloor is the number of calls in flight below which a new call is always admitted. Reads and
+	// writes are counted separately.
 	loadFloor = 256
 	// loadCeiling is the hard limit on the calls of each kind in flight, which bounds their memory.
 	loadCeiling = 16 << 10
-	// loadWindow is the time over which calls are observed.
+	// loadWindow is the length of the periods in which the fastest successful call is measured, to detect
+	// overload.
 	loadWindow = time.Second
 )
 

@@ -74,7 +74,8 @@ func (s *Server) identified(md metadata.MD) metadata.MD {
 	md = md.Copy()
 	var id [16]byte
 	if _, err := io.ReadFull(s.cfg.Rand, id[:]); err != nil {
-		// Continuing without randomness could give one call the response of another.
+		// Panic rather than continue without a random ID. Two writes with the same invocation ID would be
+		// deduplicated, so one would get the other's response.
 		panic(fmt.Sprintf("random source: %v", err))
 	}
 	md.Set(envelope.Invocation, hex.EncodeToString(id[:]))

@@ -60,9 +60,9 @@ type Config struct {
 	// that need the leader then fail at once, so that their callers can use another
 	// node. If it is nil, they always wait for a leader.
 	CutOff func() bool
-	// Authorize determines the caller of a request and refuses calls that it may not make.
-	// Handlers, and the leader, get the metadata of the context that it passes on. If it is nil,
-	// everything is allowed.
+	// Authorize is the interceptor that identifies the caller of a request and refuses calls that the
+	// caller may not make. The metadata that it adds to the context reaches the handler, and also the
+	// leader if the call is forwarded. If Authorize is nil, everything is allowed.
 	Authorize grpc.UnaryServerInterceptor
 	// Validate checks a request's constraints before its handler runs.
 	Validate func(method string, request proto.Message) error
@@ -238,7 +238,8 @@ func (s *Server) check(ctx context.Context, m *method, req any, info *grpc.Unary
 	if m == nil || !m.write || !tracing.On() {
 		return s.localize(ctx, m, req, info, handler)
 	}
-	// The span reaches the leader and the committed entry through the metadata.
+	// Put the span's ID into the call's metadata, so that the leader and the committed log entry can refer
+	// to the same trace.
 	span, within := tracing.Write(strings.TrimPrefix(info.FullMethod, "/"), envelope.Get(ctx, tracing.Parent))
 	md := envelope.Metadata(ctx).Copy()
 	md.Set(tracing.Parent, within)

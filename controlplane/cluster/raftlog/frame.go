@@ -29,8 +29,8 @@ const (
 	kindEnd
 )
 
-// flagFirst marks the first frame of a write. Everything before it was on disk when it
-// was written.
+// flagFirst marks the first frame of each write to the file. All earlier frames were already on disk by
+// then, so a gap before such a frame is damage and not an interrupted write.
 const flagFirst byte = 1
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

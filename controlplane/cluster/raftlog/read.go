@@ -53,7 +53,8 @@ func Read(dir string) (*Log, error) {
 			if f.used {
 				return nil, before.damage(before.next, "the last entries are missing")
 			}
-			// The switch to this file was never completed, so the previous file may have newer values.
+			// The previous file has no end marker, so a crash interrupted the switch to this file. Ignore
+			// this file's copy of the term and votes, because the previous file may have newer ones.
 			l.Values = values
 			break
 		}

@@ -32,7 +32,7 @@ func row(k Kind) *Kind {
 	return &k
 }
 
-// These are the rows of the table.
+// These are the kinds of EC2 resources. The function row also adds each of them to All.
 var (
 	VPC = row(Kind{
 		ID:   ID{"vpc-", "InvalidVpcID.NotFound", "InvalidVpcID.Malformed", "vpc ID", `Invalid id: "%s"`},

@@ -15,7 +15,8 @@ type ID struct {
 	NotFound, Malformed string
 	// Noun is the word for the resource in the not-found message.
 	Noun string
-	// MalformedText is the format of the message about a malformed id; its only verb is the id.
+	// MalformedText is the format string of the error message for a malformed ID. Its single %s is replaced
+	// by the ID.
 	MalformedText string
 }
 

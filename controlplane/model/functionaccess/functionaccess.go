@@ -32,7 +32,8 @@ type Stage struct {
 	policies identity.Compiler
 }
 
-// Integration returns the policy for the calls of an integration, or "" if all calls are allowed.
+// Integration returns the policy that decides which API requests may invoke the Lambda function of an
+// integration, or "" if all may.
 func (s *Stage) Integration(in *apigatewayv1.Integration) string {
 	if in.GetType() != mapping.AWS && in.GetType() != mapping.AWSProxy {
 		return ""
@@ -40,7 +41,8 @@ func (s *Stage) Integration(in *apigatewayv1.Integration) string {
 	return s.policy(in.GetUri(), in.GetCredentials())
 }
 
-// Authorizer returns the policy for the calls of an authorizer, or "" if all calls are allowed.
+// Authorizer returns the policy that decides which API requests may invoke the Lambda function of an
+// authorizer, or "" if all may.
 func (s *Stage) Authorizer(a *apigatewayv1.Authorizer) string {
 	return s.policy(a.GetAuthorizerUri(), a.GetAuthorizerCredentials())
 }
@@ -51,13 +53,15 @@ func (s *Stage) policy(uri, credentials string) string {
 	filled, err := mapping.FillVariables(uri, s.Variables)
 	arn, ok := lambda.ARNOf(filled)
 	if err != nil || !ok {
-		// The edge parses the URI in the same way, and so calls nothing.
+		// The URI names no function. The edge parses it in the same way and invokes nothing, so no policy
+		// is needed.
 		return ""
 	}
 	name, qualifier := lambda.Split(arn)
 	parts := strings.SplitN(arn, ":", 6)
 	if len(parts) < 6 {
-		// The function's server resolves a short name in its own account, which could be any account.
+		// The function is named without an account. The server that runs functions looks the name up in its
+		// own account, which could be any. So deny the call if another account has a function of this name.
 		s.Foreign = true
 		if s.nameOfAnother(name) {
 			return denyAll

@@ -12,10 +12,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Unnameable returns the principals in a policy that are invalid because the user or role does not exist or
-// was created too recently, each with the reason. now is a time on the DNS clock, and account owns the
-// policy. Other accounts may be outside the cluster, so their principals are checked only if the cluster
-// has the account.
+// Unnameable returns the principals that a policy may not name because the user or role does not exist or
+// was created too recently, each with the reason. now is a time on the simulated DNS clock, and account
+// owns the policy. Other accounts may be outside the cluster, so their principals are checked only if the
+// cluster has the account.
 //
 // region is the region of the policy's resource, or "" for a global resource. Callers in a region have ARNs
 // of its partition, so principals of other partitions match nobody and are refused.
@@ -36,7 +36,8 @@ func Unnameable(v *state.View, region, account string, document []byte, now time
 				strings.HasPrefix(path, "/aws-service-role/") ||
 				strings.HasPrefix(path, "/aws-reserved/") ||
 				owner != account && !hasAccount(v, owner) {
-				// AWS services create these roles themselves.
+				// Skip ARNs that cannot be checked: those of another kind, roles that AWS services create
+				// themselves, and principals of accounts outside the cluster.
 				continue
 			}
 			foundPath, since := "", int64(0)
@@ -71,7 +72,8 @@ func Trusts(v *state.View, region, arn, service string) bool {
 		})
 }
 
-// GlobalARN returns the ARN under which a user or role of any partition is stored.
+// GlobalARN converts an IAM ARN of any partition, such as aws-cn, to the partition "aws", in which users
+// and roles are stored.
 func GlobalARN(arn string) string {
 	if parts := strings.SplitN(arn, ":", 3); len(parts) == 3 && parts[0] == "arn" {
 		return partition.Partition{ID: parts[1]}.Global(arn)

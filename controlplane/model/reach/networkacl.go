@@ -143,7 +143,7 @@ func Filters(v *state.View, vpc *statev1.Record, subnet string, address netip.Ad
 		break
 	}
 	if !changed {
-		// This is the usual case.
+		// The VPC has only its unchanged default ACL, which allows everything. This is the usual case.
 		return nil
 	}
 	acls := NetworkACLs(v, vpc)

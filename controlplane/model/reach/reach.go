@@ -45,8 +45,9 @@ type Interface struct {
 	groups  []string
 }
 
-// At returns the Interface for a network interface in the same account and region as the key like. It
-// returns false if the interface is not in a VPC.
+// At returns a network interface together with its VPC, route table and security groups, for tracing a
+// connection. The key like supplies the account and region. At returns false if the interface is not in a
+// VPC.
 func At(v *state.View, like *statev1.Key, eni *ec2v1.NetworkInterface) (Interface, bool) {
 	vpc := v.Get(state.Key{Type: statev1.Type_TYPE_VPC, Account: like.GetAccount(), Region: like.GetRegion(), ID: eni.GetVpcId()})
 	address, err := netip.ParseAddr(eni.GetPrivateIpAddress())

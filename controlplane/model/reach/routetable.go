@@ -46,7 +46,8 @@ func RouteTables(v *state.View, vpc *statev1.Record) []*ec2v1.RouteTable {
 // table has its own, so a change of the main table changes the association too.
 func MainAssociation(table string) string { return "rtbassoc-" + strings.TrimPrefix(table, "rtb-") }
 
-// Complete adds to a stored table the implicit content that RouteTables returns.
+// Complete adds to a stored route table the parts that are not stored: its local routes, the main
+// association, and the state of each route and association.
 func Complete(v *state.View, vpc *statev1.Record, t *ec2v1.RouteTable) {
 	k, id := state.KeyOf(vpc.GetKey()), t.GetRouteTableId()
 	for _, a := range t.GetAssociations() {

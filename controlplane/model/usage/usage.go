@@ -82,7 +82,8 @@ func (r Record) at(day int32) *statev1.UsageDay {
 	return r.Days[i]
 }
 
-// Add adds calls to the count of a day. They may be reported after the calls of the next day.
+// Add adds calls to the count of a day. The report may arrive late, so Add also reduces the remaining quota
+// of later days in the same quota period.
 func (r Record) Add(day int32, calls int64) {
 	r.at(day).Used += calls
 	for _, d := range r.Days {
