@@ -22,7 +22,8 @@ const (
 	maxAuditText = 256
 )
 
-// AuditOf returns the audit event of a Txn that was decided on the View v.
+// AuditOf returns the audit log entry for a transaction: who made the call, and which records txn changes.
+// v is the state before the transaction, from which the hashes of the old values are computed.
 func AuditOf(ctx context.Context, cfg Config, v *state.View, txn *statev1.Txn) *statev1.AuditEvent {
 	return auditOf(ctx, cfg, CallerOf(ctx), v, txn)
 }
@@ -110,11 +111,12 @@ func valueHash(r *statev1.Record) []byte {
 // hasher holds reusable memory for valueHash, which runs twice for each write.
 type hasher struct {
 	record statev1.Record
-	// buffer is retained only up to a size of maxHashBuffer.
+	// buffer holds the marshaled value. It is reused only if its capacity is at most maxHashBuffer.
 	buffer []byte
 }
 
-// maxHashBuffer is large enough for nearly all values. The largest values are several megabytes.
+// maxHashBuffer is the size in bytes of the largest buffer that a hasher keeps for reuse. Nearly all values
+// fit, although the largest are several megabytes.
 const maxHashBuffer = 64 << 10
 
 var hashers = sync.Pool{New: func() any { return &hasher{} }}

@@ -61,8 +61,8 @@ func last(md metadata.MD, key string) string {
 }
 
 // check rejects a call whose account or region is malformed. Package awshttp never sends such calls, but
-// gRPC clients set the metadata themselves. A single record with a malformed region would be rejected
-// wherever names are built from it.
+// gRPC clients set the metadata themselves. Storing even one record with a malformed region would cause
+// errors in all code that builds names from that region.
 func (c Caller) check() error {
 	switch {
 	case !envelope.IsAccount(c.Account):
@@ -115,9 +115,9 @@ func unknownKey(ctx context.Context) string {
 	return "UnrecognizedClientException"
 }
 
-// CheckKey returns an error if the access key of a call is no longer valid. View,
-// Change and Commit check this themselves; CheckKey is for reads that continue with later
-// Views.
+// CheckKey returns an error if the access key of a call is no longer valid in v. View, Change and Commit
+// check this themselves. CheckKey is for long-running reads that fetch newer Views while they wait, because
+// the key may be deleted in the meantime.
 func CheckKey(ctx context.Context, cfg Config, v *state.View) error {
 	_, err := credential(ctx, cfg, v)
 	return err

@@ -39,8 +39,9 @@ func callID(ctx context.Context, c Caller, req proto.Message) string {
 	return hex.EncodeToString(h.Sum(nil)[:16])
 }
 
-// Earlier versions of Postern divided the leader's time into fixed intervals (spans), and included the
-// current span in the key of each stored response. While such records exist, lookups try those keys too.
+// These constants determine the keys of the responses that are stored for retried calls. New keys start
+// with answerPrefix. Earlier versions of Postern used earlierPrefix followed by the number of the current
+// two-minute interval (a span). While such records exist, lookups try those keys too.
 const (
 	answerPrefix  = "call/"
 	earlierPrefix = "invocation/"
@@ -134,6 +135,7 @@ func openAnswer(cfg Config, call string, token *statev1.Token) (*Decision[proto.
 	return Decided(nil, answer, token.GetWarnings()...), nil
 }
 
-// sealedFor returns the name to which a response's encryption is bound, so that the response cannot be
-// mistaken for that of another call.
+// sealedFor returns the label that is passed along when the stored response to a call is encrypted and
+// decrypted. The label includes the call's ID, so that the response cannot be decrypted as the response to
+// another call.
 func sealedFor(call string) string { return earlierPrefix + call }

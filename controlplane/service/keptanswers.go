@@ -11,19 +11,22 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// A stored response is valid as long as its record exists, so only the deletion of records needs a clock.
-// The leader deletes a record based on how long it has seen the record, which a jump of the wall clock does
-// not affect. A new leader starts counting from zero, so a change of leader can only extend a record's
-// life.
+// These constants say how long responses are stored for clients that retry a call. A stored response is
+// valid as long as its record exists, so only the deletion of records needs a clock. The leader deletes a
+// record based on how long it has seen the record, which a jump of the wall clock does not affect. A new
+// leader starts counting from zero, so a change of leader can only extend a record's life.
 
 const (
-	// answerLife is how long the response to an invocation is stored. SDKs stop retrying sooner.
+	// answerLife is how long the response to a write is stored for an SDK's automatic retries, which all
+	// carry the same invocation ID. SDKs stop retrying sooner.
 	answerLife = 8 * time.Minute
 	// tokenLife is how long the response for a client token is stored, by the wall clock.
 	tokenLife = 24 * time.Hour
 	// tokenGrace is how long a client token must continuously appear expired by the wall clock before it is
-	// deleted. The lifetime itself (tokenLife) uses the wall clock, because each leader's own timer starts
-	// from zero: with that timer, tokens would never expire in a cluster that restarts daily.
+	// deleted.
+	//
+	// Expiry itself (tokenLife) cannot be measured by the leader's elapsed time, which restarts from zero
+	// with each leader: tokens would never expire in a cluster that restarts daily.
 	tokenGrace = time.Hour
 )
 
@@ -39,8 +42,8 @@ const (
 	clearedByWrite = 2
 )
 
-// answers lists the stored responses to invocations, oldest first. Only the leader's list matters, because
-// the leader uses it to decide what to delete. ClearTokens rebuilds the list.
+// answers tracks the responses that are stored for retried calls, oldest first. Only the leader's list
+// matters, because the leader uses it to decide what to delete. ClearTokens rebuilds the list.
 type answers struct {
 	mu    sync.Mutex
 	queue []keptAnswer
@@ -71,8 +74,8 @@ func (a *answers) add(r *statev1.Record, index uint64, now time.Time) {
 	a.bytes += k.bytes
 }
 
-// outdated removes the few responses that the next write should delete from the list, and returns their
-// keys.
+// outdated takes up to clearedByWrite responses off the list that are too old or exceed the limits. It
+// returns their keys, so that the next write can delete the records.
 func (a *answers) outdated(now time.Time) (keys []*statev1.Key) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -118,8 +121,9 @@ func ClearTokens(ctx context.Context, cfg Config) error {
 	return nil
 }
 
-// sift rebuilds the list and returns the keys of the outdated records, which stay in the list until they
-// are deleted. now is the wall clock's time, and instant is the scheduler's time.
+// sift rebuilds the list of stored responses from v, and returns the keys of the responses and client
+// tokens that are due for deletion. Those responses stay in the list until they are deleted. now is the
+// wall clock's time, and instant is the scheduler's time, which measures how long a record has been seen.
 func (a *answers) sift(v *state.View, now, instant time.Time) (expired []*statev1.Key) {
 	seen := make(map[state.Key]time.Time)
 	for _, k := range a.list() {

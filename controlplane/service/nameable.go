@@ -6,16 +6,16 @@ import (
 	"github.com/posternhq/postern/dnsprop/propagation"
 )
 
-// Unnameable returns the users and roles in an account's policy document that are not valid principals, or
-// not yet valid (see KnownAt), each with the reason.
+// Unnameable returns the users and roles that an account's policy document names as principals but may not,
+// each with the reason. That includes users and roles that were created too recently (see KnownAt).
 func Unnameable(cfg Config, v *state.View, account, document string) []string {
 	now := propagation.ClockOf(v.Settings().GetDnsClock()).Now(cfg.Now())
 	return identity.Unnameable(v, "", account, []byte(document), now)
 }
 
-// KnownAt returns the time from which policies may refer to a user or role that is created now, which
-// simulates IAM's propagation delay. The time is on the DNS clock, in Unix nanoseconds. 0 means
-// immediately, even on a node whose clock is behind.
+// KnownAt simulates IAM's propagation delay: for a user or role that is created now, it returns the time
+// from which policies may name it. The time is in Unix nanoseconds on the DNS clock, the simulated clock
+// that times propagation. 0 means immediately, even on a node whose clock is behind.
 func KnownAt(cfg Config, v *state.View, id string) (int64, error) {
 	settings := v.Settings()
 	profile, err := propagation.Resolve(settings.GetDnsProfile(), settings.GetCustomDnsProfile())

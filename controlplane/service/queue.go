@@ -10,8 +10,9 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// rootQueues holds the queues of writers, one for each root record that is being
-// written. An entry is deleted when its queue is empty.
+// rootQueues makes concurrent writes to the same resource take turns, so that they do not conflict. It
+// holds one queue for each root record (such as an API's or a VPC's record) that is being written. A queue
+// is deleted when it is empty.
 type rootQueues struct {
 	sched  sched.Scheduler
 	mu     sync.Mutex

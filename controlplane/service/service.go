@@ -23,9 +23,9 @@ import (
 type Cluster interface {
 	// ReadView returns a View that contains every write acknowledged before the call.
 	ReadView(ctx context.Context) (*state.View, error)
-	// WriteView returns the View on which a write should be based. If within is not nil, the write must be
-	// proposed with the context that within returns. In that case, a decision to write nothing must be
-	// confirmed with ReadView.
+	// WriteView returns the View on which a write should be based. If within is not nil, the View has not
+	// been confirmed to be current: the caller must then pass within(ctx) to Propose or, if it decides to
+	// write nothing, check with ReadView that there is no newer View.
 	WriteView(ctx context.Context) (v *state.View, within func(context.Context) context.Context, err error)
 	// StaleView returns the newest View of this node, whatever its age.
 	StaleView() *state.View

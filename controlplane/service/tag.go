@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// ReservedTag reports whether callers are forbidden to set a tag with this key. The keys that stacks set
-// are not reserved, because stacks tag their resources through the same operations as any other caller.
+// ReservedTag reports whether callers are forbidden to set a tag with this key, which is the case for the
+// prefix "aws:". Keys starting with "aws:cloudformation:" are allowed, because CloudFormation stacks tag
+// their resources through the same operations as any other caller.
 func ReservedTag(key string) bool {
 	key = strings.ToLower(key)
 	return strings.HasPrefix(key, "aws:") && !strings.HasPrefix(key, "aws:cloudformation:")

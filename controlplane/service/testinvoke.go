@@ -13,8 +13,8 @@ import (
 
 // TestInvoker makes the calls of test invocations: to backends, functions, and issuers of tokens.
 type TestInvoker interface {
-	// Refuse runs the request validator of the only method in stage. It returns nil if the request may
-	// proceed to the integration.
+	// Refuse validates the test request with the request validator of the only method in stage. It returns
+	// the error response for an invalid request, or nil if the request may proceed to the integration.
 	Refuse(t TestInvocation, stage *edgev1.Stage) *TestResult
 	// Method runs a method's integration for a request.
 	Method(ctx context.Context, t TestInvocation, i *mapping.Integration) TestResult

@@ -11,7 +11,8 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// indexPatience is how long a read waits for the index that the client asks for.
+// indexPatience is how long a read waits for this node to catch up with the minimum state version (Raft
+// index) that the client asks for.
 const indexPatience = 30 * time.Second
 
 // Stale reports whether the client accepts this node's current View, however old. Such a read needs no

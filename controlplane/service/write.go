@@ -100,7 +100,7 @@ func Commit(ctx context.Context, cfg Config, decide func(*state.View) (*statev1.
 type write struct {
 	cfg    Config
 	caller Caller
-	// call identifies the call across the client's retries (see callID).
+	// call is an ID that stays the same across the client's retries of this request (see callID).
 	call   string
 	decide func(*state.View) (*Decision[proto.Message], error)
 }
@@ -116,7 +116,8 @@ type attempt struct {
 	index uint64
 	// beaten is true if another writer committed first, so that the write must be decided again.
 	beaten bool
-	// keys lists the keys under which the response to the call may be stored.
+	// keys lists the keys of the records in which a response to this call may be stored for the client's
+	// retries (see answerKeys).
 	keys []state.Key
 }
 
@@ -232,7 +233,7 @@ func (w *write) decideOn(ctx context.Context, v *state.View) *attempt {
 	return a
 }
 
-// holds reports whether all guards hold in the View.
+// holds reports whether every guarded record in v still has the modify index that its guard expects.
 func holds(v *state.View, guards []*statev1.Guard) bool {
 	for _, g := range guards {
 		if v.Get(state.KeyOf(g.Key)).GetModifyIndex() != g.ModifyIndex {

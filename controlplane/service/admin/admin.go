@@ -1,10 +1,11 @@
-// Package admin implements the operations that Postern has beyond AWS's: membership
-// and places, the barrier, settings, the DNS clock and its faults, accounts, the
-// audit log, and questions that only edges and DNS servers can answer.
+// Package admin implements the operations that Postern has beyond AWS's. They manage cluster nodes and
+// places (edges, name servers and resolvers), wait until places serve a change, change settings, control
+// the simulated DNS clock and DNS faults, manage accounts, read the audit log, and relay queries to edges
+// and DNS servers.
 //
-// The server is safe for concurrent use. It reaches the consensus group, the
-// publisher and the other nodes through the interfaces in its Config. Packages ec2
-// and iam create the resources that it needs in a VPC or an account.
+// The server is safe for concurrent use. It reaches the consensus group, the publisher and the other nodes
+// through the interfaces in its Config. Packages ec2 and iam create the resources that it needs in a VPC or
+// an account.
 package admin
 
 import (
@@ -48,15 +49,15 @@ type Membership interface {
 	Leader() (id, address string)
 }
 
-// Places is the part of the publisher's interface that the admin service uses. Only the leader's publisher
-// knows what every place has acknowledged.
+// Places gives the admin service access to the publisher, which sends the state to places (edges, name
+// servers and resolvers). Only the leader's publisher knows which version every place has acknowledged.
 type Places interface {
-	// Places returns the registered places in the View, with what is known about
-	// them.
+	// Places returns the edges, name servers and resolvers that are registered in v, with their current
+	// status.
 	Places(v *state.View) []*adminv1.Place
 	// Wait blocks until all registered places (edges, name servers or resolvers) of the given kinds serve
-	// the version index, one of them rejects it, or ctx is done. progress is called at each change, and
-	// once more by the caller with the result.
+	// the version index, one of them rejects it, or ctx is done. It calls progress whenever their status
+	// changes. The caller reports the final result itself.
 	Wait(ctx context.Context, index uint64, kinds []string, progress func(*adminv1.WaitResponse)) (*adminv1.WaitResponse, error)
 }
 
@@ -108,8 +109,9 @@ func (a *server) leaderConn() (grpc.ClientConnInterface, error) {
 }
 
 // statusPatience is how long a follower waits for more data from the leader before it returns its own
-// status instead, because Status must work even in an unhealthy cluster. It is an idle timeout rather than
-// a total one, because the status of thousands of places takes longer over a slow link.
+// status instead, because Status must work even in an unhealthy cluster. The timer restarts whenever data
+// arrives, because the status of thousands of edges and DNS servers can take longer than this over a slow
+// link.
 const statusPatience = 2 * time.Second
 
 var errSilentLeader = errors.New("the leader stopped sending")
@@ -160,8 +162,8 @@ const electionPatience = 10 * time.Second
 // forward the stream. It retries during a change of leader, because that is when clients need it most.
 func (a *server) Wait(req *adminv1.WaitRequest, stream grpc.ServerStreamingServer[adminv1.WaitResponse]) error {
 	ctx := stream.Context()
-	// A forwarded stream has no principal. The node that forwarded it withholds the details that its caller
-	// must not see.
+	// Hide details from authenticated callers outside the operator's account. A request without a principal
+	// was forwarded by another node, which hides those details itself.
 	if a.cfg.Guarded &&
 		envelope.Get(ctx, envelope.Principal) != "" &&
 		service.CallerOf(ctx).Account != identity.Operator(a.cfg.Cluster.StaleView()) {
@@ -196,8 +198,8 @@ func (a *server) Wait(req *adminv1.WaitRequest, stream grpc.ServerStreamingServe
 }
 
 // discreet wraps the response stream of Wait for callers outside the operator's account. It removes the
-// addresses of places and the reasons why they are behind, because those can name resources of other
-// accounts.
+// addresses of edges and DNS servers and the reasons why they are behind, because those can name resources
+// of other accounts.
 type discreet struct {
 	grpc.ServerStreamingServer[adminv1.WaitResponse]
 }
@@ -323,8 +325,9 @@ func (a *server) TransferLeader(ctx context.Context, req *adminv1.TransferLeader
 	return &adminv1.TransferLeaderResponse{}, a.cfg.Membership.TransferLeader(ctx, req.GetId())
 }
 
-// Reset deletes all of the cluster's resources. Version numbers keep increasing, and the settings and
-// places remain. Places represent processes, which keep running after a reset.
+// Reset deletes all of the cluster's resources. Version numbers keep increasing, and the settings remain.
+// Registered edges and DNS servers (places) also remain, because their processes keep running after a
+// reset.
 func (a *server) Reset(ctx context.Context, _ *adminv1.ResetRequest) (*adminv1.ResetResponse, error) {
 	if !a.cfg.AllowReset {
 		return nil, apierr.New(apierr.KindAccessDenied, "", "reset is available only with --auth=none")

@@ -59,7 +59,8 @@ func (a *server) pathsToAPI(
 		addHops(path, hops...)
 		paths = append(paths, path)
 	}
-	// There are several outcomes while name servers disagree.
+	// While a DNS change is propagating, name servers disagree, so the resolver has several possible
+	// answers. Follow each of them.
 	for _, o := range explained.GetServers()[0].GetExplanation().GetPlaces()[0].GetOutcomes() {
 		if o.GetResult() == nil {
 			return nil, apierr.New(apierr.KindInvalid, "InvalidParameterValue",

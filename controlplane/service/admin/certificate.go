@@ -25,7 +25,8 @@ func (a *server) ListCertificates(ctx context.Context, _ *adminv1.ListCertificat
 	for _, asked := range []struct {
 		domain syncv1.Domain
 		role   pki.Role
-		// kinds lists the kinds of places that such a process has.
+		// kinds lists the kinds under which a process with this role registers: edge, authority (name
+		// server) or resolver.
 		kinds []string
 	}{
 		{syncv1.Domain_DOMAIN_EDGE, pki.RoleEdge, []string{"edge"}},
@@ -57,8 +58,8 @@ func (a *server) ListCertificates(ctx context.Context, _ *adminv1.ListCertificat
 	return &adminv1.ListCertificatesResponse{Holders: all}, nil
 }
 
-// RevokeCertificate removes the places of an edge or a DNS server and, in the same commit, makes
-// nodes refuse the certificates that it has.
+// RevokeCertificate unregisters an edge or a DNS server and, in the same commit, makes nodes refuse the
+// certificates that were issued to it so far.
 func (a *server) RevokeCertificate(ctx context.Context, req *adminv1.RevokeCertificateRequest) (*adminv1.RevokeCertificateResponse, error) {
 	if role := pki.Role(req.GetRole()); role != pki.RoleEdge && role != pki.RoleDNS || req.GetId() == "" {
 		return nil, apierr.BadRequest(

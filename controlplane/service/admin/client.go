@@ -224,8 +224,8 @@ func onPremClaim(address string) state.Key {
 	return state.Key{Type: statev1.Type_TYPE_TOKEN, ID: placeOnPrem + "/" + address}
 }
 
-// lostRoute reports whether an on-premises client has a route to a deleted VPC. No request can select such
-// a client again.
+// lostRoute reports whether an on-premises client has a route to a deleted VPC. Clients are looked up by
+// their exact set of routes, so such a client can never be used again.
 func lostRoute(v *state.View, eni *ec2v1.NetworkInterface) bool {
 	routes := tagValue(eni.GetTags(), tagRoutes)
 	return routes != "" && slices.ContainsFunc(strings.Split(routes, ","), func(vpc string) bool {

@@ -31,7 +31,7 @@ func (a *server) ExplainConnection(ctx context.Context, req *adminv1.ExplainConn
 	api, host := a.apiNamed(v, c, req.GetTarget())
 	targets, err := a.targetEnds(v, c, from, req.GetTarget())
 	if api == nil && err != nil {
-		// Ids and addresses take precedence over the name of an API.
+		// The target is not a known ID or address, so try it as the name of an API.
 		named, findErr := a.findAPI(v, c, req.GetTarget())
 		if findErr != nil && !isNotFound(findErr) {
 			return nil, findErr

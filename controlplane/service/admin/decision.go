@@ -61,7 +61,8 @@ func (a *server) ExplainDecision(ctx context.Context, req *adminv1.ExplainDecisi
 	return nil, apierr.NotFound("no edge holds decision %s. An edge keeps its last refusals until it stops. %s", id, a.lookedFor(asked))
 }
 
-// onlyOf returns the account to whose APIs the caller is restricted, or "" if the caller may see all APIs.
+// onlyOf returns the caller's account if the caller may see only that account's APIs. It returns "" if the
+// caller may see all APIs, because it is the operator or authentication is off.
 func (a *server) onlyOf(ctx context.Context, v *state.View) string {
 	if c := service.CallerOf(ctx); a.cfg.Guarded && c.Account != identity.Operator(v) {
 		return c.Account

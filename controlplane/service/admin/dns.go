@@ -34,8 +34,8 @@ func (a *server) ListDnsChanges(ctx context.Context, req *adminv1.ListDnsChanges
 	return answer, err
 }
 
-// listChanges implements ListDnsChanges. It also returns the set of changes that are spent, which means
-// that no name server will use them again.
+// listChanges implements ListDnsChanges. It also returns the IDs of the spent changes, which are changes
+// that no name server will use again.
 func (a *server) listChanges(
 	ctx context.Context, req *adminv1.ListDnsChangesRequest,
 ) (*adminv1.ListDnsChangesResponse, map[string]bool, error) {
@@ -210,7 +210,8 @@ func (a *server) unreachedServers(asked *Asked, heard map[string]bool) map[strin
 	return a.unreached(asked, "authority", func(carrier string) bool { return heard[carrier] })
 }
 
-// maxFollowed limits the changes that DNS servers are asked about at a time.
+// maxFollowed is the maximum number of DNS changes whose progress FollowDnsChanges requests from the DNS
+// servers in one call.
 const maxFollowed = 32
 
 // FollowDnsChanges is like ListDnsChanges, but adds the state of the DNS servers' caches. It asks the
@@ -241,8 +242,8 @@ func (a *server) FollowDnsChanges(ctx context.Context, req *adminv1.FollowDnsCha
 	for _, r := range asked.Replies {
 		if p := r.GetAnswer().GetProgress(); p != nil && !heard[r.GetCarrier()] {
 			heard[r.GetCarrier()] = true
-			// A DNS server drops a change that is no longer in use (spent) once no cache holds an older
-			// answer.
+			// Omit changes that this DNS server no longer tracks. A server forgets a change once no name
+			// server will use it again (it is spent) and no cache holds an older answer.
 			p.Changes = slices.DeleteFunc(p.GetChanges(), func(c *dnsv1.ChangeProgress) bool {
 				return len(c.GetPlaces()) == 0 && spent[c.GetChange()]
 			})

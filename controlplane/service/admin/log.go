@@ -55,8 +55,9 @@ func (a *server) ReadLogs(ctx context.Context, req *adminv1.ReadLogsRequest) (*a
 			answer.Pages[r.GetCarrier()] = page
 		}
 	}
-	// Explain an empty result only on the first request. A client that follows the log sends positions from
-	// its second request on.
+	// If no requests were found, check whether the stage has logging turned off, and report that as an
+	// error. Do so only on a client's first call, which has no After positions, and not on the later calls
+	// of a client that follows the log.
 	if len(q.GetAfter()) == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(answer.Pages)), func(p *edgev1.LogPage) bool {
 		return len(p.GetRequests()) > 0
 	}) {

@@ -17,8 +17,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// idlePatience is how long checkIdle waits for a message from a place before it considers the place
-// stopped. It exceeds the interval between two messages from a running place.
+// idlePatience is how long checkIdle waits for a message from an edge or a DNS server before it considers
+// the process stopped. A running process sends messages more often than this.
 const idlePatience = 3 * time.Second
 
 // RegisterPlaces registers the places (edges, name servers or resolvers) that one process runs. From the
@@ -91,7 +91,8 @@ func placesOf(v *state.View, id string) (found []*statev1.Record) {
 // RemovePlace unregisters a place, or all places of a process, so that Wait no longer waits for them. If a
 // removed place connects again, it is refused and must stop serving.
 func (a *server) RemovePlace(ctx context.Context, req *adminv1.RemovePlaceRequest) (*adminv1.RemovePlaceResponse, error) {
-	// Skip the check for edges and DNS servers, which remove their own places when they stop.
+	// Refuse to remove a place that is still serving, unless the request has Force. Skip that check if the
+	// caller is an edge or a DNS server, because they remove their own places when they stop.
 	if own := envelope.Get(ctx, envelope.Role); !req.GetForce() && (own == "" || strings.HasPrefix(own, pki.Name(pki.RoleServer, ""))) {
 		if err := a.checkIdle(ctx, req.GetId()); err != nil {
 			return nil, err

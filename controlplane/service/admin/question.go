@@ -19,12 +19,13 @@ type Questions interface {
 	Ask(ctx context.Context, domain syncv1.Domain, q *syncv1.Query) (*Asked, error)
 }
 
-// Asked is the result of a question.
+// Asked holds the results of sending a query to all edges or all DNS servers.
 type Asked struct {
-	// Replies holds the result from each client that was asked. If one reply is conclusive, Replies holds
-	// only that reply.
+	// Replies holds the result from each edge or DNS server that was asked. If one reply is conclusive,
+	// Replies holds only that reply.
 	Replies []*clusterv1.Reply
-	// Silent maps the ID of each node whose clients could not be asked to the reason.
+	// Silent lists the nodes through which the query could not be sent to edges or DNS servers. It maps
+	// each node's ID to the reason.
 	Silent map[string]string
 }
 

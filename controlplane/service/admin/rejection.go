@@ -7,9 +7,10 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// markRejected sets the status REJECTED on each change that a name server or resolver has rejected. It
-// returns the rejections of those changes and of all other DNS resources. A change's schedule alone says
-// when a name server would serve the change, but not whether it can.
+// markRejected sets the status REJECTED on each DNS change that a name server or resolver has rejected. It
+// returns the rejections of those changes and of all other DNS resources. This step is needed because a
+// change's status is otherwise computed from its propagation schedule, which does not show whether the
+// servers accepted the change.
 func (a *server) markRejected(ctx context.Context, changes []*adminv1.DnsChangeStatus) []*adminv1.Rejection {
 	status, err := a.Status(ctx, &adminv1.StatusRequest{})
 	if err != nil {

@@ -95,7 +95,8 @@ func (a *server) UpdateSettings(ctx context.Context, req *adminv1.UpdateSettings
 		if given.DnsProfile != nil {
 			content := given.GetCustomDnsProfile()
 			if content == nil && given.GetDnsProfile() == before.GetDnsProfile() {
-				// The request names the current profile again, so keep its content.
+				// The request repeats the name of the current DNS profile, so keep the stored custom
+				// profile.
 				content = before.GetCustomDnsProfile()
 			}
 			_, err := propagation.Resolve(given.GetDnsProfile(), content)
@@ -202,8 +203,8 @@ func (a *server) followed(ctx context.Context, index uint64) {
 	}
 }
 
-// AdvanceDns moves the DNS clock forward. The new time is committed in one write, which every place then
-// applies.
+// AdvanceDns moves the simulated clock that times DNS propagation forward. The new time is committed in one
+// write, which every edge and DNS server then applies.
 func (a *server) AdvanceDns(ctx context.Context, req *adminv1.AdvanceDnsRequest) (*adminv1.AdvanceDnsResponse, error) {
 	by := time.Duration(req.GetDurationMs()) * time.Millisecond
 	if req.GetDurationMs() <= 0 || req.GetDurationMs() > maxAdvance.Milliseconds() {

@@ -55,7 +55,8 @@ type restAPI struct {
 	record *statev1.Record
 	view   *state.View
 	who    service.Caller
-	// draft, if set, is read instead of the API's records in the View.
+	// draft holds the records that the API will have after a pending write. If it is set, child and
+	// children read from it instead of from the View.
 	draft *draft
 }
 

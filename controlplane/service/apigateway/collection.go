@@ -12,8 +12,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// collection implements the operations that are common to all types of objects inside an API. If an
-// operation names an object or an API that does not exist, it returns the error in the field unknown.
+// collection implements the operations that are common to all types of objects inside an API, such as
+// models and authorizers. Methods with a parameter named unknown return that error if the object or the API
+// does not exist.
 type collection[M proto.Message] struct {
 	kind  statev1.Type
 	value func(*statev1.Record) M
@@ -27,8 +28,8 @@ func (c collection[M]) record(who service.Caller, apiID string, m M) *statev1.Re
 	return state.NewRecord(childKey(who, c.kind, apiID, c.id(m)), m)
 }
 
-// inside returns a decision function for a request about one object in an API. The decision fails with
-// c.unknown if the API or the object does not exist.
+// inside returns a decision function that looks up one object of type t in an API and passes it to decide.
+// The function returns the error unknown if the API or the object does not exist.
 func inside[A proto.Message](
 	t statev1.Type,
 	apiID, id string,

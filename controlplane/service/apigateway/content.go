@@ -11,15 +11,16 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// The content of an API is everything that a deployment of the API contains. Content is represented as a
-// stored deployment, so that deploying, cloning and deleting an API all cover the same records.
+// In this file, an API's content is everything that a deployment captures: resources, models, request
+// validators, authorizers and gateway responses. Content is held in a statev1.Deployment even if it is not
+// being deployed, so that deploying, cloning and deleting an API all cover the same records.
 
-// part describes one type of record in the content of an API.
+// part copies one type of object, such as models, between an API's records and a statev1.Deployment.
 type part struct {
 	kind statev1.Type
-	// take adds the value of a record to the content.
+	// take appends the object stored in r to the matching list in c.
 	take func(c *statev1.Deployment, r *statev1.Record)
-	// records returns the content's values of this type as records of an API.
+	// records converts the objects of this type in c to records of the API apiID.
 	records func(c *statev1.Deployment, who service.Caller, apiID string) []*statev1.Record
 }
 
@@ -64,7 +65,8 @@ func (a *restAPI) content() *statev1.Deployment {
 	return c
 }
 
-// recordsOf converts content to the records of an API, excluding the API's own record.
+// recordsOf converts the objects in c, such as resources and models, to records of the API apiID. The
+// result excludes the API's own record.
 func recordsOf(c *statev1.Deployment, who service.Caller, apiID string) []*statev1.Record {
 	var out []*statev1.Record
 	for _, p := range parts {

@@ -83,7 +83,8 @@ func compileManagementPolicy(text string) (*policy.Program, error) {
 func sharedDomains(v *state.View, who service.Caller) []*statev1.Record {
 	var out []*statev1.Record
 	for r := range v.All(statev1.Type_TYPE_DOMAIN_NAME) {
-		// GetDomain returns nil if the record only reserves a name.
+		// Some records only reserve a name across accounts (see reservation). They have no Domain, and so
+		// no management policy, and are skipped.
 		d := &domainName{DomainName: r.GetDomainName().GetDomain(), record: r, view: v}
 		if r.GetKey().GetRegion() == who.Region &&
 			r.GetKey().GetAccount() != who.Account &&

@@ -229,7 +229,9 @@ func checkDomainName(name, kind string) error {
 	return nil
 }
 
-// setTargets sets the names that the user's own DNS records point to.
+// setTargets generates the host name at which API Gateway serves a custom domain name, and sets the
+// matching hosted zone ID. The user's own DNS records must point to that host name, which is regional or a
+// CloudFront name depending on the endpoint type.
 func (s *server) setTargets(d *apigatewayv1.DomainName, who service.Caller) {
 	switch kind := d.GetEndpointConfiguration().GetTypes().GetValues()[0]; {
 	case kind == typeRegional && d.RegionalDomainName == nil:

@@ -84,8 +84,9 @@ var gaps = service.NewGaps(service.GapRows{
 	),
 })
 
-// doubts finds probable errors in mapping templates. Its warnings are returned when a template is saved or
-// imported, but not on deployment, because parsing all of an API's templates again would take too long.
+// doubts finds probable errors in mapping templates, such as calls to functions that do not exist. Its
+// warnings are returned when a template is saved or imported, but not on deployment, because parsing all of
+// an API's templates again would take too long.
 var doubts = service.NewGaps(service.GapRows{
 	"postern.apigateway.v1.Integration.request_templates": service.Gap(func(in *apigatewayv1.Integration) string {
 		return doubtful("requestTemplates", in.GetRequestTemplates().GetEntries())
@@ -101,7 +102,8 @@ func doubtful(field string, templates map[string]*awsv1.NullableString) string {
 	for _, contentType := range slices.Sorted(maps.Keys(templates)) {
 		t, err := template.Parse(templates[contentType].GetValue())
 		if err != nil {
-			// An older release stored this invalid template. The edges report the error.
+			// Templates are now validated when saved, so only an older release can have stored this invalid
+			// one. The edges report the error.
 			continue
 		}
 		if found := t.Doubts(); len(found) > 0 {
@@ -111,7 +113,7 @@ func doubtful(field string, templates map[string]*awsv1.NullableString) string {
 	return ""
 }
 
-// usesLanguage reports whether a text looks like a mapping template.
+// usesLanguage reports whether any of the texts contains mapping template syntax, such as $input or #if.
 func usesLanguage(texts map[string]string) bool {
 	for _, text := range texts {
 		for _, sign := range []string{"$input.", "$util.", "#if", "#set", "#foreach"} {

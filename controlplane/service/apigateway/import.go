@@ -278,7 +278,8 @@ func adoptNamed[M any](
 		replaced[name(m)] = true
 	}
 	for _, m := range before {
-		// Several request validators can have the same name.
+		// Several request validators can have the same name. An imported object replaces only the first of
+		// them.
 		first := id == nil || ids[name(m)] == ""
 		if id != nil && first {
 			ids[name(m)] = **id(m)

@@ -162,10 +162,12 @@ func (i *imported) checkGatewayResponse(m *apigatewayv1.GatewayResponse) {
 	}
 }
 
-// checkPlaces validates the path parts of all resources in a single pass over the siblings.
+// checkPlaces checks that each imported resource may have its path part under its parent. It gives
+// resourceTree.checkPlace a tree with only the parent and its variable child, such as {id}, to avoid
+// scanning all siblings for each resource.
 func (i *imported) checkPlaces() {
 	parents := make(map[string]*apigatewayv1.Resource)
-	// variables maps a parent resource to the variable path part among its children.
+	// variables maps the ID of a resource to the path part of its child that is a variable, such as {id}.
 	variables := make(map[string]string)
 	for _, r := range i.after.GetResources() {
 		parents[r.GetId()] = r
@@ -187,7 +189,8 @@ func (i *imported) checkPlaces() {
 	}
 }
 
-// checkMethod checks a method with everything in it.
+// checkMethod validates an imported method together with its responses and its integration, and records any
+// errors in i.
 func (i *imported) checkMethod(a *restAPI, path string, m *apigatewayv1.Method) {
 	verb := m.GetHttpMethod()
 	if err := checkMethod(a, m); err != nil {

@@ -60,7 +60,8 @@ func (s *server) ImportApiKeys(ctx context.Context, req *apigatewayv1.ImportApiK
 	})
 }
 
-// latestRows returns the last row of each key, in the order of the file.
+// latestRows removes duplicates from the rows of an API key file. If a key value appears in several rows,
+// only the last row is kept.
 func latestRows(rows []keyRow) []keyRow {
 	last := make(map[string]int, len(rows))
 	for i, row := range rows {

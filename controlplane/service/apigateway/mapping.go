@@ -111,8 +111,8 @@ func checkMappings(mappings map[string]string, check func(destination, source st
 
 var mediaType = pattern.Lazy(`^[a-zA-Z0-9!#$&^_.+*-]+/[a-zA-Z0-9!#$&^_.+*-]+( *;.*)?$`)
 
-// checkTemplates checks the templates and their content types. AWS stores a template that
-// can't be parsed, and fails the calls that need it.
+// checkTemplates checks that mapping templates can be parsed and have valid content types. This is stricter
+// than AWS, which stores a template that can't be parsed and then fails the calls that need it.
 func checkTemplates(templates map[string]*awsv1.NullableString) error {
 	return checkTexts(templates, func(text string) error {
 		_, err := template.Parse(text)

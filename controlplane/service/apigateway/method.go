@@ -44,8 +44,8 @@ func inResource[M proto.Message](apiID, resourceID string, change func(a *restAP
 	})
 }
 
-// inMethod is inResource for changes inside one method. It returns missing if the method
-// does not exist.
+// inMethod is like inResource, for a request that changes one method of a resource. It returns the error
+// missing if the method does not exist.
 func inMethod[M proto.Message](
 	apiID, resourceID, verb string, missing error, change func(a *restAPI, m *apigatewayv1.Method) (M, error),
 ) service.Decide[M] {

@@ -13,10 +13,11 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// API keys, usage plans and VPC links belong to the account rather than to an API. Each of them has a root
-// record, which every write to the object guards and rewrites.
+// API keys, usage plans and VPC links belong to the account rather than to an API. Every write to such an
+// object guards and rewrites the object's own record, so that concurrent writes to it conflict.
 
-// owned returns a Finder that looks up the caller's records of type t.
+// owned returns a service.Finder that looks up one of the caller's records of type t by ID. If there is no
+// such record, the Finder returns the error that unknown creates.
 func owned(t statev1.Type, unknown func() error) service.Finder {
 	return func(v *state.View, who service.Caller, id string) (*statev1.Record, error) {
 		if r := v.Get(who.Key(t, id)); r != nil {

@@ -23,8 +23,8 @@ type patchTable[M proto.Message] struct {
 	refuse func(t *patchTable[M], p *patch, ops []string) error
 }
 
-// classicTable returns a patch table that rejects unsupported operations with refuseClassic. modernTable
-// does the same with refuseModern.
+// classicTable returns a patch table that rejects unsupported operations in the wording that AWS uses for
+// APIs, methods and integrations (see refuseClassic). modernTable uses AWS's wording for other resources.
 func classicTable[M proto.Message](rows []patchRow[M]) *patchTable[M] {
 	return &patchTable[M]{rows, refuseClassic[M]}
 }
@@ -109,7 +109,8 @@ func matchPath(row, path string) (args []string, ok bool) {
 	for i, w := range want {
 		switch {
 		case w == "{...}":
-			// The rest of the row's path must match the end of the request's.
+			// "{...}" takes n elements, which leaves exactly enough for the part of the row's path that
+			// follows it.
 			n := len(elements) - i - (len(want) - i - 1)
 			if n < 1 {
 				return nil, false
@@ -139,8 +140,8 @@ var pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")
 
 func unescapePointer(s string) string { return pointerEscapes.Replace(s) }
 
-// refuseClassic returns errors in AWS's wording for RestApi, Method,
-// Integration and their responses.
+// refuseClassic returns AWS's error for an unsupported patch operation on a RestApi, a Method, an
+// Integration or one of their responses.
 func refuseClassic[M proto.Message](_ *patchTable[M], p *patch, ops []string) error {
 	if len(ops) == 0 {
 		return apierr.BadRequest("Invalid patch path %s", p.path)
@@ -148,7 +149,8 @@ func refuseClassic[M proto.Message](_ *patchTable[M], p *patch, ops []string) er
 	return apierr.BadRequest("Invalid patch operation specified. Must be one of: [%s]", strings.Join(ops, ", "))
 }
 
-// refuseModern returns errors in AWS's wording for all other resources.
+// refuseModern returns AWS's error for an unsupported patch operation, which lists the valid paths. It
+// applies to the resources that refuseClassic does not cover.
 func refuseModern[M proto.Message](t *patchTable[M], p *patch, _ []string) error {
 	return refuseListed(t, p, func(path string) string { return path })
 }
@@ -171,7 +173,8 @@ func refuseListed[M proto.Message](t *patchTable[M], p *patch, shown func(path s
 		p.path, p.op, strings.Join(paths, ", "))
 }
 
-// These sets of operations are in the order in which AWS prints them.
+// These are the sets of PATCH operations that a path can allow. Each set is in the order in which AWS's
+// error messages list it.
 var (
 	opsReplace       = []string{"replace"}
 	opsReplaceRemove = []string{"replace", "remove"}
@@ -242,7 +245,8 @@ func setInt[M proto.Message](member func(M) **int32, low, high int32, refusal fu
 func errNoParameter(*patch) error   { return apierr.NotFound("Invalid parameter name specified") }
 func errNoContentType(*patch) error { return apierr.NotFound("Content-Type specified was not found") }
 
-// mapEntry describes how to change one entry of a map member.
+// mapEntry describes how a PATCH operation adds, replaces or removes one entry of a map field in M, such as
+// a stage's variables.
 type mapEntry[M proto.Message, V any] struct {
 	// entries returns the map, or nil if it has no entries.
 	entries func(M) map[string]V

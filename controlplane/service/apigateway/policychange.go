@@ -36,8 +36,8 @@ func changeOfPolicy(a *restAPI, stage string) *policyChange {
 	}
 }
 
-// openPolicy is equivalent to a public API without a policy. A private API
-// without a policy allows nothing, and can't be deployed.
+// openPolicy allows every call. When policies are compared, it stands in for the missing policy of a public
+// API. A private API without a policy allows nothing, and can't be deployed.
 const openPolicy = `{"Statement":{"Effect":"Allow","Principal":"*","Action":"*","Resource":"*"}}`
 
 func effectivePolicy(a *apigatewayv1.RestApi) string {
@@ -50,8 +50,9 @@ func effectivePolicy(a *apigatewayv1.RestApi) string {
 	return openPolicy
 }
 
-// changeBudget limits the work of comparing two policies, to a few milliseconds for ordinary policies and
-// about 0.1 s for adversarial ones.
+// changeBudget limits the work of comparing a stage's old and new resource policies for the log (see
+// policyChange). The comparison takes a few milliseconds for ordinary policies, and the limit stops
+// adversarial ones after about 0.1 s.
 const changeBudget = 2_000_000
 
 // log logs which requests a committed deployment newly allows and denies.

@@ -212,8 +212,8 @@ func (s *server) UpdateResource(ctx context.Context, req *apigatewayv1.UpdateRes
 	return service.Change(ctx, s.cfg, req, decide)
 }
 
-// patchTable returns the PATCH operations of one resource. They do not change
-// the tree: siblings and parents stay the same while one resource moves.
+// patchTable returns the PATCH operations that a resource supports, such as moving it to another parent.
+// The operations change only the patched resource, and use the tree t only to validate its new position.
 func (t *resourceTree) patchTable() *patchTable[*apigatewayv1.Resource] {
 	return modernTable([]patchRow[*apigatewayv1.Resource]{
 		{"/parentId", opsReplace, func(r *apigatewayv1.Resource, p *patch) error {

@@ -54,7 +54,8 @@ func (c *restAPIPatch) table() *patchTable[*apigatewayv1.RestApi] {
 	}
 }
 
-// refuseRestAPI is refuseClassic, except for two paths with a different wording.
+// refuseRestAPI returns the error for an unsupported patch operation on an API. It is like refuseClassic,
+// except that AWS words the error differently for the endpoint types and the VPC endpoint IDs.
 func refuseRestAPI(t *patchTable[*apigatewayv1.RestApi], p *patch, ops []string) error {
 	switch {
 	case len(ops) == 0:
@@ -81,7 +82,8 @@ func (c *restAPIPatch) patchPolicy(a *apigatewayv1.RestApi, p *patch) error {
 func (c *restAPIPatch) warnings(before, after *apigatewayv1.RestApi) []string {
 	doc := c.doc
 	if doc == nil && after.Policy != nil && isPrivate(before) != isPrivate(after) {
-		// Stored documents are valid. If one is not, that is not this request's fault.
+		// Ignore the error: the stored policy was validated when it was saved, and a bad one should not
+		// fail a request that does not change it.
 		doc, _ = policy.Parse([]byte(after.GetPolicy()))
 	}
 	return policyWarnings(after, doc, c.who)
@@ -137,8 +139,8 @@ func patchCompression(a *apigatewayv1.RestApi, p *patch) error {
 	return nil
 }
 
-// patchType changes the endpoint type. The path ends in a type or in an index.
-// An API has only one type, so both refer to it.
+// patchType changes an API's endpoint type. The patch path ends in a type name or a list index, as in
+// /endpointConfiguration/types/0. An API has only one type, so either form refers to that type.
 func patchType(a *apigatewayv1.RestApi, p *patch) error {
 	valid := []string{typeRegional, typeEdge, typePrivate}
 	if _, err := strconv.ParseUint(p.args[0], 10, 8); err != nil && !slices.Contains(valid, p.args[0]) {
@@ -172,9 +174,9 @@ func patchIPAddressType(a *apigatewayv1.RestApi, p *patch) error {
 	return nil
 }
 
-// patchAssociations takes the endpoint id from the path if it is there, else
-// from the value, as AWS clients send it. It checks that the API is private
-// after the preceding operations; checkAssociations later checks that the endpoint exists.
+// patchAssociations adds a VPC endpoint to an API or removes one. AWS clients send the endpoint ID either
+// in the patch path or as the value. Adding requires that the API is private after the preceding
+// operations; checkAssociations later checks that the endpoint exists.
 func patchAssociations(a *apigatewayv1.RestApi, p *patch) error {
 	id := p.value
 	if len(p.args) > 0 {

@@ -23,8 +23,8 @@ const (
 
 var cacheSizes = []string{"0.5", "1.6", "6.1", "13.5", "28.4", "58.2", "118", "237"}
 
-// Patterns with many repetitions take milliseconds to compile. They are compiled when
-// first needed, because each command of the binary would wait for it otherwise.
+// These patterns take milliseconds to compile because of their large repetition counts. They are compiled
+// on first use, so that they do not slow the start of every postern command.
 var (
 	stageName     = pattern.Lazy(`^[a-zA-Z0-9_-]{1,128}$`)
 	variableName  = pattern.Lazy(`^[A-Za-z0-9_]{1,64}$`)
@@ -299,7 +299,7 @@ func checkLogging(a *restAPI, before, after *apigatewayv1.Stage) error {
 // with execution logs.
 func logsOf(s *apigatewayv1.Stage) []string {
 	var out []string
-	// Access logs may also go to Firehose, which needs no role of the account.
+	// Access logs that go to Firehose do not need the account's CloudWatch role, so they do not count.
 	if to := s.GetAccessLogSettings().GetDestinationArn(); to != "" && !strings.Contains(to, ":firehose:") {
 		out = append(out, "access")
 	}

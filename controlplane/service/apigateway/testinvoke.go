@@ -71,7 +71,7 @@ func (s *server) TestInvokeMethod(
 	return answer, nil
 }
 
-// testStage is the stage of test invocations.
+// testStage is the stage name that test invocations use, for example in method ARNs.
 const testStage = "test-invoke-stage"
 
 // invocationRequest is what requests for test invocations have in common.

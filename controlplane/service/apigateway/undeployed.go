@@ -23,7 +23,8 @@ func Undeployed(v *state.View, who service.Caller, apiID, stageName string) ([]s
 	served := withNamesForIDs(a.child(statev1.Type_TYPE_DEPLOYMENT, stage.GetDeploymentId()).GetDeployment())
 	saved := withNamesForIDs(a.content())
 	if old := served.GetRestApi(); old != nil {
-		// These members take effect without a deployment.
+		// Changes to these fields take effect without a deployment, and the policy is not compared here.
+		// Copy the served values, so that they are not reported as differences.
 		saved.RestApi.Name = old.Name
 		saved.RestApi.Description = old.Description
 		saved.RestApi.Version = old.Version
@@ -37,8 +38,9 @@ func Undeployed(v *state.View, who service.Caller, apiID, stageName string) ([]s
 	return d.Changes, nil
 }
 
-// withNamesForIDs returns a copy of a content in which names replace the IDs of authorizers,
-// request validators and models, as package difference requires. Every import assigns new IDs.
+// withNamesForIDs returns a copy of c in which authorizers, request validators and models have their names
+// as IDs, as package difference requires. The real IDs cannot be compared, because an import assigns new
+// ones.
 func withNamesForIDs(c *statev1.Deployment) *statev1.Deployment {
 	c = proto.CloneOf(c)
 	names := map[string]*string{}

@@ -80,7 +80,7 @@ func setMethodThrottle(stage *apigatewayv1.ApiStage, method string, limits *apig
 	stage.Throttle.Entries[method] = limits
 }
 
-// stageOf returns the stage of a plan as AWS writes it, "API id:stage name".
+// stageOf returns the identifier of a stage in a usage plan, in AWS's format "API id:stage name".
 func stageOf(m *apigatewayv1.ApiStage) string { return m.GetApiId() + ":" + m.GetStage() }
 
 // checkUsagePlan validates a complete plan, except for the existence of its stages.

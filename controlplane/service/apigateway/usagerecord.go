@@ -13,8 +13,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// maxCalls exceeds any number of calls that an edge can count between two reports, and is small enough that
-// sums do not overflow.
+// maxCalls bounds the call counts that are accepted in an edge's usage report. It is more than an edge can
+// count between two reports, and small enough that sums do not overflow.
 const maxCalls = 1 << 40
 
 // recordAttempts is how many times RecordUsage tries to commit. It can conflict only with UpdateUsage and
@@ -74,7 +74,7 @@ func usageTxn(v *state.View, reports []*clusterv1.EdgeUsage, today int32) *state
 			if !ok {
 				member := v.Find(statev1.Type_TYPE_USAGE_PLAN_KEY, "", id)
 				if member == nil {
-					// The key has been removed from the plan.
+					// Skip these calls, because the API key is no longer in the usage plan.
 					continue
 				}
 				k := state.KeyOf(member.GetKey())
@@ -123,7 +123,7 @@ func ClearUsage(ctx context.Context, cfg service.Config) error {
 			}
 		}
 		if result, err := cfg.Cluster.Propose(ctx, txn); err != nil || result.Refused != nil {
-			// The next call starts over.
+			// Give up for now. The next periodic call of ClearUsage starts over from the current state.
 			return err
 		}
 	}

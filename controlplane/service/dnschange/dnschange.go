@@ -32,7 +32,8 @@ func (l *Ledger) OfAPI(v *state.View, before, after *apigatewayv1.RestApi, key s
 	if had, has := before.GetEndpointConfiguration(), after.GetEndpointConfiguration(); before != nil && after != nil &&
 		slices.Equal(had.GetTypes().GetValues(), has.GetTypes().GetValues()) &&
 		slices.Equal(had.GetVpcEndpointIds(), has.GetVpcEndpointIds()) {
-		// This is the usual case. The names depend only on the endpoint type and the associated endpoints.
+		// No DNS name changes, which is the usual case: an API's names depend only on its endpoint type and
+		// its associated VPC endpoints.
 		return nil
 	}
 	return l.ofNames(v, key, apiNames(v, before, key.Region), apiNames(v, after, key.Region))
@@ -60,19 +61,19 @@ func (l *Ledger) OfEndpoint(v *state.View, before, after *statev1.VpcEndpoint, e
 	return l.ofNames(v, key, had, has)
 }
 
-// TouchEndpoints makes a Txn that newly associates an API with endpoints
-// conflict with all other writes to those endpoints: it guards their records
-// and puts them again. Otherwise an endpoint could lose an interface, or be
-// deleted, between the View from which the alias's addresses were read and the commit.
+// TouchEndpoints makes a Txn that newly associates an API with VPC endpoints conflict with all other writes
+// to those endpoints: it guards their records and puts them again. Otherwise an endpoint could lose an
+// interface, or be deleted, before the commit, and the API's DNS name for that endpoint would get outdated
+// addresses.
 //
-// The guards go first, so that writers of one endpoint are serialized.
+// The guards go first in txn. Writes queue on their first guard, so writers of one endpoint take turns.
 func TouchEndpoints(txn *statev1.Txn, v *state.View, before, after *apigatewayv1.RestApi, region string) {
 	known := before.GetEndpointConfiguration().GetVpcEndpointIds()
 	added := slices.DeleteFunc(slices.Clone(after.GetEndpointConfiguration().GetVpcEndpointIds()), func(id string) bool {
 		return slices.Contains(known, id)
 	})
 	if len(added) == 0 {
-		// This is the usual case.
+		// No endpoint is newly associated, which is the usual case.
 		return
 	}
 	slices.Sort(added)
@@ -88,9 +89,9 @@ func TouchEndpoints(txn *statev1.Txn, v *state.View, before, after *apigatewayv1
 	txn.Guards = append(guards, txn.Guards...)
 }
 
-// maxAttempts is the maximum number of delivery attempts in a DNS change's record, which limits the
-// record's size. A change is practically never lost that often, and attempts have no effect while the DNS
-// clock is frozen.
+// maxAttempts is the maximum number of delivery attempts stored in a DNS change's record, which limits the
+// record's size. The limit does no harm: a change is practically never lost that often, and attempts made
+// while the DNS clock is frozen have no effect anyway.
 const maxAttempts = 64
 
 // Retry resubmits an API's DNS changes after a new deployment, and returns the updated records. It adds a
@@ -117,7 +118,8 @@ func (l *Ledger) Retry(v *state.View, key state.Key) []*statev1.Record {
 // subject identifies the API or VPC endpoint whose names a DNS change affects.
 type subject struct{ region, id string }
 
-// subjectsOf returns the subject of a change, and the APIs whose alias names the change contains.
+// subjectsOf returns the resources that a DNS change concerns: the API or VPC endpoint that caused it, and
+// each API whose endpoint-specific name (see aliasName) it changes.
 func subjectsOf(c *statev1.DnsChange) []subject {
 	all := []subject{{c.GetRegion(), c.GetSubject()}}
 	for _, r := range c.GetRecords() {

@@ -21,14 +21,15 @@ const (
 	// a change as long as it is retained.
 	SpentKept = 5000
 	SpentFor  = time.Hour
-	// skew is the maximum assumed difference between the machines' clocks. A change counts as spent only
-	// when it is spent according to the slowest clock.
+	// skew is the maximum assumed difference between the machines' clocks. Forget waits this much longer
+	// before it treats a DNS change as no longer needed, so that servers with slow clocks are done with it
+	// too.
 	skew = 10 * time.Second
-	// orphanRetry is the interval, on the DNS clock, between automatic retries of a lost change that no
-	// deployment can resubmit (see orphans).
+	// orphanRetry is the interval, on the DNS clock, between automatic retries of a DNS change that was
+	// lost on its way to the name servers and that no new deployment can resubmit (see orphans).
 	orphanRetry = time.Hour
-	// maxForgotten and maxForgottenBytes limit the changes that one write marks or
-	// deletes.
+	// maxForgotten and maxForgottenBytes limit the number and the size of the DNS changes that one write of
+	// Forget deletes or marks as no longer used.
 	maxForgotten      = 500
 	maxForgottenBytes = 512 << 10
 )
@@ -56,7 +57,7 @@ func Forget(ctx context.Context, cfg service.Config) (int, error) {
 		plan = plan[len(part):]
 		result, err := cfg.Cluster.Propose(ctx, forgetting(cfg.Cluster.StaleView(), part))
 		if err != nil || result.Refused != nil {
-			// The next call starts over from a newer View.
+			// Give up for now. The next periodic call of Forget starts over from a newer View.
 			return done, err
 		}
 		done += len(part)
@@ -103,7 +104,8 @@ type forgotten struct {
 	delete bool
 }
 
-// forgettable returns the changes to mark as spent or to delete, oldest first (see propagation.Spent).
+// forgettable returns the DNS changes that no name server will use again (see propagation.Spent) and that
+// Forget must now mark as spent or delete, oldest first.
 func forgettable(v *state.View, now time.Time) []forgotten {
 	var live []propagation.Committed
 	var spent []*statev1.Record
@@ -176,7 +178,8 @@ func forgetting(v *state.View, part []forgotten) *statev1.Txn {
 	return txn
 }
 
-// history adds a change of the DnsHistory record to a Txn.
+// history adds a write to txn that applies edit to the cluster's DnsHistory record. That record holds the
+// counters, such as for zone serial numbers, that must outlive individual DNS changes.
 func history(v *state.View, txn *statev1.Txn, edit func(*statev1.DnsHistory)) {
 	r := v.Get(state.DNSHistoryKey())
 	h := &statev1.DnsHistory{}

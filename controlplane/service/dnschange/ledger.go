@@ -11,10 +11,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Ledger creates the DNS changes of a service. It caches the latest commit time
-// and the unsettled changes, which would otherwise need a pass over all changes
-// ever made. The cache is derived from the newest View that the Ledger has seen
-// and is updated incrementally.
+// Ledger creates the DNS change records of a service. It caches the latest commit time and the changes that
+// are still propagating, to avoid scanning all changes on each write. The cache is updated incrementally to
+// the newest View that the Ledger has seen.
 type Ledger struct {
 	cfg service.Config
 
@@ -23,7 +22,8 @@ type Ledger struct {
 	index   uint64
 	latest  int64
 	pending map[string]*statev1.DnsChange
-	// tidyAt is the length of pending above which tidy runs.
+	// tidyAt is the number of entries in pending above which tidy removes the changes that have finished
+	// propagating.
 	tidyAt int
 	// of indexes the pending changes by the APIs whose names they affect.
 	of map[subject]map[string]*statev1.DnsChange
@@ -32,8 +32,9 @@ type Ledger struct {
 // NewLedger returns a Ledger. The defaults of cfg must be filled in.
 func NewLedger(cfg service.Config) *Ledger { return &Ledger{cfg: cfg} }
 
-// commitTime returns the commit time of a change based on v: the DNS clock's
-// time, but never earlier than that of a change in v, even if another node's clock was ahead.
+// commitTime returns the timestamp for a new DNS change, in Unix nanoseconds. That is the DNS clock's
+// current time, but never earlier than the timestamp of any change in v, which a node with a faster clock
+// may have written.
 func (l *Ledger) commitTime(v *state.View, wall time.Time) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -112,7 +112,7 @@ func AddressesOf(v *state.View, key state.Key, e *statev1.VpcEndpoint) []ZonalAd
 // the private zone of an endpoint with private DNS.
 func APIDomain(region string) string { return partition.APIDomain(region) }
 
-// aliasName returns the name of an API that is associated with an endpoint.
+// aliasName returns the DNS name by which an API is reached through one of its associated VPC endpoints.
 func aliasName(api, endpoint, region string) string {
 	return api + "-" + endpoint + "." + APIDomain(region) + "."
 }

@@ -15,16 +15,16 @@ import (
 // is the same in all accounts.
 type zone struct{ name, id string }
 
-// zoneNumbers holds the zone numbers of zones a, b and c where AWS was observed
-// to shuffle them.
+// zoneNumbers holds the numbers in the IDs of zones a, b and c, for regions where AWS was observed not to
+// use 1, 2, 3. For example, us-east-1a has the ID use1-az6.
 var zoneNumbers = map[string][3]int{
 	"us-east-1": {6, 1, 2},
 	"us-west-1": {3, 1, 2},
 }
 
-// zonesWithoutService lists zones that do not support execute-api endpoints.
-// AWS offers two zones to an account in us-west-1; Postern has three in every
-// region. The additional one lets clients test against an unsupported zone.
+// zonesWithoutService lists availability zones that do not support execute-api endpoints. AWS offers an
+// account only two zones in us-west-1, whereas Postern has three in every region. Postern marks the third
+// as unsupported, so that clients can test that error.
 var zonesWithoutService = []string{"usw1-az2"}
 
 // zonesOf returns the three zones of a region, which may be any name in the

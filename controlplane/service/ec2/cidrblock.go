@@ -232,7 +232,8 @@ func subnetIPv6(s *ec2v1.Subnet) string {
 	return s.GetIpv6CidrBlockAssociations()[0].GetIpv6CidrBlock()
 }
 
-// subnetRange6 returns the association of an IPv6 range with a subnet of the VPC.
+// subnetRange6 checks that text is a valid, unused IPv6 range for a subnet of the VPC, and returns a new
+// association for the range.
 func (w *vpcWrite) subnetRange6(text string) (*ec2v1.Ipv6CidrBlockAssociation, error) {
 	p, err := netip.ParsePrefix(text)
 	switch {

@@ -23,9 +23,9 @@ var defaultNetwork = netip.MustParsePrefix("172.31.0.0/16")
 // VPC in a region was created. A deleted default VPC is not created again.
 func defaultsMarker(c service.Caller) state.Key { return c.Key(statev1.Type_TYPE_TOKEN, "default-vpc") }
 
-// ensureDefaults creates the default VPC at an account's first call in a
-// region. Only a reset deletes the marker, so a stale View suffices to find it,
-// and later calls do not pay for the check.
+// ensureDefaults creates the default VPC at an account's first call in a region, and stores a marker record
+// to remember that. Only a reset deletes the marker, so later calls can look for it in this node's own View
+// without contacting the leader.
 func (s *server) ensureDefaults(ctx context.Context, c service.Caller) error {
 	marker := defaultsMarker(c)
 	if s.cfg.Cluster.StaleView().Get(marker) != nil {
@@ -81,7 +81,8 @@ func (s *server) CreateDefaultVpc(ctx context.Context, req *ec2v1.CreateDefaultV
 			return nil, apierr.New(apierr.KindConflict, "DefaultVpcAlreadyExists",
 				"A Default VPC already exists for this account in this region.")
 		}
-		// Guard the marker, so that only one of two concurrent requests creates a default VPC.
+		// Guard and rewrite the record that marks the default VPC as created, so that only one of two
+		// concurrent requests succeeds.
 		marker := v.Get(defaultsMarker(c))
 		txn := &statev1.Txn{Guards: []*statev1.Guard{service.Guard(marker)}, Puts: []*statev1.Record{proto.CloneOf(marker)}}
 		vpc, err := newDefaultVPC(s.cfg, v, c, txn)
@@ -151,7 +152,7 @@ var accountAttributes = []accountAttribute{
 	{"vpc-max-security-groups-per-interface", "5"},
 	{"max-instances", "20"},
 	{"supported-platforms", "VPC"},
-	// The value depends on the account and is filled in for each request.
+	// The value of default-vpc depends on the account and is filled in for each request.
 	{"default-vpc", ""},
 	{"max-elastic-ips", "5"},
 	{"vpc-max-elastic-ips", "5"},

@@ -107,7 +107,7 @@ type vpcWrite struct {
 	view *state.View
 	// key is the key of the VPC's record.
 	key state.Key
-	// vpc is a copy of the root record's value, which the action may modify.
+	// vpc is a copy of the VPC, which the action may modify. done writes it back.
 	vpc *statev1.Vpc
 	txn *statev1.Txn
 }
@@ -171,8 +171,8 @@ func (w *vpcWrite) open(key state.Key) *statev1.Record {
 	return r
 }
 
-// guarded is like open, but also guards the record. Use it for records that the VPC's root record does not
-// protect.
+// guarded is like open, but also makes the transaction fail if r has changed since it was read. Use it for
+// records that can be written without rewriting this VPC's record, such as an Elastic IP address.
 func (w *vpcWrite) guarded(r *statev1.Record) *statev1.Record {
 	w.txn.Guards = append(w.txn.Guards, service.Guard(r))
 	return w.open(state.KeyOf(r.GetKey()))
@@ -192,7 +192,7 @@ func (w *vpcWrite) add(r *statev1.Record) {
 	}
 }
 
-// done returns the Txn, including the root record.
+// done adds the updated VPC record to the transaction and returns the transaction.
 func (w *vpcWrite) done() *statev1.Txn {
 	w.put(w.key, w.vpc)
 	return w.txn

@@ -86,8 +86,9 @@ func (f filters[T]) and(more filters[T]) filters[T] {
 	return f
 }
 
-// withTags adds the filters of all taggable resources. "tag:" stands for the
-// filters tag:KEY and returns the tags as KEY, VALUE, KEY, VALUE.
+// withTags adds the filters tag-key, tag-value and tag:KEY, which all taggable resources support. One
+// entry, "tag:", serves all tag:KEY filters. Its function returns a resource's tags as a flat list of
+// alternating keys and values.
 func (f filters[T]) withTags() filters[T] {
 	keys, values := member[T]("tags.key"), member[T]("tags.value")
 	f["tag-key"], f["tag-value"] = keys, values

@@ -12,20 +12,19 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// On a single host, each VPC binds its addresses inside its own 127.x.0.0/16, which is unique across
-// accounts and regions. A claim record, written together with the VPC, reserves the octet x. The write
-// requires that the claim does not exist yet, because VPCs of different accounts share no other record on
-// which concurrent writes could conflict.
+// With --addresses=loopback, each VPC's addresses are mapped into a range 127.x.0.0/16 that no other VPC in
+// any account or region uses. Creating a VPC also creates a claim record that reserves its x, and fails if
+// that record exists. The claim is needed because VPCs of different accounts share no other record on which
+// concurrent writes could conflict.
 
 // loopbackClaim returns the key of the record that reserves the range 127.octet.0.0/16 for one VPC.
 func loopbackClaim(octet uint32) state.Key {
 	return state.Key{Type: statev1.Type_TYPE_TOKEN, ID: "loopback/" + strconv.FormatUint(uint64(octet), 10)}
 }
 
-// claimLoopback chooses the octet of a VPC and adds the claim to its Txn. A VPC
-// in 10.x gets x if that is free, to keep addresses recognisable. All others
-// get the highest free octet. 0 is reserved for the host and 255 for the
-// on-premises network.
+// claimLoopback chooses x for a new VPC's loopback range 127.x.0.0/16, and adds a record that reserves x to
+// txn. A VPC in 10.x gets the same x if that is free, to keep addresses recognizable. Other VPCs get the
+// highest free value. 0 is reserved for the host and 255 for the on-premises network.
 func claimLoopback(v *state.View, txn *statev1.Txn, cidr netip.Prefix) (uint32, error) {
 	if v.Settings().GetAddresses() != "loopback" {
 		return 0, nil
@@ -65,16 +64,17 @@ func (w *vpcWrite) bound(subnet *ec2v1.Subnet) error {
 		first, subnet.GetSubnetId(), cidr)
 }
 
-// releaseLoopback releases the octet of a deleted VPC.
+// releaseLoopback deletes the record that reserves the range 127.octet.0.0/16 for a deleted VPC. An octet
+// of 0 means that the VPC had no such range.
 func releaseLoopback(txn *statev1.Txn, octet uint32) {
 	if octet != 0 {
 		txn.Deletes = append(txn.Deletes, loopbackClaim(octet).Proto())
 	}
 }
 
-// With --addresses=as-is, endpoint interfaces have addresses on a real network, and an edge identifies the
-// endpoint by the address alone. No other VPC in any account may therefore use the same address, and a
-// claim record reserves it.
+// addressClaim returns the key of the record that reserves an IP address across all accounts. With
+// --addresses=as-is, endpoint interfaces have addresses on a real network, and an edge identifies the
+// endpoint by the address alone, so no two VPCs may use the same address.
 
 func addressClaim(address netip.Addr) state.Key {
 	return state.Key{Type: statev1.Type_TYPE_TOKEN, ID: "address/" + address.String()}

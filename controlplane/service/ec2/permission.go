@@ -53,7 +53,8 @@ func (r ruleRequest) permissions() ([]*ec2v1.IpPermission, error) {
 	return []*ec2v1.IpPermission{p}, nil
 }
 
-// specs converts permissions to one spec per source.
+// specs flattens a request's permissions into rules, with one ruleSpec for each source (address range,
+// prefix list or security group).
 func specs(v *state.View, c service.Caller, vpc string, perms []*ec2v1.IpPermission) ([]ruleSpec, error) {
 	var out []ruleSpec
 	// add takes the result of parsing one source and appends its spec.

@@ -11,9 +11,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// CapturedAPIs returns the public APIs in an endpoint's account that clients in the endpoint's VPC cannot
-// call by their usual names. Private DNS resolves the names of all APIs in the region to the endpoint, and
-// the endpoint serves only private APIs.
+// CapturedAPIs returns the public APIs in an endpoint's account that the endpoint's private DNS makes
+// unreachable from its VPC. Private DNS resolves the default host names of all APIs in the region to the
+// endpoint, but the endpoint serves only private APIs.
 func CapturedAPIs(v *state.View, key state.Key, e *statev1.VpcEndpoint) []*apigatewayv1.RestApi {
 	vpc := v.Get(state.Key{Type: statev1.Type_TYPE_VPC, Account: key.Account, Region: key.Region, ID: e.GetEndpoint().GetVpcId()}).GetVpc()
 	if !dnschange.ServesAPIs(e) || !e.GetEndpoint().GetPrivateDnsEnabled() || !vpc.GetEnableDnsSupport() || !vpc.GetEnableDnsHostnames() {
@@ -32,8 +32,8 @@ func CapturedAPIs(v *state.View, key state.Key, e *statev1.VpcEndpoint) []*apiga
 // maxNamed is the maximum number of APIs that a warning lists.
 const maxNamed = 3
 
-// captureWarnings returns warnings that list the APIs which an endpoint captures (see CapturedAPIs) and the
-// workarounds.
+// captureWarnings returns warnings that name the public APIs which an endpoint's private DNS makes
+// unreachable (see CapturedAPIs), and that suggest workarounds.
 func captureWarnings(v *state.View, key state.Key, e *statev1.VpcEndpoint) []string {
 	captured := CapturedAPIs(v, key, e)
 	if len(captured) == 0 {

@@ -16,8 +16,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// This file implements route tables. Package reach adds the implicit content that is not stored with a
-// table.
+// This file implements route tables. Implicit entries, such as the VPC's local route, are not stored;
+// package reach adds them when a table is read.
 
 func (s *server) CreateRouteTable(ctx context.Context, req *ec2v1.CreateRouteTableRequest) (*ec2v1.CreateRouteTableResponse, error) {
 	return create(ctx, s, req, ec2kind.RouteTable, func(

@@ -18,7 +18,8 @@ import (
 // maxRules is the maximum number of rules of a group in each direction, as on AWS.
 const maxRules = 60
 
-// ruleSpec is a permission with a single source: the content of a rule without its id.
+// ruleSpec describes the traffic that one security group rule allows: a protocol, a port range and a single
+// source. It has no rule ID.
 type ruleSpec struct {
 	protocol string // tcp, udp, icmp, icmpv6, -1, or another number
 	from, to int32  // ports, or ICMP type and code; -1 means all
@@ -109,12 +110,13 @@ func (r ruleSpec) String() string {
 func hasPorts(protocol string) bool { return protocol == "tcp" || protocol == "udp" }
 func hasTypes(protocol string) bool { return protocol == "icmp" || protocol == "icmpv6" }
 
-// ruleRequest holds the common parameters of the four actions on rules.
+// ruleRequest holds the common parameters of the actions that authorize and revoke a security group's
+// ingress and egress rules.
 type ruleRequest struct {
 	egress             bool
 	groupID, groupName string
 	perms              []*ec2v1.IpPermission
-	// The simple form has one permission in top-level parameters.
+	// Instead of perms, a request can describe a single rule with these top-level parameters.
 	protocol, cidr           string
 	from, to                 *int32
 	sourceGroup, sourceOwner string

@@ -158,8 +158,8 @@ func (s *server) retag(v *state.View, c service.Caller, ids []string, edit func(
 	return txn, nil
 }
 
-// storedOutside returns a modifiable copy of a record that no VPC's root record protects, and a guard for
-// the record.
+// storedOutside returns a modifiable copy of a resource that is not stored inside a VPC, such as a DHCP
+// option set, and a guard that fails the write if the record has changed.
 func storedOutside(v *state.View, c service.Caller, key state.Key) (*statev1.Record, *statev1.Guard) {
 	if key.Type == statev1.Type_TYPE_DHCP_OPTIONS {
 		return storedDHCPOptions(v, c, key)
@@ -209,7 +209,8 @@ func taggedThings(cfg service.Config, v *state.View, c service.Caller, kinds ...
 	}
 }
 
-// vpcOf returns the ID of the VPC whose root record protects r, or "" if there is none.
+// vpcOf returns the ID of the VPC that r belongs to, or "" if it belongs to none. For a VPC's own record,
+// it returns that VPC's ID.
 func vpcOf(r *statev1.Record) string {
 	if e := r.GetVpcEndpoint(); e != nil {
 		return e.GetEndpoint().GetVpcId()

@@ -384,7 +384,8 @@ func (d *endpointEdit) drop(eniID string) {
 
 // addresses returns the addresses of the endpoint after the edit.
 func (d *endpointEdit) addresses() []dnschange.ZonalAddress {
-	// The result lacks the added interfaces, which are not in the View yet.
+	// AddressesOf does not find the interfaces that this edit adds, because they are not in the View yet,
+	// so append them.
 	out := dnschange.AddressesOf(d.w.view, d.w.key, d.e)
 	for _, eni := range d.added {
 		out = append(out, dnschange.ZonalAddress{Zone: eni.GetAvailabilityZone(), Address: eni.GetPrivateIpAddress()})
@@ -392,8 +393,9 @@ func (d *endpointEdit) addresses() []dnschange.ZonalAddress {
 	return out
 }
 
-// late records which of the new interfaces start to accept connections late because of an injected fault.
-// The parameter there is the time at which they would be ready without the fault.
+// late applies injected faults that delay new network interfaces. For each added interface in an affected
+// zone, it records in the endpoint when the interface starts to accept connections. there is the time at
+// which the interfaces would be ready without a fault.
 func (d *endpointEdit) late(there time.Time) {
 	now := dnschange.Now(d.w.cfg, d.w.view).UnixNano()
 	for _, eni := range d.added {

@@ -177,7 +177,8 @@ func (s *server) DeleteVpcEndpoints(ctx context.Context, req *ec2v1.DeleteVpcEnd
 		case errors.As(err, &refused) && refused.Code == ec2kind.VPCEndpoint.NotFound:
 			answer.Unsuccessfuls = append(answer.Unsuccessfuls, &ec2v1.UnsuccessfulItem{
 				ResourceId: new(id),
-				// The batch action uses a different code.
+				// DeleteVpcEndpoints reports a missing endpoint with a different error code than the other
+				// actions do.
 				Error: &ec2v1.UnsuccessfulItemError{Code: new("InvalidVpcEndpoint.NotFound"), Message: new(refused.Message)},
 			})
 		default:
@@ -188,13 +189,14 @@ func (s *server) DeleteVpcEndpoints(ctx context.Context, req *ec2v1.DeleteVpcEnd
 		service.SetVersion(ctx, last)
 		return answer, nil
 	}
-	// Nothing was deleted, so the response reports the version of a read.
+	// Nothing was deleted, so there is no commit whose version the response could report. service.View sets
+	// the version header instead.
 	_, err := service.View(ctx, s.cfg)
 	return answer, err
 }
 
-// deleteEndpoint removes an endpoint's names and interfaces at once. The record
-// stays while the DNS profile shows the state "deleting".
+// deleteEndpoint removes an endpoint's DNS names and interfaces at once. The endpoint itself stays visible
+// in the state "deleting" for a delay that the DNS propagation profile determines.
 func (s *server) deleteEndpoint(v *state.View, c service.Caller, id string) (*statev1.Txn, error) {
 	r, err := findEndpoint(s.cfg, v, c, id)
 	if err != nil {

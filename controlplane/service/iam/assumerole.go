@@ -24,9 +24,8 @@ type assumption struct {
 	account string
 	role    *statev1.Role
 	session *statev1.Session
-	// mfa is set if the request contains a valid MFA code. As on AWS, the code
-	// counts while the role is being assumed, and the role's session does not
-	// record it.
+	// mfa is set if the request contains a valid MFA code. As on AWS, the code satisfies policy conditions
+	// on the AssumeRole call itself, but the resulting session does not count as authenticated with MFA.
 	mfa bool
 }
 
@@ -66,8 +65,8 @@ func (s *sts) assumeRole(
 	if err != nil {
 		return nil, err
 	}
-	// The role needs no guard against a concurrent deletion, because identity.Find finds no owner for the
-	// session of a deleted role.
+	// The role's record needs no guard. If the role is deleted concurrently, the new session is unusable
+	// anyway, because identity.Find rejects sessions whose role does not exist.
 	made, err := begin(s.cfg, v, txn, a.caller, a.session, seconds)
 	if err != nil {
 		return nil, err
@@ -234,7 +233,7 @@ func (s *sts) authorize(ctx context.Context, a *assumption, v *state.View) error
 		case outcome.Effect == policy.ExplicitDeny:
 			return a.denied(action, outcome.Suffix())
 		case all.Resource.Effect != policy.Allow || !outcome.Allowed():
-			// The caller's own policies are never enough without the trust policy.
+			// The role's trust policy must allow the call. The caller's own policies are never enough.
 			return a.denied(action, "")
 		}
 	}

@@ -36,7 +36,8 @@ func count(v *state.View, txn *statev1.Txn, account, arn string, do func(m *stat
 	case policyOwner(arn) != account:
 		return nil
 	}
-	// The Txn contains the policy already if it is both attached and the boundary.
+	// txn may already write this policy's record, if the entity uses it both as an attached policy and as
+	// its permissions boundary. In that case, update the pending record.
 	key := identity.NamedKey(statev1.Type_TYPE_MANAGED_POLICY, account, m.GetName())
 	for _, put := range txn.GetPuts() {
 		if state.KeyOf(put.GetKey()) == key {

@@ -33,8 +33,8 @@ func checkDocument(document string) (size int, warnings []string, err error) {
 	}
 	problems, unusual := doc.Validate(policy.IdentityPolicy)
 	for _, p := range problems {
-		// A problem without a path is the size limit for managed policies. The caller checks the size
-		// instead.
+		// Skip the problem without a path, which reports that the size limit for managed policies is
+		// exceeded. The caller checks the size against the applicable limit instead.
 		if p.Path != "" {
 			return 0, nil, malformedDocument(p.String())
 		}

@@ -20,11 +20,11 @@ type entityKind struct {
 	table       statev1.Type
 	// most is the maximum number of entities per account.
 	most int
-	// mostQuota is the name of the quota for most.
+	// mostQuota is AWS's name for the limit in most, as it appears in error messages.
 	mostQuota string
 	// inline is the maximum total size of the inline policies, in characters.
 	inline int
-	// attached is the name of the quota on attached policies.
+	// attached is AWS's name for the limit on attached policies, as it appears in error messages.
 	attached string
 }
 

@@ -15,8 +15,9 @@ import (
 
 const (
 	functionSessionSeconds = 2 * 3600
-	// functionSessionRenewal is the remaining lifetime below which a function's session is replaced. It
-	// exceeds the longest invocation, and leaves time to outlast an outage of the control plane.
+	// functionSessionRenewal is the remaining lifetime below which a function's temporary credentials are
+	// replaced. It is longer than the longest invocation, with time to spare in case the control plane is
+	// down.
 	functionSessionRenewal = time.Hour
 )
 
@@ -44,8 +45,8 @@ func EnsureFunctionSession(
 		session.User = user.GetName()
 		session.PrincipalId = user.GetId()
 	}
-	// Count the session toward the function's session limit, so that functions cannot exhaust the limit of
-	// their role.
+	// Make the function, not its role, the owner of the session for the limit on live sessions (maxLive),
+	// so that functions cannot use up their role's limit.
 	owner := partition.ARN("lambda", c.Region, c.Account, "function:"+function.GetFunctionName())
 	old, _ := identity.Find(v, held, cfg.Now())
 	if old != nil && old.ID() == session.GetPrincipalId() && old.Session.GetBegunBy() == owner &&

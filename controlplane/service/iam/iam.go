@@ -19,9 +19,8 @@ import (
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 )
 
-// server implements IAM. IAM is global: its records have an account but no region;
-// those of access keys and sessions have neither. Errors have AWS's wording where
-// it is known.
+// server implements IAM. IAM is global, so the keys of its records have an account but no region. The keys
+// of access key and session records have neither. Errors use AWS's wording where it is known.
 type server struct {
 	iamv1.UnimplementedIAMServer
 	cfg service.Config

@@ -13,7 +13,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Inline policies work in the same way for users, roles and groups.
+// inlineIndex searches the sorted inline policies of a user, role or group for a name. It returns the
+// policy's index, or the index at which to insert it, and whether it was found.
 
 func inlineIndex(e *entity, name string) (int, bool) {
 	return slices.BinarySearchFunc(e.permissions().GetInline(), name, func(p *statev1.InlinePolicy, name string) int {

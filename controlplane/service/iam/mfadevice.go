@@ -18,12 +18,13 @@ import (
 )
 
 const (
-	// maxDevices is the limit per user. An account may have as many devices as it may have users.
+	// maxDevices is the maximum number of MFA devices per user. The limit per account equals the limit on
+	// the account's users.
 	maxDevices = 8
 	// seedLength is the length of a seed in base32 characters.
 	seedLength = 64
-	// maxDrift is how far a device's clock may be off when two codes synchronize
-	// it, in time steps: ten minutes.
+	// maxDrift is how far an MFA device's clock may be off when the device is synchronized with two
+	// consecutive codes. The unit is 30-second time steps, so this is ten minutes.
 	maxDrift = 20
 )
 

@@ -53,9 +53,9 @@ func (s *sts) secondFactor(v *state.View, txn *statev1.Txn, h *identity.Holder, 
 	return true, nil
 }
 
-// guesses rate-limits wrong MFA codes per device, as RFC 4226 §7.3 requires: three of the million possible
-// codes are valid at any time. Only the leader counts, and a new leader starts from zero. The zero value is
-// ready to use.
+// guesses rate-limits wrong MFA codes per device, as RFC 4226 §7.3 requires. Codes could otherwise be
+// guessed, since three of the million possible codes are valid at any time. The counts are kept in the
+// leader's memory, so a new leader starts from zero. The zero value is ready to use.
 type guesses struct {
 	mu sync.Mutex
 	// rates holds a limiter for each device, keyed by serial number.

@@ -12,12 +12,14 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// maxLive limits the number of unexpired sessions that one principal has started. Starting a session needs
-// no permission, yet each session adds a record on every node and a new version for every edge.
+// maxLive limits the number of unexpired STS sessions that one principal has started. A limit is needed
+// because starting a session requires no permission, yet each session is stored on every node and causes an
+// update to every edge.
 const maxLive = 1000
 
-// countSession adds a session to the principal's session count. It makes the count's guard the first in the
-// Txn, so that the principal's concurrent requests queue instead of conflicting (see service.Change).
+// countSession records the new session s in the list of sessions that the principal by has started, and
+// fails if that exceeds maxLive. It puts the list's guard first in txn. Writes queue on their first guard,
+// so the principal's concurrent requests take turns instead of conflicting (see service.Change).
 func countSession(v *state.View, txn *statev1.Txn, by *identity.Holder, s *statev1.Session) error {
 	s.BegunBy = by.ID()
 	key := identity.SessionCountKey(s.GetBegunBy()).Proto()

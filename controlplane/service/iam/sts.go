@@ -77,7 +77,8 @@ func (s *sts) GetSessionToken(ctx context.Context, req *stsv1.GetSessionTokenReq
 }
 
 const (
-	// timeAlphabet is idAlphabet in ASCII order.
+	// timeAlphabet holds the characters of idAlphabet in ASCII order, so that times encoded with it sort
+	// chronologically (see timeText).
 	timeAlphabet = "234567ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 	tokenLength  = 256
 )

@@ -16,7 +16,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// An endpoint has at least two addresses.
+// minAddresses is the minimum number of IP addresses of a Resolver endpoint.
 const minAddresses = 2
 
 func endpointRecord(key *statev1.Key, e *statev1.ResolverEndpoint) *statev1.Record {
@@ -111,7 +111,8 @@ func checkTransport(kind string, protocols []string) error {
 	return nil
 }
 
-// place adds and removes addresses of an endpoint. It returns the Txn for their interfaces.
+// place adds IP addresses to a Resolver endpoint and removes others. It returns the Txn that creates and
+// deletes the network interfaces for those addresses.
 func (s *server) place(
 	v *state.View, c service.Caller, e *statev1.ResolverEndpoint, in []*resolverv1.IpAddressRequest, removed []string,
 ) (*statev1.Txn, error) {

@@ -1,9 +1,9 @@
-// Package resolver implements Amazon Route 53 Resolver: inbound and outbound endpoints,
-// rules, and their associations with VPCs.
+// Package resolver implements Amazon Route 53 Resolver: inbound and outbound endpoints, rules, and their
+// associations with VPCs.
 //
-// The server is safe for concurrent use. It answers no DNS queries: the resolvers of VPCs
-// follow the records that it writes. Endpoints and associations take effect after the same
-// time as VPC endpoints, which the DNS profile sets.
+// The server is safe for concurrent use. It only stores the configuration; the DNS resolvers of the VPCs
+// read it and answer the queries. New endpoints and associations take effect after the same delay as VPC
+// endpoints, which the DNS propagation profile sets.
 package resolver
 
 import (
@@ -64,7 +64,8 @@ func arnOf(c service.Caller, kind, id string) string {
 
 func (s *server) now() *string { return new(s.cfg.Now().UTC().Format("2006-01-02T15:04:05.000000Z")) }
 
-// readyAt returns the time on the DNS clock at which a new resource takes effect.
+// readyAt returns the time at which a resource that is created now takes effect. The time is in Unix
+// nanoseconds on the simulated DNS clock.
 func (s *server) readyAt(v *state.View, id string) (int64, error) {
 	settings := v.Settings()
 	profile, err := propagation.Resolve(settings.GetDnsProfile(), settings.GetCustomDnsProfile())
@@ -129,10 +130,11 @@ func filtered[T proto.Message](all []T, filters []*resolverv1.Filter, names map[
 	return all, nil
 }
 
-// maxTags is AWS's limit for a resource.
+// maxTags is the maximum number of tags on a resource, as on AWS.
 const maxTags = 200
 
-// withTags is service.WithTags with AWS's checks.
+// withTags returns tags with the tags in more added or replaced. Like AWS, it rejects reserved keys and
+// more than maxTags tags.
 func withTags(tags, more []*resolverv1.Tag) ([]*resolverv1.Tag, error) {
 	for _, t := range more {
 		if strings.HasPrefix(strings.ToLower(t.GetKey()), "aws:") || !utf8.ValidString(t.GetKey()) {

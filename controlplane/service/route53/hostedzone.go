@@ -245,9 +245,9 @@ func (s *server) UpdateHostedZoneComment(
 	})
 }
 
-// DeleteHostedZone deletes a zone that has only the required record sets. The
-// authorities stop serving it on their schedules. The resolvers of associated
-// VPCs stop using a private zone at once.
+// DeleteHostedZone deletes a zone that has only its SOA and NS record sets. Each name server stops serving
+// the zone after its own propagation delay. The resolvers of associated VPCs stop using a private zone at
+// once.
 func (s *server) DeleteHostedZone(
 	ctx context.Context, req *route53v1.DeleteHostedZoneRequest,
 ) (*route53v1.DeleteHostedZoneResponse, error) {

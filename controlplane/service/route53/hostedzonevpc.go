@@ -36,7 +36,8 @@ func associate(
 			vpc.GetVpcId(), vpc.GetVpcRegion())
 	}
 	if i := vpcOfZone(z, vpc.GetVpcId()); i >= 0 && z.GetVpcs()[i].GetFrom() == never {
-		// The change that first associated the VPC was lost, so use the new change.
+		// The VPC is already listed, but its association never took effect because that DNS change was
+		// lost. Let it take effect with the new change.
 		z.Vpcs[i].From = associationStart(change)
 		return nil
 	}
@@ -70,8 +71,8 @@ func vpcOfZone(z *statev1.HostedZone, vpc string) int {
 	return slices.IndexFunc(z.GetVpcs(), func(a *statev1.ZoneVpc) bool { return a.GetVpcId() == vpc })
 }
 
-// AssociateVPCWithHostedZone associates a VPC with a private zone. The VPC's
-// resolvers answer from the zone once a change made now would have reached all authorities.
+// AssociateVPCWithHostedZone associates a VPC with a private zone. The VPC's resolvers start to answer from
+// the zone after a delay, which is the time that a DNS change made now needs to reach all name servers.
 func (s *server) AssociateVPCWithHostedZone(
 	ctx context.Context, req *route53v1.AssociateVPCWithHostedZoneRequest,
 ) (*route53v1.AssociateVPCWithHostedZoneResponse, error) {

@@ -19,7 +19,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// These are AWS's quotas on a batch and on a zone. An UPSERT counts twice.
+// These are AWS's quotas on a batch of record changes and on a zone. An UPSERT counts twice toward the
+// limits of a batch.
 const (
 	maxBatchRecords    = 1000
 	maxBatchCharacters = 32_000
@@ -203,7 +204,8 @@ func readChange(in *route53v1.Change) (setChange, error) {
 		c.set.Values = append(c.set.Values, r.GetValue())
 	}
 	if c.action == "DELETE" {
-		// A deletion only has to equal the stored set, whether or not that set is valid.
+		// Do not validate the values of a DELETE. They only have to equal the stored record set, whether or
+		// not that set is valid.
 		return c, nil
 	}
 	if _, err := rdata.ParseSet(c.set.GetType(), c.set.GetValues()); err != nil {
@@ -322,9 +324,9 @@ func (b *batch) others(name string) bool {
 	return slices.ContainsFunc(rdata.Types(), func(rtype string) bool { return rtype != "CNAME" && b.get(name, rtype) != nil })
 }
 
-// write adds the result to a Txn and the zone's record, and returns the changes
-// of records. An UPSERT with the current values counts as a change: it
-// resubmits a set whose last change was lost.
+// write adds the batch's changed record sets to txn, updates the zone's count of sets, and returns the
+// changes to send to the name servers. An UPSERT that repeats the current values is included, so that users
+// can resend a set whose last change was lost.
 func (b *batch) write(txn *statev1.Txn) []*statev1.RecordChange {
 	var records []*statev1.RecordChange
 	byID := func(a, b state.Key) int { return strings.Compare(a.ID, b.ID) }

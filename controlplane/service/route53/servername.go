@@ -17,14 +17,15 @@ import (
 )
 
 const (
-	// PlainDomain is the private zone of names without a dot. ICANN reserves it for
-	// private networks.
+	// PlainDomain is the private zone in which servers get their DNS names if the requested name has no
+	// dot. ICANN reserves it for private networks.
 	PlainDomain = "internal."
 	// serverTTL is the TTL of servers' DNS records. It is short, because programs on a developer's machine
 	// start and stop often.
 	serverTTL = 10
-	// zoneOfServers is the comment that marks the zones created by Names. Names deletes a zone for a single
-	// name together with its last server, and deletes a PlainDomain zone after its VPC.
+	// zoneOfServers is the zone comment by which Names recognizes the hosted zones that it created and may
+	// delete. It deletes a zone for a single name when the last server with that name is removed, and a
+	// PlainDomain zone after the VPC is deleted.
 	zoneOfServers = "names of servers in the VPC (postern vpc exec --name)"
 )
 

@@ -24,9 +24,9 @@ const (
 	maxTaggedResources = 10
 )
 
-// tagged finds the zones that tag operations name. Unlike other operations, those
-// on tags do not accept the prefix "/hostedzone/". Postern has no health checks, so
-// each of them is reported as missing.
+// tagged returns a Finder for the resource in a tag operation, given the request's resource type. Unlike
+// other operations, tag operations do not accept the prefix "/hostedzone/" in a zone ID. Postern has no
+// health checks, so any health check is reported as missing.
 func tagged(kind string) service.Finder {
 	return func(v *state.View, c service.Caller, id string) (*statev1.Record, error) {
 		switch {

@@ -72,7 +72,8 @@ func (s *server) TestDNSAnswer(ctx context.Context, req *route53v1.TestDNSAnswer
 	panic("no authority")
 }
 
-// firstAuthority returns the authority that a resolver asks first.
+// firstAuthority returns the index of the name server that the request's resolver asks first. The index is
+// a hash of the resolver's IP address, or 0 if the request gives none.
 func firstAuthority(req *route53v1.TestDNSAnswerRequest) (int, error) {
 	for _, text := range []*string{req.Resolverip, req.Edns0Clientsubnetip} {
 		if text == nil {
@@ -148,7 +149,7 @@ func answerOf(set *dnszone.Set, name string, rtype uint16, authority int, at int
 	case !answer.Exists:
 		return "NXDOMAIN", nil
 	case answer.Cut != "":
-		// The answer is a referral.
+		// The name is delegated to other name servers, so the answer is a referral without data.
 		return "NOERROR", nil
 	}
 	for _, a := range answer.RRset.Addresses {

@@ -42,7 +42,8 @@ type Stage struct {
 	ARN string
 }
 
-// Of compares the content that a stage serves now with the content that it would serve after a deployment.
+// Of compares two versions of an API: before is the version that a stage serves now, and after is the
+// version that it would serve after a deployment.
 func Of(before, after *statev1.Deployment, at Stage) (*Difference, error) {
 	d := &Difference{Changes: []string{}, Access: []Access{}}
 	after = withOldNames(before, after)
@@ -205,8 +206,9 @@ func byName[M any](list []M, name func(M) string) map[string]M {
 	return all
 }
 
-// settings compares the fields of the API itself. It ignores a name or version that after omits: an import
-// keeps the name in that case, and an export contains a version even if the API has none.
+// settings lists the API-wide settings that differ, such as the description. It ignores the name if after
+// has none, because an import then keeps the old name. It also ignores the version if after has none,
+// because an exported definition contains a version even if the API has none.
 func settings(before, after *apigatewayv1.RestApi) (out []string) {
 	if before == nil {
 		// The API is new, so there are no settings to compare.

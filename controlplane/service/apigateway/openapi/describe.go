@@ -9,8 +9,8 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// A definition holds documentation in two forms: inline, where OpenAPI has a field for it, and as a list of
-// documentation parts in an extension.
+// extDocumentation is the OpenAPI extension that lists an API's documentation parts. A definition can also
+// hold documentation inline, in standard fields such as "description".
 
 const extDocumentation = ext + "documentation"
 

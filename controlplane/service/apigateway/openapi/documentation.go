@@ -10,13 +10,15 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
-// everything is the wildcard for all HTTP methods or all status codes.
+// everything is the wildcard by which a documentation part applies to all HTTP methods or all status codes.
 const everything = "*"
 
-// location names what a documentation part is about.
+// location identifies the element of an API, such as a method or a header, that a documentation part
+// describes.
 type location = apigatewayv1.DocumentationPartLocation
 
-// place describes which fields apply to a documentation location of one type.
+// place says which of the fields path, method, status code and name a documentation location of one type
+// can have. For example, the type METHOD has a path and a method.
 type place struct {
 	path, method, status, name bool
 	// nameless is true if the name is optional.

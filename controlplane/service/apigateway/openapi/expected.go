@@ -89,7 +89,8 @@ var ofVersion2 = map[string]bool{
 	"enableSimpleResponses":          true,
 }
 
-// own adds a note for each unknown field in an extension. AWS ignores such fields silently.
+// own adds a note to the import's result for each field of the extension v that the table does not know.
+// AWS ignores such fields silently. what names the extension in the note.
 func (t table[M]) own(r *reader, v *document.Value, what string) {
 	if v == nil || !r.step(len(v.Fields)) {
 		return

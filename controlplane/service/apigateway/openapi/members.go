@@ -24,8 +24,9 @@ const (
 	extValidator   = ext + "request-validator"
 )
 
-// A Swagger 2.0 operation has one model for all of its content types. These extensions record the models of
-// a method that does not fit that rule. AWS ignores them.
+// These are Postern's own OpenAPI extensions, which record a method's models by content type. They are
+// needed where Swagger 2.0, which allows only one model for all content types, cannot express the models.
+// AWS ignores them.
 const (
 	extRequestModels  = "x-postern-request-models"
 	extResponseModels = "x-postern-response-models"
@@ -201,7 +202,8 @@ var identitySource = func() row[*apigatewayv1.Authorizer] {
 	return row
 }()
 
-// content is the message that the top-level fields of a definition map to.
+// content holds the objects of an API, such as its resources, models and authorizers, that a definition is
+// read into or written from.
 type content = statev1.Deployment
 
 var rootMembers = table[*content]{

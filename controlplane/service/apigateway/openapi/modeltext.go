@@ -54,7 +54,7 @@ var order = strings.Fields(`default title multipleOf maximum exclusiveMaximum mi
 	maxItems minItems uniqueItems maxProperties minProperties required type not properties additionalProperties description format $ref
 	enum items allOf anyOf oneOf id definitions patternProperties dependencies additionalItems`)
 
-// keywords is the set of the keywords in order.
+// keywords is the set of the schema keywords that the variable order lists.
 var keywords = func() map[string]bool {
 	all := make(map[string]bool, len(order))
 	for _, name := range order {
@@ -63,7 +63,8 @@ var keywords = func() map[string]bool {
 	return all
 }()
 
-// switches are keywords that can be true or false.
+// switches is the set of schema keywords whose value can be a boolean. An import also accepts such a
+// boolean written as a string.
 var switches = map[string]bool{
 	"uniqueItems": true, "exclusiveMaximum": true, "exclusiveMinimum": true, "additionalProperties": true, "additionalItems": true,
 }

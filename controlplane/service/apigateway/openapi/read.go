@@ -77,9 +77,10 @@ type reader struct {
 
 	// path and verb identify the method that is being read.
 	path, verb string
-	// place identifies the object that is being read, for warnings about unknown fields.
+	// place is the dotted path of the object that is being read. Warnings about unknown fields include it.
 	place string
-	// indented is the total size of the indented models so far, in bytes.
+	// indented is the total size in bytes of the models formatted with indentation so far. It is checked
+	// against maxIndented.
 	indented int
 }
 
@@ -291,7 +292,7 @@ func (r *reader) entries(member string, v *document.Value) map[string]string {
 		case f.Value.Kind == document.Null:
 			out[f.Key] = ""
 		case r.path == "":
-			// The map does not belong to a method.
+			// The map is outside any method, so the warning below, which names a method, does not apply.
 			out[f.Key] = r.text(f.Value)
 		default:
 			r.warn("Invalid format for '%s'. Expected type string for property '%s' of resource '%s' and method '%s' but got '%s'",

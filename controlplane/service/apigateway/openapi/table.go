@@ -61,8 +61,8 @@ func textRow[M any](name string, of func(M) **string) row[M] {
 	}
 }
 
-// wordRow returns a row for an enumerated value, which the API stores in upper case. The first word is the
-// default and is omitted from exports, unless that word is "".
+// wordRow returns a row for a string field whose value must be one of words. The API stores the value in
+// upper case. words[0] is the default, which exports omit; it is "" if the field has no default.
 func wordRow[M any](name string, of func(M) **string, lower bool, words ...string) row[M] {
 	allowed := strings.Join(slices.DeleteFunc(slices.Clone(words), func(s string) bool { return s == "" }), ", ")
 	if lower {
@@ -91,7 +91,7 @@ func wordRow[M any](name string, of func(M) **string, lower bool, words ...strin
 	}
 }
 
-// numberRow is a row for a number. The default is not written.
+// numberRow returns a row for an integer field. Exports omit the field if it has the default value, usual.
 func numberRow[M any](name string, of func(M) **int32, usual int32) row[M] {
 	return row[M]{
 		name: name,
@@ -112,7 +112,7 @@ func numberRow[M any](name string, of func(M) **int32, usual int32) row[M] {
 	}
 }
 
-// boolRow is a row for true or false. With sparse, false is not written.
+// boolRow returns a row for a boolean field. If sparse is true, exports omit the field when it is false.
 func boolRow[M any](name string, of func(M) **bool, sparse bool) row[M] {
 	return row[M]{
 		name: name,

@@ -12,7 +12,8 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// Writing a definition builds the same document values that parsing produces.
+// text returns a string value for a definition that is being written. Exports are built from the same
+// document.Value type that the parser produces.
 
 func text(s string) *document.Value { return &document.Value{Kind: document.Text, Text: s} }
 
