@@ -17,7 +17,8 @@ import (
 // cancelled is the status reason of an update that its caller has cancelled.
 const cancelled = "User Initiated"
 
-// apply deploys the next version of the stack, and chooses the status that follows.
+// apply deploys the stack's new template and parameters (its next version). Depending on the outcome, it
+// then moves the stack to a complete, cleanup, rollback or failed status.
 func (o *operationRun) apply() {
 	operation := o.stack.GetOperation()
 	current := o.status()
@@ -48,7 +49,8 @@ func (o *operationRun) apply() {
 	}
 }
 
-// applyVerbs names the action of each status in the reason for a failure.
+// applyVerbs maps a stack status to the verb used in failure messages, as in "The following resource(s)
+// failed to create".
 var applyVerbs = map[status.Status]string{
 	status.CreateInProgress: "create",
 	status.UpdateInProgress: "update",
@@ -129,8 +131,8 @@ func (o *operationRun) deployResource(id string) (ok bool) {
 			// the operation.
 			o.handleRefusal(err)
 		}
-		// Delete the leftover's record now. Otherwise a new leader would repeat the deletion by name, and
-		// delete the new resource.
+		// Delete the record of the old, undeletable resource now. Otherwise a new leader that resumes this
+		// operation would repeat the deletion by name, and delete the new resource instead.
 		o.forget(r)
 	}
 	if err := o.create(made, step, now); err != nil {
@@ -208,7 +210,8 @@ func (o *operationRun) updateResource(made, r *statev1.StackResource, step *reso
 			made.Before = r.GetState()
 		}
 		if err := step.Update(r.GetState(), properties); err != nil {
-			// Store whatever remains of the failed change, so that the rollback can undo it.
+			// Store the properties that the failed update has left in place, so that the rollback can undo
+			// them.
 			made.State = step.State(r.GetState().GetDeclared())
 			made.DependsOn = united(made.GetDependsOn(), r.GetDependsOn())
 			return o.recordRefusal(made, made.GetState().GetPhysicalId(), status.UpdateInProgress, err)
@@ -232,7 +235,8 @@ func (o *operationRun) updateResource(made, r *statev1.StackResource, step *reso
 	if err := o.create(made, step, properties); err != nil {
 		return o.recordRefusal(made, "", status.UpdateInProgress, err)
 	}
-	// An earlier update replaced the resource and then failed without a rollback. Delete that replacement.
+	// If an earlier update already replaced the resource and then failed without a rollback, delete that
+	// intermediate resource. The original resource stays in Before.
 	if r.GetReplaced() {
 		// The error is ignored because the resource is no longer part of the stack.
 		_ = o.remove(r, r.GetState())
@@ -303,8 +307,8 @@ func (o *operationRun) step(r *statev1.StackResource, unwanted func() bool) *res
 	stack, operation := o.stack.GetStack(), o.stack.GetOperation()
 	id := o.id
 	if status.OfStack(stack) == status.UpdateRollbackCleanup {
-		// Use other invocation IDs, or the cleanup's calls would be taken for retries of the update's
-		// calls.
+		// Give the cleanup's service calls their own invocation IDs. Otherwise the services would mistake
+		// them for retries of the update's calls.
 		id += "/cleanup"
 	}
 	return o.server.resources.Step(o.ctx, resource.Operation{

@@ -55,7 +55,8 @@ func changeSetOf(stack string) service.Finder {
 	}
 }
 
-// deployedScope returns the scope of the stack's current version, or nil if nothing is deployed.
+// deployedScope returns the stack's deployed template together with its parameter values, ready for
+// evaluation. It returns nil if nothing is deployed.
 func deployedScope(c service.Caller, stack *statev1.Stack) *template.Scope {
 	if stack.GetCurrent() == nil {
 		return nil
@@ -104,8 +105,9 @@ func (s *Server) changes(
 	return changes, none && err == nil && len(changes) == 0 && status.OfStack(stack.GetStack()).IsComplete(), err
 }
 
-// besides evaluates the outputs of a template and the policies and metadata of its resources, as far as
-// they are known before the resources exist.
+// besides evaluates the parts of a template that can change without causing a resource change: the outputs,
+// and the resources' deletion policies, replacement policies and metadata. Values that depend on resources
+// are evaluated only as far as they are known.
 func besides(s *template.Scope) any {
 	all := []any{s.Template.Body["Outputs"]}
 	for _, id := range slices.Sorted(maps.Keys(s.Template.Resources)) {
@@ -168,7 +170,8 @@ func (s *Server) CreateChangeSet(ctx context.Context, req *cfnv1.CreateChangeSet
 	version, scope, err := s.version(ctx, actor, stack, req)
 	var changes []*cfnv1.Change
 	var none bool
-	// Clients learn of this failure from the status of the change set, and not from the response.
+	// Some errors, such as a failed transform, do not fail the request. They are stored in failure and
+	// reported as the status of the change set.
 	var failure error
 	if late, ok := errors.AsType[*transformError](err); ok {
 		failure, err = late.error, nil

@@ -33,7 +33,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// values are properties, or another map of decoded JSON.
+// values is a decoded JSON object, such as the properties of a resource.
 type values = map[string]any
 
 func invalid(format string, args ...any) error {
@@ -167,7 +167,7 @@ func (s *Server) awaitEnd(ctx context.Context, name string, patience time.Durati
 func lastEvent(v *state.View, stack state.Key) (at int64) {
 	for r := range v.List(statev1.Type_TYPE_STACK_EVENT, stack.Account, stack.Region, idOf(stack)+"/") {
 		_, digits, _ := strings.Cut(r.GetKey().GetId(), "/")
-		// The function event wrote these digits, so they always parse.
+		// The digits are a timestamp that the function event put into the key, so they always parse.
 		at, _ = strconv.ParseInt(digits, 10, 64)
 	}
 	return at

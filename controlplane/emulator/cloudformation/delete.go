@@ -40,9 +40,9 @@ func (o *operationRun) remove(r *statev1.StackResource, state *statev1.StackReso
 	return o.step(r, nil).Remove(state, others)
 }
 
-// discard deletes resources, except that it retains those for which kept is true. It returns the resources
-// that could not be deleted. A refused deletion is retried after other resources are gone, because the
-// order reflects only the dependencies that templates declare.
+// discard deletes the resources with the given logical IDs, except those for which kept returns true, which
+// only leave the stack. It returns the IDs that could not be deleted. A refused deletion is retried after
+// other resources are gone, because it may be due to a dependency that the template does not declare.
 func (o *operationRun) discard(ids []string, kept func(*statev1.StackResource) bool) (failed []string) {
 	refused := map[string]error{}
 	for count := 0; len(ids) != count; {
@@ -100,7 +100,8 @@ func (o *operationRun) delete() {
 		return o.retains(r) || strings.HasPrefix(r.GetDeletionPolicy(), "Retain")
 	})
 	why := failedTo("delete", failed...)
-	// The deletion takes the place of a rollback, so it must also restore overwritten settings.
+	// With OnFailure=DELETE, this deletion takes the place of a rollback. It must therefore also restore
+	// the existing settings that the stack's resources overwrote (see undo.go).
 	if o.stack.GetOperation().GetDeleteOnFailure() {
 		why += o.putAllBack()
 	}
@@ -118,7 +119,8 @@ func (o *operationRun) delete() {
 func (o *operationRun) dispose(r *statev1.StackResource, kept bool) (ok bool) {
 	eventOf := func(s status.Status) *cfnv1.StackEvent {
 		e := resourceEvent(r, r.GetBefore().GetPhysicalId(), s)
-		// The declared properties belong to the resource that stays.
+		// Omit the properties from the event, because they describe the resource that stays and not the one
+		// being deleted.
 		e.ResourceProperties = nil
 		return e
 	}
@@ -192,8 +194,9 @@ func (o *operationRun) cleanUp() {
 		o.finish(status.UpdateRollbackFailed, why)
 	case back:
 		show(o.stack.GetStack(), o.scope.Template, o.stack.GetCurrent())
-		// Only a paused update has changed the outputs. They were evaluated successfully before, so the
-		// error is ignored.
+		// Evaluate the outputs again, because a nested stack that paused before its cleanup has already
+		// published those of the update. The old outputs were evaluated successfully before, so the error
+		// is ignored.
 		_ = o.outputs()
 		o.finish(status.UpdateRollbackComplete, "")
 	case !whole:

@@ -24,7 +24,7 @@ import (
 // like copies the fields of from into the fields of to that have the same names, and returns to.
 func like[T proto.Message](to T, from proto.Message) T {
 	same := to.ProtoReflect().New().Interface()
-	// The message came from a client or goes to one, so it can be marshalled.
+	// Ignore the error: from is a request or a response of the API, so it can be marshaled.
 	text, _ := protojson.Marshal(from)
 	// Fields with the same name have the same type, so this cannot fail.
 	_ = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(text, same)
@@ -371,8 +371,8 @@ func (s *Server) ValidateTemplate(ctx context.Context, req *cfnv1.ValidateTempla
 		return nil, err
 	}
 	answer := like(&cfnv1.ValidateTemplateResponse{}, summary(t))
-	// Deployment tools validate a template by URL before they send the stack's tags. A tag may allow
-	// unsupported types, so the types are not checked here.
+	// Skip the check for unsupported resource types if the template is given by URL. Deployment tools
+	// validate that way before they send the stack's tags, and the tag skipUnknown may allow those types.
 	if req.TemplateUrl != nil {
 		return answer, nil
 	}

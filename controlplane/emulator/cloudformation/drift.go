@@ -101,8 +101,9 @@ func drifted(resources map[string]*statev1.StackResource) (n int32) {
 // their last deployed state.
 const revertDrift = "REVERT_DRIFT"
 
-// asFound updates resources to the state that the last drift detection found, and returns the resources
-// that have drifted. A rollback still returns them to the values in their template.
+// asFound overwrites the stored state of resources with the actual state that the last drift detection
+// found, and returns the resources that have drifted. A later rollback still restores the values in the
+// template, not the drifted values.
 func asFound(resources map[string]*statev1.StackResource) (changed []*statev1.StackResource) {
 	for _, r := range resources {
 		switch r.GetDrift().GetStackResourceDriftStatus() {
@@ -196,7 +197,8 @@ func (s *Server) DescribeStackResourceDrifts(
 			answer.StackResourceDrifts = append(answer.StackResourceDrifts, r.GetDrift())
 		}
 	}
-	// A stack that awaits its first change set has neither drifts nor a template.
+	// Return before reading the template, because a stack that awaits its first change set has no template
+	// (and no drifts).
 	if len(answer.GetStackResourceDrifts()) == 0 {
 		return answer, nil
 	}

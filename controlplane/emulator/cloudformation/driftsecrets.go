@@ -18,7 +18,8 @@ const hiddenValue = "****"
 // secret. The stored drift keeps the real values, which a revert needs.
 func withoutSecrets(drift *cfnv1.StackResourceDrift, t *template.Template) *cfnv1.StackResourceDrift {
 	declared := t.Resources[drift.GetLogicalResourceId()]
-	// An update may have removed the resource from the template, and then nothing says what is secret.
+	// If an update has removed the resource from the template, it is unknown which properties are secret,
+	// so hide them all.
 	isSecret := func(property string) bool { return declared == nil || t.HasSecret(declared.Properties[property]) }
 
 	drift = proto.CloneOf(drift)

@@ -25,7 +25,8 @@ func imports(t *template.Template, given []*cfnv1.ResourceToImport, changes []*c
 			return nil, invalid("The following resources to import [%s] must have DeletionPolicy attribute specified in the template.", id)
 		}
 		for name, value := range r.GetResourceIdentifier() {
-			// RestApiId identifies the parent API, so any other identifier wins.
+			// A resource can be identified by its own ID together with the RestApiId of its API. Use
+			// RestApiId as the physical ID only if there is no other identifier.
 			if physical[id] == "" || name != "RestApiId" {
 				physical[id] = value
 			}

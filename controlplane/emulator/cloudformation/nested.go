@@ -45,7 +45,8 @@ func isProtected(v *state.View, c service.Caller, stack *cfnv1.Stack) bool {
 	return root.GetStack().GetEnableTerminationProtection() && root.GetOperation() == nil
 }
 
-// pauses reports whether the operation must pause before its cleanup, as the update of a nested stack does.
+// pauses reports whether this operation must stop before its cleanup phase and wait for the parent stack.
+// The update of a nested stack does so, because the parent may still fail and roll it back.
 func (o *operationRun) pauses() bool {
 	return o.stack.GetOperation().GetToken() == resource.Pausing && o.stack.GetStack().ParentId != nil
 }
@@ -79,9 +80,9 @@ func (s *Server) resumePaused(ctx context.Context, id string, next status.Status
 
 // beginsNested reports whether an event of a parent stack says that work on a nested stack has started.
 //
-// CDK shows a nested stack's events, including the reason for a failure, from the time of the last such
-// event. The engine writes that event only together with the result, so it gives the event the earliest
-// possible time, and the nested stack's own events get later times.
+// Such events need an early timestamp. CDK shows only those events of a nested stack, including the reason
+// for a failure, that are later than the parent's last such event. Postern writes the parent's event only
+// after the work is done, so it backdates the event to precede the nested stack's own events.
 func beginsNested(e *cfnv1.StackEvent) bool {
 	return e.GetResourceType() == resource.NestedStack &&
 		e.GetPhysicalResourceId() != e.GetStackId() &&
@@ -96,6 +97,7 @@ func afterParent(v *state.View, key state.Key, stack *cfnv1.Stack) int64 {
 		return 0
 	}
 	key.ID = id
-	// Leave room for the two events with which the parent reports the start of a creation.
+	// Skip two milliseconds, which are reserved for the timestamps of the parent's two events that report
+	// the start of the nested stack's creation (see beginsNested).
 	return lastEvent(v, key) + 3
 }

@@ -18,7 +18,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// outputs evaluates the outputs of the next version.
+// outputs evaluates the Outputs section of the template that is being deployed.
 func (o *operationRun) outputs() error {
 	var all []*cfnv1.Output
 	public := *o.scope

@@ -43,7 +43,8 @@ func plan(s, before *template.Scope, existing map[string]*statev1.StackResource,
 			return tree.Unknown{}, nil
 		}
 		v, err := resource.Attribute(existing, id, attribute)
-		// The deployment may add outputs to a nested stack whose URL is unchanged, or IPv6 blocks to a VPC.
+		// Treat these values as unknown, because the deployment may still add them: a new output of a
+		// nested stack whose template changed under the same URL, or the IPv6 blocks of a VPC.
 		if err != nil && r.GetType() == resource.NestedStack || attribute == "Ipv6CidrBlocks" && len(tree.List(v)) == 0 {
 			return tree.Unknown{}, nil
 		}
@@ -81,7 +82,8 @@ func plan(s, before *template.Scope, existing map[string]*statev1.StackResource,
 		}
 	}
 	var out []*cfnv1.Change
-	// going is true while the resource that contains the reference is itself being removed.
+	// going is true while the loop below examines a resource that the deployment removes. All references in
+	// that resource then evaluate to Unknown.
 	going := false
 	if before != nil {
 		before.Resolve = func(id, attribute string) (any, error) {

@@ -39,7 +39,8 @@ func (o *operationRun) noteOutdated(id string, was, now *statev1.StackResourceSt
 func (o *operationRun) reconcile() (why string) {
 	var failed []string
 	for _, id := range o.creationOrder() {
-		// If Before is still set, a new resource blocked the first attempt to restore this one.
+		// Before is still set if the rollback could not restore this resource because a newly created
+		// resource was in the way. That resource is deleted by now, so try again.
 		if r := o.resources[id]; r.GetBefore() != nil && o.restore(r) != nil {
 			failed = append(failed, id)
 		}
@@ -66,7 +67,8 @@ func (o *operationRun) reconcile() (why string) {
 	return ""
 }
 
-// follow evaluates the outdated properties of a resource again and updates it in place. It skips a change
+// follow updates a resource after a rollback has changed the IDs or attributes of resources that it refers
+// to. It evaluates the affected properties (r.Outdated) again and applies them in place. It skips a change
 // that would require a replacement.
 func (o *operationRun) follow(r *statev1.StackResource) error {
 	id := r.GetLogicalId()

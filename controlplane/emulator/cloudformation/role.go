@@ -12,7 +12,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// CloudFormation assumes a service role under these names.
+// These are the principal and the session name with which CloudFormation assumes a stack's service role.
 const (
 	servicePrincipal = "cloudformation.amazonaws.com"
 	sessionName      = "AWSCloudFormation"

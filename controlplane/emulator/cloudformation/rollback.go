@@ -32,7 +32,8 @@ func (o *operationRun) rollBack() {
 	var failed []string
 	for _, id := range o.creationOrder() {
 		r := o.resources[id]
-		// If another resource may have caused the error, reconcile retries after the cleanup.
+		// Do not fail yet if the error may be caused by a resource that the update created. reconcile tries
+		// again after the cleanup has deleted such resources.
 		if err := o.restore(r); err != nil && !resource.MayBeInTheWay(r.GetType(), err) {
 			failed = append(failed, id)
 		}
@@ -79,8 +80,8 @@ func (o *operationRun) restore(r *statev1.StackResource) error {
 	o.noteOutdated(r.GetLogicalId(), before, r.GetState())
 	// Keep the dependencies of both templates, in case the stack is deleted before the cleanup.
 	r.DependsOn = united(r.GetDependsOn(), o.scope.Template.Dependencies(r.GetLogicalId()))
-	// The nested stack has already rolled itself back. Another in-progress event would hide its failure;
-	// see beginsNested.
+	// A nested stack whose update failed has already rolled itself back. Do not write another in-progress
+	// event for it, because CDK would then no longer show its failure (see beginsNested).
 	if r.GetType() == resource.NestedStack && status.OfResource(r) == status.UpdateFailed {
 		o.record(r, before.GetPhysicalId(), reached(status.UpdateComplete))
 	} else {

@@ -91,7 +91,8 @@ type operationRun struct {
 	id        string
 	stack     *statev1.Stack
 	resources map[string]*statev1.StackResource
-	// scope is nil until loadVersion is called.
+	// scope is the template and parameter values that the operation evaluates. It is nil until loadVersion
+	// is called.
 	scope *template.Scope
 	// last is the time of the latest event, in Unix milliseconds.
 	last int64
@@ -241,9 +242,9 @@ func (o *operationRun) setStatus(next status.Status, reason string) {
 	}
 }
 
-// finish gives the stack its final status and ends the operation. It deletes the objects that received the
-// responses of custom resources and wait conditions (see s3.Letterboxes). Unless the stack has failed or
-// paused, it also deletes the undo log.
+// finish gives the stack its final status and ends the operation. It deletes the S3 objects that received
+// the responses of custom resources and wait conditions (see s3.Letterboxes). Unless the stack has failed
+// or is waiting for its parent, it also deletes the values that were saved for a rollback (see undo.go).
 func (o *operationRun) finish(final status.Status, reason string) {
 	e := o.transition(final, reason)
 	if e == nil {
@@ -384,7 +385,8 @@ func (o *operationRun) forget(r *statev1.StackResource, events ...*cfnv1.StackEv
 	})
 }
 
-// loadVersion makes a version of the stack the scope in which templates are evaluated.
+// loadVersion sets o.scope to the template and parameters of one of the stack's versions. References in the
+// template then resolve to the stack's resources.
 func (o *operationRun) loadVersion(version *statev1.StackVersion) error {
 	scope, err := stored(service.CallerOf(o.ctx), o.stack.GetStack(), version)
 	if err != nil {

@@ -32,7 +32,8 @@ func (s *Server) newStack(c service.Caller, name string) (state.Key, *statev1.St
 	}}
 }
 
-// operation returns a new operation, which has yet to be assigned to an actor.
+// operation returns a new stack operation with a fresh ID. The caller must still set the identity under
+// which it runs, with actor.assign.
 func (s *Server) operation(token string) *statev1.StackOperation {
 	return &statev1.StackOperation{Id: s.cfg.UUID(), Token: token}
 }
@@ -41,7 +42,7 @@ func (s *Server) operation(token string) *statev1.StackOperation {
 func callerOf(ctx context.Context) map[string]string {
 	caller := map[string]string{}
 	for key, values := range envelope.Metadata(ctx) {
-		// These keys describe only the current request.
+		// Do not copy the keys that identify this particular request rather than its caller.
 		own := key == envelope.Invocation || key == envelope.RequestID || key == envelope.Forwarded
 		if strings.HasPrefix(key, "x-postern-") && !own && len(values) > 0 {
 			caller[key] = values[len(values)-1]
@@ -75,9 +76,9 @@ func (s *Server) begin(
 	return &statev1.Txn{Guards: []*statev1.Guard{{Key: guarded.Proto(), ModifyIndex: v.Get(guarded).GetModifyIndex()}}, Puts: puts}, nil
 }
 
-// claimKey returns the key of the record that reserves a stack's name. The record is a copy of the stack's
-// first event. Every stack has a unique key of its own, so a guard on this shared key is what prevents two
-// concurrent creations with the same name.
+// claimKey returns the key of the record that reserves a stack's name. A stack's own key contains a UUID,
+// so two concurrent creations with the same name would not conflict; a guard on this key makes them
+// conflict. The record's value is a copy of the stack's first event.
 func claimKey(stack state.Key, name string) state.Key {
 	stack.Type, stack.ID = statev1.Type_TYPE_STACK_EVENT, "name/"+name
 	return stack

@@ -26,13 +26,16 @@ const maxNested = 2500
 type survey struct {
 	server *Server
 	ctx    context.Context
-	count  int   // count is the number of resources so far.
-	weight int   // weight is the size of the templates so far.
+	count  int // count is the number of resources so far.
+	// weight is the estimated total size in bytes of the templates checked so far.
+	weight int
 	err    error // err is set if a limit is exceeded.
 
-	lacking      typeFindings // AWS has these types, and Postern does not.
-	unrecognized typeFindings // AWS does not have these types either.
-	properties   []string     // These are the paths of properties that AWS does not have.
+	// lacking collects the resource types that exist on AWS but that Postern does not support.
+	lacking typeFindings
+	// unrecognized collects the resource types that do not exist on AWS either.
+	unrecognized typeFindings
+	properties   []string // These are the paths of properties that AWS does not have.
 }
 
 // typeFindings are resources whose types cannot be created.
@@ -148,8 +151,9 @@ func (x *survey) withinLimits() bool {
 	return x.err == nil
 }
 
-// foreseen returns the scope of a template whose parameters are only partly known. The scope contains only
-// the resources that are certain to be created.
+// foreseen prepares a template for checking before it is deployed, when its parameters are only partly
+// known. Unknown parameters evaluate to tree.Unknown, and the returned scope contains only the resources
+// that are certain to be created.
 func (s *Server) foreseen(ctx context.Context, t *template.Template, stack string, given values) *template.Scope {
 	scope := scopeOf(service.CallerOf(ctx), &cfnv1.Stack{StackName: &stack}, t, nil)
 	for name, declared := range t.Parameters {
@@ -162,7 +166,8 @@ func (s *Server) foreseen(ctx context.Context, t *template.Template, stack strin
 	if _, err := scope.Transform(s.included(ctx)); err != nil {
 		scope.Template = &template.Template{}
 	} else if scope.ApplyConditions() != nil {
-		// The conditions may depend on resources that have not been created yet.
+		// The conditions cannot be evaluated yet, for example because a parameter depends on a resource
+		// that does not exist. Leave out all conditional resources.
 		maps.DeleteFunc(scope.Template.Resources, func(_ string, d *template.Resource) bool { return d.Condition != "" })
 	}
 	return scope

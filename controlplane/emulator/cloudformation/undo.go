@@ -37,9 +37,12 @@ func (o *operationRun) lineage() []*statev1.Record {
 	}
 }
 
-// remember adds a setting to the undo log of each stack in the lineage, unless the log already contains it.
-// If ofStep is true, it also stores and returns the setting's value before this step. A new leader that
-// repeats the step needs that value, because the service already holds the changed one.
+// remember saves the current value of a setting that is about to be overwritten, so that a rollback can
+// restore it. It adds the value to the undo log of this stack and of each ancestor (see lineage), unless
+// that log already has the setting.
+//
+// If ofStep is true, it also stores and returns the setting's value from before the current step. A new
+// leader that repeats the step needs the stored value, because the service already holds the changed one.
 func (o *operationRun) remember(u *resource.Undo, ofStep bool) (before []byte, err error) {
 	lineage := o.lineage()
 	for _, stack := range lineage {
@@ -58,8 +61,9 @@ func (o *operationRun) remember(u *resource.Undo, ofStep bool) (before []byte, e
 	return before, err
 }
 
-// log returns the value in an undo entry, and creates the entry if it is missing. It does nothing unless
-// the stack is being created or updated. name distinguishes several entries for the same setting.
+// log returns the value that a stack's undo log has saved for the setting u. If there is no entry yet, it
+// reads the setting's current value and saves that. It does nothing unless the stack is being created or
+// updated. name distinguishes several entries for the same setting.
 func (o *operationRun) log(stack *statev1.Record, name string, u *resource.Undo) (value []byte, err error) {
 	if s := status.OfStack(shownStack(stack)); s != status.CreateInProgress && s != status.UpdateInProgress {
 		return nil, nil
@@ -115,9 +119,9 @@ func keysOf(records []*statev1.Record) (keys []*statev1.Key) {
 // putAllBack restores all settings in the undo log at the end of a rollback. It returns the reason why it
 // failed, or "" on success.
 //
-// If an ancestor is rolling back too, the stack uses its entries in the ancestor's log, and the ancestor
-// reports any failure. The stack's own log may contain values that refer to resources which the ancestor
-// deletes.
+// If a parent stack is rolling back too, a nested stack takes the values from the parent's log instead, and
+// the parent reports any failure. The nested stack's own log may hold values that refer to resources which
+// the parent is about to delete.
 func (o *operationRun) putAllBack() (why string) {
 	for _, outer := range slices.Backward(o.lineage()[1:]) {
 		if status.OfStack(shownStack(outer)).IsRollback() {

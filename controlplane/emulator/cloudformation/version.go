@@ -135,7 +135,7 @@ func (s *Server) version(ctx context.Context, actor actor, stack *statev1.Stack,
 	for _, step := range []func() error{
 		scope.Template.Check,
 		scope.ApplyConditions,
-		// A reference may point to a resource that a condition has removed.
+		// Check the references again, because one may point to a resource that a condition has removed.
 		func() error { return scope.Template.CheckReferences() },
 		func() error { return s.supported(ctx, scope, version.GetTags()) },
 		func() error {
@@ -214,7 +214,8 @@ func stored(c service.Caller, stack *cfnv1.Stack, version *statev1.StackVersion)
 // templateOf returns the template of a version, after its transforms.
 func templateOf(version *statev1.StackVersion) (*template.Template, error) {
 	if text := version.GetProcessed(); text != "" {
-		// Read accepts a template without resources, which the conditions may have produced.
+		// Use Read rather than Parse, because conditions may have removed all resources, and only Read
+		// accepts such a template.
 		return template.Read(tree.Decode(text))
 	}
 	return template.Parse(version.GetTemplate())

@@ -27,8 +27,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Handler serves function URLs. A request's context must be ready for calls to the services, and names a
-// caller if the request was signed.
+// Handler serves function URLs. Each request's context must carry the metadata for calling the node's
+// services, including the caller's identity if the request was signed.
 type Handler struct {
 	cfg    service.Config
 	lambda lambdav1.LambdaClient
@@ -42,7 +42,7 @@ func New(cfg service.Config, conn grpc.ClientConnInterface) *Handler {
 func say(w http.ResponseWriter, status int, message string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	// The client may have disconnected.
+	// Ignore the error, which only means that the client has disconnected.
 	_ = json.NewEncoder(w).Encode(map[string]string{"Message": message})
 }
 
@@ -248,7 +248,7 @@ func reply(w http.ResponseWriter, payload []byte) {
 			payload = []byte(words)
 		}
 		w.Header().Set("Content-Type", "application/json")
-		// The client may have disconnected.
+		// Ignore the error, which only means that the client has disconnected.
 		_, _ = w.Write(payload)
 		return
 	}
@@ -278,6 +278,6 @@ func reply(w http.ResponseWriter, payload []byte) {
 		return
 	}
 	w.WriteHeader(*said.StatusCode)
-	// The client may have disconnected.
+	// Ignore the error, which only means that the client has disconnected.
 	_, _ = w.Write(body)
 }

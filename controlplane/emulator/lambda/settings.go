@@ -40,7 +40,7 @@ func settingsOf(f *statev1.Function, qualifier string) *statev1.QualifierSetting
 	return nil
 }
 
-// without removes all settings for a qualifier.
+// without returns a copy of the function without the settings of one version or alias.
 func without(f *statev1.Function, qualifier string) *statev1.Function {
 	f = proto.CloneOf(f)
 	f.Settings = slices.DeleteFunc(f.Settings, func(s *statev1.QualifierSettings) bool { return s.GetQualifier() == qualifier })

@@ -45,7 +45,9 @@ func openIn(dirs []string, d digest) (*os.File, error) {
 func save(w io.Writer, v *state.View, at time.Time, open func(digest) (*os.File, error)) error {
 	content := referenced(v).sorted()
 	if len(content) == 0 {
-		return fsm.Save(w, v, at, nil) // Older versions can read such a backup.
+		// There are no content files, so save only the state. Older versions of Postern can read such a
+		// backup.
+		return fsm.Save(w, v, at, nil)
 	}
 	return fsm.Save(w, v, at, func(w io.Writer) error {
 		for _, d := range content {

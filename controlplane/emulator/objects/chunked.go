@@ -22,8 +22,8 @@ import (
 )
 
 // chunked decodes a body in the content encoding aws-chunked. Each chunk starts with its size in
-// hexadecimal, and trailers follow the last chunk. The signatures of chunks are not verified. The request's
-// seed signature is, and the checksum shows whether the body is intact.
+// hexadecimal, and trailers follow the last chunk. The per-chunk signatures are not verified; Postern
+// relies on the signature of the request's headers and on the body's checksum.
 type chunked struct {
 	from    *bufio.Reader
 	left    int64

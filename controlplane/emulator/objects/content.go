@@ -78,7 +78,8 @@ func (f *folder) save(from io.Reader, want *digest) (_ *saved, err error) {
 	s := &saved{Content: &s3v1.Content{Sha256: d[:], Size: size}, md5: sum5.Sum(nil)}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	// An existing file is replaced by the same content, which restarts its grace period.
+	// If the file already exists, replacing it updates its modification time, which keeps sweep from
+	// deleting it for another grace period.
 	if err := errors.Join(file.Close(), os.Rename(file.Name(), f.path(d))); err != nil {
 		return nil, err
 	}
@@ -156,7 +157,9 @@ func (f *folder) sweep(now time.Time, needed func(digest) bool) error {
 		return nil
 	}
 	for _, entry := range files {
-		sum, _ := hex.DecodeString(entry.Name()) // Other names are those of interrupted uploads.
+		// A name that is not a SHA-256 belongs to the temporary file of an upload, which may have been
+		// interrupted.
+		sum, _ := hex.DecodeString(entry.Name())
 		if len(sum) == sha256.Size {
 			if needed(digest(sum)) {
 				continue

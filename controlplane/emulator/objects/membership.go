@@ -76,7 +76,9 @@ func (o *Objects) PrepareRemoval(ctx context.Context, id string) error {
 	at := slices.IndexFunc(members, func(m Member) bool { return m.ID == id })
 	voters := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.Voter || m.ID == id })
 	if at < 0 || len(voters) == 0 {
-		return nil // The cluster refuses this removal.
+		// The node is unknown or is the last voter. The cluster refuses such a removal, so there is nothing
+		// to prepare.
+		return nil
 	}
 	c, err := o.newCensus(ctx, members, len(voters))
 	if err != nil {
@@ -103,7 +105,8 @@ func (o *Objects) PrepareRemoval(ctx context.Context, id string) error {
 	return nil
 }
 
-// census counts the copies of all content, and has nodes fetch the content that they lack.
+// census counts how many nodes have each content file before a membership change, and makes nodes fetch the
+// files that they lack.
 type census struct {
 	*Objects
 	content   []digest
@@ -116,8 +119,9 @@ type census struct {
 	copies map[digest]int
 }
 
-// newCensus lists the content of recent uploads, and then the content that records refer to. In this order,
-// an upload that is committed in between appears in at least one list.
+// newCensus collects the content files that must survive a membership change. It first asks the nodes for
+// their recent uploads, and then reads the files that records refer to. In this order, an upload that is
+// committed in between appears in at least one of the two lists.
 func (o *Objects) newCensus(ctx context.Context, members []Member, voters int) (*census, error) {
 	c := &census{Objects: o, reachable: map[string]bool{}, need: (voters-1)/2 + 1, copies: map[digest]int{}}
 	rollCall, cancel := context.WithTimeout(ctx, rollCallPatience)

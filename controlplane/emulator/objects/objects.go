@@ -63,7 +63,8 @@ type Objects struct {
 	// missing contains each referenced digest of which this node has no intact copy. The value is true once
 	// the gap has been logged.
 	missing sync.Map
-	// audits carries requests for a pass over all content. Each channel is closed after the pass.
+	// audits carries requests to check all content files now (see audit). Each request is a channel, which
+	// is closed when the check is done.
 	audits chan chan struct{}
 	// swept is the set of content files that were still referenced at the previous garbage collection (see
 	// sweep).

@@ -13,18 +13,21 @@ import (
 )
 
 const (
-	// auditEvery is how often a node looks for files that have disappeared or were overwritten.
+	// auditEvery is how often a node runs an audit, which checks for content files that have disappeared or
+	// were overwritten.
 	auditEvery = 30 * time.Second
-	// auditRetry replaces auditEvery while the node lacks content.
+	// auditRetry is the shorter interval between audits that applies while content files are missing.
 	auditRetry = time.Second
 	// auditRest limits how often audits run. After an audit, a node waits auditRest times as long as the
 	// audit took, but at most auditEvery.
 	auditRest = 10
-	// auditPatience is how long Missing waits for an audit.
+	// auditPatience is how long Missing waits for a fresh check of the content files before it returns the
+	// count that it has.
 	auditPatience = 150 * time.Millisecond
 	// scrubEvery is how often a node reads all content again, to find what its disk has corrupted.
 	scrubEvery = 24 * time.Hour
-	// followEvery is the minimum interval between two scans of changed records.
+	// followEvery is the minimum interval between two scans of newly written records for content files to
+	// fetch.
 	followEvery = 20 * time.Millisecond
 	// fetchers is the number of files that a node fetches at once.
 	fetchers = 4
@@ -78,7 +81,9 @@ func (o *Objects) repair(ctx context.Context) {
 	}
 }
 
-// follow fetches the content of the records that have changed since an index. It returns false if an audit is needed.
+// follow fetches the content files of the records that have changed after the index since. It returns false
+// if it cannot determine the changes or fetch a file, in which case the caller must check all files (see
+// audit).
 func (o *Objects) follow(ctx context.Context, v *state.View, since uint64) bool {
 	changes, ok := v.Changed(since, ownerTypes...)
 	if !ok {

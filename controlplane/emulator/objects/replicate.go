@@ -109,9 +109,9 @@ func (o *Objects) spread(ctx context.Context, d digest, members []Member, holder
 
 // deliver returns nil once another node has the content on its disk.
 //
-// The node is asked to fetch the content, because only a receiver can tell a slow link from a dead
-// one: a sender hears nothing until the end, and its pings queue behind the data. The content is
-// sent only to a node that could not fetch it, or whose version does not fetch on request.
+// It asks that node to pull the content rather than pushing it. Only a receiver can tell a slow link from a
+// dead one, because a sender gets no reply until the end and its pings queue behind the data. deliver
+// pushes the content only if the node could not pull it, or runs an older version that cannot.
 func (o *Objects) deliver(ctx context.Context, to Member, d digest) error {
 	response, err := o.ask(ctx, to, &clusterv1.HoldContentRequest{Sha256: [][]byte{d[:]}})
 	if status.Code(err) == codes.Unimplemented || len(response.GetMissing()) > 0 {

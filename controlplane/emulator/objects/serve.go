@@ -56,8 +56,8 @@ var operations = map[string]func(*call) error{
 	"AbortMultipartUpload":    (*call).abortUpload,
 }
 
-// Serve handles a request of an S3 client. The request's context must be ready for calls to the services.
-// If Serve returns an error, it has not written a response.
+// Serve handles a request of an S3 client. The request's context must carry the metadata for calling the
+// node's services as that client. If Serve returns an error, it has not written a response.
 func (o *Objects) Serve(w http.ResponseWriter, r *http.Request) *apierr.Error {
 	if bucket := bucketIn(r.Host); bucket != "" {
 		// Convert a virtual-hosted request to path style, so that the rest of the code finds the bucket in
@@ -124,7 +124,7 @@ func (c *call) write(status int, body []byte) {
 		c.w.Header().Set("Content-Type", "application/xml")
 	}
 	c.w.WriteHeader(status)
-	// The client may have disconnected.
+	// Ignore the error, which only means that the client has disconnected.
 	_, _ = c.w.Write(body)
 }
 

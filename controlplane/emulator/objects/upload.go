@@ -26,7 +26,7 @@ func (c *call) createUpload() error {
 	}{Bucket: c.bucket, Key: c.key, UploadID: answer.GetUploadId()})
 }
 
-// maxParts is AWS's limit for an upload.
+// maxParts is the maximum number of parts in a multipart upload, as on AWS.
 const maxParts = 10000
 
 func (c *call) uploadPart() error {

@@ -77,7 +77,8 @@ func (s *server) DeleteObjects(ctx context.Context, req *s3v1.DeleteObjectsReque
 			if i < len(req.GetVersionIds()) {
 				version = req.GetVersionIds()[i]
 			}
-			// Only the latest version is stored, so an older version needs no deletion.
+			// Only the latest version of an object is stored, so a request to delete an older version has
+			// nothing to do.
 			if r != nil && isVersion(r, version) {
 				txn.Deletes = append(txn.Deletes, r.GetKey())
 			}

@@ -10,7 +10,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// maxTags is AWS's limit for a parameter.
+// maxTags is the maximum number of tags on a parameter, as on AWS.
 const maxTags = 50
 
 // withTags returns tags with the tags in more added or replaced, sorted by key.

@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// listings says, for each supported AWS-specific parameter type, how to list the account's resources: the
-// operation, the list in its response, and the member that holds the name.
+// listings says, for each supported AWS-specific parameter type, how to list the account's resources: which
+// operation to call, which response field holds the list, and which field of each item holds its name or
+// ID.
 var listings = map[string]struct{ operation, list, name string }{
 	"AWS::EC2::AvailabilityZone::Name":   {"ec2.DescribeAvailabilityZones", "availability_zones", "zone_name"},
 	"AWS::EC2::SecurityGroup::GroupName": {"ec2.DescribeSecurityGroups", "security_groups", "group_name"},

@@ -9,12 +9,15 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// isApart reports whether a property is set separately from the rest of its resource.
+// isApart reports whether a property needs its own API calls, because the resource's create and update
+// operations do not set it.
 func (r row) isApart(name string) bool {
 	return slices.ContainsFunc(r.apart, func(part separate) bool { return part.property == name })
 }
 
-// setApart sets the properties that have operations of their own.
+// setApart applies the changes to those properties that the create and update operations do not set, such
+// as a security group's rules. It calls each property's own operations to remove old values and add new
+// ones.
 func (s *Step) setApart() {
 	for _, part := range s.row.apart {
 		set, unset := part.set, part.unset
@@ -75,7 +78,8 @@ func (s *Step) requests(operation, property, member string, of values) (all []an
 	return all
 }
 
-// unset removes all the separately set properties of a resource, which detaches it from other resources.
+// unset removes the values of all properties that setApart manages, such as a role's attached policies.
+// This detaches the resource from other resources.
 func unset(s *Step) {
 	// A role must always have a trust policy.
 	s.old, s.values = s.values, tree.Only(s.values, "AssumeRolePolicyDocument")

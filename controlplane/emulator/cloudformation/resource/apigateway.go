@@ -8,7 +8,8 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// RestAPI is the resource type of a REST API, whose content is the setting Definition.
+// RestAPI is the resource type of a REST API. For rollbacks, the API's content is saved under the name
+// Definition.
 const RestAPI = "AWS::ApiGateway::RestApi"
 
 func operation(op, path string, value any) any {
@@ -155,13 +156,15 @@ func (s *Step) definition() (text string) {
 }
 
 func updateAPI(s *Step) {
-	// An API's description cannot be set to the empty string, unlike other descriptions.
+	// Remove the description with a separate patch, because API Gateway rejects an empty string as an API's
+	// description.
 	if s.old["Description"] != nil && s.values["Description"] == nil {
 		s.do("UpdateRestApi", values{"PatchOperations": operation("remove", "/description", nil)})
 		s.old = tree.Merged(s.old, values{"Description": nil})
 	}
-	// A rollback restores the setting Definition instead. Importing the former document would not undo a
-	// merge, and would delete the parts that other resources have added.
+	// Import the document only when updating. A rollback instead restores a saved copy of the API (see
+	// Definition), because importing the former document would not undo a merge, and would delete the parts
+	// that other resources have added.
 	if changed := s.changed(); !s.restoring && !s.undoing &&
 		(slices.Contains(changed, "Body") || slices.Contains(changed, "BodyS3Location")) {
 		if body := s.definition(); body != "" {
@@ -207,9 +210,10 @@ func writeDefinition(s *Step, was, _ string) {
 	}
 }
 
-// redefined resets s.old after a new definition has been imported. The definition may have set any
-// property, so the template's properties must all be set again. List elements that come only from the
-// definition are left alone.
+// redefined resets s.old after a new OpenAPI document has been imported into the API, so that the following
+// update applies all of the template's properties again. That is needed because the document may have
+// overwritten any of them. List elements that come only from the document, such as binary media types, are
+// left alone.
 func (s *Step) redefined(is Answer) {
 	ours := func(name string, before, now values, of Answer) []any {
 		return tree.Common(tree.List(of[plainName(name)]), slices.Concat(tree.List(before[name]), tree.List(now[name])))

@@ -18,12 +18,13 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// Warning is the prefix of a service's warning in a status reason. Events include warnings, and
-// descriptions of resources do not.
+// Warning is the prefix of a service's warning in a status reason. The stack's events show such warnings,
+// but they are cut from the status reason that is stored with the resource.
 const Warning = "Warning: "
 
-// call calls an operation of a service, such as ec2.CreateVpc, as the actor of the stack operation. Each
-// call has a stable invocation ID, so a repeated step gets the original responses.
+// call calls an operation of a service, such as ec2.CreateVpc, with the permissions of the caller or role
+// that runs the stack operation. Each call has a stable invocation ID. If a new leader repeats the step,
+// the services therefore treat the calls as retries and return the original responses.
 func (s *Step) call(operation string, in values) (Answer, error) {
 	s.calls++
 	method, err := methodOf(operation)

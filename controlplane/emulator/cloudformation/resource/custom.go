@@ -67,7 +67,8 @@ func (s *Step) letterbox(name string) (key, address string) {
 	if s.err != nil {
 		return "", ""
 	}
-	// Use the stored secret, because a previous leader may have created the letterbox.
+	// Use the secret from the response, because a previous leader may already have created the object with
+	// a different secret.
 	secret = made.Get("object.headers." + s3.LetterboxSecret)
 	return key, s.client.URL() + s3.LetterboxPath + key + "/" + secret
 }
@@ -100,8 +101,9 @@ func (s *Step) letter(key string, into any) bool {
 	return s.err == nil && len(content) > 0
 }
 
-// custom returns the step that asks the function of a custom resource to create, update or delete it. The
-// function sends its response to a letterbox.
+// custom returns a function that asks a custom resource's Lambda function to create, update or delete the
+// resource, as request says. The Lambda function sends its response to an S3 object (see letterbox), which
+// the returned function polls.
 func custom(request string) func(*Step) {
 	return func(s *Step) {
 		if request == "Update" && !tree.Same(s.old["ServiceToken"], s.values["ServiceToken"]) {
@@ -123,7 +125,8 @@ func custom(request string) func(*Step) {
 		if request == "Update" {
 			event["OldResourceProperties"] = tree.Shown(s.old)
 		}
-		// If the invocation fails, no response will arrive.
+		// Keep the invocation's error. It ends the wait below, because a failed function will not send a
+		// response.
 		failure := s.handle(tree.String(event))
 		var said struct {
 			Status, Reason, PhysicalResourceId string //nolint:revive // The names are AWS's.

@@ -90,7 +90,8 @@ func (s *Step) readRest(is Answer) {
 		var all aligned
 		for _, setting := range tree.List(s.values["MethodSettings"]) {
 			found := tree.Map(is["methodsettings"])[methodPath(setting)[1:]]
-			// The setting names a method but sets nothing.
+			// If the template's entry names a method but sets no values, the stage stores nothing for it,
+			// which is not drift.
 			if len(settingPatches(nil, []any{setting})) == 0 {
 				found = Answer{}
 			}
@@ -104,7 +105,8 @@ func (s *Step) readRest(is Answer) {
 			is[plainName(name)] = s.do("DescribeVpcAttribute", values{"Attribute": name}).Get(name + ".value")
 		}
 	case "Role":
-		// Other resources may add policies to a role.
+		// Compare only the policies that the template declares, because other resources may add more
+		// policies to the role.
 		attached, inline := []any{}, aligned{}
 		for _, one := range s.run("iam.ListAttachedRolePolicies", values{"RoleName": s.physical}).List("attached_policies") {
 			if arn := one.Get("policy_arn"); slices.Contains(tree.List(s.values["ManagedPolicyArns"]), any(arn)) {

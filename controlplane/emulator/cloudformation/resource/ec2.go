@@ -50,8 +50,8 @@ func ipv6Blocks(all map[string]*statev1.StackResource, vpc string) []any {
 }
 
 // subnetBlock replaces a subnet's IPv6 block with the block in its template. It stores the association's ID
-// as an attribute. Otherwise a leader that repeats the step would look up the new association and remove
-// it.
+// as an attribute, so that it knows which association to remove. If it looked the ID up instead, a new
+// leader that repeats the step would find the new association and remove that.
 func subnetBlock(s *Step) {
 	const association = "Ipv6CidrBlockAssociation"
 	block := s.values["Ipv6CidrBlock"]

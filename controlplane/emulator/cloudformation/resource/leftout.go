@@ -9,8 +9,9 @@ import (
 	"github.com/posternhq/postern/controlplane/service"
 )
 
-// references holds the format of the Ref value for unsupported resource types whose IDs must look valid,
-// because other resources check them. "@" stands for the region and the account.
+// references holds the format of the made-up ARN that Ref returns for a skipped resource of an unsupported
+// type. Only types whose ARNs other resources validate are listed. "@" stands for the region and the
+// account.
 var references = map[string]string{
 	"AWS::CertificateManager::Certificate":      "acm:@:certificate/{uuid}",
 	"AWS::ElasticLoadBalancingV2::Listener":     "elasticloadbalancing:@:listener/net/{word}/{word}/{word}",

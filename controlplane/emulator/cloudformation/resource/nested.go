@@ -16,7 +16,8 @@ import (
 // status but no operation.
 const (
 	NestedStack = "AWS::CloudFormation::Stack"
-	// Pausing is the client token that marks an operation as one that pauses before its cleanup.
+	// Pausing is the client token with which a parent stack starts an operation on a nested stack. It tells
+	// the nested stack to stop before its cleanup and wait for the parent.
 	Pausing = "nested-stack"
 )
 

@@ -79,8 +79,8 @@ func (c *Client) Call(ctx context.Context, operation string, in values) (Answer,
 
 // Operation holds the data that all steps of one stack operation share.
 type Operation struct {
-	// ID is the prefix of the calls' invocation IDs. A leader that repeats a step therefore gets the
-	// original responses.
+	// ID is the prefix of the invocation IDs of all service calls. If a new leader repeats a step, the
+	// services therefore treat its calls as retries and return the original responses.
 	ID                 string
 	StackName, StackID string
 	// Capabilities lists the capabilities that the caller has acknowledged. Nested stacks inherit them.
@@ -95,8 +95,9 @@ type Operation struct {
 	Skipped []string
 	// Unwanted, if not nil, reports whether the operation has been cancelled or has timed out.
 	Unwanted func() bool
-	// Remember, if not nil, adds to the undo log a setting that a call is about to change. If ofStep is
-	// true, it returns the setting's value before the step.
+	// Remember, if not nil, saves the current value of a setting that a call is about to overwrite, so that
+	// a rollback can restore it. If ofStep is true, it returns the value that the setting had before this
+	// step.
 	Remember func(u *Undo, ofStep bool) ([]byte, error)
 	// Err is the error that has stopped the operation. If it is set, steps make no calls.
 	Err error
@@ -128,8 +129,8 @@ func (s *Step) Create(properties values) error {
 	s.values = properties
 	s.name()
 	err := s.create()
-	// If a service is unavailable, the leader repeats the step later and relies on the calls that have
-	// succeeded.
+	// Do not clean up if a service was unavailable. The leader repeats the step later and builds on the
+	// calls that have succeeded.
 	if err == nil || IsUnavailable(err) {
 		return err
 	}
@@ -137,7 +138,7 @@ func (s *Step) Create(properties values) error {
 		s.err = nil
 		s.calls = s.calls + undoCalls
 		s.undoing = true
-		// The creation's error is the one to report.
+		// Ignore any error from this cleanup, and report the creation's error instead.
 		_ = s.remove()
 	}
 	s.takeBack()
@@ -185,14 +186,17 @@ func (s *Step) Restore(from, before *State, failed bool) error {
 	if err := s.update(); err != nil || !s.operation.Undoable {
 		return err
 	}
-	// A rule that already exists may belong to a new resource, which the cleanup deletes. Report it, so
-	// that the restore is retried after the cleanup.
+	// If a security group rule could not be restored because it already exists, the existing rule may
+	// belong to a resource that the update created and the cleanup will delete. Return that error, so that
+	// the restore is retried after the cleanup.
 	return s.duplicate
 }
 
-// Remove deletes a resource. It succeeds if the resource is already gone. others are the stack's other
-// resources. If one of them is the same setting, as after a change of logical ID, Remove applies that
-// resource's properties instead of deleting the setting.
+// Remove deletes a resource. It succeeds if the resource is already gone.
+//
+// others are the stack's other resources. One of them may stand for the same physical setting, for example
+// after the template renamed the resource's logical ID. In that case Remove applies that resource's
+// properties instead of deleting the setting.
 func (s *Step) Remove(from *State, others []*statev1.StackResource) error {
 	s.calls = removeCalls
 	for _, other := range others {

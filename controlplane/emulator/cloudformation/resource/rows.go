@@ -26,7 +26,7 @@ type row struct {
 	scoped bool
 	// iam is true if a stack with this type requires an IAM capability.
 	iam bool
-	// tag is EC2's name for the type in TagSpecifications.
+	// tag is the ResourceType by which EC2's TagSpecifications refer to this type.
 	tag string
 	// read is the operation that describes a resource, optionally followed by a space and the response
 	// member that holds the description. Types without it cannot be imported, and their drift is not
@@ -34,12 +34,13 @@ type row struct {
 	read string
 	// sole is true if a resource cannot exist beside its replacement, so an update deletes it first.
 	sole bool
-	// put is true if the resource is a setting of another resource, so creating it overwrites an existing
-	// value.
+	// put is true if the resource is only a setting of another resource, so that creating it overwrites any
+	// existing value instead of failing.
 	put bool
 	// wait is true if creation and deletion continue after the service has responded.
 	wait bool
-	// idle lists the properties that have no effect in Postern. Events name them.
+	// idle lists the properties that Postern accepts but that have no effect. The stack's events tell the
+	// user about them.
 	idle []string
 	// allIdle means that no property has an effect, except the name and the tags.
 	allIdle bool
@@ -51,7 +52,8 @@ type row struct {
 	// begin and finish, if not nil, run before and after each update, including the update that completes a
 	// creation.
 	begin, finish func(*Step)
-	// apart lists the properties that the create and update operations do not set.
+	// apart lists the properties that need their own API calls, because the create and update operations do
+	// not set them.
 	apart []separate
 }
 
@@ -66,7 +68,7 @@ type separate struct {
 	member string
 }
 
-// rows contains all supported resource types.
+// rows maps each supported resource type to the description of how to create, update and delete it.
 var rows = map[string]row{
 	"AWS::ApiGateway::Account": {create: nameOnly, remove: nothing},
 	"AWS::ApiGateway::ApiKey": {
@@ -521,8 +523,8 @@ var otherNames = map[string]string{
 	"TargetFunctionArn": "FunctionName", "UsagePlanName": "Name",
 }
 
-// initials holds the default values of properties, by plainName. Defaults that are empty, false or 0 are
-// not listed.
+// initials holds the values to which properties are reset when they are removed from a template, keyed by
+// lower-case name (see plainName). Defaults that are empty, false or 0 are not listed.
 var initials = values{
 	"apikeysource":                 "HEADER",
 	"minimumcompressionsize":       "",
@@ -566,8 +568,9 @@ func Capability(kind string, properties values) string {
 	return "CAPABILITY_IAM"
 }
 
-// rowOf returns the row of a type. For an unsupported type it returns leftOutRow, which only stacks that
-// skip such types ever use.
+// rowOf returns the description of how to create, update and delete a resource type. For an unsupported
+// type it returns leftOutRow, which only pretends to create the resource. Only stacks that are tagged to
+// skip unsupported types get that far.
 func rowOf(kind string) row {
 	if IsCustom(kind) {
 		kind = customResource

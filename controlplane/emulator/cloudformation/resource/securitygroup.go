@@ -92,8 +92,9 @@ func createEgress(s *Step) {
 	createRule(s)
 }
 
-// readAllEgress returns a group's default egress rule, or "" if the group does not have it. Only the undo
-// log restores that rule, because deleting an egress rule must not open the group.
+// readAllEgress returns a group's default egress rule, which allows all traffic, or "" if the group does
+// not have it. The value is saved so that a rollback can restore the rule. Nothing else restores it,
+// because deleting a template's egress rule must not open the group to all traffic.
 func readAllEgress(s *Step) string {
 	for _, group := range s.do("DescribeSecurityGroups", nil).List("security_groups") {
 		for _, rule := range group.List("ip_permissions_egress") {

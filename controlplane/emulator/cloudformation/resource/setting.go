@@ -23,12 +23,14 @@ type setting struct {
 	write func(s *Step, was, now string)
 }
 
-// Definition is the setting that contains all parts of an API.
+// Definition is the name under which the undo log saves the whole content of a REST API, so that a rollback
+// can revert an OpenAPI import.
 const Definition = "AWS::ApiGateway::Definition"
 
 const apiPolicy = "AWS::ApiGateway::Policy"
 
-// settings contains all settings. Their names have the form of resource types.
+// settings lists the existing values that a stack's calls can overwrite and that a rollback must restore
+// (see setting). The keys have the form of resource types.
 var settings = map[string]setting{
 	"AWS::ApiGateway::Account": {
 		calls: []string{"UpdateAccount"},

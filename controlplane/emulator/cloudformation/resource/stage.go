@@ -37,7 +37,7 @@ func (s *Step) stage(of values) Answer {
 	if len(at) < 2 {
 		return nil
 	}
-	// The next call reports any error other than a missing stage.
+	// Ignore the error. A missing stage yields nil, and any other error will recur in the next call.
 	stage, _ := s.call("apigateway.GetStage", at)
 	return stage
 }
@@ -108,8 +108,8 @@ func (s *Step) leaveStage(of values) {
 	}
 	if former, _ := tree.Text(tree.Or(s.attributes[formerDeployment(of)], s.attributes["FormerDeployment"])); former != "" {
 		if _, err := s.call("apigateway.GetDeployment", values{"RestApiId": of["RestApiId"], "DeploymentId": former}); !IsNotFound(err) {
-			// While a failed step is undone, the stage may never have received the description. The undo
-			// log restores it then.
+			// When undoing a failed step, skip the former StageDescription, because the step may never have
+			// applied the new one. The undo log restores the stage's settings in that case.
 			if s.pointStage(of, former); !s.undoing {
 				s.describeStage(of, of["StageDescription"], s.client.Properties(s.ctx, s.kind, former, nil)["StageDescription"])
 			}
@@ -144,8 +144,8 @@ func settingPatches(before, now any) (patches []any) {
 	return patches
 }
 
-// storedPath is an extra member of method settings in the undo log. It holds their path exactly as the
-// stage stores it.
+// storedPath is an extra key in the method settings that are saved for a rollback. Its value is the
+// method's path, spelled exactly as the stage stores it.
 const storedPath = "StoredPath"
 
 // methodPath returns the patch path of a method's settings. Templates write the resource path as /a/b or as
@@ -171,7 +171,7 @@ var settingPaths = map[string]string{
 	"CachingEnabled":       "caching/enabled",
 	"CacheTtlInSeconds":    "caching/ttlInSeconds",
 	"CacheDataEncrypted":   "caching/dataEncrypted",
-	// These settings never occur in a template, but a stage in the undo log can have them.
+	// Templates cannot set these two, but a stage that was saved for a rollback can have them.
 	"RequireAuthorizationForCacheControl":    "caching/requireAuthorizationForCacheControl",
 	"UnauthorizedCacheControlHeaderStrategy": "caching/unauthorizedCacheControlHeaderStrategy",
 }

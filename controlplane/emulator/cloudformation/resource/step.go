@@ -32,12 +32,13 @@ type Step struct {
 	old, values values
 	physical    string
 	attributes  values
-	// beforeWrite runs before each call that writes. It is nil in a step that reads or restores a setting.
+	// beforeWrite runs before each call that writes, and saves the values that the call will overwrite. It
+	// is nil in a step that itself reads or restores such a value.
 	beforeWrite func(s *Step, operation string, in values) error
 	// touched holds the values that settings had before the step, by setting name and key.
 	touched map[string]*Undo
-	// authorized holds the security group rules that the step has added, by the call that would revoke
-	// them.
+	// authorized is the set of security group rules that this step has added. The key is the operation and
+	// request that would revoke the rule.
 	authorized map[string]bool
 	calls      int
 	// wrote is true once a call has changed something.
@@ -168,8 +169,9 @@ func (s *Step) update() error {
 	return s.err
 }
 
-// A call's sequence number is part of its invocation ID. These offsets keep the IDs distinct when one
-// operation runs several steps on the same resource.
+// Each service call's invocation ID contains the step's call counter. A step that undoes, removes or
+// restores a resource offsets the counter by one of these values, so that its calls are not mistaken for
+// retries of an earlier step on the same resource.
 const (
 	undoCalls    = 500
 	removeCalls  = 1000

@@ -14,7 +14,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Undo is an entry of the undo log.
+// Undo is an entry of the undo log: the value that a setting had before the stack overwrote it, which a
+// rollback restores.
 type Undo = statev1.StackUndo
 
 // touches returns the settings that a call is about to change, without their values.
@@ -31,8 +32,9 @@ func (s *Step) touches(operation string, in values) (all []*Undo) {
 		if kind == apiPolicy && name == "UpdateRestApi" {
 			changes = slices.ContainsFunc(tree.List(in["PatchOperations"]), func(p any) bool { return tree.Map(p)["Path"] == "/policy" })
 		}
-		// Save the definition early if a later call may replace it. That can follow a change of the API
-		// itself or, if rollback is disabled, a change of any of its parts.
+		// Save the API's content already now if a later call may replace it with an imported definition.
+		// Such a call can follow a change to the API resource itself or, if rollback is disabled, a change
+		// to any part of the API.
 		precedes := kind == Definition && (s.kind == RestAPI || s.operation.DisableRollback)
 		if serviceOf(kind) != of || !changes && !precedes {
 			continue
@@ -69,12 +71,12 @@ func (s *Step) remember(operation string, in values) (err error) {
 	return nil
 }
 
-// takeBack restores the settings that a failed step has changed. The step does this itself, because no
-// rollback may follow.
+// takeBack restores the existing values, such as an inline policy, that a failed step has overwritten. The
+// step cannot leave this to the stack's rollback, because rollback may be disabled.
 func (s *Step) takeBack() {
 	// The reverse order of names restores a stage before its usage plans.
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(s.touched))) {
-		// The step's own error is the one to report.
+		// Ignore this error, and report the error that failed the step instead.
 		_, _ = s.client.PutBack(s.ctx, s.touched[name])
 	}
 }

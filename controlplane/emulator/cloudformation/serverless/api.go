@@ -51,7 +51,7 @@ func (r *resource) setEndpoint(api object) {
 		if r.partition == "aws" {
 			return
 		}
-		// Other partitions have no edge-optimized APIs.
+		// AWS partitions other than the standard one have no edge-optimized APIs, so default to REGIONAL.
 		given = "REGIONAL"
 	}
 	endpoint := object{"Types": list{given}}
@@ -190,7 +190,7 @@ func (r *resource) deploy(source any) {
 	deployment := r.id + "Deployment" + sum[:idDigits]
 	d := object{"RestApiId": ref(r.id), "Description": "RestApi deployment id: " + sum}
 	if p["OpenApiVersion"] == nil {
-		// SAM has always created this second stage, named Stage.
+		// AWS's SAM translator creates an additional stage named "Stage" here, so do the same.
 		d["StageName"] = "Stage"
 	}
 	r.add(deployment, "AWS::ApiGateway::Deployment", r.inherited(), d)
@@ -227,7 +227,8 @@ func (r *resource) addUsagePlan() {
 	case "PER_API":
 		r.addPlan(r.id, plan, r.inherited(), []*resource{r})
 	case "SHARED":
-		// AWS uses the settings of one of the APIs, and which one is unpredictable.
+		// Merge this API's settings into the shared usage plan. If APIs disagree, AWS uses the settings of
+		// an unpredictable one, so any choice is valid.
 		maps.Copy(r.plan, plan)
 		r.sharing = append(r.sharing, r)
 	default:

@@ -48,7 +48,8 @@ func (v *event) authorize(api, definition, m object) {
 	case !isSet(defaults["ApiKeyRequired"]):
 		v.fail("Unable to set ApiKeyRequired [False] on API method [%s] for path [%s] because the related API does not specify any ApiKeyRequired.", method, path)
 	default:
-		// This marker keeps the API's default from requiring a key.
+		// The marker api_key_false keeps the API-wide ApiKeyRequired from being applied to this method (see
+		// secure).
 		appendTo(m, "security", object{"api_key_false": list{}})
 	}
 }
@@ -224,7 +225,7 @@ func (r *resource) identitySources(identity object) string {
 
 const invokeAction = "execute-api:Invoke"
 
-// addStatements adds statements to the API's resource policy, each once.
+// addStatements adds statements to the API's resource policy, skipping statements that it already contains.
 func addStatements(definition object, statements any) {
 	if statements == nil {
 		return

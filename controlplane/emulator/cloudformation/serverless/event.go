@@ -51,7 +51,8 @@ func (r *resource) addEvents(to callee) {
 				r.expansion.fail(v.id, "Resource dict has missing or invalid value for key Type. Event Type is: %s.", kind)
 				return
 			}
-			// Add the implicit HTTP API, because outputs may refer to it.
+			// An HttpApi event without an ApiId implies an API named ServerlessHttpApi. Add it although its
+			// type is unsupported, because outputs may refer to it.
 			if kind == "HttpApi" && properties["ApiId"] == nil {
 				r.made["ServerlessHttpApi"] = object{"Type": foreignType(kind)}
 			}

@@ -21,8 +21,9 @@ var notGlobal = map[string][]string{
 	},
 }
 
-// OverrideGlobals merges the globals into each property that contains AWS::NoValue. It must run before
-// conditions are applied, because AWS::NoValue overrides a global and is removed by that step.
+// OverrideGlobals merges SAM's Globals early into each resource property that contains AWS::NoValue. A
+// template uses AWS::NoValue to unset a global value, and applying conditions removes AWS::NoValue, so
+// OverrideGlobals must run before conditions are applied.
 func OverrideGlobals(template map[string]any) {
 	sections, _ := template["Globals"].(object)
 	resources, _ := template["Resources"].(object)

@@ -32,14 +32,16 @@ func (e *expansion) addImplicitAPI() {
 	}
 }
 
-// inheritFrom gives the implicit API the resource attributes that it inherits from its functions.
+// inheritFrom gives the API that SAM generates (ServerlessRestApi) the deletion policies, replacement
+// policies and propagated tags of the functions whose events use it.
 func (e *expansion) inheritFrom(functions []object) {
 	api := e.resources[implicitAPI].(object)
 	globals, _ := e.template["Globals"].(object)
 	defaults, _ := globals["Function"].(object)
 	for _, f := range functions {
 		for _, name := range []string{"DeletionPolicy", "UpdateReplacePolicy"} {
-			// The policy that preserves the most wins.
+			// If the functions' policies differ, use the one that preserves the most, which is the last in
+			// this list.
 			order := list{nil, "Delete", "Snapshot", "Retain"}
 			if slices.Index(order, f[name]) > slices.Index(order, api[name]) {
 				api[name] = f[name]
@@ -125,7 +127,8 @@ func (r *resource) addMethods(definition object, isOurs bool) {
 			}
 			m := object{integrationKey: v.integration(r.properties), "responses": object{}}
 			whole := definition
-			// AWS merges only the methods, and not the validators and security schemes that they refer to.
+			// If the template supplies the definition, AWS adds only the methods to it, and not the
+			// validators and security schemes that they refer to. So write those to a throwaway copy.
 			if !isOurs {
 				whole = only(definition, "swagger")
 			}

@@ -111,8 +111,8 @@ var propertyTypes = sync.OnceValues(func() (types map[string]string, required ma
 	return types, required
 })
 
-// check validates the types of the resource's properties. A function call is accepted for every type except
-// "any".
+// check validates the types of the resource's properties, and reports whether the resource is free of
+// errors. An intrinsic function such as Ref is accepted in place of a value of every type except "any".
 func (r *resource) check() bool {
 	if text := check(r.attributes["Type"].(string), r.properties); text != "" {
 		r.fail("%s", text)

@@ -70,7 +70,8 @@ func Expand(template, parameters map[string]any) (map[string]any, error) {
 		failures:   map[string]string{},
 	}
 	e.partition, _ = parameters["AWS::Partition"].(string)
-	// The translator knows no other pseudo parameters, and leaves references to them as they are.
+	// Drop all pseudo parameters except AWS::Region and AWS::Partition. AWS's SAM translator resolves only
+	// those two, and leaves references to the others as they are.
 	maps.DeleteFunc(e.parameters, func(name string, _ any) bool {
 		return strings.HasPrefix(name, "AWS::") && name != "AWS::Region" && name != "AWS::Partition"
 	})

@@ -67,14 +67,15 @@ const (
 	Failed                // The last operation has stopped halfway.
 )
 
-// row describes one status.
+// row describes one stack status: its phase and the statuses that can follow it.
 type row struct {
 	phase Phase
 	// rollback is true for the statuses that a stack has during and after a rollback.
 	rollback bool
-	// failure is the status that follows if the phase fails and cannot be rolled back.
+	// failure is the status that the stack gets if the work of this status fails and no rollback follows.
 	failure Status
-	// engine lists the other statuses to which the engine can move the stack.
+	// engine lists the statuses, besides failure, to which a running operation can move the stack by
+	// itself.
 	engine []Status
 	// requests lists the statuses to which a request, or the operation of a parent stack, can move the stack.
 	requests []Status
@@ -177,7 +178,7 @@ func (s Status) IsRollback() bool { return table[s].rollback }
 // Failure returns the status that follows if the work of s fails. It returns None unless s is in progress.
 func (s Status) Failure() Status { return table[s].failure }
 
-// LeadsTo reports whether the engine can move a stack from s to next.
+// LeadsTo reports whether a running operation can move a stack from s to next by itself, without a request.
 func (s Status) LeadsTo(next Status) bool {
 	return s.InProgress() && next == s.Failure() || slices.Contains(table[s].engine, next)
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 )
 
-// functions contains the functions that need nothing but their evaluated argument. A nil result means that
-// the argument does not match the function's usage.
+// functions contains the intrinsic functions whose result depends only on their evaluated argument. If call
+// returns nil, the argument was malformed, and usage is the error message.
 var functions = map[string]struct {
 	usage string
 	call  func(s *Scope, v any) any
@@ -93,7 +93,8 @@ var functions = map[string]struct {
 		from, ok := list[1].([]any)
 		switch {
 		case err != nil || !ok || s.visit != nil && at >= len(from):
-			// AWS reports only the usage for malformed arguments, and for a literal index that is out of range.
+			// Return nil, which makes the caller report the function's usage. AWS gives no more specific
+			// error for malformed arguments, or for a literal index that is out of range.
 			return nil
 		case at < 0 || at >= len(from):
 			return s.fail(templateError("Fn::Select cannot select nonexistent value at index %d", at))

@@ -18,12 +18,13 @@ func (t *Template) Dependencies(id string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(found)), func(id string) bool { return t.Resources[id] == nil })
 }
 
-// Order returns all resources, each after the resources that it depends on.
+// Order returns all resources in the order in which to create them, each after the resources that it
+// depends on.
 //
-// AWS creates resources in parallel, and templates rely on the resulting order. A gateway response, for
-// example, exists before a deployment that waits for methods. So resources with a shorter chain of
-// dependencies come first. A wait condition counts as longer than any chain, because the resource that
-// signals it must exist by then.
+// AWS creates resources in parallel, so those with short dependency chains finish first, and templates rely
+// on that. For example, a gateway response exists before a deployment that has to wait for methods. Order
+// imitates this by sorting by chain length. Wait conditions come last, because the resources that signal
+// them must already exist.
 func (t *Template) Order() ([]string, error) {
 	order, err := Ordered(slices.Sorted(maps.Keys(t.Resources)), t.Dependencies)
 	if err != nil {

@@ -55,7 +55,8 @@ func badFormat(format string, args ...any) error {
 func Parse(text string) (*Template, error) {
 	t, err := parse(text)
 	if e, ok := errors.AsType[*apierr.Error](err); ok {
-		// AWS's message does not reveal pasted characters, such as no-break spaces.
+		// Add a hint about characters that come from copying and pasting, such as no-break spaces, because
+		// AWS's message does not reveal them.
 		if note := document.PastedNote(text); note != "" {
 			explained := *e
 			explained.Message = strings.TrimSuffix(e.Message, ".") + note
@@ -120,7 +121,8 @@ func plain(v *document.Value) any {
 		m := make(map[string]any, len(v.Fields))
 		for _, f := range v.Fields {
 			key := f.Key
-			// Normalize a boolean key, so that the YAML value no finds the key no in a mapping.
+			// YAML reads an unquoted no as false. Convert such keys to "true" or "false", so that a lookup
+			// with the same unquoted word finds them.
 			if f.At.Kind == document.Bool {
 				key = fmt.Sprint(f.At.Any())
 			}

@@ -333,5 +333,6 @@ func (s *Scope) expandSAM() (values, error) {
 	return expanded, nil
 }
 
-// resolvedForSAM lists the functions that AWS::LanguageExtensions resolves early, because SAM understands few functions.
+// resolvedForSAM lists the intrinsic functions that AWS::LanguageExtensions evaluates before the SAM
+// transform runs, because SAM cannot evaluate most functions itself.
 var resolvedForSAM = []string{"Ref", "Fn::Sub", "Fn::Join", "Fn::Select", "Fn::FindInMap"}
