@@ -74,7 +74,7 @@ const (
 // Bounds are the time limits that the checkers apply (docs/chaos.md).
 var Bounds = check.Config{Converges: 30 * time.Second, Brief: verdict.Brief}
 
-// warmUp is how long the load runs before the first activity.
+// warmUp is how long the client traffic runs before the experiment's first activity.
 const warmUp = time.Second
 
 // Result is the result of a run. Outcome is derived from the other fields, and all output for people and
@@ -223,12 +223,14 @@ func run(ctx, asked context.Context, cfg Config, s system, shown *live) (*runner
 		if failed := <-loaded; failed != nil || err != nil {
 			return nil, errors.Join(err, failed)
 		}
-		// A run that stopped at the first deviation already has its result.
+		// Skip the final checks of the cluster if the run was stopped early: by a user, by a safeguard, or
+		// at the first deviation.
 		if stopped := journal.Deviated && cfg.Experiment.Runtime.FailFast || journal.Stopped != nil; asked.Err() == nil && !stopped {
 			lastQuestions(asked, cfg, s, clients, journal)
 		}
 	}
-	// Ctrl-C in the terminal also interrupts the cluster, so skip this after an interrupt.
+	// Record the cluster's processes that crashed during the run. Skip this after an interrupt, because
+	// Ctrl-C in the terminal also stops those processes.
 	if journal != nil && ctx.Err() == nil {
 		journal.Programs = append(journal.Programs, s.Crashed(ctx, began)...)
 	}
@@ -247,8 +249,9 @@ type asker interface {
 	List(ctx context.Context) error
 }
 
-// lastQuestions records the final state of the cluster. If the cluster no longer responds, the run still
-// gets a verdict, which lists that as a failure.
+// lastQuestions records the final state of the cluster for the checkers, after the client traffic has
+// stopped. It waits for changes to propagate, optionally restarts a node and compares the nodes' states,
+// and reads back what the clients wrote. If no node responds, it adds that to the journal as a failure.
 func lastQuestions(ctx context.Context, cfg Config, s interface{ Replay(context.Context) error }, clients asker, journal *runner.Journal) {
 	clients.Settle(ctx, 2*Bounds.Converges, DelaysNames(cfg.Experiment))
 	if cfg.Replay {
@@ -304,7 +307,8 @@ func DelaysNames(e *experiment.Experiment) bool {
 	})
 }
 
-// staleness is the staleness bound of the second edge of a temporary cluster. The first edge has no bound.
+// staleness is how long the second edge of a temporary cluster keeps serving without contact to the control
+// plane, before it denies requests. The first edge has no such limit.
 const staleness = 2 * time.Second
 
 // Throwaway starts a temporary cluster in a directory that end removes. The cluster also stops when this

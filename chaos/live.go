@@ -136,8 +136,9 @@ func (l *live) lasts() (all time.Duration) {
 	return all
 }
 
-// page returns the report so far. Guarantees are checked only when the history is complete, because the
-// meaning of a response may depend on a write that is still in flight.
+// page renders the HTML report of a run that is still in progress. It has no verdicts on the guarantees
+// yet: they need the complete history, because whether a response is correct may depend on a write that is
+// still in flight.
 func (l *live) page(j *runner.Journal, so verdict.Outcome) []byte {
 	in := l.input()
 	in.Journal, in.Outcome = j, so
@@ -155,16 +156,17 @@ func (l *live) input() report.Input {
 func part(in report.Input) []byte {
 	var b bytes.Buffer
 	if err := report.Part(&b, in); err != nil {
-		// The final report shows the error.
+		// Skip this update of the console. Writing the final report will return the error.
 		return nil
 	}
 	return b.Bytes()
 }
 
-// readWithin is how long the run waits for viewers in the console to fetch the outcome.
+// readWithin is the timeout for sending the final report to the cluster's console, including the wait for
+// its viewers to fetch it.
 const readWithin = 10 * time.Second
 
-// end shows the outcome, even if the run was interrupted.
+// end sends the final report to the cluster's console, even if the run was interrupted.
 func (l *live) end(ctx context.Context, r *Result) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readWithin)
 	defer cancel()
@@ -175,7 +177,8 @@ func (l *live) end(ctx context.Context, r *Result) {
 	l.tell(ctx, processes.Experiment{Page: part(in)})
 }
 
-// tell sends an update to the cluster's console, and returns the requests of its viewers.
+// tell sends the run's status to the cluster's console. The response says whether anyone is watching, and
+// who, if anyone, has asked to stop the run.
 func (l *live) tell(ctx context.Context, news processes.Experiment) (answer processes.Experiment) {
 	news.Title, news.Began = cmp.Or(l.cfg.Experiment.Title, "Experiment"), l.record.Epoch()
 	// The run continues even if the console cannot be reached.

@@ -63,7 +63,8 @@ func RandomApart(seed uint64, lasts, apart time.Duration) []byte {
 			after: time.Duration(random.IntN(6000)) * time.Millisecond,
 		}
 		if apart > 0 && len(steps) > 0 && len(steps)%group == 0 {
-			// The end of the experiment does not shorten this quiet period.
+			// Add a quiet period between groups of faults. This case skips the check against the total
+			// duration, so the experiment may run longer than lasts.
 			s.after += apart/2 + time.Duration(random.Int64N(int64(apart)))
 		} else if at+s.after+s.lasts > lasts {
 			if len(steps) > 0 {
@@ -119,8 +120,9 @@ func RandomPairs(seed uint64, lasts time.Duration) []byte {
 func pairs() [][]step {
 	faults := slices.Clone(cheap)
 	for i := range faults {
-		// DNS changes made while the leader's clock is ahead are delayed by the same amount. With an hour,
-		// no later pair would see them.
+		// Shorten the clock jump to 10 s. A DNS change made while the leader's clock is ahead is delayed by
+		// the size of the jump, so after a jump of an hour no later pair of faults would see the change
+		// arrive.
 		faults[i] = strings.Replace(faults[i], "jump +1h", "jump +10s", 1)
 	}
 	var out [][]step
@@ -165,7 +167,7 @@ func write(title, description string, steps []step) []byte {
 		now += s.after
 		end = max(end, now+s.lasts)
 		pauses := fmt.Sprintf("before: %g", s.after.Seconds())
-		// The method must last until the last fault ends.
+		// Pause after the last step, so that the experiment keeps running until all faults have ended.
 		if i == len(steps)-1 {
 			pauses += fmt.Sprintf(", after: %g", (end - now).Seconds())
 		}

@@ -76,7 +76,8 @@ func Shrink(ctx context.Context, text []byte, fails func(ctx context.Context, te
 	return with(steps)
 }
 
-// plan contains the times of a method's steps in seconds, computed from their pauses.
+// plan is the timetable of an experiment's steps, in seconds, computed from their pauses. Shrink uses it to
+// keep the remaining steps at their original times.
 type plan struct {
 	// begins contains the start time of each step. leaves contains, for each step, the time at which the
 	// method moves on to the next step.
@@ -84,8 +85,8 @@ type plan struct {
 	ends           float64
 }
 
-// planned returns the plan of a method, or nil if a pause is a setting, whose value is known only at run
-// time.
+// planned computes when each step of an experiment starts and ends. It returns nil if a pause is given by a
+// variable, whose value is known only at run time.
 func planned(method []*experiment.Activity) *plan {
 	p, now := &plan{}, 0.0
 	for _, a := range method {

@@ -46,7 +46,8 @@ func (b *bySource) of(source netip.Addr) *resolver.Resolver {
 // Respond implements message.Responder.
 func (b *bySource) Respond(q message.Query) message.Reply { return b.of(q.Source).Respond(q) }
 
-// route updates the address ranges that bySource uses. s.mu is held.
+// route rebuilds the table with which s.sources picks a VPC's resolver by a query's source address. The
+// table covers the VPCs whose resolvers have no socket of their own. s.mu is held.
 func (s *Server) route() {
 	var all []origin
 	for _, v := range s.vpcs {

@@ -22,8 +22,8 @@ import (
 
 // Config configures a Server. Only ID is required.
 type Config struct {
-	// ID names the process. Its places are called ID-ns1 to ID-ns4, ID-resolver, and
-	// ID-NAME for each named resolver.
+	// ID names the process, and is the prefix of the names of its name servers and resolvers: ID-ns1 to
+	// ID-ns4, ID-resolver, and ID-NAME for each named resolver.
 	ID string
 	// Authorities are the addresses of the four public name servers. The default is
 	// 127.0.0.1:4754 to 4757. Port 0 picks a free port.
@@ -34,8 +34,8 @@ type Config struct {
 	// Forward is the server to which resolvers forward queries for names outside
 	// Postern's zones. If it is empty, such queries are refused.
 	Forward string
-	// Notify lists the secondaries, as IP:port, that each authority notifies when
-	// its serials increase. Their addresses may transfer zones.
+	// Notify lists secondary name servers, as IP:port. Each authority sends them a DNS NOTIFY message when
+	// the SOA serial of a zone increases. Their addresses may transfer zones.
 	Notify []string
 	// Transfer lists further networks that may transfer zones. Loopback addresses
 	// always may.
@@ -56,7 +56,8 @@ type Config struct {
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 
-	// public and vpc are derived from Cache and Resolvers. Nil means the profile's options.
+	// public and vpc are the cache options of the public resolver and of the VPC resolvers, derived from
+	// Cache and Resolvers. Nil means that the DNS profile's options apply.
 	public, vpc *resolver.Options
 	named       []NamedResolver
 }

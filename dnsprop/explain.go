@@ -27,17 +27,17 @@ const (
 	// maxAsked bounds the text of a question, in bytes. In presentation form, a name
 	// of 255 bytes takes up to four times as many.
 	maxAsked = 1024
-	// maxExplained is the size in bytes at which an explanation starts omitting places, because one message
-	// must carry the explanations of several servers.
+	// maxExplained is the size in bytes at which an explanation omits the remaining authorities and
+	// resolvers, because one message must carry the explanations of several DNS servers.
 	maxExplained = 1 << 20
 )
 
-// Explain reports what each place answers to a question now, from which data, and
-// when the answer will change. It has no side effects: caches neither store nor
-// drop entries, and no entry counts as used.
+// Explain reports what each authority and resolver answers to a question now, from which data, and when the
+// answer will change. It has no side effects: caches neither store nor drop entries, and no entry counts as
+// used.
 //
-// A resolver that would ask an authority has one outcome for each answer that it
-// can get. Explain assumes that the resolver starts with the same authority for
+// A resolver without a cached answer asks a random authority, so Explain lists one outcome for each
+// different answer that it could get. Explain assumes that the resolver starts with the same authority for
 // each name of a CNAME chain.
 func (s *Server) Explain(q *dnsv1.Question) *dnsv1.Explanation {
 	query, err := newQuery(q)
@@ -120,7 +120,8 @@ type inquiry struct {
 	any      []int64
 }
 
-// reply is an answer at an instant.
+// reply is the answer that an authority or resolver gives at a particular DNS time, together with the next
+// time at which that answer may change.
 type reply struct {
 	message.Reply
 	next int64 // the reply stays the same until this instant
@@ -219,7 +220,9 @@ func (i *inquiry) wall(at int64) int64 {
 	return wall.UnixNano()
 }
 
-// located rewrites the client address in one step of an explanation to the client's address inside the VPC.
+// located fixes the address of the client that caused an answer to be cached, in one step of an
+// explanation. It converts the loopback address that the resolver saw to the client's address inside the
+// VPC.
 func (p *place) located(link *dnsv1.Link) {
 	if c := link.GetCached(); c != nil && p.client != nil {
 		if seen, err := netip.ParseAddr(c.GetPlantedBy()); err == nil {

@@ -11,7 +11,8 @@ const (
 	// releaseEvery is the minimum interval between sweeps that free the changes which the control plane has
 	// deleted and this server no longer needs.
 	releaseEvery = time.Second
-	// skew is how far the clock of this machine may be behind that of the control plane.
+	// skew is how far this machine's clock may lag behind the control plane's. forget adds it to the
+	// current time when it checks whether a deleted change can still affect answers.
 	skew = 10 * time.Minute
 )
 
@@ -19,9 +20,11 @@ const (
 // however, the clock may not have reached that point yet, or a cache may still hold an older answer. The
 // change is kept until then, so that the deletion does not affect answers, versions or explanations.
 
-// forget marks the changes that the control plane no longer has. Changes that still affected answers are
-// removed immediately, and forget reports whether there were any. That happens if the state was replaced by
-// an older one, or if this server missed the changes that superseded them. s.mu is held.
+// forget handles the changes that the control plane has deleted. Normally such a change no longer affects
+// answers, and is put into s.forgotten until release frees it. A change that does still affect answers is
+// removed immediately, and forget returns true so that the caller flushes the caches. That happens if the
+// cluster's state was replaced by an older one, or if this server missed the changes that superseded it.
+// s.mu is held.
 func (s *Server) forget(ids []string) (replaced bool) {
 	var changes []*zone.Change
 	for _, id := range ids {
@@ -57,7 +60,8 @@ func (s *Server) remove(edit *zone.Edit, c *zone.Change) {
 	delete(s.changes, c.ID)
 }
 
-// drop removes a forgotten change from the zones being edited. s.mu is held.
+// drop removes a change from the zones being edited, whether or not it is marked as deleted by the control
+// plane (s.forgotten). s.mu is held.
 func (s *Server) drop(edit *zone.Edit, c *zone.Change) {
 	if s.forgets(c) {
 		edit.Drop(c)

@@ -5,10 +5,9 @@ import (
 	"github.com/posternhq/postern/dnsprop/propagation"
 )
 
-// Handler returns a handler that answers queries in this process as a place
-// does, even if the Server is not running. The place is ns1 to ns4, "public" for
-// the public resolver, the name of a named resolver, or the id of a VPC. Handler
-// returns nil if there is no such place.
+// Handler returns a handler that answers queries in process, without sockets, even if the Server is not
+// running. place selects the server that answers: ns1 to ns4, "public" for the public resolver, the name of
+// a named resolver, or the id of a VPC. Handler returns nil for any other name.
 func (s *Server) Handler(place string) *message.Handler {
 	for i := range s.authorities {
 		if place == propagation.PlaceOf(i) {

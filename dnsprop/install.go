@@ -34,8 +34,10 @@ type settings struct {
 	cache   resolver.Options
 	regions []string
 	faults  []*statev1.DnsFault
-	serials uint32 // see zone.Set
-	era     uint64 // see dnsv1.Settings
+	// serials is an offset for all SOA serials, which accounts for garbage-collected changes.
+	serials uint32
+	// era changes when the cluster is reset. Install then flushes all caches.
+	era uint64
 }
 
 const settingsName = "settings"
@@ -130,8 +132,8 @@ func (s *Server) Install(ctx context.Context, u delivery.Update) []delivery.Reje
 			s.setCaches()
 		}
 	}
-	// Older control planes send no era and never delete old changes, so with them a removed change means
-	// that the cluster was reset.
+	// A different era in the settings means that the cluster was reset. Older control planes send no era,
+	// but they also never garbage-collect changes, so with them any removed change means a reset.
 	reset := s.settings.era != era || s.settings.era == 0 && len(in.removed["change"]) > 0
 	if reset {
 		s.reset(in.removed["change"])
@@ -156,7 +158,8 @@ func (s *Server) Install(ctx context.Context, u delivery.Update) []delivery.Reje
 	s.release()
 	s.evaluate()
 	if len(before)+len(rejections) > 0 {
-		// Notify the owner even if no version changed.
+		// The list of rejected resources may have changed, so signal the Notify channel even if no version
+		// did.
 		signal(s.notify)
 	}
 	signal(s.wake)
@@ -165,7 +168,8 @@ func (s *Server) Install(ctx context.Context, u delivery.Update) []delivery.Reje
 	return rejections
 }
 
-// reset removes changes as if they had never happened.
+// reset handles a reset of the cluster. It removes the changes with these IDs, and all changes in
+// s.forgotten, as if they had never happened.
 func (s *Server) reset(ids []string) {
 	edit := s.zones.Load().Edit(s.settings.regions)
 	for _, id := range slices.Concat(ids, slices.Collect(maps.Keys(s.forgotten))) {
@@ -176,8 +180,9 @@ func (s *Server) reset(ids []string) {
 	s.publish(edit)
 }
 
-// installChanges builds and publishes the next zones. first is true for the initial snapshot, whose changes
-// happened earlier, so that their propagation time cannot be measured.
+// installChanges adds the DNS changes of an update to the zones, and makes the result available to queries.
+// first is true for the initial snapshot, whose changes were committed earlier and are therefore left out
+// of the propagation-time metric.
 func (s *Server) installChanges(in sortedUpdate, first bool, reject func(string, error)) {
 	edit := s.zones.Load().Edit(s.settings.regions)
 	for id, r := range in.changed["change"] {
@@ -261,8 +266,8 @@ func sorted(u delivery.Update) sortedUpdate {
 	return in
 }
 
-// removeOthers removes the resources that the Server has and that a full update
-// does not contain.
+// removeOthers adds to in.removed every change and VPC that the Server has but the update lacks. It is for
+// full updates, which replace everything.
 func (in sortedUpdate) removeOthers(s *Server) {
 	for _, id := range slices.Sorted(maps.Keys(s.changes)) {
 		if in.changed["change"][id] == nil {

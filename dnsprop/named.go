@@ -41,7 +41,8 @@ const (
 
 var namePattern = pattern.Lazy(`^[a-z]([a-z0-9-]{0,30}[a-z0-9])?$`)
 
-// reserved matches the names of other places.
+// reserved matches the names that a named resolver can't have, because the public resolver and the
+// authorities use them.
 var reserved = pattern.Lazy(`^(resolver|ns[0-9]+)$`)
 
 // ParseNamedResolver parses NAME or NAME:OPTIONS, the syntax of the flag
@@ -154,7 +155,7 @@ func (c *Config) sortResolvers() error {
 	return nil
 }
 
-// named is a NamedResolver with its resolver.
+// named pairs the configuration of a named resolver with the resolver that was created from it.
 type named struct {
 	NamedResolver
 	resolver *resolver.Resolver

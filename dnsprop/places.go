@@ -37,8 +37,9 @@ func (p *place) kind() string {
 	return "resolver"
 }
 
-// is reports whether a name refers to p: its id, with or without the name of the
-// process, or the id of the resolver to which the cache belongs.
+// is reports whether a name from a user selects p. It accepts p's id, with or without the process's prefix.
+// A VPC resolver's id without an availability zone selects all its caches, and "public" selects the public
+// resolver.
 func (p *place) is(name string) bool {
 	whole, _, _ := strings.Cut(p.short, "/")
 	return name == p.id || name == p.short || name == whole || name == strings.TrimSuffix(p.id, p.short)+whole ||

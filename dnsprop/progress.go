@@ -11,8 +11,9 @@ import (
 // maxFollowed bounds how many changes one call of Progress covers.
 const maxFollowed = 32
 
-// Progress reports how far some changes have propagated to each place: when the place shows them, and until
-// when its cache may return older answers. It covers at most the first 32 changes.
+// Progress reports how far the requested DNS changes have propagated: when each authority starts serving
+// them, and until when each resolver's cache may return older answers. It covers at most the first 32
+// changes.
 func (s *Server) Progress(q *dnsv1.ProgressQuestion) *dnsv1.Progress {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,8 +64,8 @@ func (p *place) progress(set *zone.Set, c *zone.Change, at int64) (dnsv1.Progres
 	return state, until
 }
 
-// rank returns a sort key that orders the states of a change that is still propagating by how long they
-// will last.
+// rank returns a sort key for finding the authority that is slowest to serve a change: 0 if the authority
+// is done, zone.Never if it never will be, and otherwise until, the time at which it will serve the change.
 func rank(state dnsv1.ProgressState, until int64) int64 {
 	switch {
 	case state == dnsv1.ProgressState_PROGRESS_STATE_DONE:
@@ -75,7 +76,9 @@ func rank(state dnsv1.ProgressState, until int64) int64 {
 	return until
 }
 
-// shown returns the state of a change at an authority.
+// shown returns whether an authority serves a change at the time at: DONE, WAITING, LOST, or OVERTAKEN by
+// an older change that arrived later. It also returns the time at which that state ends, or 0 if it never
+// does.
 func shown(set *zone.Set, c *zone.Change, authority int, at int64) (dnsv1.ProgressState, int64) {
 	switch shownAt, settledAt := c.ShownAt(authority), c.SettledAt(authority); {
 	case shownAt == zone.Never:

@@ -30,7 +30,8 @@ const bindEvery = 5 * time.Second
 // rejected records a resource whose latest version could not be applied.
 type rejected struct {
 	reason string
-	// since is the oldest snapshot version from which the resource may have been out of date.
+	// since is the first snapshot index that may lack the resource's latest form. PlaceVersion.Whole stays
+	// below it.
 	since uint64
 	vpc   []byte // the rules of a VPC whose address could not be bound
 }
@@ -106,8 +107,8 @@ func (s *Server) rejections(concerns func(resource string) bool) []delivery.Reje
 	return all
 }
 
-// version builds the PlaceVersion of a place that has reached index. Rejected VPC rules affect only
-// resolvers; vpcs reports which VPCs concern this place. s.mu is held.
+// version builds the PlaceVersion of an authority or resolver that has reached index, with the rejected
+// resources that affect it. A rejected VPC is included only if vpcs returns true for its ID. s.mu is held.
 func (s *Server) version(place string, index uint64, vpcs func(id string) bool) PlaceVersion {
 	v := PlaceVersion{Place: place, Index: index, Whole: index}
 	v.Rejections = s.rejections(func(resource string) bool {

@@ -55,12 +55,14 @@ type Server struct {
 	port     uint16
 	settings settings
 	changes  map[string]*zone.Change
-	// forgotten holds the changes that the control plane no longer has.
+	// forgotten holds the changes that the control plane has garbage-collected. They stay here until
+	// release finds that this server's answers and caches no longer depend on them.
 	forgotten map[string]*zone.Change
 	released  time.Time // when forgotten changes were last removed
 	vpcs      map[string]*vpc
 	tracker   tracker
-	// next is the DNS time at which the tracker must run again.
+	// next is the DNS time at which evaluate must run again, because a change then reaches an authority or
+	// a stale answer expires.
 	next     int64
 	rejected map[string]*rejected // by the name of the resource
 	// again is when to retry binding addresses. It is zero if all are bound.
@@ -264,7 +266,8 @@ func (s *Server) stop() {
 	}
 }
 
-// pause returns how long to wait until the next evaluation; false if none is due.
+// pause returns how long Run may sleep before it must recompute versions, retry binding an address, or free
+// deleted changes. It returns false if none of these is scheduled.
 func (s *Server) pause() (pause time.Duration, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -296,8 +299,9 @@ func (s *Server) evaluate() {
 	}
 }
 
-// stale calls Resolver.Stale on the resolver numbered place. Number 0 is the public resolver, whose version
-// also covers the VPC resolvers; higher numbers are the named resolvers.
+// stale returns the time until which a resolver's caches may hold answers that predate the change c. If
+// place is 0, it checks the public resolver and all VPC resolvers, which share a version. Higher numbers
+// select the named resolvers.
 func (s *Server) stale(place int, c *zone.Change, at int64) int64 {
 	if place > 0 {
 		return s.named[place-1].resolver.Stale(c, at)
@@ -320,7 +324,8 @@ func (s *Server) Versions() []PlaceVersion {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.evaluate()
-	signal(s.wake) // the next instant may have changed
+	// evaluate may have changed s.next, so make Run recompute how long to sleep.
+	signal(s.wake)
 	var out []PlaceVersion
 	for i, index := range s.tracker.versions[:propagation.Authorities] {
 		out = append(out, s.version(s.authorityID(i), index, func(string) bool { return false }))
@@ -332,7 +337,8 @@ func (s *Server) Versions() []PlaceVersion {
 	return out
 }
 
-// Places describes the places of this process. Their addresses are known after Listen.
+// Places returns the ID, kind and address of each authority, the public resolver and each named resolver.
+// The addresses are final after Listen.
 func (s *Server) Places() []*syncv1.PlaceInfo {
 	s.mu.Lock()
 	defer s.mu.Unlock()

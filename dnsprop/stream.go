@@ -137,8 +137,9 @@ func (s *stream) add(response []byte) {
 	s.out = append(binary.BigEndian.AppendUint16(s.out, uint16(len(response))), response...)
 }
 
-// wait calls run in another goroutine, while the connection is read further. It
-// returns false if the connection must end.
+// wait calls run in a new goroutine, so that a forwarded query or zone transfer does not hold up later
+// queries. It blocks while maxWaiting such goroutines are running. It returns false if the connection must
+// end.
 func (s *stream) wait(ctx context.Context, run func()) bool {
 	select {
 	case s.slots <- struct{}{}:

@@ -10,13 +10,13 @@ import (
 	"github.com/posternhq/postern/dnsprop/zone"
 )
 
-// tracker computes the version of each place (authority or resolver): the snapshot's index, capped just
-// below the first change that is not yet visible there.
+// tracker computes the version that each authority and resolver can acknowledge: the snapshot's index,
+// capped just below the first change that is not yet visible there.
 //
-// A change that has become visible stays visible, and once a cache has no answers older than an INSYNC
-// change, it cannot get any again. The tracker can therefore drop a change for good, and the cost of an
-// evaluation depends only on the changes that are still propagating. A reordered change, which an older
-// change can temporarily replace, is dropped after all older changes.
+// A change that has become visible stays visible. Once all authorities serve a change and a cache has no
+// older answers, the cache cannot get an older answer again. The tracker can then drop the change for good,
+// so the cost of an evaluation depends only on the changes that are still propagating. A reordered change,
+// which an older change can temporarily replace, is dropped after all older changes.
 type tracker struct {
 	index uint64
 	// underway is sorted by the index and ID of the change.
@@ -24,10 +24,11 @@ type tracker struct {
 	// versions holds the versions of the authorities, the public resolver (which covers all VPC resolvers)
 	// and the named resolvers, in that order.
 	versions []uint64
-	// limits caches, for each place, the highest version that the first known changes in underway allow.
-	// The cache is valid from the time since until the time next.
+	// limits caches, for each authority and resolver, the highest version allowed by the changes in
+	// underway[:known]. The cache is valid for DNS times from t.since until t.next.
 	limits []uint64
-	// known is the number of changes that limits covers.
+	// known is the number of changes at the start of underway that limits already accounts for. Setting it
+	// to 0 invalidates limits.
 	known       int
 	since, next int64
 }
@@ -43,7 +44,7 @@ type underway struct {
 	// time can be measured.
 	timed bool
 	shown [propagation.Authorities]bool
-	// cleared has one entry per resolver.
+	// cleared records, for each resolver, that its caches no longer hold any answer older than the change.
 	cleared []bool
 }
 
@@ -51,7 +52,8 @@ func order(a *underway, c *zone.Change) int {
 	return zone.Version{Change: a.change}.Compare(zone.Version{Change: c})
 }
 
-// put adds a change, or replaces it after a new attempt.
+// put starts tracking a change, or updates its schedule after it was sent again. timed says whether to
+// record its propagation time in the metrics.
 func (t *tracker) put(c *zone.Change, timed bool) {
 	resolvers := len(t.versions) - propagation.Authorities
 	u := &underway{change: c, clearAt: slices.Repeat([]int64{c.Insync()}, resolvers), cleared: make([]bool, resolvers), timed: timed}
@@ -80,10 +82,10 @@ func (t *tracker) remove(c *zone.Change) {
 	}
 }
 
-// evaluate updates the versions for a given DNS time, using a Set that contains the changes that are still
-// propagating. stale is resolver.Stale over all caches of a resolver. evaluate returns the next time at
-// which a version may change without new input, or zone.Never if there is none. Calls before that time
-// examine only new changes.
+// evaluate updates t.versions for the DNS time at. set must contain the changes that are still propagating.
+// stale returns until when a resolver's caches may hold answers that predate a change. evaluate returns the
+// next time at which a version may change without new input, or zone.Never if there is none. Calls before
+// that time examine only new changes.
 func (t *tracker) evaluate(
 	set *zone.Set, at int64,
 	stale func(resolver int, c *zone.Change, at int64) int64,
@@ -145,7 +147,8 @@ func (t *tracker) evaluate(
 	clear(t.underway[len(left):])
 	t.underway, t.known = left, len(left)
 	if reordered {
-		// Whether this change shows depends on other changes, so the cached limits are invalid.
+		// Whether a reordered change is visible depends on when older changes arrive, so don't reuse
+		// t.limits in the next evaluation.
 		t.known = 0
 	}
 	for p, limit := range t.limits {

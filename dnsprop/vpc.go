@@ -23,14 +23,15 @@ import (
 type vpc struct {
 	resolver *resolver.Resolver
 	address  netip.AddrPort
-	// socket is nil if the resolver gets its queries from bySource.
+	// socket is nil if the resolver has no address of its own. Its clients then query the public resolver's
+	// address, and bySource picks the VPC by their source address.
 	socket  *socket
 	inbound map[netip.AddrPort]*socket // at the addresses of inbound endpoints
 	network network
 }
 
-// network holds the address ranges of a VPC, and the octet that maps them to
-// loopback addresses.
+// network holds the address ranges of a VPC, and the octet N with which its addresses are translated to
+// loopback addresses in 127.N.0.0/16. An octet of 0 means no translation.
 type network struct {
 	octet  uint32
 	ranges []netip.Prefix
@@ -107,7 +108,9 @@ func (s *Server) installVPC(ctx context.Context, id string, body []byte) error {
 	}
 	address := netip.AddrPortFrom(netx.ToLoopback(octet, base), s.port)
 	if octet == 0 {
-		address = netip.AddrPort{} // see bySource
+		// Without address translation, the resolver binds no socket. bySource passes it the queries that
+		// the VPC's clients send to the public resolver.
+		address = netip.AddrPort{}
 	}
 	v := s.vpcs[id]
 	if v != nil && v.address == address {

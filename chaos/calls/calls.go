@@ -26,7 +26,8 @@ type Stats struct {
 	latencies [steps]uint32
 }
 
-// Counts reports whether a line is a request that is expected to succeed.
+// Counts reports whether a history line belongs in the statistics, which cover only requests that a healthy
+// cluster answers successfully. It excludes events and, for example, forged requests.
 func Counts(l history.Line) bool {
 	switch l.Kind {
 	case history.Write, history.Read, history.Once, history.List, history.Invoke, history.Resolve:

@@ -35,14 +35,15 @@ const (
 	List Kind = "list"
 	// Invoke calls the API Key at an edge. Value is the value in the response.
 	Invoke Kind = "invoke"
-	// Enter is a call, at an edge, of the API Key, whose resource policy the load keeps changing. Value is
-	// Allowed or Denied.
+	// Enter is a call, at an edge, of the API whose resource policy the test clients keep switching between
+	// allow and deny. Key identifies the API. Value is Allowed or Denied.
 	Enter Kind = "enter"
 	// Resolve looks up the name Key. Value is the address, or empty if there is none.
 	Resolve Kind = "resolve"
-	// Wait waits until all places have Version. If Target is Edges, it waits only for the edges.
+	// Wait waits until all edges and DNS servers serve the configuration Version. If Target is Edges, it
+	// waits only for the edges.
 	Wait Kind = "wait"
-	// Forge sends a request that lies about its origin.
+	// Forge calls a private API from outside any VPC, with headers that claim a VPC endpoint as the origin.
 	Forge Kind = "forge"
 
 	// Upload creates the object Key. Value is the hash of its content.
@@ -77,7 +78,8 @@ const (
 	Others Kind = "others"
 )
 
-// These are the effects of the changing policy. They appear as the Value of a Write or Enter line.
+// These are the possible decisions of the resource policy that the test clients keep changing. They are the
+// Value of the Write line that deploys a policy, and of the Enter line that calls the API.
 const (
 	Allowed = "allowed"
 	Denied  = "denied"
@@ -128,7 +130,8 @@ type Line struct {
 	Version uint64 `json:"version,omitempty"`
 	// TTL is the TTL of an answer or of a new name, in seconds.
 	TTL uint32 `json:"ttl,omitempty"`
-	// Within is an edge's staleness bound, or how long caches keep a removed name, in microseconds.
+	// Within is a duration in microseconds. In a Bound line, it is how long the edge serves without contact
+	// to the control plane. In a Name line, it is how long a removed name may still resolve.
 	Within int64  `json:"within_us,omitempty"`
 	Error  string `json:"error,omitempty"`
 }
@@ -146,7 +149,8 @@ const (
 	Settle = "settle"
 )
 
-// Concerns reports whether a fault can disturb the clients' requests to a process.
+// Concerns reports whether the fault that l records can disturb the clients' requests to a process, because
+// it targets that process or the clients themselves.
 func (l Line) Concerns(process string) bool {
 	for _, member := range l.Members {
 		if member == process || member == Clients || process == Edges && strings.HasPrefix(member, "edge") {

@@ -87,7 +87,8 @@ func (l *Lab) Break(ctx context.Context, f fault.Fault, lasts time.Duration) (fa
 // named returns the fault with roles, such as leader, replaced by the names of the processes that have
 // them.
 func (l *Lab) named(ctx context.Context, f fault.Fault) (fault.Fault, error) {
-	// These faults do not refer to processes.
+	// Backend faults and faults that are stored in the cluster's state do not target processes, so there
+	// are no roles to replace.
 	if f.Kind == fault.Backend || f.Recorded() {
 		return f, nil
 	}

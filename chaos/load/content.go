@@ -15,8 +15,8 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 )
 
-// contentEvery makes clients upload or download on only one of this many turns. This limits the amount of
-// data, because objects are never deleted.
+// contentEvery makes a client upload or download an S3 object only at every tenth tick of its request rate.
+// This limits the amount of data, because objects are never deleted.
 const contentEvery = 10
 
 // s3 sends a request for an object in the load's bucket, or for the bucket if the key is empty.
@@ -52,7 +52,8 @@ func (l *Load) upload(ctx context.Context, c *client, n int) {
 	if n%contentEvery != 0 {
 		return
 	}
-	// A node that is removed and added again gets new clients, which count from 0.
+	// Build the key from the time rather than from n. If a node is removed and added again, its new clients
+	// count from 0 and would reuse keys.
 	key := fmt.Sprintf("%s-%d", c.at.Name, l.cfg.Record.Now())
 	content := bytes.Repeat([]byte(key), 100)
 	answered := l.cfg.Record.Call(history.Line{Kind: history.Upload, Client: c.name, Target: c.at.Name, Key: key, Value: hashOf(content)})
@@ -71,7 +72,7 @@ func (l *Load) uploadedKeys() []string {
 	return slices.Clip(l.uploaded)
 }
 
-// download reads the newest object, which is the most likely to have too few copies.
+// download reads the most recently uploaded S3 object, which is the most likely not to be replicated yet.
 func (l *Load) download(ctx context.Context, c *client, n int) {
 	if keys := l.uploadedKeys(); n%contentEvery == contentEvery/2 && len(keys) > 0 {
 		_ = l.readObject(ctx, c, keys[len(keys)-1]) // The history has the error.

@@ -118,7 +118,7 @@ func (l *Load) readRegister(ctx context.Context, c *client, key string) error {
 // retry goes to a random node.
 func (l *Load) create(ctx context.Context, c *client, n int) {
 	if n%10 != 0 {
-		// Skip most turns, because the APIs are never deleted.
+		// Create an API only at every tenth tick, because these APIs are never deleted.
 		return
 	}
 	token := fmt.Sprintf("%s-%d-%d", c.name, l.cfg.Record.Epoch().Unix(), n)

@@ -27,8 +27,8 @@ var Policies = []struct{ Text, Effect string }{
 		`{"Effect":"Deny","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*"}]}`, history.Denied},
 }
 
-// governed is the turn, in each cycle of 20, on which a client changes the gate API's policy. It is chosen
-// so that the change does not coincide with a deployment of the shop API.
+// governed selects the tick, in each cycle of 20, at which a client deploys the next resource policy to the
+// gate API. The shop API is deployed at tick 0, so the two deployments don't coincide.
 const governed = 10
 
 // govern deploys the next resource policy in Policies to the gate API.

@@ -73,7 +73,8 @@ type Load struct {
 	gate      gate
 	private   private
 	lifetime  Lifetime
-	// turn serializes associations, and guards the next two fields.
+	// turn allows only one client at a time to change an API's association with the VPC endpoint. It guards
+	// aliases and next.
 	turn    sync.Mutex
 	aliases []alias
 	next    int
@@ -203,7 +204,8 @@ func (l *Load) pace(ctx context.Context, c *client) {
 		select {
 		case free <- struct{}{}:
 		default:
-			// The process hangs, so skip this turn. The pending operations are recorded when they end.
+			// The client already has inFlight operations pending, so its target probably hangs. Skip this
+			// tick; the pending operations are recorded when they end.
 			continue
 		}
 		begun.Go(func() {

@@ -13,12 +13,12 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Names is the number of names that are added and removed in turn. It is large enough that each name stays
-// removed for longer than caches keep it.
+// Names is the number of DNS aliases that the clients add and remove in rotation, by associating private
+// APIs with a VPC endpoint. It is large enough that each name stays removed for longer than caches keep it.
 const Names = 16
 
-// Settings returns the settings of a temporary cluster, under which removed names disappear before the
-// experiment ends.
+// Settings returns the settings of a temporary cluster. They use a DNS profile with a short delay and TTL,
+// so that removed names stop resolving before the experiment ends.
 func Settings() *adminv1.Settings {
 	name := "experiment"
 	return &adminv1.Settings{DnsProfile: &name, CustomDnsProfile: &statev1.DnsProfile{
@@ -27,7 +27,8 @@ func Settings() *adminv1.Settings {
 	}}
 }
 
-// Lifetime is how long caches may keep names.
+// Lifetime holds the limits that the DNS checks apply: the longest TTL of an answer, and how long a removed
+// name may keep resolving.
 type Lifetime struct {
 	// TTL is the TTL of an answer, in seconds.
 	TTL uint32

@@ -211,13 +211,15 @@ func (l *Load) Settle(ctx context.Context, atMost time.Duration, edgesOnly bool)
 	defer cancel()
 	places, target := all, ""
 	if edgesOnly || l.lifetime.Removed == 0 || l.lifetime.Removed > check.Quick {
-		// The DNS schedule, not the cluster's health, determines when names appear.
+		// Wait only for the edges. With a slow or lossy DNS profile, or a fault that delays DNS changes,
+		// even the DNS servers of a healthy cluster would take too long.
 		places, target = edges, history.Edges
 	}
 	answered := l.cfg.Record.Call(history.Line{Kind: history.Wait, Client: history.Settle, Target: target})
 	following, stop := context.WithCancel(ctx)
 	followed := make(chan struct{})
-	// The observer stopped with the clients, so start another one.
+	// Keep recording leaders and versions during the wait, because the regular observer stopped together
+	// with the clients.
 	go func() {
 		defer close(followed)
 		l.follow(following)

@@ -26,7 +26,7 @@ func (o *observer) others(ctx context.Context) {
 			}
 			answer, err := o.admin(m).ListAuditEvents(ctx, req)
 			if err != nil {
-				// Every node has the same events, so one response is enough.
+				// Try the next node. All nodes have the same audit events, so any one of them will do.
 				break
 			}
 			for _, e := range answer.GetEvents() {

@@ -75,8 +75,8 @@ func (p *private) connect(ctx context.Context, node Member, port int) error {
 	if err != nil {
 		return err
 	}
-	// A loopback address consists of the VPC's own /16 in 127.0.0.0/8 and the low 16 bits of the VPC
-	// address.
+	// Translate the network interface's VPC address to its loopback address 127.N.x.y. N identifies the VPC
+	// and is taken from the client's bind address, and x.y are the last two bytes of the VPC address.
 	low, high := vpc.As4(), p.from.As4()
 	p.eni = net.JoinHostPort(netip.AddrFrom4([4]byte{127, high[1], low[2], low[3]}).String(), strconv.Itoa(port))
 	return nil
@@ -128,7 +128,8 @@ func (l *Load) visit(ctx context.Context, c *client, _ int) {
 	})
 }
 
-// waits periodically makes a write, and waits until all edges have it.
+// waits repeatedly asks a node to wait until all edges have the newest version, and records each wait in
+// the history.
 func (l *Load) waits(ctx context.Context) {
 	o := &observer{load: l, versions: map[string]uint64{}}
 	defer o.close()

@@ -45,8 +45,8 @@ type collected struct {
 	// roles contains the request statistics of each role (nodes, edges, DNS servers) for each interval of
 	// the time axis.
 	roles map[string]*[cells]calls.Stats
-	// places contains each place's versions over time, and newest contains the acknowledged versions over
-	// time.
+	// places holds, for each edge and DNS server, when it reached each version. newest holds when clients
+	// received the acknowledgment of each new highest version.
 	places  map[string][]step
 	newest  []step
 	names   map[string][]span

@@ -17,7 +17,8 @@ type activity struct {
 	Name, When, Took, Why, Class string
 	Printed                      string
 	span                         span
-	// own is true if the activity needs its own timeline row. Faults already have one.
+	// own is true if the activity gets a timeline row of its own, as probes and user programs do. Steps
+	// that inject faults appear in the rows for faults instead.
 	own bool
 }
 

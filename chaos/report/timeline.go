@@ -18,7 +18,7 @@ type timeline struct {
 	// link returns the URL of the details for a given time, or an empty string if there are none.
 	link  func(us int64) string
 	Ticks []bar
-	// Faulty marks the periods with active faults, and is drawn behind all rows.
+	// Faulty holds the bars that shade the periods with active faults. They are drawn behind all rows.
 	Faulty []bar
 	Groups []group
 	// More contains the groups that are collapsed by default.
@@ -35,9 +35,10 @@ type row struct {
 	Label string
 	Bars  []bar
 	Curve string
-	// Much is the height of the warning threshold, or 0 if there is none.
+	// Much is the vertical position of the dashed line that marks the warning threshold, in percent from
+	// the top. It is 0 if there is no threshold.
 	Much float64
-	// Most labels the top of the curve.
+	// Most is the label at the top of the curve's scale, such as "120 ms".
 	Most  string
 	Title string
 }
@@ -94,7 +95,8 @@ func (t *timeline) write(b *bar, s span, text string) {
 	}
 }
 
-// These are the minimum widths of the timeline in pixels, for windows with labels beside it and for phones.
+// These are the minimum widths of the timeline in pixels, in a desktop window and on a phone. write uses
+// them to decide whether a label fits into a bar.
 const (
 	trackWidth = 500
 	phoneWidth = 300
@@ -198,8 +200,8 @@ func draw(c *collected, own []row, t *timeline) {
 	t.Groups, t.More = main, t.Groups
 }
 
-// many is the number of faults or leaders at which individual bars become too thin. They are then drawn by
-// cell.
+// many is the number of faults or leadership periods above which individual bars would be too thin. The
+// timeline then summarizes them for each interval of the time axis.
 const many = 200
 
 // faults draws the faults, with as many non-overlapping faults per row as fit. Their numbers match the list
@@ -237,7 +239,7 @@ func (t *timeline) kinds(c *collected) (rows []row) {
 	active := map[string]*[cells]bool{}
 	for _, f := range c.faults {
 		kind, _, _ := strings.Cut(f.text, " ")
-		// Faults of both directions share the row of one-way faults.
+		// Draw two-way link faults ("links") in the same row as one-way ones ("link").
 		if kind == "links" {
 			kind = string(fault.Link)
 		}

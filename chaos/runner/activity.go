@@ -33,7 +33,8 @@ func (r *run) activity(ctx context.Context, phase Phase, a *experiment.Activity)
 	if list, ok := out.Tolerance().([]any); ok {
 		for _, bound := range list {
 			filled := r.settings().Fill(bound)
-			// The substituted string may be a secret.
+			// Keep the ${name} placeholder if its value is a string, because that may be a secret and the
+			// tolerance is shown in reports.
 			if _, isText := filled.(string); isText {
 				filled = bound
 			}
@@ -62,7 +63,7 @@ func (r *run) activity(ctx context.Context, phase Phase, a *experiment.Activity)
 	if err == nil && a.Tolerance != nil && !a.Dry {
 		output := out.Output
 		if a.Tolerance.Kind == "regex" {
-			// Keep the raw text.
+			// Match a regular expression against the raw response body, not its decoded JSON.
 			output = raw
 		}
 		met, wrong := r.accepts(ctx, phase, a.Tolerance, output)
@@ -89,7 +90,8 @@ func (r *run) activity(ctx context.Context, phase Phase, a *experiment.Activity)
 	return out
 }
 
-// unknown is the error of a probe whose result says nothing about the system's health.
+// unknown wraps the error of a probe that could measure nothing, for example a latency when there were no
+// requests. Such a probe is inconclusive and does not count as a deviation.
 type unknown struct{ error }
 
 // refused returns an error if the program or HTTP request of an action reports a failure. For a probe, such

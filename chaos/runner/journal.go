@@ -89,7 +89,8 @@ type Run struct {
 	unknown bool
 	// fault is the fault that the activity injected into the cluster.
 	fault *experiment.Postern
-	// bounds is the activity's tolerance, if that is a list.
+	// bounds is the activity's tolerance if that is a list, with variables replaced by their values unless
+	// these are strings.
 	bounds []any
 	// instant is the start time, with a monotonic clock reading.
 	instant time.Time
@@ -115,7 +116,8 @@ func (r *Run) Undone() bool { return r.undone }
 // Dry reports whether the activity was skipped because the experiment marks it as dry.
 func (r *Run) Dry() bool { return r.dry }
 
-// Broke reports whether the activity may have disturbed the system.
+// Broke reports whether the activity ran successfully and is of a kind that can disrupt the system, such as
+// injecting a fault.
 func (r *Run) Broke() bool { return r.broke }
 
 // Killed reports whether the activity killed a process of the cluster, which is a fault without a duration.

@@ -171,8 +171,9 @@ func (p *program) operate(ctx context.Context, operation string) error {
 	return p.signal(operation)
 }
 
-// ready waits until the hypothesis holds for the first time, because programs take a moment to start. The
-// recorded check follows afterwards.
+// ready gives the experiment's background programs time to start. It polls the hypothesis until it holds, a
+// program exits, or readyWithin has passed. These polls are not recorded in the journal; the real first
+// check follows.
 func (r *run) ready(ctx context.Context) {
 	began := r.cfg.Sched.Now()
 	for len(r.programs) > 0 && ctx.Err() == nil && r.cfg.Sched.Now().Sub(began) < readyWithin {

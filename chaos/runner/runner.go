@@ -80,7 +80,8 @@ const cleanupTime = 10 * time.Second
 
 type run struct {
 	cfg Config
-	// known contains the current settings; see the method settings.
+	// known holds the current values of the experiment's ${name} variables. Read it through the method
+	// settings.
 	known    atomic.Pointer[experiment.Settings]
 	journal  *Journal
 	programs map[string]*program
@@ -189,7 +190,8 @@ func (r *run) all(ctx context.Context) {
 	started := ctx.Err() == nil
 	if started && when(experiment.BeforeAndAfter, experiment.Before, experiment.Continuously) {
 		before := r.check(ctx, PhaseBefore)
-		// After a cancellation, a probe may have been interrupted.
+		// Don't record the check if the run was canceled, because a probe may have failed only for that
+		// reason.
 		if ctx.Err() == nil {
 			r.change(func(j *Journal) { j.SteadyStates.Before = before })
 		}
@@ -307,7 +309,8 @@ func (r *run) probe(ctx context.Context, phase Phase, probe *experiment.Activity
 	if result.unknown {
 		return result, false
 	}
-	// The probe has no tolerance, or failed before it was evaluated.
+	// ToleranceMet is unset if the probe has no tolerance, or failed before the tolerance was evaluated.
+	// The probe then passes if it ran without an error.
 	if result.ToleranceMet == nil {
 		met = result.Status == succeeded
 		result.ToleranceMet = &met

@@ -12,8 +12,9 @@ import (
 // answersWithin is the default timeout of safeguards, because a hanging safeguard gives no protection.
 const answersWithin = 10 * time.Second
 
-// guard checks the safeguards. It checks the initial ones immediately, and the rest until end is called,
-// which waits for the last results. The first safeguard that fails or times out interrupts the experiment.
+// guard starts the safeguards, which are probes that interrupt the experiment as soon as one fails or times
+// out. It runs one-time safeguards before it returns. Periodic and background ones run until the caller
+// calls end, which waits for their last results.
 func (r *run) guard(ctx context.Context, interrupt func(error)) (end func()) {
 	ctx, stop := context.WithCancel(ctx)
 	holds := func(s *experiment.Safeguard) bool {
@@ -75,8 +76,9 @@ func (r *run) bounded(probe *experiment.Activity) *experiment.Activity {
 	return &out
 }
 
-// patience returns a timeout in seconds, adding up the two timeouts of an HTTP request. It returns an
-// invalid timeout unchanged, for the probe to report.
+// patience returns the overall timeout of a safeguard's probe, in seconds: the configured timeout, the sum
+// of an HTTP probe's connect and response timeouts, or answersWithin if none is set. It returns an invalid
+// timeout unchanged, for the probe to report.
 func (r *run) patience(timeout any) any {
 	parts, ok := timeout.([]any)
 	if !ok {

@@ -37,7 +37,8 @@ func Expected(r *runner.Run) string {
 	}
 	status, _ := r.Output.(map[string]any)
 	if list, ok := r.Tolerance().([]any); ok && len(list) == 2 && status["status"] == nil {
-		// Two values are a range, except for a status, where they are alternatives.
+		// A tolerance with two values is a range, unless the result is an exit code or HTTP status. Then it
+		// lists the two accepted values.
 		return quoted(list[0]) + " to " + quoted(list[1])
 	}
 	return expected(r.Tolerance())
@@ -92,7 +93,8 @@ func expected(tolerance any) string {
 	return quoted(tolerance)
 }
 
-// without returns a map without some keys. If only one entry remains, it returns that entry's value.
+// without returns a copy of m that lacks the given keys. If exactly one entry remains, it returns just that
+// entry's value, which reads better in a message.
 func without(m map[string]any, keys ...string) any {
 	rest := maps.Clone(m)
 	for _, k := range keys {
@@ -117,7 +119,8 @@ func quoted(v any) string {
 	return short(string(text))
 }
 
-// short truncates a text to its end, which is usually the most informative part.
+// short collapses white space and shortens a long text to its last 160 characters, because the end of a
+// program's output is usually the most informative part.
 func short(text string) string {
 	text = strings.Join(strings.Fields(text), " ")
 	if runes := []rune(text); len(runes) > longest {

@@ -167,8 +167,9 @@ func Of(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict,
 // Brief is the minimum time for which a fault must last so that the cluster is certain to notice it.
 const Brief = time.Second
 
-// cutShort returns an explanation if the end of the experiment ended a step's fault early. untested is true
-// if the fault had a duration but was active for almost none of it.
+// cutShort returns a warning if the experiment ended so soon after a step injected a fault that the fault
+// ran for too short a time. untested is true if the step asked for a duration, but the fault was active for
+// less than a second.
 func cutShort(j *runner.Journal, r *runner.Run) (why string, untested bool) {
 	lasted, wanted, ok := j.Lasted(r)
 	const advice = "the fault ended with the experiment after %.1f s%s; to let it run longer, add pauses: {after: %.0f}"
@@ -181,7 +182,9 @@ func cutShort(j *runner.Journal, r *runner.Run) (why string, untested bool) {
 	return "", false
 }
 
-// hypothesis judges the hypothesis by all of its checks.
+// hypothesis returns the finding for the experiment's steady-state hypothesis, based on its checks before,
+// during and after the steps. A hypothesis that held counts as NotExercised if no step disrupted the
+// system.
 func hypothesis(e *experiment.Experiment, j *runner.Journal, guarantees []check.Verdict, running bool) Finding {
 	out := Finding{Kind: "hypothesis", Name: cmp.Or(e.Hypothesis.Title, "the hypothesis")}
 	none := "no check followed the first step"
@@ -252,7 +255,8 @@ func notExercised(v check.Verdict) string {
 	return strings.TrimSuffix(fmt.Sprintf("guarantee %d was not exercised: %s", v.Guarantee, v.Why), ": ")
 }
 
-// verdictOf returns the verdict on a guarantee. Without a load, there are none.
+// verdictOf returns the verdict on the guarantee with this number. If there is none, as in a run without
+// client traffic, it returns NotExercised.
 func verdictOf(guarantee int, all []check.Verdict) check.Verdict {
 	for _, v := range all {
 		if v.Guarantee == guarantee {

@@ -92,7 +92,8 @@ func parseIPv6(s string) (b [16]byte, ok bool) {
 		}
 	}
 	if (gap < 0) != (n == len(b)) {
-		// The address is too short, or its :: replaces no fields.
+		// Reject an address that has too few fields and no ::, or that has all eight fields as well as a
+		// ::.
 		return b, false
 	}
 	if gap >= 0 {

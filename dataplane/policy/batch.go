@@ -14,17 +14,19 @@ const batchSize = 64
 // mask of the rules whose conditions on that key are satisfied. These masks are ANDed, and only the
 // remaining rules are tested one by one, for the conditions that no mask covers.
 type batch struct {
-	// rules retain only the conditions that no mask covers.
+	// rules holds copies of the rules, without the conditions that were moved into the bit masks below.
 	rules []rule
 	all   uint64
 	// These masks mark the rules that apply to DefaultAction, and the rules that apply to anonymous
 	// callers.
 	invoke    uint64
 	anonymous uint64
-	// actions is used for actions other than DefaultAction.
+	// actions groups the rules by their Action element. It is consulted only if a request's action is not
+	// DefaultAction.
 	actions  []actionMask
 	everyone uint64 // the rules that apply to all callers
-	// callers is nil if all rules apply to every caller.
+	// callers finds the rules whose Principal matches a signed caller. It is nil if all rules apply to
+	// every caller.
 	callers  *principalMasks
 	bools    []boolMask
 	keys     []keyMask // cheapest first
@@ -32,10 +34,11 @@ type batch struct {
 	// plain is true if all rules have the same resources and the masks cover all their conditions, so that
 	// no rule has to be tested individually.
 	plain bool
-	// lone is the batch's only mask, if the batch has exactly one, is plain, and applies to all callers.
-	// Otherwise it is nil.
+	// lone enables a fast path in Eval for a batch whose conditions all test one key. It points to keys[0]
+	// if the batch has no other condition mask, is plain, and applies to all callers. Otherwise it is nil.
 	lone *keyMask
-	// text is set if the common resources reduce to a single prefix (see resourceSet.usual).
+	// text is the prefix that the request's ARN must have. It is set if all rules share one resource
+	// pattern that is literal text followed by a star (see resourceSet.usual).
 	text string
 	// resources is the set that all rules share. If it is nil, heads or text is used instead.
 	resources *resourceSet
@@ -113,8 +116,9 @@ func (b *batch) addAction(set *actionSet, bit uint64) {
 	b.actions = append(b.actions, actionMask{set, bit})
 }
 
-// addResources extracts what the rules have in common: their resources, or at
-// least the parts before the path.
+// addResources moves resource tests from the rules to the batch, so that they run once per request. If all
+// rules have the same resources, it moves the whole test. Otherwise it groups the rules by the first five
+// parts of their ARNs, and builds filters for the paths.
 func (b *batch) addResources() {
 	first := b.rules[0].resources
 	if !slices.ContainsFunc(b.rules, func(ru rule) bool { return ru.resources != first }) {
@@ -141,7 +145,8 @@ func (b *batch) addResources() {
 	b.paths = newPathMasks(b.rules, b.headed)
 }
 
-// acting returns the rules that match the request's action.
+// acting returns a bit mask of the rules that match the request's action. invoke is true if that action is
+// DefaultAction.
 func (b *batch) acting(r *Request, invoke bool) uint64 {
 	if invoke {
 		return b.invoke
@@ -180,7 +185,8 @@ func (b *batch) satisfied(r *Request, alive uint64) uint64 {
 // if no rule outranks it.
 func (b *batch) search(r *Request, invoke bool, best finding) finding {
 	alive := b.acting(r, invoke)
-	// path is the same for every head that matches.
+	// path will hold the sixth part of the request's ARN. Every ARN prefix in b.heads that matches leaves
+	// the same path.
 	arn, path := view(r.Resource), ""
 	if !strings.HasPrefix(arn, b.text) {
 		return best

@@ -2,11 +2,11 @@ package policy
 
 import "strings"
 
-// Known describes what all requests to a Program have in common, for example the requests that one listener
-// accepts for one stage. Empty fields and keys that were not set are unknown. Bind does not modify a Known,
-// so it can be used for several Programs.
+// Known is the argument of Program.Bind. It describes what all requests to a Program have in common, for
+// example the requests that one listener accepts for one stage. Empty fields and keys that were not set are
+// unknown. Bind does not modify a Known, so it can be used for several Programs.
 type Known struct {
-	// Action is as in Request.
+	// Action is the action of every request, such as execute-api:Invoke.
 	Action string
 	// Resource is a prefix of Request.Resource, for example
 	// arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/GET/.
@@ -79,8 +79,8 @@ func (p *Program) Bind(k *Known) *Program {
 
 type binder struct {
 	Known
-	// These maps memoize binding, so that rules that shared an ARN head or a resource set also share its
-	// bound form.
+	// These maps cache the results of bindHead and bindResources, so that rules that shared an ARN prefix
+	// or a resource set before Bind still share one afterward.
 	heads     map[*arnHead]boundHead
 	resources map[*resourceSet]boundSet
 
@@ -88,8 +88,8 @@ type binder struct {
 	parts [arnParts]string
 	// whole is the number of complete parts.
 	whole int
-	// held is an ARN head that always matches. It is set if the first five parts of the resource are known,
-	// and replaces every head that matches them.
+	// held replaces every pattern for the first five ARN parts that is known to match. It skips those parts
+	// of a request's ARN without comparing them. It is nil unless Known.Resource contains all five parts.
 	held *arnHead
 }
 
@@ -153,7 +153,8 @@ func (b *binder) bind(ru *rule) bool {
 	return true
 }
 
-// settles reports whether a condition depends only on known values.
+// settles reports whether Bind can evaluate a condition in advance, because its key and all policy
+// variables in its values are known.
 func (b *binder) settles(c *condition) bool {
 	if !b.knows(&c.key) {
 		return false
@@ -263,8 +264,8 @@ func (b *binder) bindHead(h *arnHead) boundHead {
 	return boundHead{h, unknown}
 }
 
-// path returns whether a pattern matches always, never or only sometimes, for strings that begin with
-// known.
+// path matches the pattern for an ARN's path when only a prefix of the path, known, is available. It
+// returns yes if every path with that prefix matches, no if none does, and unknown if it cannot tell.
 func (b *binder) path(p *pattern, known string) truth {
 	lead := p.leading()
 	n := min(len(lead), len(known))

@@ -8,8 +8,9 @@ import (
 type principalMasks struct {
 	everyone uint64 // rules without a principal test
 	excepts  uint64 // rules with NotPrincipal or {"Federated": "*"}, tested one by one
-	// named marks the rules with a Principal element. If there is only one such rule, sole is its set;
-	// otherwise exact, roles and accounts hold the names from all of them, as in principalSet.
+	// named is a bit mask of the rules whose Principal element lists specific callers. If there is only one
+	// such rule, sole holds its principals. Otherwise exact, roles and accounts map each listed ARN, role
+	// and account ID to a bit mask of the rules that list it.
 	sole     *principalSet
 	named    uint64
 	exact    maskSet
@@ -54,7 +55,8 @@ func newPrincipalMasks(rules []rule) *principalMasks {
 	return &m
 }
 
-// find returns the rules that apply to a caller, and the subset that names only the caller's account.
+// find returns two bit masks: speaking has the rules whose principal matches the caller, and delegated has
+// those among them that name only the caller's account.
 func (m *principalMasks) find(p *Principal, rules []rule) (speaking, delegated uint64) {
 	direct := m.everyone
 	if m.sole != nil {

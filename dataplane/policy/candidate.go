@@ -8,16 +8,18 @@ import (
 	"time"
 )
 
-// collector collects candidate values for one part of a request (see place), in the search for near misses.
-// It derives them from the policy's values: a matching string for a pattern, or one value inside and one
-// outside a range. Each candidate is then evaluated.
+// collector gathers values to try for one part of a denied request, such as the caller or a condition key,
+// in the search for a single change that would get the request allowed. It derives the values from the
+// policy: a matching string for a pattern, or one value inside and one outside a range. Each candidate is
+// then evaluated.
 type collector struct {
 	*explainer
 	place place
 	list  []candidate
 	seen  map[string]bool
 	text  bool // a condition compares the place as text
-	// source is copied into each candidate that is added.
+	// source is the operator and policy value from which candidates are currently being derived. add copies
+	// it into each candidate.
 	source string
 }
 
@@ -34,7 +36,8 @@ func (c *collector) add(m NearMiss, apply func(*Request)) {
 	c.list = append(c.list, candidate{m, apply, c.source})
 }
 
-// take adds the candidates that follow from an element or condition.
+// take adds request values to try, derived from the values that one Principal, Resource or condition of the
+// policy lists.
 func (c *collector) take(t *elementTest) {
 	switch {
 	case t.principal != nil:
@@ -50,7 +53,8 @@ func (c *collector) take(t *elementTest) {
 	}
 }
 
-// takeGeneral adds the candidates that don't depend on the policy's values.
+// takeGeneral adds the changes that are worth trying whatever values the policy lists: an anonymous caller,
+// an absent key, or an unrelated string as the key's value.
 func (c *collector) takeGeneral() {
 	switch c.place.kind {
 	case placePrincipal:
@@ -176,8 +180,8 @@ func (c *collector) arnPart(i int) string {
 	return parts[i]
 }
 
-// arn adds an ARN that matches a pattern. For a wildcard account it uses that
-// of the request's resource.
+// arn adds a candidate ARN that matches a pattern. If the pattern has a wildcard for the account, arn fills
+// in the account of the requested resource.
 func (c *collector) arn(t *elementTest, pattern string) {
 	parts, n := splitTokens(tokenize(pattern, true, c.doc.variables()))
 	if n != arnParts {
@@ -270,8 +274,9 @@ func (c *collector) network(t *elementTest, text string) {
 	}
 }
 
-// resource adds a call of the same API whose stage, method and path match a
-// pattern, and which differs as little as possible from the current one.
+// resource proposes another resource for the denied request: a call to the same API whose stage, method and
+// path match the policy's pattern in text. Where the pattern has a * segment, the request's own segment is
+// kept.
 func (c *collector) resource(text string) {
 	parts, n := splitARN(string(c.req.Resource))
 	if n != arnParts {

@@ -12,8 +12,8 @@ const (
 
 // Verdict is the decision of one policy. The zero Verdict means that the policy does not exist.
 type Verdict struct {
-	// Attached is true if the policy exists. For APIs and endpoints, a missing
-	// policy and a silent one have different effects.
+	// Attached is true if the policy exists. For APIs and endpoints, having no policy differs from having a
+	// policy in which no statement applies.
 	Attached bool
 	Decision
 }
@@ -54,9 +54,9 @@ type Combination struct {
 	// if the caller is its account's root user. Root alone does not allow anything; set Identity to an
 	// Allow for a root user.
 	SameAccount, Root bool
-	// Named is true if the resource policy allows the caller by its own ARN: that
-	// of a user, a role session or a federated user (see CompileNamed). It matters
-	// only if a boundary or a session policy is silent.
+	// Named is true if the resource policy allows the caller by its own ARN: that of a user, a role session
+	// or a federated user (see CompileNamed). Such an Allow takes effect even if no statement of the
+	// caller's permissions boundary or session policy applies. Named matters only in that case.
 	Named bool
 	// AccountGrants makes an Allow for an account grant access to its users and
 	// roles directly, instead of requiring their own policies to allow it too
@@ -255,7 +255,8 @@ func (c *Combination) resourceGrants(own bool) bool {
 func (v *Verdict) allows() bool { return v.Attached && v.Effect == Allow }
 func (v *Verdict) denies() bool { return v.Attached && v.Effect == ExplicitDeny }
 
-// by returns the Outcome in which this verdict, from the policy kind s, decides the request.
+// by converts one policy's verdict to the final Outcome of the request, and records s as the kind of policy
+// that decided.
 func (v *Verdict) by(s Source) Outcome {
 	if v.Effect == Silent {
 		return silent(s)

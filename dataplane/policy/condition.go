@@ -128,15 +128,17 @@ func (c *condition) holds(r *Request) bool {
 	for i := range f.n {
 		satisfied := c.matches(f.at(i), r) != c.op.negated
 		if satisfied != (c.op.set == forAllValues) {
-			return satisfied // one satisfied value decides ForAnyValue, one unsatisfied value ForAllValues
+			// The first value that satisfies ForAnyValue makes it true, and the first that fails
+			// ForAllValues makes it false.
+			return satisfied
 		}
 	}
 	return c.op.set == forAllValues
 }
 
-// matches reports whether one value of the request matches any of the policy's
-// values by the positive form of the operator. A value that can't be parsed as
-// the family's type matches none.
+// matches reports whether one value of the request matches any of the policy's values. It ignores negation,
+// so it treats StringNotEquals as StringEquals. A value that can't be parsed as the operator's type matches
+// nothing.
 func (c *condition) matches(v string, r *Request) bool {
 	switch c.op.family {
 	case familyString, familyStringLike:

@@ -79,7 +79,8 @@ type ElementTest struct {
 	// Text says what the request has and what the policy requires.
 	Text string `json:"text"`
 
-	// plain is true if the element is not worth mentioning and is not printed.
+	// plain is true for an element that the text output omits when it matches, such as "Principal": "*" or
+	// a Resource that covers the whole API.
 	plain bool
 }
 
@@ -116,7 +117,8 @@ func (p *Program) Explain(r *Request) *Explanation {
 type explainer struct {
 	req *Request
 	doc *Document
-	// full is the unbound Program of the whole document.
+	// full is compiled from the whole document, so it includes the statements and tests that Bind may have
+	// dropped.
 	full     *Program
 	compiler compiler
 	places   places
@@ -128,7 +130,8 @@ type explainer struct {
 type elementTest struct {
 	offset int
 	holds  bool
-	// grant is the result for a principal element.
+	// grant is set for a Principal or NotPrincipal element. It says whether the element matches the caller
+	// directly, only through the caller's account, or not at all.
 	grant grant
 	// Exactly one of principal, element and condition is set.
 	principal *principals
@@ -291,7 +294,8 @@ func variablesOf(text string) []token {
 	return out
 }
 
-// String returns the key as AWS spells it, or in lower case if it has no Key.
+// String returns the key's name as AWS spells it. For a key that this package does not know, it returns the
+// name in lower case.
 func (k *keyRef) String() string {
 	switch {
 	case k.key < numKeys:

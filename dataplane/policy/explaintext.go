@@ -204,7 +204,8 @@ func variableTokens(d *Document, op operator, text string) []token {
 	return variablesOf(text)
 }
 
-// elementText is the sentence for Action and Resource.
+// elementText builds the explanation of an Action or Resource test, in the form "is X; the policy requires
+// Y". had is the request's value.
 func elementText(e *element, had string) string {
 	list := make([]string, 0, maxShownValues)
 	for _, v := range e.values[:min(len(e.values), maxShownValues)] {

@@ -16,10 +16,12 @@ type group struct {
 	alone *filing
 }
 
-// filing is an index of rules by the values that they require for one condition key.
+// filing is an index for large policies: it maps each value of one condition key, such as a VPC endpoint
+// ID, to the rules that require that value.
 type filing struct {
 	key keyRef
-	// inPlace and slot are as in keyMask.
+	// inPlace is the key's bit in Request.present, or 0 if the key's value is not stored as text in
+	// Request.values. slot is the value's index in Request.values.
 	inPlace uint64
 	slot    Key
 	folders
@@ -31,10 +33,11 @@ type callerFiling struct {
 	exact, roles, accounts folders
 }
 
-// folders indexes rules by value. The stored rules omit the condition that the value already satisfies.
+// folders maps a value of a condition key, or a principal's name, to the rules that require it. A rule that
+// is indexed by a condition is stored without that condition, because the lookup has already checked it.
 type folders struct {
-	// one holds the values that have a single, simple rule, as most values in large policies do. The entry
-	// itself contains the text to compare.
+	// one holds the values that select a single rule whose only remaining test is a prefix of the resource
+	// ARN, as most values in large policies do. The map entry itself contains that prefix.
 	one map[string]leaf
 	// few holds the values that have up to fewRules rules, which are tested in order. For a value with more
 	// rules, its list here is empty and many holds the batches.
@@ -42,11 +45,12 @@ type folders struct {
 	many map[string][]batch
 }
 
-// leaf is a simple rule with copies of the fields that a search needs.
+// leaf is an index entry for a rule whose only remaining test is a prefix of the resource ARN. It
+// duplicates two fields of the rule, so that a search need not follow the pointer to compare them.
 type leaf struct {
-	// text is a copy of ru.text.
+	// text is the prefix that the request's ARN must have. It is a copy of ru.text.
 	text string
-	// order is a copy of ru.order.
+	// order is the rule's position in evaluation order. It is a copy of ru.order.
 	order uint32
 	ru    *rule
 }
@@ -118,7 +122,8 @@ func put[V any](m *map[string]V, key string, v V) {
 type cabinet struct {
 	keys                   []cabinetKey
 	exact, roles, accounts map[string][]rule
-	loose                  []rule // rules that can't be filed
+	// loose holds the rules that have no condition or principal by which to index them.
+	loose []rule
 }
 
 type cabinetKey struct {

@@ -53,8 +53,8 @@ type member struct {
 type jsonReader struct {
 	src *source
 	pos int
-	// Stacks on which the members of objects and elements of lists are collected.
-	// They are copied once their number is known.
+	// members and elems are scratch stacks for the objects and lists that are being parsed. When an object
+	// or list ends, its entries are copied to a slice of their own.
 	members []member
 	elems   []node
 	// names interns member names, since a policy has only few different ones.
@@ -160,7 +160,8 @@ func (r *jsonReader) object(depth int) ([]member, *Error) {
 	}
 	base := len(r.members)
 	defer func() { r.members = r.members[:base] }()
-	// seen is used only for large objects.
+	// seen detects duplicate member names in objects with more than fewMembers members. Smaller objects are
+	// searched linearly.
 	var seen map[string]bool
 	for {
 		if r.peek() != '"' {
@@ -194,7 +195,8 @@ func (r *jsonReader) object(depth int) ([]member, *Error) {
 	}
 }
 
-// fewMembers is the number of members up to which names are compared one by one.
+// fewMembers is the largest object in which duplicate member names are found by linear search. Larger
+// objects use a map.
 const fewMembers = 12
 
 // repeats reports whether the object whose members begin at base already has

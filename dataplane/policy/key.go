@@ -147,8 +147,9 @@ func (k *keyRef) inPlace() uint64 {
 	return 0
 }
 
-// nowhere reports whether Request.Extra is the only other source of the key's value when its bit in
-// Request.present is clear.
+// nowhere reports whether the key is certainly absent from a request that has neither its bit in
+// Request.present nor an Extra map, so that a lookup can be skipped. It is false for keys that need a full
+// lookup, such as times, addresses and tags.
 func (k *keyRef) nowhere() bool {
 	return k.inPlace() != 0 && k.key != KeyCurrentTime && k.key != KeyEpochTime
 }

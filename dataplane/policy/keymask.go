@@ -11,23 +11,26 @@ type keyMask struct {
 	inPlace uint64 // the key's bit in Request.present, if its value is stored in Request.values
 	// slot is the index of the value in Request.values.
 	slot Key
-	// nowhere is true if a value that is not in Request.values can only be in Request.Extra.
+	// nowhere is true if the key's value can only be in Request.values or Request.Extra. A request with no
+	// value in the first and a nil Extra then needs no lookup.
 	nowhere bool
-	// flip inverts bits of the lookup result: if the key is present, the satisfied rules are the rules that
-	// list its value, XORed with flip. flip has the bits of negated conditions and of rules that do not
-	// test the key.
+	// flip converts the mask of rules that list the request's value into the mask of rules that are
+	// satisfied, by XOR. Its bit is set for each rule that is satisfied when the value is not listed, such
+	// as a rule with a negated condition or one that does not test the key.
 	flip   uint64
 	values maskSet
 	absent uint64 // the rules that an absent key satisfies
 	asked  uint64 // the rules that test the key
 	key    keyRef
-	// lists is used only while the batch is being built.
+	// lists collects each condition's values while the batch is being built. newBatch merges them into
+	// values and then clears lists.
 	lists []valueList
 }
 
 // boolMask holds all plain Bool conditions on one key.
 type boolMask struct {
-	// inPlace, slot, flip, absent and asked are as in keyMask.
+	// inPlace and slot locate the key's value in a Request. flip, absent and asked are bit masks of rules.
+	// See keyMask for each field.
 	inPlace uint64
 	slot    Key
 	flip    uint64
@@ -69,7 +72,8 @@ func (b *batch) addKey(c *condition, bit uint64) bool {
 	return true
 }
 
-// addBool is addKey for Bool conditions.
+// addBool adds a Bool condition to the mask of its key; bit identifies the condition's rule. It returns
+// false if a mask can't represent the condition, or if the rule already has a condition in that mask.
 func (b *batch) addBool(c *condition, bit uint64) bool {
 	if c.op.family != familyBool || c.op.set != noSet || len(c.patterns) > 0 {
 		return false
@@ -99,8 +103,9 @@ type maskSet struct {
 	// bytes is fast.
 	lasts string
 	many  map[string]uint64
-	// sole is used instead of many if all values come from one condition. It is that condition's own set,
-	// so bound Programs share it. soleRules is the mask of the condition's rule.
+	// sole replaces many if all values come from a single condition. It is that condition's own set rather
+	// than a copy, so the Programs that Bind creates share its memory. soleRules is the bit of the
+	// condition's rule.
 	sole      map[string]struct{}
 	soleRules uint64
 }

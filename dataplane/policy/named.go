@@ -1,12 +1,12 @@
 package policy
 
-// CompileNamed compiles only the Allow statements that name callers by their own
-// ARNs: users, role sessions and federated users, not roles, accounts or everyone.
-// Such an Allow is not limited by a silent permissions boundary or session policy
-// (Combination.Named). This rarely matters, so Eval does not report it.
+// CompileNamed compiles only the Allow statements that name callers by their own ARNs: users, role sessions
+// and federated users, not roles, accounts or everyone. Such an Allow takes effect even if no statement of
+// the caller's permissions boundary or session policy applies (see Combination.Named). This rarely matters,
+// so Eval does not report it.
 //
-// The Program's effect is Allow or Silent. Its Document is the remaining part
-// of d; statements keep their indexes.
+// The Program's effect is Allow or Silent. Its Document is a copy of d without the other principals;
+// statements keep their indexes.
 func CompileNamed(d *Document) (*Program, error) {
 	part := *d
 	part.statements = make([]statement, len(d.statements))
@@ -20,7 +20,8 @@ func CompileNamed(d *Document) (*Program, error) {
 	return Compile(&part)
 }
 
-// named returns the element without the entries that can match more than one caller.
+// named returns a copy of the Principal element that keeps only the ARNs of individual callers: users, role
+// sessions and federated users. For a Deny or a NotPrincipal, the copy is empty and matches nobody.
 func (p *principals) named(deny bool) *principals {
 	out := &principals{name: "Principal", offset: p.offset}
 	if deny || p.negated {

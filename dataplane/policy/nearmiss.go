@@ -22,7 +22,8 @@ type NearMiss struct {
 	Text string `json:"text"`
 }
 
-// place is a part of a request that can only change as a whole.
+// place identifies a part of a request that the search for near misses changes as a unit: one condition
+// key, the time, the caller or the resource. The action is also a place, but is never changed.
 type place struct {
 	kind placeKind
 	// key is set for placeKey.
@@ -53,7 +54,8 @@ func placeOfKey(k *keyRef) place {
 
 func (p place) same(q place) bool { return p.kind == q.kind && p.key.name == q.key.name }
 
-// candidate is a change to try.
+// candidate is one change to a denied request. If the policy allows the request after apply has changed it,
+// miss is reported as a near miss.
 type candidate struct {
 	miss  NearMiss
 	apply func(*Request)
@@ -140,8 +142,8 @@ func (x *explainer) onlyFailure(i int) (p place, alone bool) {
 // maxNearCandidates is how many values of one place are tried.
 const maxNearCandidates = 24
 
-// candidates returns the changes to try for one part of the request. Changes derived from the statements
-// that made this part relevant come first.
+// candidates returns the changes to try for the part p of a denied request. Values from the statements that
+// caused the denial come first: the deciding Deny, or each Allow that fails only because of p.
 func (x *explainer) candidates(p place, d Decision) []candidate {
 	c := collector{explainer: x, place: p, seen: make(map[string]bool)}
 	concerned := func(i int) bool {

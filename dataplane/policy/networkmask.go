@@ -9,9 +9,10 @@ import (
 	"github.com/gaissmai/bart"
 )
 
-// networkMask holds all address conditions on one key that have no set operator; absent, flip and asked are
-// as in keyMask. In the trie, each prefix also carries the rules of the prefixes that contain it, so the
-// longest match yields all matching rules.
+// networkMask evaluates, with one lookup, all IpAddress and NotIpAddress conditions that a batch's rules
+// have on one key, except those with ForAllValues or ForAnyValue. absent, flip and asked are bit masks of
+// rules, as in keyMask. In the trie, each prefix also carries the rules of the prefixes that contain it, so
+// the longest match yields all matching rules.
 type networkMask struct {
 	key    keyRef
 	absent uint64
@@ -22,7 +23,8 @@ type networkMask struct {
 	few  []prefixMask
 	// trie holds the prefixes if there are more.
 	trie *bart.Table[uint64]
-	// sole replaces trie if all prefixes come from one condition, as in maskSet.
+	// sole replaces trie if all prefixes come from a single condition. It is that condition's own trie, so
+	// no copy is built.
 	sole  *bart.Lite
 	lists []networkList
 }
@@ -43,7 +45,9 @@ type prefixMask struct {
 	rules  uint64
 }
 
-// addNetworks is addKey for address conditions.
+// addNetworks adds an IpAddress or NotIpAddress condition to the mask of its key; bit identifies the
+// condition's rule. It returns false if a mask can't represent the condition, or if the rule already has a
+// condition in that mask.
 func (b *batch) addNetworks(c *condition, bit uint64) bool {
 	if c.op.family != familyIP || c.op.set != noSet {
 		return false

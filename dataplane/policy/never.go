@@ -8,9 +8,10 @@ import (
 	"time"
 )
 
-// Validate reports that a statement can never match only if that is certain. For each condition key
-// separately, it tests the absent key and a set of values that is representative of all values. If no such
-// set exists, it assumes that some value satisfies all conditions.
+// This file finds statements whose conditions contradict each other, which Validate reports only if it is
+// certain. For each condition key separately, it evaluates the conditions with the key absent and with
+// sample values that cover every case, such as the numbers around each limit. If it cannot build such
+// samples, it assumes that some value satisfies all conditions.
 
 // keyConditions are all conditions of a statement on one key.
 type keyConditions struct {
@@ -55,7 +56,8 @@ func (k *keyConditions) absentHolds() bool {
 	return !slices.ContainsFunc(k.list, func(c condition) bool { return !c.holds(&r) })
 }
 
-// presentMayHold is false only if no value satisfies all conditions.
+// presentMayHold reports whether some value of the key might satisfy all its conditions. It returns true
+// when it cannot tell.
 func (k *keyConditions) presentMayHold() bool {
 	if slices.ContainsFunc(k.list, func(c condition) bool { return c.neverPresent() }) || k.excluded() {
 		return false
@@ -98,7 +100,8 @@ func (c *condition) hasVariables() bool {
 	return false
 }
 
-// neverPresent reports whether the condition holds for no value at all.
+// neverPresent reports whether the condition fails for every request that has the key, whatever its value.
+// An example is StringNotLike with the pattern "*".
 func (c *condition) neverPresent() bool {
 	switch {
 	case c.op.family == familyNull:
@@ -129,9 +132,9 @@ func (s *networkSet) empty() bool {
 	return true
 }
 
-// excluded reports whether there is an operator and its negation, and the
-// negated one lists all values of the other. Then no value, nor any list of
-// values, satisfies both.
+// excluded reports whether two conditions on the key contradict each other, such as StringEquals "a" and
+// StringNotEquals ["a", "b"]. That is so if a negated operator lists all values of its positive form: no
+// value, nor any list of values, then satisfies both.
 func (k *keyConditions) excluded() bool {
 	for i := range k.list {
 		p := &k.list[i]
@@ -158,8 +161,8 @@ func contains(all, some *keyValues) bool {
 	return !slices.ContainsFunc(some.values, func(e entry) bool { return !have[e.text] })
 }
 
-// candidates returns values that represent all values: if none of them satisfies
-// the conditions, no value does. known is false if there is no such set.
+// candidates returns sample values of the key that cover every case: if no sample satisfies the conditions,
+// no value does. known is false if it cannot build such samples for these conditions.
 func (k *keyConditions) candidates() (values []string, known bool) {
 	only := familyNull // the only family besides Null, if any
 	for i := range k.list {
@@ -251,7 +254,8 @@ func (k *keyConditions) dates() (out []string, known bool) {
 // addresses returns test values for IP address conditions. The conditions' ranges divide the address space
 // into intervals, and addresses returns the first address of each.
 func (k *keyConditions) addresses() []string {
-	// The last address comes just after the IPv4-mapped range, which counts as IPv4.
+	// Start with the lowest IPv4 address and the lowest IPv6 address. ::1:0:0:0 is the first IPv6 address
+	// after the IPv4-mapped range, which counts as IPv4.
 	out := []string{"0.0.0.0", "::", "::1:0:0:0"}
 	for i := range k.list {
 		for p := range k.list[i].networks.all() {

@@ -162,7 +162,8 @@ var errNotDocument = errors.New("policy is neither a JSON document nor a quoted 
 // escaped form that API Gateway returns. It checks only the JSON; Parse decides
 // whether it is a policy.
 func Unwrap(s string) (string, error) {
-	// layers allows for a policy that is both quoted and escaped, plus one more layer.
+	// layers limits how often the text is parsed while quoting and escaping are removed. Three passes
+	// suffice for a policy that is both quoted and escaped.
 	const layers = 3
 	text := strings.TrimSpace(s)
 	for range layers {

@@ -6,7 +6,8 @@ type pathMask struct {
 	at    int        // position of the byte in the sixth part of the ARN
 	class [256]uint8 // index in masks, by the value of the byte
 	masks []uint64
-	// short marks the rules that can match a path which ends before this byte.
+	// short is a bit mask of the rules that can still match if the request's path is too short to have a
+	// byte at this position.
 	short uint64
 }
 
@@ -38,8 +39,9 @@ func (s *byteSet) meets(t *byteSet) bool {
 
 var anyByte = byteSet{^uint64(0), ^uint64(0), ^uint64(0), ^uint64(0)}
 
-// bytesAt returns the bytes that a matching path can have at a position. open is true if a path can end
-// before that position or have any byte there. It requires s.alike.
+// bytesAt returns the byte values that a matching path can have at offset at. open is true if the patterns
+// have no literal byte there, so that a path may have any byte or may already have ended. All patterns must
+// share their first five ARN parts (s.alike).
 func (s *resourceSet) bytesAt(at int) (set byteSet, open bool) {
 	for i := range s.paths {
 		lead, at := s.lead, at
@@ -54,8 +56,9 @@ func (s *resourceSet) bytesAt(at int) (set byteSet, open bool) {
 	return set, false
 }
 
-// newPathMasks selects the bytes that distinguish most pairs of rules. headed
-// are the rules to which the masks apply; they never exclude other rules.
+// newPathMasks builds up to maxPathMasks filters, each of which rules out rules by one byte of the
+// request's path. It picks the byte positions at which the most pairs of rules differ. The filters apply
+// only to the rules in the bit mask headed, and let all other rules pass.
 func newPathMasks(rules []rule, headed uint64) []pathMask {
 	var list []int // indexes of the headed rules
 	for i := range rules {

@@ -190,7 +190,8 @@ func parsePattern(s string, wildcards, variables bool) pattern {
 	return p
 }
 
-// finish sets the fields that follow from the parts of a pattern with stars.
+// finish computes last and open, the shortcuts for matching, once a pattern with stars has been split into
+// prefix, inner and suffix.
 func (p *pattern) finish() {
 	p.last = lastByte(p.suffix)
 	p.open = p.suffix == "" && len(p.inner) == 0

@@ -246,7 +246,8 @@ func (s *principalSet) namesSelf(p *Principal) bool {
 	return (s.sessions || !p.isSession()) && s.exact.has(p.ARN)
 }
 
-// namesIdentities reports whether the set names an account or an identity in an account.
+// namesIdentities reports whether the set names an account, or a user, role or session in one, as opposed
+// to only AWS services and identity providers.
 func (s *principalSet) namesIdentities() bool {
 	for name := range s.exact.all() {
 		if parseExternal(name) == nil {

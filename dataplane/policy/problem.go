@@ -78,7 +78,8 @@ type source struct {
 	marks []mark // in the order of the text, at most markEvery bytes apart
 }
 
-// mark is an offset whose line and column are known.
+// mark is a checkpoint in the document: a byte offset with its line and column. position counts from the
+// nearest earlier mark instead of from the start of the text.
 type mark struct{ offset, line, column int }
 
 // markEvery is the maximum distance of marks, in bytes. It bounds the cost of

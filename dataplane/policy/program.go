@@ -15,8 +15,9 @@ type Program struct {
 	settled  bool
 	decision Decision
 	root     group
-	// only is set if the root group consists of a single batch. plain is the same batch if that batch is
-	// plain, and otherwise nil.
+	// only and plain select fast paths in Eval. only is set if all rules fit into one batch. plain points
+	// to the same batch if its bit masks cover every condition and all its rules have the same resources,
+	// and is nil otherwise.
 	only, plain *batch
 }
 

@@ -122,8 +122,8 @@ const (
 	invokeName   = "Invoke"
 )
 
-// isInvoke is action == DefaultAction, as two comparisons that are short enough
-// to compile without a call.
+// isInvoke reports whether action equals DefaultAction. It compares the string in two halves, because the
+// compiler inlines comparisons with such short constants instead of calling a function.
 func isInvoke(action string) bool {
 	const n = len(invokePrefix)
 	return len(action) == len(DefaultAction) && action[:n] == invokePrefix && action[n:] == invokeName
@@ -163,7 +163,8 @@ func (q *Query) Request() (*Request, error) {
 			given |= 1 << k
 		}
 		if known && k == KeyCurrentTime && len(values) == 1 {
-			// As at an edge, both time keys follow from Time.
+			// Set Time instead of the key, as an edge does, so that aws:EpochTime gets the same time as
+			// aws:CurrentTime.
 			if at, err := time.Parse(time.RFC3339, values[0]); err == nil && at.Nanosecond() == 0 {
 				r.Time = at
 				continue

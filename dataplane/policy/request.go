@@ -9,12 +9,12 @@ import (
 	"unsafe"
 )
 
-// Request is the input of a policy evaluation. It can be reused after Reset. A
-// key that was not set is absent, and each operator defines what that means;
-// the fields name the exceptions.
+// Request is the input of a policy evaluation. It can be reused after Reset. A condition key that was not
+// set is absent, and each operator defines what that means. Some keys also get values from fields such as
+// Time and Principal, as their comments describe.
 //
-// A Request must not be modified, nor used by another goroutine, while a Program
-// evaluates it: evaluation caches the text of addresses and times in it.
+// A Request must not be modified, nor used by another goroutine, while a Program evaluates it: evaluation
+// caches the text of addresses and times in it.
 type Request struct {
 	// Principal is the authenticated caller, nil for an anonymous one. Setting
 	// the field matches Principal elements and tags only; SetPrincipal also

@@ -31,16 +31,17 @@ func isShort(text string) bool {
 type resourceSet struct {
 	negated  bool
 	patterns []resourcePattern
-	// alike is true if all patterns have the same head, so that the set matches if
-	// the head and any path do. Nearly all policies name a single API.
+	// alike is true if all patterns have the same first five ARN parts, which head then holds. The set
+	// matches if head and any one of paths match. This is the usual case, because nearly all policies name
+	// a single API.
 	alike bool
 	head  *arnHead
 	// lead is the common prefix of all paths; paths holds what follows it.
 	lead  string
 	paths []pattern
-	// text is the prefix of all matching ARNs: the text of an exact head, followed by lead. usual is true
-	// if comparing text is enough, because the only path is a prefix followed by a star. Most policies are
-	// of this kind.
+	// text is the literal prefix of all matching ARNs. It is set only if the first five ARN parts have no
+	// wildcards. usual is true if checking that prefix is the whole test, because the set is a single
+	// pattern of literal text followed by a star. Most policies are of this kind.
 	text  string
 	usual bool
 }
@@ -58,8 +59,9 @@ type resourcePattern struct {
 // arnHead matches the five parts before the path. Patterns with the same head
 // share it, so that it is tested once for all of them.
 type arnHead struct {
-	// exact is true if the head has no wildcards, so that an ARN matches if it begins with text, which
-	// contains five colons. held is true if all requests are known to match.
+	// exact is true if the five parts have no wildcards, so that an ARN matches if it begins with text,
+	// which contains five colons. held is true if Bind has established that all requests match, so that the
+	// comparison is skipped.
 	exact, held bool
 	text        string
 	// parts are matched one to one. If a pattern has fewer than six parts and ends
@@ -81,8 +83,9 @@ func (p *resourcePattern) everything() bool {
 	return !p.never && !p.short && (p.head == nil || p.head.held) && p.path.any()
 }
 
-// numberPieces sorts the patterns that begin with a star by the piece that follows
-// it, and numbers these pieces, so that a match searches for each piece only once.
+// numberPieces speeds up path patterns that begin with a star, such as */GET/*. It sorts them by the
+// literal text after that star and gives equal texts the same number (pattern.piece), so that a match
+// searches the path for each text only once.
 func (s *resourceSet) numberPieces() {
 	first := func(p *pattern) string {
 		if p.tokens != nil || p.prefix != "" || len(p.inner) == 0 {
@@ -118,7 +121,8 @@ func (c *compiler) compileResources(e *element) resourceSet {
 	return s
 }
 
-// arrange sets the fields that depend on a head shared by all patterns.
+// arrange prepares the fast paths of match for a set whose patterns all have the same first five ARN parts:
+// it fills in head, paths, lead, text and usual. Other sets are matched pattern by pattern.
 func (s *resourceSet) arrange() {
 	if len(s.patterns) == 0 {
 		return
@@ -159,7 +163,9 @@ func (s *resourceSet) takeLead() {
 	for i := range s.paths {
 		p := &s.paths[i]
 		if p.prefix = p.prefix[len(lead):]; p.exact && p.prefix == "" {
-			p.last = 0 // it belonged to the removed prefix
+			// The pattern's last byte was part of the prefix that was just removed, so it can no longer
+			// serve as a filter.
+			p.last = 0
 		}
 	}
 }
@@ -274,8 +280,9 @@ func (s *resourceSet) anyPath(path string, r *Request) bool {
 }
 
 func (s *resourceSet) anyBehindLead(path string, r *Request) bool {
-	// Patterns that begin with a star often search for the same piece first. searched
-	// is the number of the last such piece, behind is where it ends in path, or -1.
+	// Patterns such as */GET/* often search the path for the same literal text, so remember the last
+	// search. searched is the number of that text (pattern.piece), and behind is the offset in path just
+	// after it, or -1 if it was not found.
 	searched, behind := 0, -1
 	end := lastByte(path)
 	for i := range s.paths {

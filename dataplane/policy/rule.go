@@ -13,7 +13,8 @@ type rule struct {
 	effect    Effect
 	deny      bool
 	notPerson bool
-	// usual is true if resources.usual is set and the set is not negated, so that comparing text is enough.
+	// usual is true if the rule's Resource is literal text followed by a star, so that it is enough to
+	// check that the request's ARN begins with text. It is never true for NotResource.
 	usual bool
 	// simple is true if, for a request with DefaultAction, comparing the resource with text is the only
 	// test. It is set only for indexed rules (see folders).

@@ -30,7 +30,7 @@ type PrincipalView struct {
 	Accounts []string // ids of whole accounts
 	Exact    []string // ARNs of users, roles, sessions and federated users
 	Roles    []string // ARNs of the roles in Exact, without their paths
-	// External lists services and identity providers in the form that ParsePrincipal accepts.
+	// External lists AWS services and identity providers, written as "Service:NAME" or "Federated:NAME".
 	External []string
 	// AnyFederated is true if the element contains {"Federated": "*"}.
 	AnyFederated bool

@@ -21,13 +21,13 @@ const (
 	maxGiven = 64
 )
 
-// journal holds the versions of its zones that an Authority has transferred to secondaries.
+// journal holds the zone contents that an Authority has sent to secondaries, so that it can later send them
+// only the differences (IXFR).
 //
-// Serials and contents are functions of recorded data, so a journal could be computed from the changes
-// alone. That would be wrong for a change that reached this server after its scheduled time: until it
-// arrived, the server used the serial of that change for the content that followed. The journal therefore
-// keeps the transferred versions as they were, and an IXFR is the difference between two contents. Old
-// versions share all unchanged data with the newest one.
+// Recomputing the content for an old serial from the recorded changes would not be reliable. If a change
+// reaches this server after its scheduled time, the server has already used some serials for content
+// without that change. The journal therefore keeps each version exactly as it was sent. Old versions share
+// all unchanged data with the newest one.
 type journal struct {
 	mu    sync.Mutex
 	zones map[string][]given // by apex, newest last
@@ -36,8 +36,8 @@ type journal struct {
 	slots chan struct{}
 }
 
-// given is one transferred version, with the settings from which its TTLs were
-// computed.
+// given is one version of a zone that was sent to a secondary. set holds the settings from which its TTLs
+// were computed.
 type given struct {
 	view   zone.View
 	set    *zone.Set
@@ -171,7 +171,8 @@ func (g *given) whole() iter.Seq[dns.RR] {
 	}
 }
 
-// since returns the difference sequence from an earlier version to this one.
+// since returns the records of an incremental transfer (IXFR) from the version before to g: the deleted
+// records and then the added ones, delimited by SOA records.
 func (g *given) since(before given) iter.Seq[dns.RR] {
 	return func(yield func(dns.RR) bool) {
 		soa, old := g.soa(), before.soa()

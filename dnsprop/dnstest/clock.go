@@ -11,8 +11,9 @@ import (
 // maxAdvance bounds one step of the clock.
 const maxAdvance = 10 * 365 * 24 * time.Hour
 
-// wall returns the wall time of the server. Unless the clock is live, only the
-// test moves it, so that TTLs are seconds of the DNS clock.
+// wall returns the time that the DNS server uses as its wall clock. With the option Live, that is the real
+// time. Otherwise it is a fake clock that only the test advances, so a second of TTL equals a second of the
+// DNS clock.
 func (l *Lab) wall() time.Time {
 	if l.options.live {
 		return time.Now()
@@ -72,7 +73,8 @@ func (l *Lab) Settle() time.Duration {
 	return took
 }
 
-// maxSettling is longer than the longest delay and TTL of a profile together.
+// maxSettling is how far Settle advances the clock before it gives up. It exceeds the longest delay of any
+// profile plus the longest TTL.
 const maxSettling = 30 * 24 * time.Hour
 
 func (l *Lab) settle() (time.Duration, error) {

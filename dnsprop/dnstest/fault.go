@@ -9,10 +9,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Fault is a failure of a name, a zone, an authority, or everything. The first three
-// kinds affect the changes that are committed while the fault is in force, and continue
-// to affect them after it ends. The others determine how authorities answer while the
-// fault is in force.
+// Fault is an injected DNS failure, for a name, a zone, an authority, or everything. dns-lost, dns-reorder
+// and dns-lag affect the changes that are committed while the fault is active, and continue to affect them
+// after it ends. dns-down and dns-servfail determine how authorities answer while the fault is active.
 type Fault struct {
 	// Kind is dns-lost, dns-reorder, dns-lag, dns-down or dns-servfail.
 	Kind string

@@ -44,12 +44,13 @@ type Lab struct {
 	dns      *dnsprop.Server
 	sockets  map[Place]*socket
 	settings *dnsv1.Settings
-	sent     map[string]delivery.Resource // the snapshot
-	index    uint64
-	zones    []*Zone
-	vpcs     []*VPC
-	changes  []*Change
-	// held contains the record sets that exist after the newest changes.
+	// sent holds the latest form of every installed resource, which Restart installs again.
+	sent    map[string]delivery.Resource
+	index   uint64
+	zones   []*Zone
+	vpcs    []*VPC
+	changes []*Change
+	// held records whether each record set exists once all committed changes have arrived.
 	held map[setKey]bool
 }
 
@@ -240,7 +241,7 @@ func resource(name string, m proto.Message) delivery.Resource {
 	return delivery.Resource{Name: name, Body: body}
 }
 
-// install commits a resource under the next index.
+// install passes a new or changed resource to the DNS server, as a snapshot update with the next index.
 func (l *Lab) install(r delivery.Resource) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

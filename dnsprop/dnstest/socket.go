@@ -143,8 +143,8 @@ func (s *socket) close() {
 	s.goroutines.Wait()
 }
 
-// unused is the network of a server that only answers in process. Its sockets do
-// nothing.
+// unused is a stub network for the Lab's DNS server, which is queried in process. Its Listen methods return
+// placeholders and bind no ports.
 type unused struct{}
 
 func (unused) ListenPacket(_ context.Context, _, address string, _ ...netx.Option) (net.PacketConn, error) {

@@ -37,8 +37,9 @@ func appendOPT(b []byte, do bool) []byte {
 	return append(b, 0, 0, byte(dns.TypeOPT), maxUDP>>8, maxUDP&0xff, 0, 0, flags, 0, 0, 0)
 }
 
-// outline finds the question of a packet, if there is exactly one, and its OPT record.
-// It reads no further than the packet is well-formed.
+// outline extracts the little that an error response needs from a packet that may be malformed: the
+// question's bytes, if there is exactly one question, whether there is an OPT record, and that record's DO
+// bit. It stops at the first malformed part.
 func outline(packet []byte) (question []byte, opt, do bool) {
 	if len(packet) < headerSize {
 		return nil, false, false

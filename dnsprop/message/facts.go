@@ -30,8 +30,8 @@ type Facts struct {
 	Hosted *dns.SOA
 }
 
-// Reply returns the facts about q's name as an answer to q. shuffle, which works like
-// rand.Shuffle, sets the order of the records.
+// Reply builds the response to q from f: the matching records, NODATA or NXDOMAIN. shuffle, which works
+// like rand.Shuffle, sets the order of the records.
 func (f Facts) Reply(q Query, shuffle func(n int, swap func(i, j int))) Reply {
 	if !f.Exists {
 		return Reply{Rcode: dns.RcodeNameError, Authority: []dns.RR{f.SOA(f.Apex)}}

@@ -30,7 +30,7 @@ type Query struct {
 	Source netip.Addr
 }
 
-// Reply is a place's answer to a query.
+// Reply is the answer of an authority or resolver to a query, before it is encoded as a DNS message.
 type Reply struct {
 	Rcode         int
 	Authoritative bool
@@ -253,8 +253,8 @@ func (h *Handler) pack(packet []byte, m *dns.Msg, limit int) []byte {
 	m.Compress = true // Truncate turns it off for messages that fit without it
 	b, err := m.Pack()
 	if err != nil {
-		// A name that unpacks but does not pack again, or an invalid answer from another
-		// server.
+		// Packing fails for a name that the library can decode but not encode again, or for an invalid
+		// answer from the server to which the query was forwarded.
 		h.Logger.Debug("pack response", "err", err)
 		return h.bare(packet, dns.RcodeServerFailure)
 	}

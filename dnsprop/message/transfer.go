@@ -31,10 +31,10 @@ type Primary interface {
 	Transfer(TransferQuery) (records func(yield func(dns.RR) bool), end func(), refusal *Reply)
 }
 
-// Transfer checks whether a packet from a stream asks for a zone that the Responder may transfer.
-// If so, it returns a function that sends the answer, message by message. That function may be
-// called after the packet's buffer is reused. Transfer returns nil for all packets that Append
-// answers.
+// Transfer checks whether a packet received over TCP asks for a zone transfer that the Responder can serve.
+// If so, it returns a function that sends the answer, message by message. That function may be called after
+// the packet's buffer is reused. For any other packet Transfer returns nil, and the caller passes the
+// packet to Handle.
 func (h *Handler) Transfer(packet []byte, source netip.Addr) func(ctx context.Context, send func([]byte) error) error {
 	t, can := h.Responder.(Primary)
 	if !can || !asksTransfer(packet) || !h.ready() {
@@ -92,7 +92,9 @@ func asksTransfer(packet []byte) bool {
 		size := int(packet[off])
 		off++
 		if size > 63 {
-			return false // a question needs no pointer
+			// This is a compression pointer or an invalid label. The first name of a message has no earlier
+			// name to point to.
+			return false
 		}
 		if size == 0 {
 			return len(packet)-off >= 4 && packet[off] == 0 && (packet[off+1] == byte(dns.TypeAXFR) || packet[off+1] == byte(dns.TypeIXFR))

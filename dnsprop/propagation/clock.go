@@ -78,7 +78,8 @@ func (c Clock) WithSpeed(wall time.Time, speed float64) Clock {
 	return Clock{DNSTime: c.Now(wall), WallTime: c.base(wall), Speed: max(speed, 0)}
 }
 
-// base returns the later of wall and the recorded wall time, so that no interval is counted twice.
+// base returns the wall time to record when the clock is advanced or its speed changes. It is never earlier
+// than the recorded WallTime, so that a machine whose clock is behind does not count an interval twice.
 func (c Clock) base(wall time.Time) time.Time {
 	if wall.Before(c.WallTime) {
 		return c.WallTime

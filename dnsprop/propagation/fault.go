@@ -11,10 +11,11 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// The kinds of faults. The first three are applied to a change when it is committed and are stored with it,
-// so setting or clearing a fault does not affect changes that are already propagating. The next two
-// determine how an authority answers while they are active. The last one is applied when an endpoint is
-// committed, and delays its network interfaces, not its names.
+// These are the kinds of faults. FaultLost, FaultReorder and FaultLag are applied to a change when it is
+// committed and are stored with it, so setting or clearing them does not affect changes that are already
+// propagating. FaultDown and FaultServfail determine how an authority answers while they are active.
+// FaultENILate is applied when a VPC endpoint is committed, and delays its network interfaces, not its
+// names.
 const (
 	FaultLost     = "dns-lost"
 	FaultReorder  = "dns-reorder"

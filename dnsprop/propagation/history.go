@@ -18,9 +18,9 @@ type Committed struct {
 	Change *statev1.DnsChange
 }
 
-// set identifies the record sets that replace each other: those of a name and
-// type in one zone. A public zone is identified by its name, because a later
-// zone with the same name continues it, and a private one by its id.
+// set is a map key for one record set, that is, a name and type in one zone. Changes with the same key
+// overwrite each other. zone is the name of a public zone, because a later zone with the same name
+// continues its history, or the id of a private zone.
 type set struct {
 	zone, name, rtype string
 }
@@ -106,11 +106,13 @@ func empty(s *statev1.RRset) bool {
 	return len(s.GetAddresses())+len(s.GetValues()) == 0 && s.GetAlias() == ""
 }
 
-// schedules remembers which changes are settled at which name servers.
+// schedules caches, for each change, the name servers at which it is permanent at the time at, which means
+// that no older change can replace it there.
 type schedules struct {
 	changes []Committed
 	at      time.Time
-	// known has one bit per authority, plus the bit asked.
+	// known holds a bit mask for each change. Bit a is set if the change is permanent at authority a, and
+	// the bit named asked marks masks that have been computed.
 	known []uint8
 }
 
@@ -133,8 +135,8 @@ func (s *schedules) of(i int) uint8 {
 
 func (s *schedules) everywhere(i int) bool { return s.of(i)&everywhere == everywhere }
 
-// first returns the position of the oldest version that some name server may
-// still use.
+// first returns the index of the oldest version of a record set that some name server may still serve. All
+// earlier versions have been permanently replaced everywhere. versions is sorted oldest first.
 func (s *schedules) first(versions []version) int {
 	if len(versions) == 1 {
 		return 0

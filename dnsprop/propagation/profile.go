@@ -12,18 +12,20 @@ const Authorities = 4
 // cut is the quantile at which every random delay is capped, so that each change has a known maximum delay.
 const cut = 0.999
 
-// Profile is a delay model. Its numbers are Postern's own: AWS publishes only
-// "within 60 s" for the name servers and "a few minutes" for the whole.
+// Profile is a named set of delays and TTLs that determines how DNS changes propagate. Its numbers are
+// Postern's own: AWS publishes only "within 60 s" for the name servers and "a few minutes" for the whole
+// process.
 type Profile struct {
 	// Name identifies the profile in settings and in the records of changes.
 	Name string
-	// Enqueue is the delay from the commit until the DNS worker picks up the change (stage S1). It is
-	// sampled once for each change.
+	// Enqueue is the first stage of a change's delay (S1): the simulated wait in a queue between the commit
+	// and the start of distribution. It is sampled once for each change.
 	Enqueue Distribution
-	// Sync is the delay from the DNS worker to one name server (stage S2). It is sampled independently for
-	// each name server.
+	// Sync is the second stage of a change's delay (S2): the time from leaving the queue until the change
+	// reaches one name server. It is sampled independently for each name server.
 	Sync Distribution
-	// Lost is the probability that an attempt never takes effect anywhere.
+	// Lost is the probability that an attempt to send a change reaches none of the name servers. A later
+	// deployment makes a new attempt.
 	Lost float64
 	// PositiveTTL and NegativeTTL are how long a resolver may cache a record and a
 	// negative answer. 0 turns its cache off.
@@ -35,8 +37,9 @@ type Profile struct {
 	// Principal is the delay until a new user or role can be named in the policies of other services. The
 	// sample depends on the user's or role's ID.
 	Principal Distribution
-	// Reorder and Lag are faults that belong to the profile. Reorder reorders
-	// every change. Lag delays one authority, which the seed selects.
+	// Reorder and Lag are faults that are always active under this profile. With Reorder, an older change
+	// that arrives late can overwrite any newer one. Lag is an extra delay at one authority, which the seed
+	// selects.
 	Reorder bool
 	Lag     time.Duration
 	// Resolver holds the options of the default resolvers' caches, as text for
@@ -139,8 +142,9 @@ func (p Profile) laggard(seed uint64) int {
 	return int(uniform(seed, "", 0, stageLag, 0) * Authorities)
 }
 
-// A stage distinguishes the random draws within one attempt. The numbers are part of every recorded
-// schedule and must never change.
+// A stage is an input to the hash in uniform, so that the different delays of one change get independent
+// pseudo-random numbers. Schedules are recomputed from stored changes, so these constants must never
+// change.
 type stage uint64
 
 const (

@@ -30,8 +30,8 @@ func Reordered(change *statev1.DnsChange, authority int) bool {
 	return change.GetReorderedAt()&(1<<authority) != 0
 }
 
-// earliest returns the first instant at which a change arrives at an authority, considering the attempts
-// numbered from and later.
+// earliest returns the first time at which a change arrives at an authority. A change can be sent several
+// times; earliest ignores lost attempts, and attempts whose index is below from.
 func earliest(change *statev1.DnsChange, authority, from int) (time.Time, bool) {
 	p, err := Resolve(change.GetProfile(), change.GetCustomProfile())
 	if err != nil {
@@ -82,7 +82,7 @@ func Lost(change *statev1.DnsChange) bool {
 }
 
 // AllSettled reports whether, at the time at, a change is visible on every name server and no older change
-// can replace it. A change for which this is false can be sent again.
+// can replace it. If not, a deployment can send the change again.
 func AllSettled(change *statev1.DnsChange, at time.Time) bool {
 	for a := range Authorities {
 		if !settledBy(change, a, at) {

@@ -9,8 +9,9 @@ const (
 	Hostmaster = "hostmaster.dns.postern.internal."
 )
 
-// NameServer returns the name of authority i, from 0. The name is in none of
-// the zones served here, so that they contain only committed names.
+// NameServer returns the host name of authoritative server i, counted from 0, such as
+// ns1.dns.postern.internal. The name lies outside the zones that Postern serves, so that those zones
+// contain only names that were committed as changes.
 func NameServer(i int) string { return nameServers[i] }
 
 var nameServers = func() (names [NameServers]string) {

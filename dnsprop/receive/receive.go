@@ -113,7 +113,8 @@ func (r *Receiver) Instance() string { return r.client.Instance() }
 
 // Run binds the sockets, follows the control plane and serves until ctx ends.
 func (r *Receiver) Run(ctx context.Context) error {
-	// The places register with their actual addresses.
+	// Bind the sockets first, so that the authorities and resolvers register with the control plane under
+	// the addresses that they actually got.
 	if err := r.cfg.Server.Listen(ctx); err != nil {
 		return err
 	}

@@ -82,7 +82,8 @@ func (c *cache) lookup(name string, qtype uint16, at int64) (live, stale *entry)
 			return e, nil
 		}
 		if stale == nil {
-			// The name was asked for, even if the stale answer is not used.
+			// Count the query as a use of this name for LRU eviction, even if the stale answer is not
+			// served in the end.
 			c.recent.MoveToFront(el)
 			stale = e
 		}
@@ -147,7 +148,8 @@ func (c *cache) store(name string, qtype uint16, e *entry) {
 	k.types = append(k.types, typed{qtype, e})
 }
 
-// link registers a name under the targets of its aliases. c.mu is held.
+// link records that the cached answer for k was resolved through these alias targets, so that a change to a
+// target can find the cached names that depend on it. c.mu is held.
 func (c *cache) link(k *cached, targets []string) {
 	for _, t := range targets {
 		if c.aliases[t] == nil {
@@ -236,8 +238,8 @@ func (k *cached) answer(qtype uint16, itself bool, at int64) *entry {
 	case at >= best.Keep:
 		best = nil
 	}
-	// A CNAME answers for all other types (RFC 1034, 3.6.2), whatever the type of
-	// its query.
+	// A cached CNAME answers queries of every other type (RFC 1034, 3.6.2), whichever query type brought it
+	// into the cache.
 	if qtype == dns.TypeCNAME || qtype == dns.TypeANY {
 		return best
 	}

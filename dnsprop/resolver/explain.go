@@ -91,7 +91,8 @@ func (out *Inquired) until(instant, at int64) {
 	}
 }
 
-// consider is like resolve, but does not modify the cache.
+// consider answers one name of an Explain query from the cache c or from an authority, as resolve does, but
+// does not modify the cache. It reports the source of the answer to i.Visit.
 func (r *Resolver) consider(c *cache, private string, q message.Query, i Inquiry, out *Inquired) (message.Reply, string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -149,9 +150,9 @@ func (e *entry) describe(owner string) *dnsv1.Cached {
 	}
 }
 
-// peek is lookup without side effects. It adds to out every instant at which its
-// result can change, and returns the name under which the entry is cached. c.mu is
-// held.
+// peek finds a cached answer as lookup does, but without removing expired entries or updating the LRU
+// order. It also returns the name under which the entry is cached, and lowers out.Next to the next expiry
+// that could change the result. c.mu is held.
 func (c *cache) peek(name string, qtype uint16, at int64, out *Inquired) (live, stale *entry, owner string) {
 	for up, ok := name, true; ok; up, ok = zone.Parent(up) {
 		el := c.names[up]

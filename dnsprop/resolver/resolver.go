@@ -48,15 +48,15 @@ type Subnet struct {
 	Sources netip.Prefix
 }
 
-// PrivateZone answers once the DNS clock has reached From. The zone of an endpoint
-// consists of its apex and the wildcard below it, both with these addresses.
+// PrivateZone is a private DNS zone of a VPC, which applies from the DNS time From. In the zone of a VPC
+// endpoint, the zone's name and every name below it resolve to Addresses.
 type PrivateZone struct {
 	Name      string // canonical
 	Addresses []netip.Addr
 	TTL       time.Duration
 	From      int64
-	// Hosted is the id of a user's zone, whose contents are in the Set. There are no
-	// Addresses then.
+	// Hosted is the id of a user's private hosted zone, whose records are looked up in the zone.Set. It is
+	// empty for the zone of a VPC endpoint, which has Addresses instead.
 	Hosted string
 }
 
@@ -66,11 +66,13 @@ type Resolver struct {
 	cfg     Config
 	options atomic.Pointer[Options]
 	rules   atomic.Pointer[rules]
-	seen    atomic.Int64 // a recent reading of the clock, in Unix nanoseconds
+	// seen is a recent reading of the wall clock, in Unix nanoseconds, with which checkClock detects that
+	// the clock was set back.
+	seen atomic.Int64
 }
 
-// rules is a VPC with its availability zones, sorted, and their caches in the same
-// order.
+// rules is the state that Install replaces atomically: the VPC's settings, the sorted names of its
+// availability zones, and the caches of each zone in the same order.
 type rules struct {
 	vpc    VPC
 	zones  []string
@@ -151,8 +153,8 @@ func (r *Resolver) Respond(q message.Query) message.Reply {
 	return reply
 }
 
-// chain answers a question by following its CNAMEs. step returns the name with
-// which to continue.
+// chain answers a question and follows CNAMEs, up to maxLinks of them. It calls step for each name; step
+// returns the reply for that name and, if the name is a CNAME, its target.
 func chain(q message.Query, step func(message.Query) (reply message.Reply, follow string)) message.Reply {
 	reply, follow := step(q)
 	for range maxLinks {
@@ -162,7 +164,9 @@ func chain(q message.Query, step func(message.Query) (reply message.Reply, follo
 		next := q
 		next.Name, next.Key = follow, follow
 		last, to := step(next)
-		if last.Rcode != dns.RcodeServerFailure || last.Foreign { // a partial chain is not an answer
+		// If a later name in the chain gives SERVFAIL, drop the CNAMEs collected so far, unless the rest of
+		// the query can be forwarded.
+		if last.Rcode != dns.RcodeServerFailure || last.Foreign {
 			last.Answer = append(reply.Answer, last.Answer...)
 		}
 		if len(last.Errors) == 0 {
@@ -219,8 +223,8 @@ func (r *Resolver) step(rules *rules, q message.Query) (reply message.Reply, fol
 func (r *Resolver) resolve(c *cache, private string, q message.Query) (reply message.Reply, follow string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// The clock is read under the lock, so that a later search for stale entries
-	// finds what this query stores.
+	// Read the clock under the cache's lock. Otherwise a concurrent call of Stale could find no outdated
+	// entry just before this query stores one.
 	set := r.cfg.Zones()
 	at := set.At(r.cfg.Now())
 	e, stale := c.lookup(q.Key, q.Type, at)
@@ -257,8 +261,9 @@ func say(
 		e, staleness = stale, because(dns.ExtendedErrorCodeStaleNXDOMAINAnswer, "")
 	}
 	if e.Cut != "" {
-		// The delegated name servers are outside Postern. The forwarding target, if there is one, follows
-		// the delegation, but it cannot know about a private zone.
+		// The name is delegated to name servers outside Postern. In a public zone, mark the reply as
+		// Foreign, so that an upstream resolver, if one is configured, follows the delegation. That
+		// resolver would not know a private zone.
 		return message.Reply{
 			Rcode: dns.RcodeServerFailure, Foreign: !e.Zone.Private(),
 			Errors: because(dns.ExtendedErrorCodeNoReachableAuthority, "the name servers of "+e.Cut+" are not asked"),
@@ -351,7 +356,8 @@ func (r *Resolver) Stale(c *zone.Change, at int64) int64 {
 	return last
 }
 
-// StaleIn is Stale for the caches of one availability zone.
+// StaleIn returns the time until which the caches of one availability zone may answer with data older than
+// the change c, or 0 if they cannot.
 func (r *Resolver) StaleIn(az string, c *zone.Change, at int64) int64 {
 	r.checkClock()
 	return r.rules.Load().in(az).older(c, at)

@@ -10,13 +10,13 @@ import (
 	"github.com/posternhq/postern/dnsprop/zone"
 )
 
-// stale returns the time until which the cache may still serve a record set with data older than the
-// version than, or 0 if it cannot. An unexpired entry may be served until it expires. An entry that is kept
-// for serving stale may be served until any query replaces it; for such an entry, the result is the time of
-// the next check.
+// stale returns the time until which the cache may still serve data that predates than, which is one record
+// set written by a change. It returns 0 if the cache has no such data. For an unexpired entry, the result
+// is its expiry. An expired entry that is kept for serving stale can be replaced by any query, so the
+// result is then the time at which to check again.
 //
-// If an answer depends on more than the record set's own history, versions cannot be compared, and the age
-// of the answer decides. It counts as older if it was fetched before the change was visible everywhere.
+// An answer that also depends on other record sets, such as a wildcard, can't be judged by its version. It
+// counts as outdated if it was fetched before the change had reached all authorities.
 func (c *cache) stale(than zone.Version, at int64) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -32,7 +32,8 @@ func (c *cache) stale(than zone.Version, at int64) int64 {
 		for e := range k.entries() {
 			switch {
 			case up != r.Name:
-				// A record set below a name makes that name exist, or keeps a wildcard from applying to it.
+				// This entry is for an ancestor of the changed name. It can be outdated too, because a new
+				// record makes its ancestors exist, which also stops wildcards from matching them.
 				if !e.Exists || hosted && (!e.Others || e.Wildcard != "") {
 					last = max(last, e.aged(than, at))
 				}
@@ -49,14 +50,15 @@ func (c *cache) stale(than zone.Version, at int64) int64 {
 	return max(last, c.aliased(r.Name, than, at))
 }
 
-// staleBelow is like stale, for names whose answers depend on another name's record set: a wildcard, a
-// delegation, the creation or deletion of a zone, or a name between a wildcard and the queried name. It
-// visits every cached name. The version tracker of dnsprop therefore calls Stale only once a change is
-// visible everywhere. c.mu is held.
+// staleBelow returns until when the cache may serve outdated answers for other names that the record set r
+// affects, or 0. That happens if r is a wildcard or a delegation, creates or deletes a zone, or changes
+// which names a wildcard matches. staleBelow visits every cached name, so dnsprop calls Stale only once a
+// change has reached all authorities. c.mu is held.
 func (c *cache) staleBelow(r zone.Record, than zone.Version, at int64) (last int64) {
 	apex, wild := strings.CutPrefix(r.Name, "*.")
 	all := wild || r.Type == dns.TypeNS || r.Type == dns.TypeSOA
-	// The highest name that may exist because of this one.
+	// top becomes the record's ancestor directly below the zone's apex. It is the highest name that may
+	// exist only because of this record.
 	top := r.Name
 	for up := top; up != than.Change.Zone.Apex; up, _ = zone.Parent(up) {
 		top = up
@@ -74,7 +76,8 @@ func (c *cache) staleBelow(r zone.Record, than zone.Version, at int64) (last int
 	return last
 }
 
-// staleAliases is like stale, for names in another zone that are aliases of the changed record set.
+// staleAliases returns until when the cache may serve outdated answers for alias records that point to the
+// changed name, or 0. It is used for the caches of zones other than the changed one.
 func (c *cache) staleAliases(than zone.Version, at int64) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -105,7 +108,9 @@ func (e *entry) older(than zone.Version, at int64) int64 {
 	return e.until(at)
 }
 
-// aged is like older, for an entry whose version cannot be compared. It compares the entry's age instead.
+// aged returns until when an entry may be served, if it was fetched before the change had reached all
+// authorities, and otherwise 0. It is for entries that depend on other record sets, so that comparing
+// versions would not work.
 func (e *entry) aged(than zone.Version, at int64) int64 {
 	if e == nil || e.At >= than.Change.Insync() {
 		return 0

@@ -31,8 +31,8 @@ type caches struct {
 	hosted map[string]*cache // by the zone's id
 }
 
-// with returns the caches that zones need: the existing ones, and new ones where
-// they are missing.
+// with returns the caches for an updated list of private zones. It keeps the public cache and the caches of
+// zones that are still listed, and creates those that are missing.
 func (s caches) with(zones []PrivateZone, capacity int) caches {
 	next := caches{public: s.public, hosted: map[string]*cache{}}
 	if next.public == nil {

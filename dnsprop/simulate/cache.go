@@ -106,7 +106,8 @@ func mix(z uint64) uint64 {
 	return z ^ z>>31
 }
 
-// seedOf returns the seed of a stream of draws.
+// seedOf hashes its arguments, such as the user's seed and the numbers of a change and a resolver, into a
+// seed for a random number generator.
 func seedOf(parts ...uint64) uint64 {
 	h := uint64(0)
 	for _, p := range parts {

@@ -39,8 +39,8 @@ type Config struct {
 	Operation Operation
 	// Gap is the time between removal and addition for Reassociate.
 	Gap time.Duration
-	// Deployments are the times at which the API is deployed. A change that is not
-	// settled at such a time gets a new attempt.
+	// Deployments are the times at which the API is deployed. Each deployment sends the DNS change again,
+	// unless all authorities already serve it permanently.
 	Deployments []time.Duration
 	Faults      []Fault
 
@@ -50,7 +50,8 @@ type Config struct {
 	Cache resolver.Options
 	// Clients are spread evenly over the resolvers.
 	Clients int
-	// Mix sets which caches clients have. If it is empty, they cache nothing.
+	// Mix divides the clients into groups with different DNS caches, such as a JVM's or a browser's. If it
+	// is empty, clients cache nothing.
 	Mix []Share
 
 	// Every is the time between two queries of a client: exactly if Periodic is set,

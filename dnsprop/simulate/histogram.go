@@ -75,14 +75,16 @@ func (h *Histogram) merge(o *Histogram) {
 	h.most = max(h.most, o.most)
 }
 
-// Count returns how many events were counted, including those that never came.
+// Count returns how many events were counted, including those that did not happen before the simulation
+// ended.
 func (h *Histogram) Count() uint64 { return h.number }
 
-// Never returns how many events never came.
+// Never returns how many of the counted events did not happen at all, such as a client never receiving the
+// new answer.
 func (h *Histogram) Never() uint64 { return h.nevers }
 
-// Quantile returns the shortest time that a fraction q of all events does not exceed, 0
-// < q <= 1. It returns false if that is never, or if nothing was counted.
+// Quantile returns the time by which a fraction q of all events has happened, 0 < q <= 1. It returns false
+// if too many events never happened to reach that fraction, or if nothing was counted.
 func (h *Histogram) Quantile(q float64) (time.Duration, bool) {
 	want := uint64(math.Ceil(q * float64(h.number)))
 	if h.number == 0 || want > h.number-h.nevers {
@@ -99,11 +101,11 @@ func (h *Histogram) Quantile(q float64) (time.Duration, bool) {
 	return 0, false
 }
 
-// Max returns the longest time of an event that came.
+// Max returns the longest time that was counted, ignoring events that never happened.
 func (h *Histogram) Max() time.Duration { return time.Duration(h.most) }
 
-// Shares returns, for each of some ascending times, the fraction of all events that does
-// not exceed it.
+// Shares returns the cumulative distribution: for each of the given times, which must be ascending, the
+// fraction of all events that happened by then.
 func (h *Histogram) Shares(times []time.Duration) []float64 {
 	out := make([]float64, len(times))
 	seen, next := uint64(0), 0

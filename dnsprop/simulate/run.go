@@ -58,7 +58,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if cfg.Observe != nil {
 		workers = 1
 	}
-	// Any further resolvers have no clients.
+	// If there are more resolvers than clients, skip the extra resolvers, which would get no queries.
 	resolvers := min(cfg.Resolvers, cfg.Clients)
 	blocks := int64((resolvers + block - 1) / block)
 	var next, done atomic.Int64
@@ -98,7 +98,9 @@ type worker struct {
 	commit int64
 	// caches holds the cache rules of each kind of client.
 	caches []client.Cache
-	upTo   []uint64 // cumulative weights of the kinds
+	// upTo holds the running totals of the weights in Config.Mix, for picking a client's kind of cache at
+	// random.
+	upTo []uint64
 
 	change   int
 	timeline *timeline
@@ -142,7 +144,8 @@ func newWorker(ctx context.Context, cfg *Config) *worker {
 	return w
 }
 
-// work takes blocks of resolvers, change by change, until none is left.
+// work claims and simulates units of work until none is left. A unit is one DNS change and one block of up
+// to 1,024 resolvers. All workers share the counters next and done.
 func (w *worker) work(next, done *atomic.Int64, blocks int64, resolvers int) error {
 	all := blocks * int64(w.cfg.Changes)
 	for n := next.Add(1) - 1; n < all; n = next.Add(1) - 1 {
@@ -163,8 +166,9 @@ func (w *worker) work(next, done *atomic.Int64, blocks int64, resolvers int) err
 	return nil
 }
 
-// begin switches to a change. count is set for the one worker that adds the change to the
-// results.
+// begin prepares the worker to simulate a DNS change, by computing the authorities' answers over time. If
+// count is true, it also adds the change's arrival times to the results, which exactly one worker does for
+// each change.
 func (w *worker) begin(change int, count bool) error {
 	if change != w.change {
 		t, err := newTimeline(w.cfg, change)
@@ -219,7 +223,8 @@ func (w *worker) play(resolver int) {
 	}
 }
 
-// kind returns the kind of a client, which depends only on the client's identity.
+// kind picks the kind of DNS cache for client i of the current resolver, as an index into w.caches. The
+// choice is a weighted hash, so a client has the same cache for every change.
 func (w *worker) kind(i int) uint32 {
 	if len(w.caches) == 1 {
 		return 0

@@ -30,13 +30,14 @@ func (c *Config) commit() time.Time {
 	return c.Commit
 }
 
-// Name returns the name of the n-th change.
+// Name returns the domain name that the n-th simulated change adds or removes.
 func (c *Config) Name(n int) string {
 	return fmt.Sprintf("%010d-vpce-%017x.execute-api.%s.amazonaws.com.", n, n, region)
 }
 
-// Records returns the changes that the control plane would have recorded for the
-// n-th name, with all attempts. The simulated change is the last.
+// Records returns the DNS changes that the control plane would have recorded for the n-th name, with all
+// attempts to send them. The last is the change being measured; any earlier ones create or remove the name
+// beforehand.
 func (c *Config) Records(n int) []*dnsv1.Change {
 	commit := c.commit()
 	var records []*dnsv1.Change
@@ -113,7 +114,8 @@ type step struct {
 	said
 }
 
-// said is the answer of an authority, if it answers.
+// said is an authority's response to a query for the simulated name. answers is false if the authority is
+// down or responds with SERVFAIL.
 type said struct {
 	answers bool
 	// exists is true if the name exists, and right is true if that is what the change intends.

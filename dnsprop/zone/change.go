@@ -17,8 +17,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Never is the instant of an event that never happens, such as the arrival of a
-// lost change.
+// Never is the DNS time given to an event that never happens, such as the arrival of a lost change. It is
+// later than every real time.
 const Never = math.MaxInt64
 
 // maxAddresses bounds the A records of one name: 64 KiB hold four thousand.

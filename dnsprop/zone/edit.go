@@ -17,7 +17,8 @@ type Edit struct {
 	Serials uint32
 
 	from *Set
-	// Postern's own zones, users' public ones by apex, and private ones by id.
+	// These maps hold the zones being edited: Postern's own zones and users' public zones by apex, and
+	// users' private zones by id.
 	zones, public, private map[string]*zoneEdit
 }
 
@@ -84,8 +85,9 @@ func (e *Edit) Remove(c *Change) {
 	e.Drop(c)
 }
 
-// Forget stops counting a change in the zones' SOA serials, after the control plane has deleted it; Serials
-// compensates for that. The change still determines answers until Drop removes it.
+// Forget removes a change from the counters behind the zones' SOA serials, after the control plane has
+// garbage-collected it. The offset in Serials makes up for it, so serials don't decrease. The change still
+// determines answers until Drop removes it.
 func (e *Edit) Forget(c *Change) {
 	for z := range e.touched(c) {
 		for a := range z.dropped {
@@ -94,7 +96,8 @@ func (e *Edit) Forget(c *Change) {
 	}
 }
 
-// Drop removes a change after Forget.
+// Drop removes a change's records from the zones. Call Forget first, which removes the change from the SOA
+// serial counters.
 func (e *Edit) Drop(c *Change) {
 	for z, ordinals := range e.touched(c) {
 		for _, i := range ordinals {
@@ -241,7 +244,8 @@ func (z *Zone) count(authority int, add, dropped []int64, at int64) {
 		if i, ok := slices.BinarySearch(instants, d); ok {
 			instants = slices.Delete(instants, i, i+1)
 		} else {
-			z.passed[authority]-- // it had passed when it was last counted
+			// The removed change's time is not in toCome, so it was already counted in passed.
+			z.passed[authority]--
 		}
 	}
 	n := passedBy(instants, at)

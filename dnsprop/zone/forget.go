@@ -36,8 +36,9 @@ func (h history) replaced(v Version, authority int, at int64) bool {
 	return false
 }
 
-// implied reports whether v is a deletion that is equivalent to having no history: no older version remains
-// that could reappear, and v hides no newer version.
+// implied reports whether v is a deletion of the record set that can be discarded without changing an
+// authority's answers. That requires that v is permanent there, that no older version remains to reappear,
+// and that no newer version arrived before v.
 func (h history) implied(v Version, authority int, at int64, gone func(*Change) bool) bool {
 	if v.record().Exists || v.Change.settled[authority] > at {
 		return false

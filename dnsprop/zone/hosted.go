@@ -59,8 +59,8 @@ func (z *Zone) SOA(authority int, at int64) (RRset, bool) {
 	return a.RRset, a.Exists
 }
 
-// Glue returns the set of a name and type even if the name is below a delegation. It is
-// empty if there is none.
+// Glue returns the record set of a name and type even if the name is below a delegation, as needed for the
+// addresses of delegated name servers. The set is empty if there is none.
 func (z *Zone) Glue(name string, rtype uint16, authority int, at int64) RRset {
 	return z.set(name, rtype).at(authority, at).RRset
 }
@@ -92,7 +92,8 @@ func (z *Zone) lookup(key []byte, rtype uint16, authority int, at int64) Answer 
 		answer.Exists = true
 		return answer
 	}
-	// The name does not exist: the wildcard below its closest encloser answers.
+	// The name does not exist. Look for a wildcard directly below its nearest existing ancestor (the
+	// closest encloser of RFC 4592).
 	wild := append(append(make([]byte, 0, covered+2), key[:covered]...), '*', 0)
 	var own Version
 	if s, here := z.sets(key); here {
@@ -110,8 +111,9 @@ func (z *Zone) lookup(key []byte, rtype uint16, authority int, at int64) Answer 
 	return answer
 }
 
-// shadowed reports whether there is a wildcard, now or at another time, directly
-// below an ancestor of the closest encloser.
+// shadowed reports whether the zone has ever had a wildcard that would match a missing name, were it not
+// for encloser, the name's nearest existing ancestor. For example, b.example.com keeps *.example.com from
+// matching a.b.example.com.
 func (z *Zone) shadowed(encloser []byte) bool {
 	for end := range encloser {
 		if end == 0 || encloser[end-1] == 0 {
@@ -156,9 +158,9 @@ func (s sets) answer(rtype uint16, authority int, at int64) Answer {
 // maxLinks bounds how many aliases are followed, because users can create loops.
 const maxLinks = 8
 
-// Lookup looks up a name in a zone and follows its aliases, within the zone, to
-// Postern's own names or to the apex of another public zone, as the same authority shows
-// them.
+// Lookup looks up a name in a zone as one authority serves it, and resolves Route 53 alias records. An
+// alias can point to a name in the same zone, to one of Postern's own names, or to the apex of another
+// public zone.
 func (s *Set) Lookup(z *Zone, name string, rtype uint16, authority int, at int64) Answer {
 	answer := z.Lookup(name, rtype, authority, at)
 	for answer.RRset.Alias != "" {

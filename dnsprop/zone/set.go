@@ -17,9 +17,8 @@ type Set struct {
 	// PositiveTTL caps the TTL of Postern's own records, so that switching to a
 	// profile without caches ends caching. NegativeTTL is the TTL of negative answers.
 	PositiveTTL, NegativeTTL time.Duration
-	// Faults are the faults in force. The Set applies only those that determine how
-	// authorities answer; the changes contain the effects of the others. The slice
-	// must not be modified.
+	// Faults are the active DNS faults. Lookups use only dns-down and dns-servfail; the effects of lost,
+	// reordered and lagging changes are stored in the changes themselves. The slice must not be modified.
 	Faults []*statev1.DnsFault
 	// Serials is an offset that is added to the SOA serials of all zones. It accounts for the old changes
 	// that were garbage-collected.
@@ -61,8 +60,8 @@ func (s *Set) Served(name string, at int64) bool {
 	return false
 }
 
-// TTL returns how long a set of a zone may be cached. The TTLs of users' zones
-// apply unchanged, except under a profile without caches.
+// TTL returns how long resolvers may cache a record set of the zone z. In Postern's own zones, PositiveTTL
+// caps the TTL. In users' zones the record's TTL applies, unless PositiveTTL is 0, which turns caching off.
 func (s *Set) TTL(z *Zone, r RRset) time.Duration {
 	if z.Hosted() && s.PositiveTTL > 0 {
 		return r.TTL
@@ -139,9 +138,9 @@ func Parent(name string) (parent string, ok bool) {
 	return "", false
 }
 
-// apexes returns the names of a region's zones. The first holds the names of APIs
-// and aliases, the second those of endpoints. Recorded changes may also have names
-// below amazonaws.com, whatever the region's partition.
+// apexes returns the names of Postern's own zones in a region. The first zone holds the names of APIs and
+// aliases, and the second those of VPC endpoints. In a partition with another domain, the same two zones
+// below amazonaws.com are added, because stored changes may still have names there.
 func apexes(region string) []string {
 	all := []string{partition.APIDomain(region) + ".", partition.EndpointDomain(region) + "."}
 	for _, former := range []string{"execute-api." + region + ".amazonaws.com.", "execute-api." + region + ".vpce.amazonaws.com."} {

@@ -51,7 +51,8 @@ func (v View) Differences(w View) iter.Seq2[string, [2]RRset] {
 		if !goOn {
 			return
 		}
-		// Names whose changes were all removed are only in v.
+		// Also report the names that only the older view v has, because all their changes were removed
+		// since.
 		v.zone.names.Root().Walk(func(key []byte, value any) bool {
 			s := value.(sets)
 			if _, there := w.zone.names.Get(key); there {

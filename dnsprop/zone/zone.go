@@ -23,9 +23,10 @@ type Zone struct {
 	// therefore a prefix of the keys of all names below it, which the search for empty
 	// non-terminals uses (RFC 8020).
 	names *iradix.Tree
-	// passed and toCome determine the SOA serial. For each authority, passed counts this zone's changes
-	// that were visible at the last edit, and toCome holds the times of the later changes, sorted. Time
-	// does not go back, so a count is sufficient for the past.
+	// passed and toCome determine the SOA serial, which increases each time a change reaches an authority.
+	// For each authority, passed counts the changes that had arrived at the last edit, and toCome holds the
+	// sorted arrival times of the rest. Past times need not be stored, because the DNS clock never goes
+	// back.
 	passed [propagation.Authorities]uint32
 	toCome [propagation.Authorities][]int64
 	// forgotten is added to the SOA serial to account for garbage-collected changes. See Set.Serials.
@@ -71,7 +72,8 @@ type Answer struct {
 	// name has other sets, has a name below it, or is the apex.
 	Exists bool
 	RRset  RRset
-	// Version is the version that determines the answer; zero if none has shown here.
+	// Version identifies the change that determines the answer. It is zero if no change of the record set
+	// has reached this authority.
 	Version Version
 
 	// The remaining fields are set only in users' zones.
@@ -84,13 +86,14 @@ type Answer struct {
 	Cut string
 	// Others is true if the name has record sets of any type.
 	Others bool
-	// Wildcard is the wildcard that the set belongs to, if it is not the name's own.
+	// Wildcard is the wildcard name that supplied the answer, such as *.example.com. It is empty if the
+	// name has its own records.
 	Wildcard string
-	// Shadowed means that the name does not exist, and that a closer encloser keeps a
-	// wildcard from applying to it.
+	// Shadowed means that the name does not exist, and that a wildcard higher up does not match it because
+	// an ancestor in between exists (RFC 4592).
 	Shadowed bool
-	// Inferred means that the answer depends on more than the history of this name and
-	// type.
+	// Inferred means that the answer also depends on other record sets, such as a wildcard, a CNAME or a
+	// delegation, so Version alone does not tell whether it is up to date.
 	Inferred bool
 }
 
@@ -151,8 +154,8 @@ func (h history) at(authority int, at int64) Answer {
 	return Answer{Exists: r.Exists, RRset: r.RRset, Version: last}
 }
 
-// Shows reports whether, for each record set of a change, the authority answers from this change or a newer
-// one.
+// Shows reports whether, at the time at, an authority serves every record set of the change c from c itself
+// or from a newer change.
 func (s *Set) Shows(c *Change, authority int, at int64) bool {
 	for i, r := range c.Records {
 		z := s.zoneOf(c, r.Name)

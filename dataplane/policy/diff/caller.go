@@ -7,19 +7,20 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// A caller is encoded as one string, made of pieces between separators. The pieces are in the order in
-// which they occur in the caller's ARN and condition keys, so that the ARN and each key can be formed by
-// selecting pieces (see projection). The first space of the caller dimension is the anonymous caller, which
-// has no strings.
+// The search represents a caller as one string of NUL-separated pieces, such as partition, account, path
+// and user name. The pieces are in the order in which they occur in the caller's ARN and condition keys, so
+// that the ARN and each key can be formed by selecting pieces (see projection). The anonymous caller has no
+// such string; it is case 0 in the spaces of the caller dimension.
 
-// callerKind describes a kind of caller: the shapes of its encoding, and the facts that are derived from
-// the encoding.
+// callerKind describes one kind of caller, such as an IAM user or a role session. edge lists the formats
+// (see shape) of such a caller's encoded string in real API calls, stated lists all formats that a query
+// can express, and first lists examples to try before searching.
 type callerKind struct {
 	name         string
 	edge, stated []string
 	first        []string
-	// facts are the caller's own ARN ("arn"), the role of a session ("role") and
-	// condition keys, each as a template in which {i} is piece i.
+	// facts holds templates that build the caller's own ARN ("arn"), a session's role ("role") and the
+	// caller's condition keys. In a template, {i} stands for piece i of the encoded caller.
 	facts map[string]string
 	// fixed are keys that have the same value for all callers of the kind.
 	fixed    map[string]string
@@ -27,7 +28,8 @@ type callerKind struct {
 	external bool // Such callers are services or identity providers, and have a name instead of an ARN.
 }
 
-// exampleAccount owns the callers and APIs of witnesses if no policy says otherwise.
+// exampleAccount is the account ID for callers and APIs in example requests, unless a policy requires
+// another.
 const exampleAccount = "123456789012"
 
 var callerKinds = []callerKind{
@@ -93,8 +95,9 @@ var callerKinds = []callerKind{
 // callerKeys lists the condition keys that are derived from the caller.
 var callerKeys = []string{"aws:principalarn", "aws:principalaccount", "aws:principaltype", "aws:username", "aws:userid"}
 
-// newCallers returns the dimension of callers. Unless ids is set, it leaves out
-// callers with a known unique id, since no policy tests it.
+// newCallers returns the search dimension that covers all possible callers: the anonymous caller and each
+// entry of callerKinds. ids says whether aws:userid matters to the comparison. If it does not, the kinds
+// that differ only by having a unique ID are left out.
 func newCallers(ids bool, shape func(...string) language) *dimension {
 	d := &dimension{name: "principal", memo: map[string]*value{}}
 	d.spaces = append(d.spaces, &space{name: "anonymous", in: [numModes]bool{true, true, true}})
@@ -120,8 +123,9 @@ func newCallers(ids bool, shape func(...string) language) *dimension {
 	return d
 }
 
-// project returns the language of encoded callers whose fact is in the inner
-// language; nil if callers of this kind don't have the fact.
+// project converts a set of values of one caller attribute, such as the ARNs that match a pattern, into the
+// set of encoded callers that have such a value. fact names the attribute, and inner is the set of values.
+// It returns nil if this kind of caller lacks the attribute.
 func (k *callerKind) project(fact string, inner language) *projection {
 	form, ok := k.facts[fact]
 	if !ok {
@@ -145,13 +149,14 @@ func (k *callerKind) project(fact string, inner language) *projection {
 	return p
 }
 
-// text returns a fact about an encoded caller.
+// text returns an attribute of an encoded caller, such as its ARN or aws:username. fact is the attribute's
+// key in k.facts.
 func (k *callerKind) text(fact, encoded string) string {
 	return k.project(fact, nil).apply(strings.Split(encoded, string(separator)))
 }
 
-// encode returns the kind and the encoding of the caller with an ARN; ok is
-// false if it is not the ARN of a caller.
+// encode converts a caller's ARN to the form that the search uses: an index into callerKinds, and the ARN's
+// variable pieces joined by separator. ok is false if arn is not the ARN of a caller.
 func encode(arn string) (kind int, text string, ok bool) {
 	p, err := policy.ParsePrincipal(arn)
 	if err != nil {

@@ -61,8 +61,8 @@ func (p *problem) lacking(c *policy.ConditionView, closed meaning, open func() [
 	return holds(a)
 }
 
-// meanings splits a condition's values into two groups. closed is the property of matching a value that has
-// no unresolved policy variables. open returns one formula for each value that does have such variables.
+// meanings splits a condition's values by whether they contain policy variables with unknown values. closed
+// tests a string against all values that contain none. open returns one formula for each value that does.
 func (p *problem) meanings(c *policy.ConditionView) (closed meaning, open func() []*formula) {
 	var list [][]item
 	var opened []variantGlob
@@ -148,7 +148,9 @@ func (g *glob) boolean() {
 	g.ignoreCase()
 }
 
-// dim returns the dimension that determines the values of a key.
+// dim returns the index in p.dims of the request part that determines a condition key's value, and adds
+// that dimension if necessary. Keys such as aws:PrincipalArn share the caller's dimension, and the two time
+// keys share another.
 func (p *problem) dim(key string) int {
 	name := key
 	if values, fixed := p.given.fixed(key); fixed {

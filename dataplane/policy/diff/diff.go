@@ -13,8 +13,8 @@ import (
 
 // Options restrict a comparison; the zero value compares all requests.
 type Options struct {
-	// Given fixes parts of all requests: each member that is not empty, and
-	// each key of its Context, where an empty list means that the key is absent.
+	// Given limits the comparison to requests that have the same value as Given in each non-empty field and
+	// in each key of Context. An empty list in Context means that the key is absent.
 	Given *policy.Query
 	// Under is a prefix of the ARN of each resource, for policies of one API or
 	// stage: arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/.
@@ -80,8 +80,8 @@ func Compare(old, new *policy.Document, o Options) (Result, error) {
 	return r, nil
 }
 
-// attached reports whether the policies are attached to a caller, and returns an error
-// unless all of their statements agree.
+// attached reports whether the documents are identity policies, which are attached to a caller and have no
+// Principal. It returns an error if some statements have a Principal and others do not.
 func attached(docs ...*policy.Document) (bool, error) {
 	with, without := 0, 0
 	for _, d := range docs {
@@ -174,7 +174,8 @@ func (c *comparison) variableKeys() []string {
 	return slices.Sorted(maps.Keys(keys))
 }
 
-// Reasons why a direction is undecided.
+// These messages explain why the search neither found a differing request nor proved that none exists. They
+// appear in Result.Reason.
 const (
 	reasonBudget    = "the policies are too large to compare within the budget"
 	reasonVariables = "no difference was found, but policy variables tie conditions together in a way that can't be decided"
@@ -203,10 +204,11 @@ func (c *comparison) find(d *direction) (w *Witness, reason string) {
 	case model == nil && s.budget.spent():
 		return nil, reasonBudget
 	case model == nil && !s.doubt:
-		// There is no witness even if the variables can match anything.
+		// The policies do not differ in this direction, even if each policy variable may match anything.
 		return nil, ""
 	}
-	// There may be a witness: search again with fixed values for the variables.
+	// The policies may differ. Search again with concrete values for the policy variables, to get an actual
+	// example request.
 	var hypothetical *Witness
 	words := c.words(model)
 	tried := 0
@@ -222,7 +224,8 @@ func (c *comparison) find(d *direction) (w *Witness, reason string) {
 			return w, ""
 		case hypothetical == nil:
 			hypothetical = w
-			// Allow a few more attempts to find a witness that can occur at an edge.
+			// This example request cannot occur in a real API call. Keep it as a fallback, and try up to 12
+			// more assignments for one that can.
 			tried = max(tried, maxAssignments-12)
 		}
 	}
@@ -234,11 +237,14 @@ func (c *comparison) find(d *direction) (w *Witness, reason string) {
 
 const (
 	maxAssignments = 150
-	// readingSteps is the cost of building a problem, for each byte of the policies.
+	// readingSteps is the work charged to the budget, per byte of policy text, each time the policies are
+	// converted to formulas.
 	readingSteps = 50
 )
 
-// findIn looks for a witness in a problem whose variables have fixed values.
+// findIn looks for an example request on which the policies differ in the direction d, after any policy
+// variables have been given fixed values. It prefers a request that a real private or public API could
+// receive. Without an example, the string explains why one may still exist, or is empty if none does.
 func (c *comparison) findIn(p *problem, d *direction) (*Witness, string) {
 	model, s := c.search(p, loose, d)
 	if model == nil {

@@ -18,7 +18,8 @@ const (
 )
 
 // dimension is a part of a request that varies independently: the action, the resource, the caller and its
-// derived keys, the time, or a condition key. Its values are divided into spaces.
+// derived keys, the time, or a condition key. spaces lists the cases that the search tries for it, such as
+// "absent" or "a string".
 type dimension struct {
 	name   string
 	spaces []*space
@@ -28,23 +29,24 @@ type dimension struct {
 	memo    map[string]*value
 }
 
-// space is one kind of value that a dimension can have: absent, a string, or a list of strings. In a space
-// without strings, every atom is constant.
+// space is one case for the value of a request part (a dimension): absent, a string, or a list of strings.
+// If texts is false, the case has no strings to choose, so every test on it has a constant result.
 type space struct {
 	name string
-	// in says in which modes the space exists.
+	// in says, for each search mode (private API, public API or any request), whether this case can occur.
 	in [numModes]bool
 	// list is true if the value is a list of one or more strings, other than a single empty string.
 	list bool
 	// fixed is the only value of the space if texts is false; nil means absent.
 	fixed []string
 	texts bool
-	// edge is the set of strings that can occur at an edge, and stated is the set of all strings that a
-	// query can state.
+	// edge is the set of strings that can occur in a real API call to an edge. stated is the wider set that
+	// a policy.Query can express.
 	edge, stated *base
 }
 
-// base is a set of strings.
+// base is the set of strings from which the search may choose a value. A string must belong to all of
+// languages and pass test.
 type base struct {
 	languages []language
 	// test further restricts the set. Nil accepts every string.
@@ -76,7 +78,8 @@ func (d *dimension) lists() bool {
 	return slices.ContainsFunc(d.spaces, func(s *space) bool { return s.list || len(s.fixed) > 1 })
 }
 
-// predicate is a property of one string: either membership in a language, or a property of a typed value.
+// predicate is a test on one string. Either language is set, and the string must belong to that set of
+// strings, or typed is set, and the string is compared as a number, date or address.
 type predicate struct {
 	name     string
 	language language
@@ -109,16 +112,18 @@ func (p *predicate) holds(text string) bool {
 	return p.typed.holds(text)
 }
 
-// atom is a property of a dimension's value. It is true if one of the value's strings satisfies the
-// predicate or, if lacking is set, fails it.
+// atom is the smallest test in a formula, such as "aws:SourceVpc matches vpc-1*". It examines one part of
+// the request (a dimension), and is true if one of that part's strings satisfies the predicate or, if
+// lacking is set, fails it.
 type atom struct {
 	name string
 	id   int
 	dim  int
-	on   []property // by space
-	// relaxed is true if the atom is only an approximation, because the real property also depends on other
-	// dimensions. If such an atom is true, the property in the field on holds; if it is false, nothing
-	// follows.
+	// on holds the test for each case of the dimension's value, indexed like dimension.spaces.
+	on []property
+	// relaxed is true if the atom only approximates the real test, which also depends on other parts of the
+	// request, for example through a policy variable. If such an atom is true, the test in the field on
+	// holds; if it is false, the search can conclude nothing.
 	relaxed bool
 }
 
@@ -128,14 +133,16 @@ type property struct {
 	lacking      bool
 }
 
-// value is a value of a dimension.
+// value is a concrete choice for one part of a request. space is the index of its case in dimension.spaces,
+// and texts holds its strings.
 type value struct {
 	space int
 	texts []string
-	// truth caches the atoms evaluated so far.
+	// truth caches whether each test (atom) evaluated so far holds for this value.
 	truth map[*atom]bool
-	// doubt is true if the value is uncertain: its strings do not meet all constraints, although the
-	// constraints of each type can be met separately.
+	// doubt is true if the search neither found strings that meet all constraints nor proved that none
+	// exist. This happens if a key is compared in several ways at once, for example as a string and as a
+	// number. texts then does not meet all constraints.
 	doubt bool
 }
 
@@ -152,7 +159,8 @@ func (a *atom) of(v *value) bool {
 	on := &a.on[v.space]
 	switch {
 	case a.relaxed:
-		// Such an atom is false until a demand asserts it.
+		// An approximate test can't be evaluated on the value. It counts as false until the search requires
+		// it to be true.
 		return false
 	case on.known:
 		return on.truth
@@ -223,7 +231,8 @@ func (d *dimension) inSpace(m mode, i int, demands []demand, b *budget) *value {
 			return nil
 		case on.known:
 		case on.pred == nil:
-			// The atom is relaxed, and constrains nothing.
+			// The test is approximate (see atom.relaxed) and has no predicate, so it does not restrict the
+			// strings.
 		case w.want:
 			some = append(some, filter{on.pred, !on.lacking})
 		default:
@@ -297,9 +306,9 @@ const (
 	yes
 )
 
-// text looks for a string in base that passes the filters. The answer is exact if all filters are
-// languages, or all are of a single type. Otherwise each type is checked separately: if the filters of one
-// type contradict each other, no string exists, and otherwise one may exist.
+// text looks for a string in base that passes all filters. It answers a definite yes or no if all filters
+// are string patterns, or if all compare the same type, such as numbers. For a mixture it checks each type
+// separately, answers no if the filters of one type contradict each other, and may have to answer maybe.
 func (d *dimension) text(base *base, filters []filter, b *budget) (string, answer) {
 	passes := func(t string) bool {
 		return base.contains(t) && !slices.ContainsFunc(filters, func(f filter) bool { return !f.passes(t) })
@@ -329,7 +338,8 @@ func (d *dimension) text(base *base, filters []filter, b *budget) (string, answe
 			regular++
 		}
 	}
-	// Use the representatives of each type to decide whether its filters can be passed.
+	// For each type (address, number, date), try the sample values around the policy's limits. If no sample
+	// passes that type's filters, no string can.
 	for k := range typedFilters {
 		if typedFilters[k] == nil {
 			continue
@@ -346,7 +356,8 @@ func (d *dimension) text(base *base, filters []filter, b *budget) (string, answe
 		}
 	}
 	if types == 1 && regular == 0 && base.all && typedFilters[typeOpaque] == nil {
-		return "", no // the representatives are complete
+		// The samples cover every case of this type and none passed, so no string exists.
+		return "", no
 	}
 	if d.letters == nil {
 		d.letters = d.alphabet()
@@ -362,7 +373,8 @@ func (d *dimension) text(base *base, filters []filter, b *budget) (string, answe
 	case !refused:
 		return "", no
 	}
-	// The shortest texts are not of the required types, but longer ones may be.
+	// The shortest matching strings failed the address, number or date filters. Search again among strings
+	// in the formats of those types.
 	for k := range typedFilters {
 		if typedFilters[k] == nil {
 			continue
@@ -386,7 +398,8 @@ var typeShapes = [numTypes][]string{
 	typeOpaque:  {"20{d2}-0{1}-0{1}T0{d}:0{d}:0{d}Z"},
 }
 
-// representatives returns the representatives of all properties of one type in this dimension.
+// representatives returns sample strings of one type, such as numbers, that lie on both sides of every
+// limit that this dimension's conditions test.
 func (d *dimension) representatives(k typeKind) []string {
 	var out []string
 	for _, p := range d.preds {

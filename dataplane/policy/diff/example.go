@@ -14,7 +14,8 @@ const (
 	exampleRegion = "us-east-1"
 	exampleAction = "s3:GetObject"
 	exampleRole   = "arn:aws:iam::" + exampleAccount + ":role/example"
-	// maxExampleTries bounds the evaluations that are spent on making one witness readable.
+	// maxExampleTries limits how many combinations of action and resource are evaluated to make one example
+	// request readable.
 	maxExampleTries = 20_000
 )
 
@@ -85,8 +86,9 @@ func (e examples) resourcesFor(action string) []string {
 	return append(slices.Clip(e.resources[service]), invented)
 }
 
-// otherService replaces the action and the resource of a witness by examples, as far as the
-// witness still shows the difference. It prefers an action and a resource of the same service.
+// otherService makes an example request for a service other than execute-api easier to read. It replaces
+// the action and the resource with realistic ones, preferably of the same service, provided that the two
+// policies still decide the request differently.
 func (s *shortening) otherService(q *policy.Query, e examples) {
 	tries := 0
 	try := func(action, resource string) bool {

@@ -15,7 +15,8 @@ const (
 	isAny
 )
 
-// formula is a condition on requests, with negation only at its atoms.
+// formula is a Boolean expression about a request: a tree of AND (isAll) and OR (isAny) nodes. Only the
+// leaves, which are single tests called atoms, can be negated.
 type formula struct {
 	kind  formulaKind
 	is    demand
@@ -52,7 +53,9 @@ func holds(a *atom) *formula { return &formula{kind: isDemand, is: demand{a, tru
 func all(parts ...*formula) *formula  { return join(isAll, isTrue, isFalse, parts) }
 func some(parts ...*formula) *formula { return join(isAny, isFalse, isTrue, parts) }
 
-// join returns an isAll or isAny formula, flattened and without constants.
+// join combines parts with AND (kind isAll) or OR (kind isAny), and flattens nested nodes of the same kind.
+// It drops the neutral constant (true for AND), and returns at once on the decisive constant (false for
+// AND).
 func join(kind, neutral, decisive formulaKind, parts []*formula) *formula {
 	var out []*formula
 	for _, p := range parts {
@@ -99,7 +102,8 @@ type search struct {
 	dims   []*dimension
 	mode   mode
 	budget *budget
-	// doubt is true if an uncertain candidate was skipped. Finding no request then proves nothing.
+	// doubt is true if the search skipped a candidate request that it could neither confirm nor rule out.
+	// Finding no request then does not prove that none exists.
 	doubt bool
 }
 
@@ -176,8 +180,9 @@ func (s *search) run(goals []*formula) []*value {
 	return s.extend(goals, p)
 }
 
-// extend continues the search from p. It satisfies the unmet goals one by one, in such a way that later
-// constraints can't invalidate them. It modifies p.
+// extend continues the backtracking search from p, which it modifies. It picks a goal that p's values do
+// not meet, and adds the goal's constraints to p so that later steps preserve them; for an OR it tries each
+// alternative. It returns the values once all goals hold, or nil.
 func (s *search) extend(goals []*formula, p *position) []*value {
 	for {
 		if !s.budget.spend(10 + len(goals)) {
@@ -188,8 +193,8 @@ func (s *search) extend(goals []*formula, p *position) []*value {
 			if p.met(g) {
 				continue
 			}
-			// Goals with the fewest alternatives first, so that necessary demands
-			// precede choices.
+			// Pick the goal with the fewest remaining alternatives, so that forced constraints are added
+			// before the search branches.
 			ways := 1
 			if g.kind == isAny {
 				ways = 0

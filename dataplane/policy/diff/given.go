@@ -17,13 +17,14 @@ type given struct {
 	anonymous bool
 	attached  bool // the policies belong to the caller, who is never anonymous
 	scope     scope
-	// kind is the kind of the given caller, if there is one.
+	// kind and caller describe the principal of Options.Given, if it has one: its index in callerKinds and
+	// its encoded form.
 	kind   int
 	caller string
 	// context is keyed by lower-case condition key. An empty list means that the key is absent.
 	context map[string][]string
-	// languages caches the languages of shapes and globs by name, so that the
-	// problems of one comparison share their automata.
+	// languages caches the automata for string formats and wildcard patterns by name, so that all searches
+	// of one comparison reuse them.
 	languages map[string]language
 }
 
@@ -107,7 +108,8 @@ func newGiven(o *Options) (*given, error) {
 	return g, nil
 }
 
-// fixAPIKeys fixes the keys that follow from the API, if all requests go to one API and the context lacks them.
+// fixAPIKeys sets aws:RequestedRegion and aws:ResourceAccount from the API's ARN, if the comparison is
+// limited to one API. It keeps any value that the given context already has.
 func (g *given) fixAPIKeys() {
 	prefix, known := g.api()
 	if !known || !isAPIResource(prefix) {
@@ -189,7 +191,8 @@ func (g *given) admits(action, resource string) bool {
 // signed reports whether all callers are authenticated.
 func (g *given) signed() bool { return g.attached || g.scope == roleAssumptions }
 
-// exampleRest is the resource part of the ARN for witnesses in which the resource does not matter.
+// exampleRest is the last part of the ARN (API ID, stage, method and path) in example requests for which
+// any resource will do.
 const exampleRest = "abcde12345/prod/GET/pets"
 
 func (g *given) resources() *dimension {

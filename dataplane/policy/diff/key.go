@@ -53,9 +53,9 @@ var keyShapes = sync.OnceValue(func() map[string]keyShape {
 	}
 })
 
-// implied reports whether policy.Query derives the key's value from its resource or principal. The
-// comparison treats such a key as independent, so it may report a difference that needs an unusual value,
-// but never misses one.
+// implied reports whether policy.Query derives the key's value from its resource or principal, as for
+// aws:RequestedRegion. The comparison ignores that link and lets the key have any value. It may therefore
+// report a difference that needs an unusual value, but never misses one.
 func implied(key string) bool {
 	return key == "aws:resourceaccount" || key == "aws:requestedregion" || shapeOf(key).signed
 }
@@ -79,14 +79,16 @@ func isAddress(s string) bool {
 	return err == nil && a.Zone() == "" && !a.Is4In6() && a.String() == s
 }
 
-// Indexes of the spaces of a key.
+// These constants index dimension.spaces for a condition key: the key is absent, has non-empty text, or is
+// the empty string.
 const (
 	spaceAbsent = iota
 	spaceText
 	spaceEmpty // a single empty text: an empty set for set operators
 )
 
-// newKey returns the dimension of a condition key that depends on no other.
+// newKey returns the search dimension for a condition key whose value is independent of the rest of the
+// request. The key can be absent, have text, or be empty.
 func newKey(key string, shape func(...string) language) *dimension {
 	s := shapeOf(key)
 	_, known := policy.LookupKey(key)
@@ -114,7 +116,8 @@ func newFixedKey(key string, values []string) *dimension {
 // timeLayout is the format of aws:CurrentTime, from which aws:EpochTime follows.
 const timeLayout = "2006-01-02T15:04:05Z"
 
-// timeForms are the shapes of times with a year of the given form.
+// timeForms returns format strings (see shape) that together match all times in the layout of
+// aws:CurrentTime. year is the format of the year, such as "20{d2}".
 func timeForms(year string) []string {
 	days := map[string][]string{}
 	for m := range 12 {

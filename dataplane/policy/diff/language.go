@@ -54,8 +54,9 @@ type item struct {
 	any bool
 }
 
-// globs is the union of globs. Its automaton is built by subset construction
-// over the positions in items, which holds all globs one after the other.
+// globs is an automaton that accepts a string if any of several wildcard patterns matches it. items holds
+// the patterns one after the other. Each state is the set of positions in items that the input so far can
+// have reached (subset construction).
 type globs struct {
 	items  []item
 	starts []int32
@@ -76,8 +77,8 @@ func newGlobs(list [][]item) *globs {
 	return g
 }
 
-// state interns the set of positions that can be reached from these without
-// reading a character.
+// state returns the number of the automaton state for a set of pattern positions, and creates the state if
+// it is new. It first adds the position after each star, because a star can match the empty string.
 func (g *globs) state(positions []int32) int32 {
 	for i := 0; i < len(positions); i++ {
 		if g.items[positions[i]].kind == itemStar {
@@ -188,9 +189,9 @@ func exactly(text string) []item {
 func anyClass(rune) bool   { return true }
 func notColon(r rune) bool { return r != ':' }
 
-// projection is a language of strings that consist of pieces between separators. A string belongs to it if
-// the selected pieces, with fixed text around them, form a string of the inner language. The condition keys
-// that are derived from a caller are projections of the caller's encoding.
+// projection is the set of encoded callers for which one attribute, such as the ARN or aws:username,
+// belongs to the set of strings inner. An encoded caller consists of pieces between separators. The
+// attribute is built from the pieces that keep selects, with the fixed text of before around them.
 type projection struct {
 	inner language
 	// before[i] is the fixed text before piece i, before[len(pieces)] that after

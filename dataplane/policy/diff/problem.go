@@ -9,7 +9,8 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// problem represents two policies as formulas over the atoms of their dimensions.
+// problem is the input of the search: two policies converted to Boolean formulas, together with the request
+// parts (dims) and the individual tests (atoms) that the formulas refer to.
 type problem struct {
 	given     *given
 	variables map[string]*string // assumed values of variables; nil: absent
@@ -55,9 +56,9 @@ const (
 	dimCaller
 )
 
-// newProblem returns the problem for two policies, each of which may be nil.
-// Unless relaxed is set, variables must have an entry for each variable of the
-// policies that is not given.
+// newProblem converts two policies, each of which may be nil, to formulas. If relaxed is set, policy
+// variables may match anything. Otherwise variables must have an entry for each policy variable whose value
+// g does not fix.
 func newProblem(old, new *policy.Document, g *given, variables map[string]*string, relaxed bool) *problem {
 	p := &problem{given: g, variables: variables, relaxed: relaxed,
 		byName: map[string]int{}, names: map[string]string{}, preds: map[string]*predicate{}, atoms: map[string]*atom{}}
@@ -160,8 +161,9 @@ func (p *problem) ruling(d *policy.Document) ruling {
 	return r
 }
 
-// atom returns the dimension's atom with this name, and creates it on first use. property returns the
-// atom's property in each space.
+// atom returns the test with this name on the request part dim, and creates it on first use, so that equal
+// tests in both policies share one atom. property is called once for each case in the dimension's spaces,
+// and returns what to test in that case.
 func (p *problem) atom(dim int, name string, property func(space int) property) *atom {
 	name = fmt.Sprintf("%d %s", dim, name)
 	if a, ok := p.atoms[name]; ok {
@@ -283,8 +285,9 @@ func longForm(prefix string, rest []policy.Piece) [][]policy.Piece {
 	return parts
 }
 
-// open returns the formula for a pattern with unresolved policy variables. Its atom can be true only if the
-// pattern matches with * for each variable, and if the variables have values.
+// open returns an approximate formula for a pattern that contains policy variables with unknown values. The
+// formula can be true only if the pattern matches with * in place of each variable, and if the variables
+// are present in the request.
 func (p *problem) open(g *glob, made func(meaning) *atom) *formula {
 	a := made(p.globMeaning([][]item{g.items}))
 	a.relaxed = true
@@ -295,14 +298,16 @@ func (p *problem) open(g *glob, made func(meaning) *atom) *formula {
 	return f
 }
 
-// glob is a pattern that is built from pieces.
+// glob builds a wildcard pattern (items) from the text, wildcards and policy variables of a value in a
+// policy.
 type glob struct {
 	problem *problem
 	items   []item
 	// never is true if a variable has no value, so that the pattern can't match.
 	never bool
 	open  bool // variables are left open
-	// name identifies an open pattern, including its variables.
+	// name identifies a pattern that contains policy variables with unknown values. Unlike items, it
+	// includes the variables' names.
 	name  strings.Builder
 	needs []string // variables that must have a value
 }
@@ -360,14 +365,16 @@ func (g *glob) arn(parts [][]policy.Piece) {
 	}
 }
 
-// variant is the form that a pattern takes under a condition on its variables.
+// variant is one case of a pattern whose policy variables have defaults. parts is the pattern to match, and
+// when says in which requests: for example, those that lack the variable's key.
 type variant struct {
 	parts [][]policy.Piece
 	when  *formula
 }
 
-// variants splits a pattern into cases for each open variable that has a default. If the variable has no
-// value, the default is literal text; otherwise the pattern is the same as without the default.
+// variants splits a pattern into two cases for each policy variable that has a default and an unknown
+// value. If the variable's key is absent, the default is literal text; otherwise the pattern is the same as
+// without the default.
 func (p *problem) variants(parts [][]policy.Piece) []variant {
 	const most = 8
 	list := []variant{{parts, always}}
@@ -397,7 +404,9 @@ func (p *problem) variants(parts [][]policy.Piece) []variant {
 	return list
 }
 
-// variable returns the value of a variable; open is true if it is left open.
+// variable resolves a policy variable to its given value, its assumed value or its default. known is false
+// if it has none of these. open is true if the search leaves the value undetermined, so that it may match
+// anything.
 func (p *problem) variable(v *policy.Piece) (value string, known, open bool) {
 	if !v.List {
 		if values, fixed := p.given.fixed(v.Key); fixed {
@@ -434,7 +443,8 @@ func (p *problem) principal(v *policy.PrincipalView, deny bool) *formula {
 	case !deny:
 		return not(some(account, self, role, external))
 	}
-	// A Deny exempts only callers that are listed at every level. An external caller has one level.
+	// A Deny with NotPrincipal exempts a caller only if it lists the account, the caller itself and, for a
+	// session, the role. A service or identity provider only has to be listed itself.
 	session := some(p.kind("session"), p.kind("session with id"))
 	everyLevel := all(account, some(p.kind("root"), all(self, some(role, not(session)))))
 	return not(some(everyLevel, external))
@@ -450,7 +460,8 @@ func (p *problem) anonymous() *atom {
 	return p.atom(dimCaller, "is anonymous", func(i int) property { return property{known: true, truth: i == 0} })
 }
 
-// fact returns a formula that is true if a fact about the caller equals one of the strings.
+// fact returns a formula that is true if an attribute of the caller, such as "arn", "role" or
+// "aws:principalaccount", equals one of texts.
 func (p *problem) fact(fact string, texts []string) *formula {
 	if len(texts) == 0 {
 		return never

@@ -19,8 +19,9 @@ func (b *budget) spend(n int) bool {
 
 func (b *budget) spent() bool { return b.left <= 0 }
 
-// fresh lists characters that can stand in for all characters that no policy mentions, grouped by the
-// classes that shapes require.
+// fresh lists spare characters in four groups: lower case, digits, upper case and others. From each group,
+// alphabet picks one character that no policy mentions, to stand for all unmentioned characters of that
+// group.
 var fresh = [][]rune{
 	[]rune("xyzwvutsrqponmlkjihgabcdef"),
 	[]rune("0123456789"),
@@ -32,9 +33,9 @@ var fresh = [][]rune{
 // describes.
 const shapely = "-_./:"
 
-// alphabet returns enough characters to distinguish everything that the languages distinguish: the
-// characters that they name, plus one more of each class. It contains no control characters, because
-// requests contain none.
+// alphabet returns the characters from which the search builds strings. Characters that no pattern mentions
+// all behave alike within their class, so it is enough to return the mentioned ones plus one more from each
+// group of fresh. The result contains no control characters, because requests contain none.
 func alphabet(languages []language) []rune {
 	named := map[rune]bool{}
 	for _, l := range languages {
@@ -77,9 +78,9 @@ func plain(r rune) int {
 	return 0
 }
 
-// shortest finds a shortest string over letters that is in every language of in and in no language of out,
-// by breadth-first search of their product. It skips strings that accept rejects. If it skipped any,
-// refused is true, and finding no string proves nothing.
+// shortest finds a shortest string over letters that all automata of in accept and no automaton of out
+// accepts, by breadth-first search of their combined states. It skips strings that the function accept
+// rejects. If it skipped any, refused is true, and a string may exist even though none was found.
 func shortest(letters []rune, in, out []language, accept func(string) bool, b *budget) (text string, ok, refused bool) {
 	all := slices.Concat(in, out)
 	n := len(all)
@@ -91,7 +92,8 @@ func shortest(letters []rune, in, out []language, accept func(string) bool, b *b
 	var queue []node
 	seen := map[string]bool{}
 	key := make([]byte, 0, 4*n)
-	// visit adds a product state unless no match can follow it.
+	// visit queues a combination of automaton states, unless it was seen before or no continuation of the
+	// string can succeed from it.
 	visit := func(states []int32, parent int32, letter rune) {
 		key = key[:0]
 		for i, s := range states {

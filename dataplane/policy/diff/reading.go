@@ -16,11 +16,13 @@ import (
 // not tied to a particular dimension.
 type meaning struct {
 	name string
-	// language is nil for a typed property.
+	// language returns the set of matching strings. It is nil for a comparison of numbers, dates or
+	// addresses, which uses typed instead.
 	language func() language
 	typed    *typed
 	holds    func(string) bool
-	// bounds lists the epoch seconds at which the truth can change, for Date and Numeric operators.
+	// bounds lists the times, in epoch seconds, at which the result of a Date or Numeric operator can
+	// change.
 	bounds []int64
 	date   bool
 }
@@ -87,7 +89,8 @@ func globKey(items []item) string {
 	return b.String()
 }
 
-// mark distinguishes the character classes of patterns.
+// mark returns the characters among ":" and "/" that a wildcard cannot match. globKey includes them, so
+// that wildcards that match different characters get different keys.
 func (it *item) mark() string {
 	if it.any {
 		return ""
@@ -112,10 +115,12 @@ func foldLeast(r rune) rune {
 // junk is a string that is not a valid value of any type.
 const junk = "none"
 
-// addressesAround returns an address of each interval into which the prefixes
-// divide the addresses of both families, and a text that is not an address.
+// addressesAround returns sample values that cover every outcome of an IpAddress condition. The prefixes
+// divide the IPv4 and IPv6 addresses into intervals; the result has an address from each interval, and one
+// string that is not an address.
 func addressesAround(list []netip.Prefix) []string {
-	// The last address comes just after the IPv4-mapped range.
+	// Start with an invalid string and the lowest IPv4 and IPv6 addresses. ::1:0:0:0 is the first IPv6
+	// address after the IPv4-mapped range.
 	out := []string{junk, "0.0.0.0", "::", "::1:0:0:0"}
 	add := func(a netip.Addr) {
 		if a.IsValid() && !a.Is4In6() {

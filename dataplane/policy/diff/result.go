@@ -17,20 +17,21 @@ type Verdict string
 const (
 	// Equal: both policies allow the same requests.
 	Equal Verdict = "equal"
-	// Different: there is a witness.
+	// Different means that one policy allows a request that the other does not. The Result contains an
+	// example.
 	Different Verdict = "different"
-	// Unknown: no witness was found and equality was not proven.
+	// Unknown means that no differing request was found, but equality was not proven either.
 	Unknown Verdict = "unknown"
 )
 
 // Result is the result of a comparison.
 type Result struct {
 	Verdict Verdict `json:"verdict"`
-	// Reason says why something is undecided.
+	// Reason says why the checks in Undecided could not be completed, for example because the work budget
+	// ran out.
 	Reason string `json:"reason,omitempty"`
-	// Undecided lists the directions for which it is not known whether there is a
-	// witness, by the JSON names of the fields below. A Different result can have
-	// undecided directions, too.
+	// Undecided lists the kinds of difference that were neither found nor ruled out, by the JSON names of
+	// the fields below, such as "newly_allowed". It can be non-empty even if the Verdict is Different.
 	Undecided    []string `json:"undecided,omitempty"`
 	NewlyAllowed *Witness `json:"newly_allowed,omitempty"`
 	NewlyDenied  *Witness `json:"newly_denied,omitempty"`
@@ -41,7 +42,7 @@ type Result struct {
 	NewlySilent   *Witness `json:"newly_silent,omitempty"`
 }
 
-// Witness is a request that shows a difference, as small as it could be made.
+// Witness is an example request that the two policies decide differently, simplified as far as possible.
 type Witness struct {
 	Request policy.Query `json:"request"`
 	Old     Outcome      `json:"old"`

@@ -71,7 +71,7 @@ func (o *Options) onlyAPIs() bool {
 	return isAPIResource(o.Under) || o.Given != nil && (isAPIAction(o.Given.Action) || isAPIResource(o.Given.Resource))
 }
 
-// apiARN is the shape of the resource in a call of an API.
+// apiARN is the format of the resource ARN in an API call, in the notation of the function shape.
 const apiARN = "arn:{n+}:execute-api:{n*}:{n+}:{t*}"
 
 // apiCallsStayApart returns a formula that is true if execute-api actions occur only together with

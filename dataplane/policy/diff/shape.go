@@ -4,8 +4,8 @@ import (
 	"strings"
 )
 
-// classes are the character classes of shapes, by the letter that denotes them
-// in braces.
+// classes defines the placeholders of the format strings that the function shape accepts. For example, {d}
+// stands for a digit, and {d12} for twelve digits.
 var classes = map[byte]class{
 	'*': anyClass,
 	'd': func(r rune) bool { return r >= '0' && r <= '9' },
@@ -24,7 +24,8 @@ var classes = map[byte]class{
 	'n': func(r rune) bool { return r != ':' && r != separator },
 	'N': func(r rune) bool { return r != '/' && r != separator },
 	't': func(r rune) bool { return r != separator },
-	// The same characters for the names of callers, which also exclude wildcards.
+	// The classes o, O and u are for the names of callers. They equal n, N and t, except that they also
+	// exclude * and ?.
 	'o': func(r rune) bool { return r != ':' && r != separator && r != '*' && r != '?' },
 	'O': func(r rune) bool { return r != '/' && r != separator && r != '*' && r != '?' },
 	'u': func(r rune) bool { return r != separator && r != '*' && r != '?' },

@@ -8,7 +8,8 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// judge decides requests as an edge would.
+// judge holds both policies in compiled form, to check the search's example requests with the same
+// evaluator that edges use.
 type judge struct{ old, new *policy.Program }
 
 func newJudge(old, new *policy.Document) (*judge, error) {
@@ -69,8 +70,8 @@ func (c *comparison) witness(p *problem, m mode, values []*value, d *direction) 
 		s.resource(q)
 	}
 	s.context(q)
-	// Hypothetical applies only to API calls, because the limits of an edge say nothing about other
-	// services.
+	// Only an API call can be marked Hypothetical. That mark means that no edge would receive such a
+	// request, which is meaningless for other services.
 	w := &Witness{Request: *q, Hypothetical: m == loose && (c.given.scope == apiCalls || isAPIAction(q.Action))}
 	var ok bool
 	if w.Old, w.New, ok = c.judge.shows(q, d); !ok {
@@ -79,7 +80,8 @@ func (c *comparison) witness(p *problem, m mode, values []*value, d *direction) 
 	return w
 }
 
-// query returns the request with these values.
+// query builds an example request from the value that the search chose for each part of the request, and
+// from the parts that Options.Given fixes.
 func (c *comparison) query(p *problem, values []*value) *policy.Query {
 	q := &policy.Query{
 		Action:   values[dimAction].texts[0],
@@ -129,7 +131,8 @@ func (p *problem) keyName(key string) string {
 	return keyName(key)
 }
 
-// shortening simplifies a witness as long as it still shows the difference.
+// shortening simplifies an example request step by step, for example by dropping condition keys. It keeps a
+// step only if shows confirms that the two policies still decide the request differently.
 type shortening struct {
 	given *given
 	mode  mode
@@ -152,7 +155,8 @@ func (s *shortening) caller(q *policy.Query) {
 	}
 }
 
-// partition moves the caller to the usual partition if possible.
+// partition changes the partition in the caller's ARN to "aws", if the two policies still decide the
+// request differently afterward.
 func (s *shortening) partition(q *policy.Query) {
 	parts := strings.SplitN(q.Principal, ":", 3)
 	if len(parts) < 3 || parts[0] != "arn" || s.given.query.Principal != "" {
@@ -165,7 +169,8 @@ func (s *shortening) partition(q *policy.Query) {
 	}
 }
 
-// resource replaces parts of the resource with the corresponding parts of the example, where possible.
+// resource replaces the parts of the resource ARN, one at a time, with familiar values such as us-east-1
+// and prod/GET/pets. It keeps each replacement if the two policies still decide the request differently.
 func (s *shortening) resource(q *policy.Query) {
 	if s.given.query.Resource != "" {
 		return
@@ -194,11 +199,12 @@ func (s *shortening) resource(q *policy.Query) {
 	}
 }
 
-// through lists the keys that calls through an endpoint have. They are dropped together.
+// through lists the condition keys that describe the network from which a call comes. shortening.context
+// tries to drop them all at once.
 var through = []policy.Key{policy.KeySourceVpc, policy.KeySourceVpce, policy.KeyVpcSourceIP, policy.KeySourceIP}
 
-// otherValues lists alternative values for the keys that every call at an edge has. Such a key is
-// irrelevant to a witness only if the witness works with all of these values.
+// otherValues lists test values for condition keys that real API calls always have. Such a key is omitted
+// from an example request only if the two policies also differ with each of these values.
 var otherValues = map[string][]string{
 	"aws:CurrentTime":     {"2000-01-01T00:00:00Z", "2030-06-15T12:34:56Z", "2099-12-31T23:59:59Z"},
 	"aws:SecureTransport": {"true", "false"},
@@ -208,7 +214,8 @@ var otherValues = map[string][]string{
 	"aws:SourceIp":        {"10.0.0.1", "203.0.113.77"},
 }
 
-// context drops keys and values of lists that the witness does not need.
+// context removes the condition keys, and the values of multivalued keys, that are not needed for the two
+// policies to decide the request differently.
 func (s *shortening) context(q *policy.Query) {
 	without := func(keys ...string) policy.Query {
 		other := *q
@@ -254,7 +261,8 @@ func (s *shortening) context(q *policy.Query) {
 	}
 }
 
-// matters reports whether the witness depends on the value of a key that is always present.
+// matters reports whether the policies stop differing on q if the key is given one of the test values in
+// otherValues.
 func (s *shortening) matters(q *policy.Query, key string) bool {
 	other := *q
 	other.Context = maps.Clone(q.Context)

@@ -36,7 +36,7 @@ type policies struct {
 	size     int
 }
 
-// compiled is a compiled policy, or the error of compiling it.
+// compiled is a cache entry for one policy text: its Program, or the error from parsing or compiling it.
 type compiled struct {
 	program *policy.Program
 	problem string // why the policy can't be saved, if so

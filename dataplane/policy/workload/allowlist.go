@@ -36,7 +36,8 @@ func (t *traffic) through(endpoint int) call {
 	return call{endpoint: endpointID(endpoint), vpc: vpcID(endpoint), address: t.inside(privateNetwork), path: path}
 }
 
-// oneEndpoint generates workload W1.
+// oneEndpoint generates workload W1: a policy that allows a single VPC endpoint, and calls of which half
+// come through that endpoint.
 func oneEndpoint(t *traffic) []byte {
 	t.fill(func(i int) call {
 		if i%2 == 0 {
@@ -116,7 +117,8 @@ func networks(t *traffic) []byte {
 	return textOf(clause("Allow", "*", apiARN+"*", object{"IpAddress": object{"aws:VpcSourceIp": texts}}))
 }
 
-// endpoints generates workload W5.
+// endpoints generates workload W5: one statement that allows 1,000 VPC endpoints, and calls from listed and
+// unlisted endpoints.
 func endpoints(t *traffic) []byte {
 	const n = 1000
 	t.fill(func(i int) call { return t.through(i%2*n + i/2%n) })
@@ -128,7 +130,8 @@ func endpoints(t *traffic) []byte {
 	return textOf(clause("Allow", "*", apiARN+"*", object{"StringEquals": object{"aws:SourceVpce": ids}}))
 }
 
-// callers generates workload W6: users and roles, and paths with inner wildcards.
+// callers generates workload W6: one statement that allows 200 users and roles to call ten path patterns
+// with wildcards in the middle.
 func callers(t *traffic) []byte {
 	const n = 200
 	patterns := []string{

@@ -9,7 +9,7 @@ import (
 //go:embed testdata/w2.json
 var estateDocument []byte
 
-// The endpoints of W2 by purpose, and their VPCs.
+// These are the VPC endpoints that the policy of workload W2 (testdata/w2.json) names, and their VPCs.
 const (
 	webEndpoint     = "vpce-01a7c3e95b2d4f608"
 	mobileEndpoint  = "vpce-02b8d4f06c3e5a719"
@@ -35,7 +35,8 @@ var estateVPCs = map[string]string{
 	ledgerEndpoint: financeVPC, auditEndpoint: financeVPC, stagingEndpoint: stagingVPC, otherEndpoint: otherVPC,
 }
 
-// scene describes the clients that one Allow of W2 is meant for.
+// scene lists the paths, endpoints, networks and callers that one Allow statement of workload W2 is meant
+// for. Test calls are drawn from these lists.
 type scene struct {
 	paths     []string // each * is replaced by a word
 	endpoints []string

@@ -31,7 +31,7 @@ func newTraffic(name string) *traffic {
 	return &traffic{Rand: rand.New(rand.NewPCG(h.Sum64(), 0x74726166)), seen: make(map[string]bool)}
 }
 
-// call describes a request, which spell converts to a query.
+// call describes one generated API request. traffic.spell converts it to a policy.Query.
 type call struct {
 	endpoint, vpc string
 	address       netip.Addr
