@@ -83,7 +83,9 @@ func (m *Member) data(dir string) string {
 	return filepath.Join(dir, dataName)
 }
 
-// folder returns the member's private directory, which the member locks.
+// order is the configuration that Launch sends to the background supervisor on its standard input. The
+// input then stays open until the cluster is ready, when Launch sends the word "detached". If the input
+// closes before that, the launching command has died.
 func (m *Member) folder(dir string) string {
 	switch m.Role {
 	case fault.Node:

@@ -67,7 +67,8 @@ func Launch(ctx context.Context, cfg SupervisorConfig, command []string, report 
 			return failure
 		}
 		if p.Addresses != nil {
-			// Detach first, because this process may die from a closed pipe while it reports.
+			// The cluster is ready. Detach from the supervisor before reporting that, because printing to a
+			// closed pipe could kill this process, and the supervisor would then stop the cluster.
 			err := errors.Join(to.Encode(detached), in.Close(), cmd.Process.Release())
 			report(p)
 			return err

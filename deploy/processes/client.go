@@ -70,7 +70,8 @@ func (c *Client) Call(ctx context.Context, method, path string, in, out any) err
 	})
 }
 
-// Follow sends a command and passes on its answer, which may have several values.
+// Follow sends a command to the supervisor and calls read with a decoder for the response, which may be a
+// stream of several JSON values.
 func (c *Client) Follow(ctx context.Context, method, path string, in any, read func(*json.Decoder) error) error {
 	var body io.Reader
 	if in != nil {

@@ -105,7 +105,7 @@ func respond(w http.ResponseWriter, value any, err error) {
 		}
 		value = map[string]any{"error": refusal}
 	}
-	// An error means that the command has disconnected.
+	// Ignore the error: it only means that the client has disconnected.
 	_ = json.NewEncoder(w).Encode(value)
 }
 

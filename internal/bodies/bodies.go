@@ -69,8 +69,8 @@ type Share struct {
 	held   int64
 }
 
-// Reader returns a reader that takes memory for each part of r when it is read, so
-// that a large Content-Length alone reserves nothing. It fails with ErrLimit.
+// Reader wraps r so that bytes count against the memory limit as they are read. A large Content-Length
+// alone therefore reserves nothing. Read fails with ErrLimit when the limit is reached.
 func (s *Share) Reader(r io.Reader) io.Reader { return charged{r, s} }
 
 // Release frees the memory of the request.

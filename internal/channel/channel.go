@@ -44,8 +44,9 @@ const (
 	dialTimeout      = 2 * time.Second
 	handshakeSilence = 5 * time.Second
 	connectTimeout   = 30 * time.Second
-	// transfer is the number of bytes that must arrive to count as progress. HTTP/2 acknowledges each
-	// heartbeat of an edge with a few bytes, even if the server hangs.
+	// transfer is the number of bytes that must arrive on a connection before the peer counts as making
+	// progress. Fewer bytes prove nothing: HTTP/2 acknowledges each heartbeat of an edge with a few bytes,
+	// even if the server hangs.
 	transfer = 4 << 10
 )
 
@@ -147,7 +148,8 @@ func Over(network netx.Network) Dialer {
 
 var errSilentHandshake = errors.New("the other side stopped answering during the handshake")
 
-// patient wraps a handshake so that it does not time out as long as data keeps arriving.
+// patient wraps gRPC transport credentials so that the TLS handshake fails only when no data has arrived
+// for handshakeSilence. A slow handshake that keeps making progress may continue.
 type patient struct {
 	credentials.TransportCredentials
 }

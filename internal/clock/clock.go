@@ -17,12 +17,15 @@ type wrong struct {
 	// ahead is the offset at the instant since.
 	ahead time.Duration
 	rate  float64
-	jump  time.Duration // the part of ahead that Adjust was asked for
+	// jump is the offset that was passed to Adjust. The rest of ahead is drift that accumulated under
+	// earlier rates.
+	jump time.Duration
 }
 
 var adjusted atomic.Pointer[wrong]
 
-// Now returns the time of day. It has no monotonic reading if the clock is wrong.
+// Now returns the time of day, including any skew from a clock fault. A skewed result has no monotonic
+// clock reading.
 func Now() time.Time {
 	now := time.Now()
 	if w := adjusted.Load(); w != nil {

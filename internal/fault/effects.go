@@ -59,7 +59,8 @@ func least(a, b int64) int64 {
 	return a
 }
 
-// path holds the effects on both directions between this process and another.
+// path holds the combined effects of the faults between this process and a peer: out for the data that this
+// process sends, and in for the data that it receives.
 type path struct{ out, in effects }
 
 func (p *path) cut() bool { return p != nil && (p.out.cut || p.in.cut) }
@@ -93,8 +94,8 @@ type peer struct {
 	dialled string
 	// address is the resolved, numeric form of dialled, once it is known.
 	address string
-	// over lists the IDs of the faults that are limited to the first N requests and whose N requests have
-	// passed.
+	// over lists the IDs of the "first N" faults that no longer affect this connection, because their first
+	// N requests have already been made.
 	over []string
 }
 
@@ -139,8 +140,8 @@ const (
 	overtaken = 20 * time.Millisecond
 	// pieceSize is the largest chunk of a stream, in bytes, that is lost, corrupted or delayed as a unit.
 	pieceSize = 16 << 10
-	// slice sets the chunk size on a rate-limited link: one chunk is the data that the link carries in this
-	// time.
+	// slice determines how finely a stream is split on a rate-limited link: each chunk holds as many bytes
+	// as the link carries in this time.
 	slice = 20 * time.Millisecond
 )
 
@@ -152,7 +153,8 @@ type schedule struct {
 	last time.Time // when the newest data of a stream arrives
 }
 
-// rest records that nothing is in transit, so that later data need not wait for earlier data.
+// rest resets the schedule when no data is in transit, so that new data is not delayed behind data that has
+// already been delivered.
 func (s *schedule) rest() { s.free, s.last = time.Time{}, time.Time{} }
 
 func (s *schedule) happens(p float64) bool { return p > 0 && s.random.Float64() < p }
@@ -181,7 +183,7 @@ func (s *schedule) travel(e *effects) time.Duration {
 const maxLosses = 6
 
 // again returns the extra delay that TCP retransmissions add to a piece of data, which may be lost several
-// times.
+// times. first is the initial retransmission timeout, which doubles with each loss.
 func (s *schedule) again(e *effects, first time.Duration) (late time.Duration) {
 	for range maxLosses {
 		if !s.happens(e.loss) {
@@ -206,7 +208,8 @@ func (s *schedule) inOrder(e *effects, now time.Time, n int) time.Time {
 // maxBacklog is how long packets may queue for a rate-limited link. Further packets are dropped.
 const maxBacklog = time.Second
 
-// packet calls deliver for each copy of a packet that arrives.
+// packet applies the faults to one UDP packet. It calls deliver with the arrival time of each copy: not at
+// all if the packet is lost, and twice if it is duplicated.
 func (s *schedule) packet(e *effects, now time.Time, data []byte, deliver func(at time.Time, data []byte)) {
 	if e.cut || e.blackhole || s.happens(e.loss) || s.free.Sub(now) > maxBacklog {
 		return

@@ -86,12 +86,14 @@ type Fault struct {
 	Bytes int64
 	// Factor is the speed of a Clock with the effect Rate.
 	Factor float64
-	// First limits a Backend fault to the first so many requests of each edge. Zero means all requests.
+	// First limits a Backend fault to the first N requests that each edge sends, where N is its value. Zero
+	// means all requests.
 	First int64
 }
 
-// Recorded reports whether the fault is stored in the cluster's state, which works on any cluster. The
-// other faults must be sent to each affected process by a supervisor.
+// Recorded reports whether the fault is stored in the cluster's replicated state, as DNS and endpoint
+// faults are. Such faults work on any cluster. All other faults need a supervisor process, which sends them
+// to each affected process.
 func (f Fault) Recorded() bool { return f.Kind == DNS || f.Kind == Endpoints }
 
 // String returns the text of the fault, which Parse reads.

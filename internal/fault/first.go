@@ -22,8 +22,9 @@ func (s *state) counted(faults []Leased) map[string]*atomic.Int64 {
 	return begun
 }
 
-// request counts a request to a peer, and records which first-N faults no longer apply to it. A fault that
-// refuses connections counts dials; the other faults count requests.
+// request counts a request to a peer against the faults that affect only the first N requests, and lists in
+// to.over those whose N is used up. dialled is true for a new connection. A fault that refuses connections
+// counts only those; the other faults count only requests.
 func (s *state) request(to *peer, dialled bool) {
 	to.over = nil
 	for _, f := range s.list() {
@@ -41,7 +42,8 @@ func (s *state) request(to *peer, dialled bool) {
 	}
 }
 
-// request is called when a connection carries another request.
+// request is called when another request is written on a connection. It counts the request against the
+// "first N" faults and updates the connection's faults, since some may now be used up.
 func (n *network) request(w *wire) {
 	now := n.set.now.Load()
 	if now == nil || now.begun == nil {
@@ -53,8 +55,8 @@ func (n *network) request(w *wire) {
 	n.look(w)
 }
 
-// asks reports whether data is the start of a request, as opposed to part of a TLS handshake, which is
-// recognized by its record types. Only Write calls it.
+// asks reports whether writing data starts a new request. It does not if data is a TLS handshake record, or
+// if it continues a request to which nothing has been answered yet. Only Write calls it.
 func (s *stream) asks(data []byte) bool {
 	const changeCipherSpec, handshake = 20, 22
 	if len(data) == 0 || data[0] == changeCipherSpec || data[0] == handshake || s.asked && s.answered.Load() == 0 {

@@ -44,9 +44,10 @@ type network struct {
 type wire struct {
 	network *network
 	peer    peer
-	// number identifies the wire's random source.
+	// number selects the random number generators that decide this connection's losses and delays (see
+	// Set.random).
 	number uint64
-	// path is nil if no fault applies.
+	// path holds the effects of the faults on the connection. It is nil if no fault applies.
 	path   atomic.Pointer[path]
 	closed atomic.Bool
 	// changed is called after the path has changed. It must not block.

@@ -22,7 +22,7 @@ func Words(r *adminv1.DnsFault) string {
 	return r.GetId() + " lag " + (time.Duration(r.GetLagMs()) * time.Millisecond).String()
 }
 
-// eniLate is the kind of record that stands for a fault of endpoints.
+// eniLate is the kind under which the cluster's state stores an "endpoints ... late" fault.
 const eniLate = "eni-late"
 
 // Record converts a fault to the request that stores it in the cluster's state. It requires that f.Recorded
@@ -32,7 +32,8 @@ func Record(f Fault) *adminv1.SetDnsFaultRequest {
 	target := f.On.String()
 	if f.Kind == Endpoints {
 		request.Kind = eniLate
-		// A target that ends in a digit is a region, which a record identifies by its domain.
+		// A target that ends in a digit is a region rather than an availability zone. The stored fault
+		// identifies a region by its execute-api DNS domain.
 		if last := target[len(target)-1]; last >= '0' && last <= '9' {
 			request.Zone = partition.APIDomain(target) + "."
 		} else if target != "all" {

@@ -67,7 +67,8 @@ func (s *Set) Seed(n uint64) {
 	s.streams.Store(0)
 }
 
-// random returns the random source with the given number. Callers obtain numbers by incrementing s.streams.
+// random returns a new random number generator that is determined by the seed and by number. Callers get an
+// unused number by incrementing s.streams.
 func (s *Set) random(number uint64) *rand.Rand { return rand.New(rand.NewPCG(s.seed.Load(), number)) }
 
 // Locate sets the addresses ("host:port") at which each named member listens. Faults on links to members
@@ -112,8 +113,8 @@ func (s *Set) Put(faults ...Leased) {
 	}
 }
 
-// Hold replaces the faults in force, without a lease. It is for simulations, whose virtual time does not
-// drive leases.
+// Hold replaces the faults in force, like Put, but they never expire. It is for simulations, which run on
+// virtual time, whereas leases expire in real time.
 func (s *Set) Hold(faults ...Leased) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -194,7 +195,8 @@ func (s *Set) Snapshots(process string) (Effect, <-chan struct{}) {
 	return "", nil
 }
 
-// adjustClock changes the clock of the process if its faults differ.
+// adjustClock sets the offset and speed of this process's clock, if the clock faults in after differ from
+// those in before.
 func adjustClock(before, after []Leased) {
 	was, is := clockFaults(before), clockFaults(after)
 	if was != is {

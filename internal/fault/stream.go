@@ -93,7 +93,8 @@ func (s *stream) Read(b []byte) (int, error) {
 	return n, s.failed("read", err)
 }
 
-// answers reports whether n more bytes of a backend's response may be delivered.
+// answers reports whether n more bytes of a backend's response may be delivered before a fault that cuts
+// responses after a given size breaks the connection.
 func (s *stream) answers(n int) bool {
 	limit := s.path.Load().receiving().breakAfter
 	return limit == 0 || s.answered.Load()+int64(n) <= limit
@@ -140,7 +141,8 @@ func (s *stream) Close() error {
 	return s.end()
 }
 
-// follows reports whether a close must wait for data in transit or for a fault to end.
+// follows queues a Close or CloseWrite behind the outgoing data, if data is still queued or a fault affects
+// sending. It reports whether it did; if not, the caller must close the connection itself.
 func (s *stream) follows(end ending) bool {
 	d := &s.out
 	d.mu.Lock()
@@ -161,7 +163,8 @@ func (s *stream) end() error {
 	s.network.remove(&s.wire)
 	err := s.Conn.Close()
 	if s.broken.Load() {
-		return nil // it was closed before
+		// A fault has already closed the connection, so ignore the error from closing it again.
+		return nil
 	}
 	return err
 }

@@ -17,9 +17,9 @@ func FromHere(listener string) string {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), a.Port()).String()
 }
 
-// SharingPorts returns a network whose listeners share ports. That lets the public resolver bind the
-// wildcard address on the same port as the VPC resolvers. Each of those binds a specific address, which the
-// system prefers.
+// SharingPorts returns a network whose listeners set ReusePort. The public DNS resolver can then bind the
+// wildcard address on the same port as the VPC resolvers. Those bind specific addresses, so the system
+// still delivers their traffic to them.
 func SharingPorts(n Network) Network { return portSharing{n} }
 
 type portSharing struct{ Network }
@@ -30,7 +30,8 @@ func (s portSharing) Listen(ctx context.Context, network, address string, opts .
 
 func (s portSharing) ListenPacket(ctx context.Context, network, address string, opts ...Option) (net.PacketConn, error) {
 	if host, port, err := net.SplitHostPort(address); err == nil && port == "0" {
-		// The system could pick a port that is already shared, so first find one that is free.
+		// With ReusePort, the system could assign a port that another socket already uses. So first bind
+		// without that option to find a port that is really free.
 		free, err := s.Network.ListenPacket(ctx, network, address, opts...)
 		if err != nil {
 			return nil, err

@@ -9,9 +9,9 @@ import (
 	"slices"
 )
 
-// Assigned is the set of addresses that a cluster has assigned in its simulated networks. A real
-// network can have a host with the same address, and that host must never get their connections.
-// The zero value is the empty set.
+// Assigned is the set of addresses that a cluster has assigned in its simulated networks. A host on the
+// real network may have the same address, and connections meant for the simulated address must never reach
+// that host. The zero value is the empty set.
 type Assigned map[netip.Addr]struct{}
 
 // ParseAssigned returns the set of the listed addresses.

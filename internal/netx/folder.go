@@ -174,8 +174,9 @@ func names(dir string) []string {
 	return list
 }
 
-// alive reports whether a process listens on a socket. A live socket also refuses clients between bind and
-// listen, and on some systems while its queue is full.
+// alive reports whether a process listens on a Unix socket. It retries a refused connection a few times,
+// because a live socket also refuses clients between bind and listen, and on some systems while its queue
+// is full.
 func alive(path string) bool {
 	for range 5 {
 		conn, err := net.Dial("unix", path)

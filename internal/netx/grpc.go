@@ -108,7 +108,8 @@ func (c *firstRead) decide() io.Reader {
 	if call && c.handOver(io.MultiReader(bytes.NewReader(preface), bytes.NewReader(read), c.Conn)) {
 		return ends{io.EOF}
 	}
-	// The HTTP server must not see the acknowledgement of the SETTINGS frame that was sent here.
+	// firstRequest sent a SETTINGS frame of its own. If the client has not acknowledged it yet, filter out
+	// that acknowledgment, because the HTTP server does not expect it.
 	rest := io.Reader(c.Conn)
 	if !acknowledged {
 		rest = &withoutAck{from: c.Conn}
@@ -192,7 +193,8 @@ func isCall(f *http2.MetaHeadersFrame) bool {
 	return call && library
 }
 
-// replayed is a connection of which some bytes have been read.
+// replayed is a connection whose Read first returns the bytes that were consumed to classify it, and then
+// the rest.
 type replayed struct {
 	net.Conn
 	in io.Reader

@@ -117,10 +117,12 @@ func (d *doors) Listen(ctx context.Context, network, address string, opts ...Opt
 	if !ok {
 		return real, nil
 	}
-	// The real bind has already checked for address conflicts.
+	// Open the Unix socket as shared, because binding the real TCP socket has already checked for address
+	// conflicts.
 	door, _, err := d.folder.open(a, true)
 	if err != nil {
-		// The real listener still serves every client whose address the machine has.
+		// Continue without the Unix socket. The real listener still serves every client whose source
+		// address exists on this machine.
 		return real, nil
 	}
 	return newStreams(a, door, real), nil
@@ -181,7 +183,9 @@ func (d *doors) Dial(ctx context.Context, network, address string, opts ...Optio
 	}
 	conn, err := dialStream(ctx, d.folder, from, to)
 	if here && !own && errors.Is(err, syscall.ECONNREFUSED) {
-		// A server that has no door, such as a database, sees the machine's own address.
+		// The target has no Unix socket, so it is not a Postern listener; it may be a database, for
+		// example. Connect to it directly. It then sees the machine's own address instead of the requested
+		// source address.
 		return d.host.Dial(ctx, network, address)
 	}
 	return conn, err

@@ -78,8 +78,8 @@ func unwrapped(l net.Listener) net.Listener {
 
 func listenConfig(o Options) *net.ListenConfig {
 	lc := &net.ListenConfig{}
-	// The system distributes connections among plain TCP listeners, not among those
-	// of Multipath TCP.
+	// Disable Multipath TCP, because the system distributes connections among listeners that share a port
+	// only if they use plain TCP.
 	lc.SetMultipathTCP(false)
 	if o.ReusePort {
 		lc.Control = func(_, _ string, raw syscall.RawConn) error {

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// packets is a UDP socket on an address that the machine may get later.
+// packets is a UDP socket for a loopback address that the machine does not have yet. It receives nothing
+// until the user adds the address and the real socket is bound.
 type packets struct {
 	addr  *net.UDPAddr
 	ctx   context.Context // ends with Close

@@ -19,9 +19,9 @@ type Progress struct {
 	pending atomic.Int64 // bytes since last
 }
 
-// NewProgress returns a Progress that starts now. Data counts as progress once least bytes have arrived.
-// With 1, every byte counts. A larger value ignores a protocol's automatic acknowledgements, which would
-// hide that the program behind them hangs.
+// NewProgress returns a Progress that starts now. least is how many bytes must arrive to count as progress;
+// with 1, every byte counts. A larger value ignores a protocol's automatic acknowledgments, which keep
+// arriving even if the peer's program hangs.
 func NewProgress(least int) *Progress { return &Progress{least: int64(least), began: time.Now()} }
 
 // Of wraps conn, so that data read from it counts as progress. The new connection itself counts too.
@@ -77,8 +77,8 @@ type Silence struct {
 	resumed time.Time
 }
 
-// NewSilence starts the timer. It calls over when limit has passed since both the last Resume and the time
-// that heard returns. heard may be nil.
+// NewSilence starts an idle timer. It calls over once the duration limit has passed without data. heard
+// returns when data last arrived, and may be nil; a call of Resume also restarts the wait.
 func NewSilence(limit time.Duration, heard func() time.Time, over func()) *Silence {
 	return NewSilenceOn(sched.Goroutines{}, limit, heard, over)
 }

@@ -15,9 +15,9 @@ const (
 	settleLimit = time.Second
 )
 
-// Refuse stops new connections at a listener's door, and returns once the pending connections have been
-// accepted. It does nothing for other listeners, because only Linux can stop new TCP connections while
-// keeping the queued ones.
+// Refuse stops new connections to a listener that is emulated with a Unix socket (a door), and returns once
+// the pending connections have been accepted. It does nothing for other listeners, because only Linux can
+// stop new TCP connections while keeping the queued ones.
 func Refuse(l net.Listener) {
 	l = unwrapped(l)
 	if s, ok := l.(*streams); ok {

@@ -22,7 +22,8 @@ var StackID = sync.OnceValue(func() string {
 	return stackID(strings.TrimSpace(string(boot)), namespace)
 })
 
-// stackID hashes its parts, so that a response reveals nothing about the machine.
+// stackID hashes its parts, such as the boot ID or host name, so that the ID can be sent in responses
+// without revealing them.
 func stackID(parts ...string) string {
 	sum := sha256.Sum256([]byte(strings.Join(parts, "\x00")))
 	return hex.EncodeToString(sum[:16])

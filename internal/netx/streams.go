@@ -28,7 +28,9 @@ type streams struct {
 	conns chan accepted
 	ctx   context.Context // ends with Close
 	end   context.CancelFunc
-	quiet chan struct{} // closed when nothing more comes from the door
+	// quiet is closed once the Unix socket (the door) has stopped accepting and all its pending connections
+	// have been delivered.
+	quiet chan struct{}
 
 	mu   sync.Mutex
 	real net.Listener // nil while the machine lacks the address
@@ -133,7 +135,8 @@ func (l *streams) Accept() (net.Conn, error) {
 	return nil, &net.OpError{Op: "accept", Net: "tcp", Addr: l.addr, Err: net.ErrClosed}
 }
 
-// refuse is Refuse for a listener with a door.
+// refuse implements Refuse for a listener that has a Unix socket (a door). It removes the socket's file so
+// that no new client finds it, and waits briefly for the clients that already have.
 func (l *streams) refuse() {
 	l.mu.Lock()
 	real := l.real
@@ -165,14 +168,16 @@ func (l *streams) Close() error {
 	return err
 }
 
-// stream is a TCP connection through a door. It does not embed the Unix connection, which
-// is a net.PacketConn, too: DNS clients would take it for UDP.
+// stream is an emulated TCP connection that runs over a Unix socket (a door). It does not embed the
+// *net.UnixConn, because that type is also a net.PacketConn, which would make DNS clients treat the
+// connection as UDP.
 type stream struct {
 	conn          *net.UnixConn
 	local, remote *net.TCPAddr
 }
 
-// dialStream connects to the door of a TCP listener.
+// dialStream opens an emulated TCP connection from the address from to the listener at to, through that
+// listener's Unix socket (its door).
 func dialStream(ctx context.Context, f *folder, from netip.Addr, to netip.AddrPort) (net.Conn, error) {
 	source := netip.AddrPortFrom(from, nextPort())
 	c := &stream{local: net.TCPAddrFromAddrPort(source), remote: net.TCPAddrFromAddrPort(to)}

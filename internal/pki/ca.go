@@ -129,7 +129,8 @@ func CopyKeys(to, from string) error {
 // with the same CA.
 func LoadOrCreateCA(dir string) (*CA, error) {
 	keyFile, certFile := caKeyFile(dir), caFile(dir)
-	// The order of these checks matters, because another process may be creating both the CA and the data.
+	// Check for data first and for the CA's files second. Another process may be creating both right now,
+	// and it creates the CA before any data.
 	if used(dir) {
 		for _, name := range []string{certFile, keyFile} {
 			if absent(name) {
@@ -141,8 +142,8 @@ func LoadOrCreateCA(dir string) (*CA, error) {
 		return nil, fmt.Errorf("make the certificate folder: %w", err)
 	}
 	if absent(keyFile) && !absent(certFile) {
-		// Another process may be creating the CA. It writes the key first, so the
-		// key must exist by now.
+		// Check again before failing. Another process may have just created the CA; it writes the key
+		// before the certificate, so the key would exist by now.
 		if absent(keyFile) {
 			return nil, fmt.Errorf("%s exists without its key %s: %s. Only control-plane nodes need this key: see postern admin certificate --help", certFile, keyFile, wayBack)
 		}
@@ -193,9 +194,9 @@ func LoadCA(dir string) (*CA, error) {
 	return ca, nil
 }
 
-// renew adds a new certificate for the same key to ca.pem, because the existing certificate is not valid: a
-// clock was wrong when it was created. A process that has only the old certificate trusts the CA only while
-// that certificate is valid.
+// renew adds a new certificate for the same key to ca.pem. It is called if the existing certificate is not
+// valid now, as happens if a clock was wrong when it was created. A process that has only the old
+// certificate trusts the CA only while that certificate is valid.
 func (c *CA) renew() error {
 	der, err := selfSigned(c.key, &c.cert.Subject)
 	if err != nil {

@@ -33,9 +33,12 @@ type Identity struct {
 	caFile   string
 	certFile string
 	keyFile  string
-	// renew is nil if this machine does not have the CA's key.
-	renew    func() error
-	volatile bool // see Volatile
+	// renew reissues the certificate if it is due for renewal. It is nil if this machine does not have the
+	// CA's key.
+	renew func() error
+	// volatile makes Run reload the files often and accept a certificate for another name, for fault
+	// injection. See Volatile.
+	volatile bool
 
 	reloading sync.Mutex // one reload at a time
 	now       atomic.Pointer[material]

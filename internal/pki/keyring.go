@@ -46,7 +46,8 @@ type sealingKey struct {
 // file. It is next to the CA's key, and has to be copied together with it.
 func (c *CA) Keyring() (*Keyring, error) {
 	name := sealingKeyFile(c.dir)
-	// A node's log is created after this file, and the secrets in it need the key.
+	// If a node's Raft log exists, the key file must exist too, because it is created first. Do not
+	// generate a new key in that case: the secrets in the log need the old one.
 	logs, _ := filepath.Glob(filepath.Join(c.dir, "nodes", "*", "raft.db"))
 	// Earlier releases stored the log under this name.
 	old, _ := filepath.Glob(filepath.Join(c.dir, "nodes", "*", "log"))

@@ -83,8 +83,8 @@ func (v *Verifier) signerKey(der []byte) (*ecdsa.PublicKey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("parse signer's certificate: %w", err)
 	}
-	// Also try the end of the validity period. If a node's clock was behind, the certificate may start
-	// before the CA's does.
+	// Verify the chain as of the certificate's own NotBefore time, so that expiry is ignored. If that
+	// fails, try NotAfter: if a node's clock was behind, the certificate may start before the CA's does.
 	for _, at := range []time.Time{cert.NotBefore, cert.NotAfter} {
 		options := x509.VerifyOptions{Roots: v.pool, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
 		if _, err = cert.Verify(options); err == nil {

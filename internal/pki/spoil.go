@@ -19,7 +19,8 @@ const (
 // role is not valid for a node.
 const stranger = "stranger"
 
-// volatileInterval is how often a volatile Identity looks at its files.
+// volatileInterval is how often Run reloads the certificate files after Volatile was called for fault
+// injection.
 const volatileInterval = 250 * time.Millisecond
 
 // Spoil replaces the certificate that Export wrote to dir with a flawed certificate, which the cluster

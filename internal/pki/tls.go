@@ -17,8 +17,8 @@ import (
 func (i *Identity) ServerTLS(alpn ...string) *tls.Config {
 	cfg := &tls.Config{
 		Time: clock.Now, MinVersion: tls.VersionTLS13, NextProtos: alpn, ClientAuth: tls.VerifyClientCertIfGiven,
-		// Small records only help web pages render early, whereas snapshots benefit from fewer system
-		// calls.
+		// By default, TLS starts with small records so that web pages render early. Snapshots gain nothing
+		// from that, and full-size records need fewer system calls.
 		DynamicRecordSizingDisabled: true,
 	}
 	fixed := cfg.Clone()

@@ -29,7 +29,8 @@ type Scheduler interface {
 	Below(n int64) int64
 }
 
-// The results of Wait if no channel has received.
+// Wait returns these values instead of a channel index: Late if the timeout passed, and Ended if the
+// context is done.
 const (
 	Late  = -1
 	Ended = -2

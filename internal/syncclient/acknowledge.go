@@ -36,10 +36,11 @@ func (s *stream) acks() []*syncv1.SubscribeRequest {
 	return []*syncv1.SubscribeRequest{s.ack(versions...)}
 }
 
-// manualAcks returns one Ack for all places (authorities and resolvers), and a Nack for each place that has
-// rejected resources. To a server, an Ack means that the place has every resource of every version up to
-// the acknowledged one. So a place with rejections acknowledges no later version, and its last Ack precedes
-// its Nack. The caller holds c.mu.
+// manualAcks returns the messages to send with ManualAck: one Ack that covers all places (authorities and
+// resolvers), and a Nack for each place that has rejected resources. To the control plane, an Ack means
+// that the place has applied every resource of every version up to the acknowledged one. So a place with
+// rejections acknowledges no later version, and its last Ack is sent before its Nack. The caller holds
+// c.mu.
 func (s *stream) manualAcks() (list []*syncv1.SubscribeRequest) {
 	var versions []*syncv1.PlaceVersion
 	for _, id := range slices.Sorted(maps.Keys(s.c.shown)) {

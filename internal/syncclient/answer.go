@@ -10,14 +10,15 @@ import (
 )
 
 const (
-	// maxQueries is the maximum number of pending questions per stream. Further
-	// ones are dropped.
+	// maxQueries is how many queries from the control plane, such as requests for logs, may wait for an
+	// answer on one stream. Further queries are dropped.
 	maxQueries = 16
 	// maxAnswer bounds one answer.
 	maxAnswer = 3 << 20
 )
 
-// ask queues a question. It never blocks, since snapshots arrive on the same stream.
+// ask queues a query from the control plane, to be answered by another goroutine. It never blocks, since
+// snapshots arrive on the same stream.
 func (s *stream) ask(q *syncv1.Query) {
 	s.mu.Lock()
 	room := len(s.queries) < maxQueries
@@ -31,7 +32,7 @@ func (s *stream) ask(q *syncv1.Query) {
 	}
 }
 
-// answer answers questions, one at a time, until ctx ends. It runs in its own
+// answer responds to the control plane's queued queries, one at a time, until ctx ends. It runs in its own
 // goroutine because computing an answer may take a while.
 func (s *stream) answer(ctx context.Context) {
 	for s.c.cfg.Sched.Wait(ctx, sched.Forever, s.asked) != sched.Ended {

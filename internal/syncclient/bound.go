@@ -18,14 +18,15 @@ func (c *Client) bound() time.Duration {
 	return shortest
 }
 
-// outgrown reports whether the cluster may have a shorter staleness bound on record than this process now
-// uses.
+// outgrown reports whether this process's MaxStaleness is longer than the one that the cluster may still
+// have on record from an earlier run. If so, the cached snapshot must not be served.
 func (c *Client) outgrown() bool {
 	return c.promised > 0 && (c.bound() == 0 || c.bound() > c.promised)
 }
 
-// promise saves this process's staleness bound to disk, if it is shorter than the saved one. It is called
-// before the bound is registered with the cluster.
+// promise saves this process's MaxStaleness to disk, if it is shorter than the saved value. It is called
+// before the value is sent to the cluster, so that the saved value is never longer than the one that the
+// cluster relies on.
 func (c *Client) promise() error {
 	if bound := c.bound(); bound > 0 && (c.promised == 0 || bound < c.promised) {
 		return c.setPromised(bound)
@@ -33,8 +34,9 @@ func (c *Client) promise() error {
 	return nil
 }
 
-// registered records that the cluster now uses this process's staleness bound. Any message from a server
-// other than a refusal proves that the registration is complete.
+// registered saves this process's MaxStaleness to disk as the value that the cluster now has on record. It
+// is called for every message from a server other than a refusal, since any such message proves that the
+// registration is complete.
 func (c *Client) registered() {
 	if c.promised == c.bound() {
 		return

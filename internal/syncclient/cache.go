@@ -162,10 +162,11 @@ func (f *frames) next() (*syncv1.CachedSnapshot, error) {
 	return f.envelope.open(sealed)
 }
 
-// outlived reports whether valid frames follow a damaged one. Every snapshot is synced before the next one
-// is written, so a crash tears only the end of the file. If valid frames follow, the damaged frame had been
-// complete and acknowledged. (Large changes have several frames, and a crash may destroy only the first.
-// Then nothing was acknowledged, and the result errs on the safe side.)
+// outlived reads on after a damaged frame of the cache file and reports whether a valid frame follows. A
+// crash can damage only the end of the file, because every snapshot is synced before the next one is
+// written. So if a valid frame follows, the damaged one had been written completely and acknowledged, and
+// the frames before it are out of date. (A large change has several frames, and a crash may destroy only
+// the first. Then nothing was acknowledged, and the result errs on the safe side.)
 func (f *frames) outlived() bool {
 	for {
 		if _, err := f.next(); !errors.Is(err, errDamaged) {
@@ -319,7 +320,8 @@ func (c *Client) compact(ch *change) error {
 	if c.cache.size < 3*c.cache.base+slack {
 		return nil
 	}
-	// Only the old frames contain the last valid version of a rejected resource.
+	// Postpone the rewrite while a resource is rejected. Its last valid version exists only in the old
+	// frames, which the rewrite would discard.
 	if c.outstanding() && c.cache.size < 3*c.cache.base+overgrown {
 		return nil
 	}

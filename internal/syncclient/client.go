@@ -63,8 +63,8 @@ type Config struct {
 	Lacks func() []delivery.Rejection
 	// ManualAck disables the acknowledgement of installed updates. The owner calls Ack instead.
 	ManualAck bool
-	// Degraded describes any other function that is unavailable although the process is serving. It may be
-	// nil, and returns "" if the process is healthy.
+	// Degraded describes problems outside this package that impair the process although it is serving, such
+	// as an address that it can't listen on. It may be nil, and returns "" if the process is healthy.
 	Degraded func() string
 	// Answer answers a question of the control plane. It may block. The question
 	// stays unanswered if Answer is nil or returns nil.
@@ -91,7 +91,8 @@ type Config struct {
 	Mend time.Duration
 }
 
-// Place is a server in this process that acknowledges versions on its own, such as an edge or a resolver.
+// Place is a server in this process, such as an edge or a DNS resolver, for which the control plane
+// separately tracks the version that it serves.
 type Place struct {
 	ID           string
 	Kind         string // edge, authority, resolver
@@ -120,11 +121,14 @@ type Client struct {
 	removed  bool
 	envelope *envelope
 
-	// Only Run's goroutine uses these four.
-	set      *set
-	cache    *cache
-	mending  mending       // see degraded.go
-	promised time.Duration // see bound.go
+	// Only Run's goroutine uses the following four fields.
+	set   *set
+	cache *cache
+	// mending tracks the attempts to rebuild the cache after a disk failure. See degraded.go.
+	mending mending
+	// promised is the shortest MaxStaleness that the cluster may have on record for this process, or 0 for
+	// none. See bound.go.
+	promised time.Duration
 
 	degraded atomic.Pointer[string] // nil: not degraded
 

@@ -34,8 +34,8 @@ type mending struct {
 	ask   bool // the next Hello asks for all resources
 }
 
-// Degraded describes any function that is unavailable although the client is serving. It is empty if the
-// client is healthy.
+// Degraded describes what is not working although the process is serving: a cache that can't be written,
+// and whatever Config.Degraded reports. It is empty if the client is healthy.
 func (c *Client) Degraded() string {
 	var reasons []string
 	if reason := c.degraded.Load(); reason != nil {
@@ -49,7 +49,8 @@ func (c *Client) Degraded() string {
 	return strings.Join(reasons, "; ")
 }
 
-// lostCache records that there is no cache any more.
+// lostCache marks the client as degraded because the disk cache could not be written, and schedules the
+// next attempt to rebuild the cache, with exponential backoff.
 func (c *Client) lostCache(err error) {
 	reason := fmt.Sprintf("can't write its cache, so it would serve nothing after a restart without control plane: %v", err)
 	c.degraded.Store(&reason)
@@ -57,7 +58,8 @@ func (c *Client) lostCache(err error) {
 	c.mending.at, c.mending.ask = c.cfg.Sched.Now().Add(c.mending.pause), false
 }
 
-// mended records that the cache is complete.
+// mended is called after the disk cache has been written successfully. It clears the degraded state and
+// stops the attempts to rebuild the cache.
 func (c *Client) mended() {
 	if c.degraded.Swap(nil) != nil {
 		c.cfg.Logger.Info("the cache is written again", "version", c.set.index)
@@ -65,8 +67,8 @@ func (c *Client) mended() {
 	c.mending = mending{}
 }
 
-// mends reports whether to reopen the stream in order to get all resources for a
-// new cache.
+// mends reports whether the stream should be reopened now to request all resources and rebuild a lost disk
+// cache. That is the case once the retry delay has passed and a test write to the disk succeeds.
 func (c *Client) mends() bool {
 	if c.mending.at.IsZero() || c.mending.ask || c.cfg.Sched.Now().Before(c.mending.at) {
 		// The cache is not lost, the resources were already requested and may still be arriving, or it is

@@ -46,7 +46,8 @@ func openFolder(files durable.Files, dir string, random io.Reader) (instance str
 	case err != nil:
 		return "", false, err
 	default:
-		// With a different number, the cluster would treat this place as another instance and remove it.
+		// Do not replace a damaged instance number with a new one. The cluster would take this process for
+		// a different instance and remove it.
 		instance = strings.TrimSpace(string(text))
 		if number, err := hex.DecodeString(instance); err != nil || len(number) != len(b) {
 			return "", false, fmt.Errorf("%s is damaged: restore it from a backup; or remove the place from the cluster (postern admin places remove), delete the folder %s, and start again", path, dir)

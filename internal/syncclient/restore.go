@@ -73,7 +73,8 @@ func replay(r io.Reader, size int64, domain syncv1.Domain, e *envelope, verify v
 			}
 		}
 		if errors.Is(err, errUnopened) {
-			// The frame may hold a later version than the preceding ones.
+			// The frame is intact but can't be decrypted, and it may hold a newer version than the frames
+			// before it. Discard what was read so far rather than serve old data.
 			out = nothing()
 		}
 		if err != nil {
@@ -109,7 +110,8 @@ func (out *restored) apply(domain syncv1.Domain, parts []*syncv1.Snapshot, verif
 	return nil
 }
 
-// reject replaces the rejected resources with those recorded after the last snapshot.
+// reject applies a cache record that names the resources that were rejected after the last snapshot. For
+// each name, it stores the resource's last valid body in out.held.
 func (out *restored) reject(names []string) {
 	held := map[string][]byte{}
 	for _, name := range names {
@@ -195,8 +197,8 @@ func (c *Client) restore() error {
 	c.set = out.set
 	updates := out.updates()
 	if c.cfg.ManualAck && len(updates) > 1 {
-		// Give the first update no version, or a place could acknowledge the version before it has the
-		// second update.
+		// Give the first update version 0, so that no DNS server or resolver acknowledges the version
+		// before it has applied the second update too.
 		updates[0].Index = 0
 	}
 	for _, u := range updates {

@@ -120,7 +120,8 @@ func (c *Client) follow(ctx context.Context, at int) (spoke bool, err error) {
 	if err := rpc.Send(&syncv1.SubscribeRequest{Message: &syncv1.SubscribeRequest_Hello{Hello: hello}}); err != nil {
 		return false, s.cause(ctx, err)
 	}
-	// This server may not know what was installed before.
+	// Acknowledge the installed version right away, because this server may not know what was installed
+	// before.
 	s.due = c.set.index > 0 || c.cfg.ManualAck
 	s.poke()
 	beside.Go(func() { s.send(ctx) })
@@ -221,9 +222,10 @@ func (s *stream) take(parts []*syncv1.Snapshot) error {
 	return nil
 }
 
-// current processes a Current message, which confirms that the client is up to date. The message echoes a
-// reading of this client's clock, and states that its index was the newest version at some time after that
-// reading. Echoes of readings from before this stream are ignored, since they may be from another clock.
+// current processes a Current message, which confirms that the client is up to date, and advances the time
+// from which Freshness is measured. The message echoes a timestamp that this client sent, and states that
+// its index was still the newest version after that moment. Timestamps from before this stream are ignored,
+// since they may come from another clock.
 func (s *stream) current(m *syncv1.Current) {
 	echo := time.Duration(m.GetEcho())
 	if m.GetIndex() > s.c.set.index || echo < s.opened || echo > s.c.cfg.Clock() {

@@ -20,7 +20,8 @@ type Usage interface {
 	Wake(func())
 }
 
-// wake makes the open stream look for a report.
+// wake wakes the open stream's sending goroutine, so that it sends an urgent usage report without waiting
+// for the next heartbeat.
 func (c *Client) wake() {
 	c.mu.Lock()
 	s := c.stream

@@ -97,14 +97,16 @@ func (s *Span) Returned(res *http.Response, err error) {
 	}
 	if err != nil {
 		s.span.SetAttributes(semconv.ErrorType(err))
-		s.span.SetStatus(codes.Error, "") // the error may name the URL with its query
+		// Leave the error's text out of the span, because it may contain the URL with its query.
+		s.span.SetStatus(codes.Error, "")
 	} else {
 		s.status(res.StatusCode, http.StatusBadRequest)
 	}
 	s.span.End()
 }
 
-// status records a response's status code, and marks the span as an error if the code is at least failed.
+// status records a response's HTTP status code on the span. failed is the lowest code that marks the span
+// as an error, such as 400 or 500.
 func (s *Span) status(code, failed int) {
 	s.span.SetAttributes(semconv.HTTPResponseStatusCode(code))
 	if code >= failed {
@@ -121,8 +123,8 @@ func methodOf(r *http.Request) (name string, method attribute.KeyValue) {
 	return "HTTP", semconv.HTTPRequestMethodOther
 }
 
-// Write starts the span of a control-plane write. parent is the caller's trace context. within is the new
-// span's context, to pass to whatever continues the write.
+// Write starts the span of a control-plane write. parent is the caller's W3C traceparent value. within is
+// the traceparent value of the new span, to pass on so that later spans become its children.
 func Write(method, parent string) (span *Span, within string) {
 	t := active.Load()
 	if t == nil {

@@ -38,8 +38,11 @@ type Service struct {
 type operation struct {
 	name, method string
 	segments     []string
-	fixed        []string // parts of the query that the operation always has
-	required     []string // parameters: "?name" in the query, or a header's name
+	// fixed lists the query parameters, as name or name=value, that are part of the operation's URI.
+	fixed []string
+	// required lists the operation's required parameters: "?name" for a query parameter, or the name of a
+	// header.
+	required []string
 }
 
 var services = sync.OnceValue(func() []*Service {
@@ -117,8 +120,9 @@ func filter(match func(*Service) bool) []*Service {
 	return out
 }
 
-// Has reports whether the service has an operation. Services whose requests name their operation explicitly
-// are listed without operations, unless Postern implements part of them.
+// Has reports whether the service has an operation. For non-REST services, whose requests carry the
+// operation's name, the list includes operations only if Postern implements part of the service; otherwise
+// Has always returns false.
 func (s *Service) Has(name string) bool {
 	return slices.ContainsFunc(s.operations(), func(op operation) bool { return op.name == name })
 }

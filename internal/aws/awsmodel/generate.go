@@ -155,8 +155,8 @@ func main() {
 	}
 }
 
-// members returns the names of a structure's members as they are sent, and those of the
-// structures in them after a dot. Path parameters are left out.
+// members returns the wire names of a structure's members, with members of nested structures written as
+// outer.inner. Path parameters are left out.
 func (m *model) members(name, prefix string) []string {
 	var all []string
 	if strings.Count(prefix, ".") > 5 {
@@ -204,8 +204,9 @@ func write(b *strings.Builder, name string, m *model) {
 	for _, op := range slices.Sorted(maps.Keys(m.Operations)) {
 		o := m.Operations[op]
 		if !strings.HasPrefix(meta.Protocol, "rest") {
-			// These requests name their operation explicitly. The operations are needed only for services
-			// that Postern serves, to distinguish them from names that AWS does not know.
+			// A request to a non-REST service carries its operation's name, so no method or path is needed.
+			// List the names only for the services that Postern serves, so that it can tell an
+			// unimplemented operation from one that AWS does not have.
 			served := []string{"cloudcontrol", "cloudformation", "ec2", "ecr", "iam", "logs", "route53resolver", "ssm", "sts"}
 			if slices.Contains(served, name) {
 				b.WriteString(op + "\n")
@@ -213,7 +214,8 @@ func write(b *strings.Builder, name string, m *model) {
 			continue
 		}
 		line := op + " " + o.HTTP.Method + " " + parameter.ReplaceAllString(o.HTTP.RequestURI, "{$1}")
-		// Operations that share a request line differ in their required parameters.
+		// Also record the required query parameters and headers, which distinguish operations that have the
+		// same method and path.
 		input := m.Shapes[o.Input.Shape]
 		for _, member := range input.Required {
 			switch at := input.Members[member]; at.Location {

@@ -24,7 +24,7 @@ type Issuer struct {
 // Pools finds the issuers of user pools.
 type Pools struct {
 	list []entry // the most specific first
-	// Version changes whenever an entry changes.
+	// Version is a hash of the configured issuers, so it changes whenever one of them does.
 	Version string
 }
 

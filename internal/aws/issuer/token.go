@@ -57,8 +57,8 @@ func (t *Token) Admits(scopes []string) bool {
 	return t.Use != Identity && slices.ContainsFunc(scopes, func(s string) bool { return slices.Contains(t.scopes, s) })
 }
 
-// Verify returns the content of a token that one of the issuers has issued, and that is
-// valid now.
+// Verify checks that the JWT in text was signed by one of the issuers in from and is valid at the time now,
+// and returns its content.
 func (k *Keys) Verify(ctx context.Context, text string, from []Issuer, now time.Time) (*Token, error) {
 	signed, err := jose.ParseSignedCompact(text, algorithms)
 	if err != nil {

@@ -26,7 +26,8 @@ const MaxPayload = 6291556
 type Call struct {
 	ARN     string // with the qualifier, as the integration has it
 	Payload []byte // JSON
-	// Header is sent as it is, in addition to what the Invoke API needs.
+	// Header holds additional request headers, which are sent unchanged along with those that Lambda's
+	// Invoke API requires.
 	Header map[string][]string
 	// Credentials sign the call. If they are empty, a dummy key is used, because servers that check no
 	// signatures still read the service and region from the signature.
@@ -118,7 +119,8 @@ func Read(res *http.Response) (Answer, error) {
 		return a, nil // an asynchronous call
 	}
 	described, message := false, ""
-	// Look for a hint before parsing: few responses describe an error, and parsing a large one is slow.
+	// Few responses describe an error, and parsing a large one is slow. So parse the body only if it could
+	// contain errorMessage or errorType, spelled either literally or with \u escapes.
 	if bytes.Contains(body, []byte("rror")) || bytes.Contains(body, []byte(`\u`)) {
 		described, message = describesError(body)
 	}
@@ -127,7 +129,8 @@ func Read(res *http.Response) (Answer, error) {
 	case res.StatusCode >= 300 && !described:
 		return Answer{}, fmt.Errorf("the function's server answered %d: %s", res.StatusCode, excerpt(res, body))
 	case kind != "" || described:
-		// The emulator in container images does not set the error header.
+		// The function failed. The body counts as evidence too, because the runtime interface emulator in
+		// Lambda's container images does not set the header X-Amz-Function-Error.
 		a.Failed, a.Message = true, message
 	case bytes.HasPrefix(body, []byte("Task timed out after ")):
 		// The emulator reports a timeout as plain text.
@@ -154,10 +157,11 @@ func describesError(body []byte) (described bool, message string) {
 	return described && !answers, message
 }
 
-// excerpt describes an error of the server.
+// excerpt summarizes a Lambda server's error response: the error type, followed by the JSON message or else
+// the first 200 bytes of the body.
 func excerpt(res *http.Response, body []byte) string {
 	var object struct{ Message string }
-	// The field matches both "Message" and "message".
+	// JSON decoding ignores case, so the field matches both "Message" and "message".
 	if json.Unmarshal(body, &object) != nil || object.Message == "" {
 		object.Message = strings.TrimSpace(string(body[:min(len(body), 200)]))
 	}

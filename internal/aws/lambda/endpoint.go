@@ -86,8 +86,9 @@ func (e *Endpoints) Find(arn string) (*Endpoint, bool) {
 	return nil, false
 }
 
-// Turn waits until the server can accept another call. The caller must call done after it has read the
-// response.
+// Turn waits until the server can accept another call. Only a server for a single function, such as a
+// container image, needs this, because it handles one event at a time. The caller must call done after it
+// has read the response.
 func (e *Endpoint) Turn(ctx context.Context) (done func(), err error) {
 	if e.turn == nil {
 		return func() {}, nil

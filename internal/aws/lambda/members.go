@@ -38,8 +38,8 @@ func Members(payload []byte) ([]Member, error) {
 	return list, err
 }
 
-// Text returns a string, and a number or a boolean as it is written, so that a long number
-// keeps its digits. ok is false for other values.
+// Text returns the member's value as a string: a JSON string is decoded, and a number or boolean is
+// returned as written, so that a long number keeps its digits. ok is false for other values.
 func (m *Member) Text() (text string, ok bool) {
 	switch m.Kind() {
 	case "string":

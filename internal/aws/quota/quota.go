@@ -16,7 +16,7 @@ const (
 
 const secondsPerDay = 24 * 60 * 60
 
-// DayOf returns the day of a time.
+// DayOf returns the number of whole days from 1970-01-01 UTC to t.
 func DayOf(t time.Time) int32 { return int32(t.Unix() / secondsPerDay) }
 
 // FirstDay returns the first day of the quota period that contains day. Weeks start on Sunday and months on
@@ -54,7 +54,8 @@ func Known(allowed, used int64) int64 {
 	return allowed - believed
 }
 
-// Reserve returns how many calls an edge may count before it must report them immediately, given its
-// estimate of the remainder and the number of edges. Together the edges then never have more unreported
-// calls than remain in the quota, so they stop in time.
+// Reserve returns how many calls an edge may count without reporting them; at that number it must report
+// immediately. left is the edge's estimate of the remaining quota, which may be up to four times too high
+// (see Known). The edges together then never hold more unreported calls than remain in the quota, so they
+// stop in time.
 func Reserve(left int64, edges int) int64 { return max(1, left/int64(4*max(edges, 1))) }

@@ -26,12 +26,14 @@ func (v *Verifier) canonical(b []byte, r *http.Request, f form) ([]byte, error) 
 type form struct {
 	normal bool // the path is signed without dot segments and empty segments
 	bare   bool // the token was added to the query after signing
-	// absent treats signed headers that the request lacks as empty. It is never used to accept a signature.
+	// absent treats a signed header that is missing from the request as empty. It is used only to build the
+	// error message for a mismatch, never to accept a signature.
 	absent bool
 }
 
-// appendPath appends a path, escaped once more. If normal is set, it leaves out dot
-// segments and empty segments.
+// appendPath appends a URL path in canonical form. The path is already percent-encoded, and SigV4 requires
+// encoding it a second time. If normal is set, "." and ".." segments are resolved and empty segments
+// removed.
 func appendPath(b []byte, path string, normal bool) []byte {
 	if !normal {
 		return escape(b, path, true)
@@ -59,7 +61,8 @@ func appendPath(b []byte, path string, normal bool) []byte {
 	return b
 }
 
-// sentPath returns the path as the client sent it. A URL may escape it differently.
+// sentPath returns the path exactly as the client sent it in the request line. It prefers RequestURI,
+// because r.URL may re-encode the path differently.
 func sentPath(r *http.Request) string {
 	path, _, _ := strings.Cut(r.RequestURI, "?")
 	if path == "" || path[0] != '/' {
@@ -71,8 +74,8 @@ func sentPath(r *http.Request) string {
 	return path
 }
 
-// ordinary reports whether a path has neither dot segments nor empty segments, so
-// that both forms are the same.
+// ordinary reports whether a path has neither dot segments nor empty segments, so that normalizing it would
+// change nothing.
 func ordinary(path string) bool {
 	return !strings.Contains(path, "//") && !strings.Contains(path, "/.")
 }

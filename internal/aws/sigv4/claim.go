@@ -76,7 +76,8 @@ func (v *Verifier) Parse(r *http.Request) (*Claim, error) {
 func (v *Verifier) header(c *Claim, value string, h http.Header) error {
 	rest, ok := strings.CutPrefix(value, Algorithm)
 	if !ok || rest == "" || rest[0] != ' ' && rest[0] != '\t' {
-		// AWS looks for the parts before it looks at the algorithm.
+		// The header does not begin with the supported algorithm. As AWS does, complain about a header that
+		// is not made of key=value pairs before complaining about the algorithm.
 		scheme, _, _ := strings.Cut(value, " ")
 		if !strings.Contains(value, "=") || !strings.HasPrefix(scheme, "AWS4") {
 			return noPair(value)
@@ -205,8 +206,8 @@ func (v *Verifier) keep(s string) []byte {
 	return v.text[start:len(v.text):len(v.text)]
 }
 
-// credential splits KEY/20150830/us-east-1/service/aws4_request, beginning at the
-// end.
+// credential parses a credential such as KEY/20150830/us-east-1/service/aws4_request into the claim's
+// access key ID, date, region and service.
 func (c *Claim) credential(text []byte) error {
 	whole := text
 	var parts [4][]byte
@@ -302,8 +303,8 @@ func basicTime(b []byte) (time.Time, bool) {
 	minute := number(11, 13)
 	second := number(13, 15)
 	t := time.Date(year, time.Month(month), day, hour, minute, second, 0, time.UTC)
-	// time.Date normalizes fields that are out of range or not numbers, so they
-	// come out different.
+	// time.Date silently normalizes invalid fields, such as month 13 or the -1 that stands for non-digits.
+	// So the input is valid only if every field comes back unchanged.
 	return t, t.Year() == year && int(t.Month()) == month && t.Day() == day &&
 		t.Hour() == hour && t.Minute() == minute && t.Second() == second
 }
@@ -352,8 +353,9 @@ func first(values []string) string {
 	return values[0]
 }
 
-// noPair returns the error for a header that is not a signature. Clients match AWS's
-// wording, so only the header's value is replaced by a hash.
+// noPair returns AWS's "not a valid key=value pair" error for an Authorization header that is not a
+// signature. The wording is kept because clients match on it, but the header's value is shown only as a
+// hash.
 func noPair(authorization string) *Error {
 	return incomplete("Value (hashed with SHA-256 and encoded with Base64) not a valid key=value pair (missing equal-sign) in Authorization header: '%s'.", hashed(authorization))
 }

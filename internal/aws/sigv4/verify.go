@@ -18,13 +18,13 @@ const maxScope = 512
 // to use. It reuses its buffers, so it allocates nothing once they have grown. It
 // is not safe for concurrent use.
 type Verifier struct {
-	// Routed is set if the path selects the operation, as at a gateway. The path
-	// must then be signed as it was sent. A signature over a path without its dot
-	// segments and empty segments would also be valid for another route.
+	// Routed is set if the request's path determines what is called, as at an API gateway. The signature
+	// must then cover the path exactly as it was sent. If signatures over the normalized path were
+	// accepted, one for /b would also be valid for /a/../b, which is a different route.
 	Routed bool
-	// Stored is set for Amazon S3, which signs the path as it was sent, without escaping it again, and uses
-	// the payload hash that the request states. The code that reads the body must verify it against that
-	// hash.
+	// Stored selects Amazon S3's signing rules: the path is signed as it was sent, without being escaped
+	// again, and the payload hash is taken from the X-Amz-Content-Sha256 header. The code that reads the
+	// body must verify the body against that hash.
 	Stored bool
 
 	claim Claim
@@ -64,7 +64,8 @@ func (v *Verifier) Verify(r *http.Request, key *Key, body Payload) error {
 			return nil
 		}
 		if err != nil {
-			// The other forms would fail on the same headers or body.
+			// Stop here. The error concerns the signed headers or the body, so the other variants of the
+			// canonical request would fail in the same way.
 			break
 		}
 	}
@@ -129,8 +130,8 @@ func (v *Verifier) toSign() []byte {
 	return hex.AppendEncode(b, sum[:])
 }
 
-// payload appends the payload hash. If the header states a hash, it must be that of
-// the body.
+// payload appends the payload hash to the canonical request. If the header X-Amz-Content-Sha256 states a
+// hash, payload returns an error unless it equals the body's actual hash.
 func payload(b []byte, r *http.Request, body *Payload) ([]byte, error) {
 	said := first(r.Header["X-Amz-Content-Sha256"])
 	if said == Unsigned {

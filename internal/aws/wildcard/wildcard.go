@@ -17,7 +17,8 @@ func Valid(pattern string) bool {
 
 // Match reports whether pattern matches any of the given forms of a name.
 func Match(pattern string, forms ...string) bool {
-	// In path.Match, * stops at a slash; the resource of an ARN may have one.
+	// Replace slashes with colons in both the pattern and the names. An ARN may contain slashes, and in
+	// path.Match, * does not match a slash.
 	pattern = strings.ReplaceAll(pattern, "/", ":")
 	return slices.ContainsFunc(forms, func(form string) bool {
 		ok, _ := path.Match(pattern, strings.ReplaceAll(form, "/", ":"))

@@ -48,7 +48,8 @@ func Remarks(places []*adminv1.Place, version uint64) []Remark {
 		}
 		switch {
 		case p.GetState() == "unreachable" && p.GetLastContactMs() == 0:
-			// One such reason is that the state is unknown without a leader.
+			// Show the reason that the admin service gave. One example is that the state is unknown while
+			// the cluster has no leader.
 			note(p, true, "%s", p.GetReason())
 		case p.GetState() == "unreachable":
 			note(p, true, "can't be reached")
@@ -75,7 +76,8 @@ func Remarks(places []*adminv1.Place, version uint64) []Remark {
 	return out
 }
 
-// Unheard counts the places that have not reported since the leader was elected. Their version is unknown.
+// Unheard counts the places (edges, name servers and resolvers) that have not reported since the leader was
+// elected. Their version is unknown.
 func Unheard(places []*adminv1.Place) int {
 	n := 0
 	for _, p := range places {
@@ -86,7 +88,8 @@ func Unheard(places []*adminv1.Place) int {
 	return n
 }
 
-// Shows counts the places that serve the given version and have rejected no resources.
+// Shows counts the places (edges, name servers and resolvers) that serve the given version or a later one,
+// and have rejected no resources.
 func Shows(places []*adminv1.Place, version uint64) int {
 	n := 0
 	for _, p := range places {

@@ -18,8 +18,9 @@ type Step struct {
 	// and "vpc" for private DNS.
 	Kind  string
 	State string
-	// Until and UntilWall are when the state ends by itself, on the DNS clock and the wall clock. Both are
-	// zero if it never does, and UntilWall is also zero while the DNS clock is frozen.
+	// Until and UntilWall are when the step will leave its current state by itself, for example because a
+	// cached answer expires. Until is on the simulated DNS clock, and UntilWall on the wall clock. Both are
+	// zero if that never happens, and UntilWall is also zero while the DNS clock is frozen.
 	Until, UntilWall time.Time
 	Now              time.Time // on the DNS clock
 }
@@ -34,7 +35,8 @@ const (
 // Over reports whether the step has reached a final state.
 func (s Step) Over() bool { return s.State == Done || s.State == Rejected }
 
-// Steps returns the steps of all places that were reached, by change and place.
+// Steps flattens the response into one Step for each DNS change and each name server or resolver that
+// reported on it, ordered by change.
 func Steps(answer *adminv1.FollowDnsChangesResponse) []Step {
 	changes := map[string]*adminv1.DnsChangeStatus{}
 	for _, change := range answer.GetChanges() {
@@ -115,7 +117,8 @@ func For(d time.Duration) string {
 	return fmt.Sprintf("%.1fs", d.Seconds())
 }
 
-// Share returns the elapsed fraction, from 0 to 1, of the time from the commit to the end of the state.
+// Share returns the step's progress, from 0 to 1: the fraction that has elapsed of the time from when the
+// change was submitted until UntilWall.
 func (s Step) Share() float64 {
 	committed := time.Unix(0, s.Change.GetSubmittedAtUnixNano())
 	switch {

@@ -39,7 +39,7 @@ func (s Session) Options() ([]string, error) {
 		// These are the hosts of the browsers' vendors, which a VPC can't reach. They bypass the proxy, so
 		// the rule above makes them fail without the proxy reporting each attempt.
 		"--proxy-bypass-list=*.google.com;*.googleapis.com;*.gstatic.com;*.gvt1.com;*.microsoft.com;*.msn.com;*.bing.com;*.brave.com",
-		// Neither of these uses the proxy.
+		// Disable QUIC and WebRTC's direct UDP, because both would bypass the proxy.
 		"--disable-quic",
 		"--webrtc-ip-handling-policy=disable_non_proxied_udp",
 		"--force-webrtc-ip-handling-policy=disable_non_proxied_udp",

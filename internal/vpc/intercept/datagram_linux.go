@@ -63,7 +63,8 @@ func appendIP(list []netip.AddrPort, address []byte) []netip.AddrPort {
 	return list
 }
 
-// screen lets a call that sends to addresses continue if Config.MaySend allows all of them.
+// screen handles an intercepted sendto, sendmsg or sendmmsg call. It lets the call continue if
+// Config.MaySend allows all its destinations, and otherwise fails it with EHOSTUNREACH.
 func (s *Supervisor) screen(n *notification) {
 	all, err := destinations(n)
 	if err != nil {

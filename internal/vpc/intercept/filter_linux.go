@@ -63,8 +63,8 @@ func install() (listener int, err error) {
 	for i, c := range code {
 		program[i] = unix.SockFilter{Code: c.Op, Jt: c.Jt, Jf: c.Jf, K: c.K}
 	}
-	// Without SPEC_ALLOW, older kernels slow the whole program down by mitigations that
-	// are meant for programs that don't trust their own code.
+	// Without SPEC_ALLOW, older kernels turn on speculative-execution mitigations for any process with a
+	// seccomp filter. They are meant for sandboxes, and would slow the whole program down.
 	flags := uintptr(unix.SECCOMP_FILTER_FLAG_NEW_LISTENER | unix.SECCOMP_FILTER_FLAG_SPEC_ALLOW)
 	if killable {
 		flags |= unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV

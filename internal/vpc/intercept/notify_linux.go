@@ -124,8 +124,9 @@ func (l listener) pass(id uint64) {
 	_ = l.send(response{id: id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE})
 }
 
-// answer makes the call return an error, or 0. It returns false if the caller no longer
-// waits, so that it never learns the result.
+// answer completes the intercepted system call with the given errno, or with success if it is 0, without
+// the kernel executing it. It returns false if the calling thread is no longer waiting, and so never gets
+// the result.
 func (l listener) answer(id uint64, result unix.Errno) bool {
 	return l.send(response{id: id, errno: -int32(result)}) == nil
 }

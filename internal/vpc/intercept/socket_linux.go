@@ -35,7 +35,8 @@ type socket int
 // take duplicates one of a thread's socket descriptors into this process.
 func take(thread, descriptor int) (socket, error) {
 	process, err := unix.PidfdOpen(thread, 0)
-	// The thread is not the first thread of its process.
+	// pidfd_open fails for a thread that is not its process's main thread. Look up the process ID and retry
+	// with that.
 	if err != nil {
 		var id int
 		if id, err = processOf(thread); err == nil {
@@ -63,9 +64,9 @@ func processOf(thread int) (int, error) {
 	return strconv.Atoi(string(bytes.TrimSpace(id)))
 }
 
-// imitate returns a new socket to replace one of the program's. It is needed where the program's own socket
-// can't be obtained, as under Docker's default seccomp profile. The options and port that the program has
-// set are lost, so the new socket gets the option that matters most for speed.
+// imitate creates a new socket to replace one of the program's. It is needed where the program's own socket
+// can't be duplicated into this process, as under Docker's default seccomp profile. The options and port
+// that the program had set are lost. A TCP socket gets TCP_NODELAY, the option that matters most for speed.
 func imitate(thread, descriptor int, network string, six bool) (s socket, closeOnExec bool, err error) {
 	info, err := os.ReadFile(fmt.Sprintf("/proc/%d/fdinfo/%d", thread, descriptor))
 	if err != nil {
@@ -96,7 +97,7 @@ func imitate(thread, descriptor int, network string, six bool) (s socket, closeO
 
 func (s socket) close() { _ = unix.Close(int(s)) }
 
-// cookie identifies the socket for as long as the machine runs.
+// cookie returns the socket's SO_COOKIE, a number that the kernel does not reuse until it reboots.
 func (s socket) cookie() uint64 {
 	value, _ := unix.GetsockoptUint64(int(s), unix.SOL_SOCKET, unix.SO_COOKIE)
 	return value
@@ -114,8 +115,8 @@ func (s socket) local() netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-// keepsFrom reports whether the program has already bound the socket. A socket can be bound only once, so
-// it then can't connect from another address.
+// keepsFrom reports whether the socket can't connect from the source address from, because the program has
+// already bound it to a different address. A socket can be bound only once.
 func (s socket) keepsFrom(from netip.Addr) bool {
 	local := s.local()
 	return from.IsValid() && local.Port() != 0 && local.Addr() != from && !s.connected()

@@ -23,8 +23,9 @@ type Supervisor struct {
 	release func()
 
 	mu sync.Mutex
-	// unheard holds the cookies of sockets whose caller has not received the result yet. If a signal
-	// interrupts the caller, it repeats the call; on Linux 5.19 and later it keeps waiting instead.
+	// unheard holds the IDs (cookies) of sockets that were connected for the program, but whose connect
+	// call has not received the result yet. It identifies repeated calls: before Linux 5.19, a signal can
+	// interrupt the waiting call, and the program then makes it again.
 	unheard map[uint64]bool
 	// waiting has the ids of the calls that goroutines are working on.
 	waiting map[uint64]bool
@@ -71,8 +72,9 @@ func onThread(f func()) {
 	go func() {
 		runtime.LockOSThread()
 		if unix.Gettid() == unix.Getpid() {
-			// The first thread of a process can't end before the process. While it is
-			// locked here, other goroutines run on other threads.
+			// This goroutine landed on the main thread, which can't exit before the process does. Try again
+			// on a new goroutine. Keeping the main thread locked meanwhile forces that goroutine onto
+			// another thread.
 			onThread(f)
 			runtime.UnlockOSThread()
 			close(locked)
@@ -140,7 +142,8 @@ func (s *Supervisor) Close(keep func(*os.File) error) error {
 	return keep(file)
 }
 
-// dying is how long the last processes of a program may take to disappear.
+// dying is how long Close waits for the program's last processes to exit before it assumes that they keep
+// running.
 const dying = 20 * time.Millisecond
 
 // Pass reads seccomp notifications from a file that Close handed over, and lets every call continue
@@ -177,7 +180,8 @@ func (s *Supervisor) serve(n *notification) {
 		go func() {
 			defer s.wait(call.id, false)
 			if err := s.redirect(&call, address, to.ip); err != nil {
-				// The call has a route, so it must not continue to the address that it names.
+				// Fail the call. It should have been redirected, so it must not continue to its original
+				// address.
 				s.cfg.Logger.Warn("can't redirect a connection", "pid", call.pid, "to", to.ip, "error", err)
 				s.listener.answer(call.id, unix.EHOSTUNREACH)
 			}
@@ -198,7 +202,8 @@ func (s *Supervisor) wait(id uint64, works bool) {
 	}
 }
 
-// redirect sends a call to its route. After an error, the call still has to be answered.
+// redirect asks Config.Route where an intercepted connect or sendto call should go, and redirects the call
+// or lets it continue. If redirect returns an error, the caller must still answer the call.
 func (s *Supervisor) redirect(n *notification, address []byte, to netip.AddrPort) error {
 	network := protocol(int(n.pid), n.socket())
 	if network == "" {
@@ -216,8 +221,8 @@ func (s *Supervisor) redirect(n *notification, address []byte, to netip.AddrPort
 	case n.call == unix.SYS_CONNECT:
 		return s.connect(n, network, to, route)
 	}
-	// musl checks the source of a response against the address buffer that it passed. So rewrite that
-	// buffer, and let the call continue.
+	// This is a sendto from musl's DNS resolver, which checks the source of a response against the address
+	// buffer that it passed. So overwrite that buffer with the new destination, and let the call continue.
 	if !replaceIP(address, route.To) {
 		return fmt.Errorf("an IPv4 socket can't send to %s", route.To)
 	}
@@ -249,7 +254,8 @@ func (s *Supervisor) connect(n *notification, network string, to netip.AddrPort,
 	}
 	defer own.close()
 	if !s.listener.alive(n.id) {
-		// The caller is gone, so the socket may have come from another process.
+		// The calling thread is gone, so its PID may have been reused, and the socket may belong to another
+		// process. Leave the socket alone.
 		return nil
 	}
 	cookie := own.cookie()
@@ -286,7 +292,8 @@ func (s *Supervisor) expect(cookie uint64) (repeated bool) {
 	return repeated
 }
 
-// first converts the result of a repeated connect call to the result of the original call.
+// first converts the result of a repeated connect call to what the interrupted first call would have
+// returned: EISCONN becomes success, and EALREADY becomes EINPROGRESS.
 func first(second error) error {
 	switch {
 	case errors.Is(second, unix.EISCONN):
@@ -297,14 +304,15 @@ func first(second error) error {
 	return second
 }
 
-// report tells the owner of this Supervisor that a connection failed at once.
+// report calls Config.Failed if the outcome of connect shows that the connection failed immediately.
 func (s *Supervisor) report(own socket, to netip.AddrPort, outcome error) {
 	switch {
 	case s.cfg.Failed == nil || outcome == nil || errors.Is(outcome, unix.EISCONN) || errors.Is(outcome, unix.EALREADY):
 	case !errors.Is(outcome, unix.EINPROGRESS):
 		s.cfg.Failed(to, outcome)
 	case own.failed():
-		// Any other cause would take longer, or would be returned by connect itself.
+		// The non-blocking connection has already failed, so report it as refused. Any other cause would
+		// take longer, or would be returned by connect itself.
 		s.cfg.Failed(to, unix.ECONNREFUSED)
 	}
 }

@@ -8,20 +8,22 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// refreshTime is how long a connection that probably goes to the real network waits for an updated
-// Placement from the control plane. After that, the last known Placement is used.
+// refreshTime is how long to wait for the control plane to refresh a client's network configuration
+// (Placement) before using the last known one. It applies to connections that probably go to the real
+// network.
 const refreshTime = time.Second
 
-// Remember stores a placement that the caller has obtained itself. The proxy then knows the assigned
-// addresses even if the control plane stops before the client's first connection.
+// Remember caches a client's network configuration that the caller has already fetched from the control
+// plane. The proxy then knows which addresses belong to the simulated network, even if the control plane
+// stops before the client's first connection.
 func (p *Proxy) Remember(where Where, place Placement) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.placed[where.String()] = placed{place, time.Now().Add(-placementLife)}
 }
 
-// placeOrLast is like place, but returns the last known placement if the control plane fails or is
-// slow. Connections to the real network must not depend on the control plane.
+// placeOrLast returns a client's network configuration, like place, but falls back to the last known one if
+// the control plane fails or is slow. Connections to the real network must not depend on the control plane.
 func (p *Proxy) placeOrLast(ctx context.Context, where Where, since time.Time) (Placement, error) {
 	p.mu.Lock()
 	last, known := p.placed[where.String()]
@@ -53,7 +55,8 @@ func (p *Proxy) checkDatagram(ctx context.Context, where Where, to netip.AddrPor
 	return nil
 }
 
-// keptInside returns the error for a connection to an assigned address that nothing accepts.
+// keptInside returns the error for a connection to an address of the simulated network on which nothing
+// listens. Such a connection is never passed to the real network.
 func keptInside(to netip.AddrPort, where Where) error {
 	return fail(failUnreachable, "connect to %s from %s: %w", to, where, netx.ErrAssigned)
 }
@@ -67,7 +70,8 @@ func (p *Placement) leadsOutside(target netip.AddrPort) bool {
 		return true
 	}
 	if p.Via != nil || target.Port() == closedPort {
-		// The cluster's own proxy checks the listeners on its machine.
+		// There is nothing to check here. With Via, the cluster is on another machine, and its proxy checks
+		// the listeners there. closedPort reaches no listener at all.
 		return false
 	}
 	for _, m := range p.Mappings {

@@ -104,8 +104,8 @@ func questionOf(resolver string, m dnsmessage.Message) question {
 	return question{resolver, strings.ToLower(q.Name.String()), q.Type, q.Class, m.CheckingDisabled, m.AuthenticData, len(m.Additionals)}
 }
 
-// answer returns the cached message for a query of the same question, with the
-// query's id and spelling of the name, and the remaining TTLs.
+// answer builds the response to the query asked from the cached message. It copies the query's ID and
+// question, which preserves the client's capitalization, and lowers the TTLs to the time that is left.
 func (b believed) answer(asked dnsmessage.Message, now time.Time, speed float64) ([]byte, error) {
 	out := b.message
 	out.ID, out.Questions = asked.ID, asked.Questions

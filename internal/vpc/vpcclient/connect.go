@@ -85,7 +85,8 @@ func basicUser(value string) (string, error) {
 	if !strings.EqualFold(scheme, "Basic") || err != nil {
 		return "", fail(failUser, "proxy authorization is not Basic")
 	}
-	// If there is no password, the user name may itself contain a colon.
+	// If the password is empty, everything before the final colon is the user name, which may itself
+	// contain colons.
 	if user, ok := strings.CutSuffix(string(plain), ":"); ok {
 		return user, nil
 	}

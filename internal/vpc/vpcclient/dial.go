@@ -73,7 +73,8 @@ func (p *Proxy) report(ctx context.Context, d demand, err error) {
 	}
 }
 
-// connect opens the requested connection from the client's place in the network.
+// connect opens the connection that a proxy client requested. It resolves the host and dials it as if from
+// the VPC or other network location that the client's proxy user name selects.
 func (p *Proxy) connect(ctx context.Context, d demand) (net.Conn, error) {
 	user := cmp.Or(d.user, p.cfg.Default)
 	where, err := parseWhere(user)
@@ -95,7 +96,8 @@ func (p *Proxy) connect(ctx context.Context, d demand) (net.Conn, error) {
 	for _, a := range addrs {
 		to, ok := place.target(netip.AddrPortFrom(a, d.port))
 		if !ok || place.mayLack(netip.AddrPortFrom(a, d.port)) || p.cfg.Guests && !place.serves(to) {
-			// The address may belong to a VPC or a server that is newer than the placement.
+			// The cached network configuration may predate the VPC or server that has this address, so
+			// fetch it again.
 			if place, err = p.place(ctx, where, asked); err != nil {
 				return nil, fail(failGeneral, "place client %s: %w", where, err)
 			}
@@ -130,7 +132,8 @@ func (p *Proxy) connect(ctx context.Context, d demand) (net.Conn, error) {
 	return nil, last
 }
 
-// network returns the network in which the addresses of a placement exist.
+// network returns the network through which to dial a client's targets: the cluster's proxy if the cluster
+// is on another machine, and otherwise this machine's network.
 func (p *Proxy) network(place Placement) netx.Network {
 	if place.Via != nil {
 		return place.Via
@@ -152,8 +155,9 @@ func dialKind(err error) failureKind {
 	return failUnreachable
 }
 
-// place calls Config.Resolve and caches the result briefly, since browsers open
-// many connections at once. The result is not older than since.
+// place returns the network configuration of a client at the location w. It uses the cached result if that
+// was requested at or after since, because browsers open many connections at once. Otherwise it calls
+// Config.Resolve.
 func (p *Proxy) place(ctx context.Context, w Where, since time.Time) (Placement, error) {
 	key := w.String()
 	p.mu.Lock()
@@ -168,7 +172,7 @@ func (p *Proxy) place(ctx context.Context, w Where, since time.Time) (Placement,
 		})
 		select {
 		case r := <-result:
-			// This lookup may have started before since.
+			// The shared lookup may have started before the time since. If so, the loop starts another one.
 			if status.Code(r.Err) == codes.Unavailable && !known.at.IsZero() {
 				// Keep the last placement, just as a real host keeps its address without a control plane.
 				return known.Placement, nil
@@ -184,7 +188,8 @@ func (p *Proxy) place(ctx context.Context, w Where, since time.Time) (Placement,
 	return known.Placement, nil
 }
 
-// resolve calls Config.Resolve, caches the result, and drops those of clients that are gone.
+// resolve calls Config.Resolve and caches the result. It also evicts the cached results that are older than
+// placementKept.
 func (p *Proxy) resolve(ctx context.Context, w Where) (placed, error) {
 	began := time.Now()
 	place, err := p.cfg.Resolve(ctx, w)
@@ -203,7 +208,8 @@ func (p *Proxy) resolve(ctx context.Context, w Where) (placed, error) {
 	return known, nil
 }
 
-// lookup returns the addresses of a host from the place's resolver.
+// lookup resolves a host name to IPv4 addresses, using the DNS resolver of the client's simulated network.
+// A literal IP address is returned as it is.
 func (p *Proxy) lookup(ctx context.Context, place Placement, host string) ([]netip.Addr, error) {
 	if a, err := netip.ParseAddr(host); err == nil {
 		return []netip.Addr{a}, nil

@@ -70,8 +70,9 @@ func (v variables) has(name string) bool {
 	})
 }
 
-// useProxy sets the variables that most programs obey, and returns the options for Java. HTTP_PROXY is not
-// among them, since the proxy accepts no plain requests; ALL_PROXY covers http URLs where it is known.
+// useProxy sets the proxy variables that most programs obey, and returns the equivalent options for Java.
+// It leaves HTTP_PROXY unset, because the proxy accepts only CONNECT and not plain HTTP requests. Programs
+// that support ALL_PROXY use SOCKS for http URLs instead.
 func (v *variables) useProxy(proxy string) (java []string) {
 	http := (&url.URL{Scheme: "http", Host: proxy}).String()
 	socks := (&url.URL{Scheme: "socks5h", Host: proxy}).String()

@@ -49,7 +49,8 @@ func (p *Proxy) ask(ctx context.Context, network string, place Placement, query 
 	if p.cfg.Cache == nil {
 		return exchange()
 	}
-	// All DNS servers have the resolver at one address, on different ports.
+	// The cache key omits the resolver's port, because all DNS servers serve the same resolver at one
+	// address and differ only in their ports.
 	return p.answers.ask(ctx, place.Resolver.Addr().String()+" "+place.LocalAddr.String(), query, exchange)
 }
 
@@ -71,8 +72,8 @@ func (p *Proxy) askInTurn(ctx context.Context, network string, place Placement, 
 	return ask(ctx, servers[last])
 }
 
-// exchange sends a query on a new connection and returns the answer. A network can return a
-// stream for UDP, too.
+// exchange sends a DNS query on a new connection and returns the answer. It chooses the TCP or UDP message
+// format by the type of the connection, because some networks return a stream even when dialed with "udp".
 func exchange(ctx context.Context, query []byte, dial func(context.Context) (net.Conn, error)) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, dnsTime)
 	defer cancel()
@@ -124,7 +125,8 @@ func (p *Proxy) dialResolver(ctx context.Context, network string, place Placemen
 	return p.network(place).Dial(ctx, network, server.String(), opts...)
 }
 
-// askingConn is a connection that Proxy.ask answers.
+// askingConn is the client's end of an in-memory connection to a DNS resolver (see Proxy.asking). If a
+// query fails, Read returns the reason instead of io.EOF.
 type askingConn struct {
 	net.Conn
 	err error // why a query has no answer; set before the other end is closed

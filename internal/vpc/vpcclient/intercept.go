@@ -46,8 +46,8 @@ func (p *Proxy) Intercept(ctx context.Context, where Where) intercept.Config {
 				}
 			}
 			if network != "tcp" {
-				// This is not reported, because resolvers connect a UDP socket to each address of a name
-				// in order to sort the addresses (RFC 6724).
+				// Do not report a failure here to the user. C libraries connect a UDP socket to each
+				// address of a name merely to sort the addresses (RFC 6724).
 				return intercept.Route{}, false, p.checkDatagram(ctx, where, to)
 			}
 			route, ok, err := p.route(ctx, where, to, others)
@@ -77,7 +77,9 @@ func (p *Proxy) route(ctx context.Context, where Where, to netip.AddrPort, other
 		r, err = p.cfg.Services.route(to.Port())
 		return r, err == nil, err
 	}
-	// Public APIs have a loopback address, and so have the machine's own servers.
+	// Leave loopback connections alone, because they are for this machine's own servers. The exception is
+	// port 443 when no local program listens on it: that is a call of a public API, whose name resolves to
+	// loopback.
 	if address.IsLoopback() && (to.Port() != portHTTPS || listens(to, false)) {
 		return r, false, nil
 	}
@@ -102,12 +104,14 @@ func (p *Proxy) route(ctx context.Context, where Where, to netip.AddrPort, other
 	return r, true, nil
 }
 
-// placeFor returns a placement that is recent enough to route a connection.
+// placeFor returns the client's network configuration for routing a connection to the address to. It
+// fetches a new one if the cached one may not know that address yet.
 func (p *Proxy) placeFor(ctx context.Context, where Where, to netip.AddrPort) (Placement, error) {
 	address, https := to.Addr(), to.Port() == portHTTPS
 	get := p.placeOrLast
 	if https && (address.IsLoopback() || address.IsPrivate()) {
-		// This is probably an API call, so wait until the edges know the client.
+		// This is probably an API call, which works only once the edges know the client. So wait for the
+		// control plane instead of falling back to an old configuration.
 		get = p.place
 	}
 	asked := time.Now()
@@ -115,7 +119,8 @@ func (p *Proxy) placeFor(ctx context.Context, where Where, to netip.AddrPort) (P
 	if err != nil {
 		return place, err
 	}
-	// The address may belong to a VPC, an interface or a server that is newer than the placement.
+	// Fetch the configuration again if the cached one may predate the VPC, network interface or server that
+	// has this address.
 	known := place.knows(address)
 	if known && (place.mayLack(to) || !address.IsPrivate()) || !known && https && address.IsPrivate() {
 		return get(ctx, where, asked)

@@ -32,14 +32,16 @@ type nameservers struct {
 	relays map[netip.AddrPort]*relays
 }
 
-// relays holds the local addresses that stand in for one name server.
+// relays holds the local TCP and UDP addresses to which a program's queries for one name server are
+// redirected.
 type relays struct{ tcp, udp netip.AddrPort }
 
 // maxQueries bounds the DNS exchanges in flight for one name server, and the
 // connections of programs.
 const maxQueries = 256
 
-// route returns where a query to a name server leads.
+// route returns the local relay to which a DNS query for the name server at to is redirected, and starts
+// that relay on first use. It returns false if the query should be left alone.
 func (n *nameservers) route(network string, to netip.AddrPort) (intercept.Route, bool, error) {
 	own, err := n.represents(to.Addr())
 	if !own || err != nil {
@@ -217,7 +219,8 @@ func (n *nameservers) askWithServices(network string, meant netip.AddrPort, quer
 	return nil, fail(failNoName, "resolve %s: Postern has no such name, and does not ask the real DNS for it", name)
 }
 
-// askResolver sends a query to the resolver of the client's place.
+// askResolver sends a DNS query to the resolver of the client's simulated network. If the name does not
+// exist, it also reports that through Config.Failed.
 func (n *nameservers) askResolver(network string, place Placement, query []byte) ([]byte, error) {
 	response, err := n.proxy.ask(n.ctx, network, place, query)
 	if err != nil {

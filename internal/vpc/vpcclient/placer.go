@@ -17,16 +17,16 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Placer obtains placements from the control plane. It registers the client as
-// a network interface and waits for the edges, so that security groups apply
-// from the first connection.
+// Placer asks the control plane for a client's network configuration (Placement). It registers the client
+// as a network interface and waits until the edges know it, so that security groups apply from the first
+// connection.
 type Placer struct {
 	Admin adminv1.AdminClient
 	// DNSPort and EdgePort override the ports of the resolvers and of the edges, which
 	// the control plane returns. 0 means no override.
 	DNSPort, EdgePort uint16
-	// Elsewhere returns the network through which a client at a place reaches a cluster on another machine
-	// or in another container. If it is nil, the cluster must be local.
+	// Elsewhere returns the network through which a client at the given location reaches a cluster that
+	// runs on another machine or in another container. If it is nil, the cluster must be local.
 	Elsewhere func(Where) netx.Network
 	// Local, if valid, is the address to use for clients in the VPC LocalVPC. It is the address of a
 	// program that is also a server in that VPC.

@@ -29,8 +29,8 @@ type Config struct {
 	// Guests means that clients may be on other machines. The proxy then connects only to the cluster's own
 	// servers: not to other listeners on this machine, nor to networks that this machine can reach.
 	Guests bool
-	// Resolve returns the placement of a client, creating it if necessary. The
-	// result is cached for two seconds.
+	// Resolve returns the network configuration of a client at the given location, and registers the client
+	// if necessary. The result is cached for two seconds.
 	Resolve func(ctx context.Context, where Where) (Placement, error)
 	// Cache is a client-side DNS cache. If it is nil, every lookup queries the resolver.
 	Cache *Cache
@@ -56,10 +56,12 @@ const (
 	// idleTime is how long a connection may be idle in both directions before the
 	// proxy closes it.
 	idleTime = 15 * time.Minute
-	// placementLife is how long a placement is cached.
+	// placementLife is how long a client's network configuration (Placement) is used before it is fetched
+	// again.
 	placementLife = 2 * time.Second
-	// placementKept is how long after its last use a placement stays usable without a control plane. Edges
-	// and resolvers continue to serve the client meanwhile.
+	// placementKept is how long a client's network configuration stays cached after it was last fetched, as
+	// a fallback for when the control plane is down. Edges and resolvers continue to serve the client
+	// meanwhile.
 	placementKept = time.Hour
 )
 
@@ -110,7 +112,9 @@ func New(cfg Config) (*Proxy, error) {
 		conns:    map[net.Conn]struct{}{},
 	}
 	if cfg.Services != nil {
-		p.patience = 0 // The cluster may have no DNS server, and the machine's is asked next.
+		// Do not retry an unreachable resolver. The cluster may have no DNS server, and this machine's name
+		// server is asked next anyway.
+		p.patience = 0
 	}
 	return p, nil
 }

@@ -50,8 +50,9 @@ func (p *Placement) hasServer(address netip.Addr) bool {
 	return ok
 }
 
-// mayLack reports whether the Placement may be out of date for an address, because the address or port
-// could belong to a server that was registered since. Endpoints use only port 443.
+// mayLack reports whether to could be a server in a VPC that was registered after this Placement was
+// fetched: it is a private address that is not among the known servers. Port 443 is excluded, because it is
+// the port of VPC endpoints.
 func (p *Placement) mayLack(to netip.AddrPort) bool {
 	_, known := p.Servers[to]
 	return !known && to.Port() != 443 && to.Addr().IsPrivate()

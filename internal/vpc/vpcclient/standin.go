@@ -26,7 +26,9 @@ type standIns struct {
 	known map[netip.AddrPort]netip.AddrPort
 }
 
-// needsStandIn reports whether a program's sockets can't reach the addresses of a placement.
+// needsStandIn reports whether an intercepted program's connections must go through a local relay (see
+// standIns). That is so if the cluster is on another machine, or if this machine lacks the loopback
+// addresses that represent VPCs.
 func needsStandIn(place Placement) bool { return place.Via != nil || netx.Doors() != "" }
 
 func (s *standIns) route(to netip.AddrPort) (intercept.Route, error) {

@@ -15,9 +15,9 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// Through returns the network that contains the addresses of a cluster on another machine or in another
-// container. server opens a connection to that cluster's proxy. Connections go through the proxy, and
-// originate from the client's address at the place where.
+// Through returns a network that reaches a cluster on another machine or in another container, by tunneling
+// each connection through that cluster's HTTP CONNECT proxy. server opens a connection to the proxy. To the
+// cluster, the connections come from a client at the location where.
 func Through(server func(context.Context) (net.Conn, error), where Where) netx.Network {
 	return through{server, where}
 }
@@ -84,7 +84,8 @@ func (t through) ended(ctx context.Context, err error) error {
 // refused returns the error for a proxy's answer other than 200.
 func (t through) refused(resp *http.Response, address, reason string) error {
 	if resp.Header.Get("x-amzn-RequestId") != "" {
-		// The API itself has answered, since no proxy is behind it.
+		// The response has an AWS request ID, so it came from the cluster's API server, which has no proxy
+		// to hand CONNECT requests to.
 		return fail(failUnreachable, "the cluster is on another machine or in another container, and has no proxy, unlike `postern dev`: "+
 			"run this command beside it")
 	}
@@ -100,7 +101,8 @@ func (t through) refused(resp *http.Response, address, reason string) error {
 	return fail(failUnreachable, "%s", reason)
 }
 
-// buffered is a connection whose first bytes have been read with the proxy's answer.
+// buffered is a tunneled connection whose first bytes were read into a buffer together with the proxy's
+// response. Read returns those bytes first.
 type buffered struct {
 	net.Conn
 	in *bufio.Reader

@@ -96,7 +96,7 @@ func named(env, variables []string) (texts [][]byte) {
 	for _, name := range variables {
 		if file := value(env, name); file != "" && !slices.Contains(files, file) {
 			files = append(files, file)
-			// The program could not use an unreadable file either.
+			// Ignore an unreadable file, because the program could not have used it either.
 			text, _ := os.ReadFile(file)
 			texts = append(texts, text)
 		}
@@ -173,7 +173,7 @@ func ownWgetSettings(env []string) []byte {
 		setting, _, _ := strings.Cut(line, "=")
 		switch strings.ToLower(strings.NewReplacer("_", "", "-", "").Replace(strings.TrimSpace(setting))) {
 		case "httpproxy", "httpsproxy", "useproxy", "noproxy", "cacertificate":
-			// These settings are for the network outside the VPC.
+			// Drop the user's proxy and CA settings, which are meant for the network outside the VPC.
 		default:
 			b.WriteString(strings.TrimRight(line, "\r\n") + "\n")
 		}

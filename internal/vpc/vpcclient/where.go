@@ -39,7 +39,8 @@ func parseWhere(user string) (Where, error) {
 	}
 	parts := strings.Split(user, "/")
 	for i, p := range parts {
-		// The name of a VPC is any text, which the cluster looks up.
+		// A VPC may be given by its Name tag, which can be any text without control characters. Subnets and
+		// security groups must be plain IDs.
 		if vpc := i == 0 || parts[0] == "onprem"; vpc && !isName(p) || !vpc && !plainIDs(p) {
 			return Where{}, fmt.Errorf("user name %q: must be VPC[/SUBNET[/SG+SG]], internet or onprem[/VPC+VPC]", user)
 		}
@@ -150,7 +151,8 @@ func (p *Placement) target(a netip.AddrPort) (netip.AddrPort, bool) {
 		return at, true
 	}
 	if p.hasServer(addr) {
-		// The server does not listen on the port. Another program of this host may.
+		// The server does not listen on this port. Dial a closed port instead, so that the connection is
+		// refused rather than reaching another program on this host that uses the same port.
 		port = closedPort
 	}
 	for _, m := range p.Mappings {
@@ -183,8 +185,8 @@ func (p *Placement) knows(a netip.Addr) bool {
 	return slices.ContainsFunc(p.Mappings, func(m Mapping) bool { return m.Prefix.Contains(a) })
 }
 
-// resolverInVPC returns the address that the client's resolver has in the VPC, its
-// base + 2. Places outside every VPC have none.
+// resolverInVPC returns the VPC address of the client's DNS resolver, which is the VPC's base address plus
+// 2. It returns the zero Addr for a client outside every VPC.
 func (p *Placement) resolverInVPC() netip.Addr {
 	for _, m := range p.Mappings {
 		if a, ok := netx.FromLoopback(m.Octet, []netip.Prefix{m.Prefix}, p.Resolver.Addr()); ok {
@@ -213,9 +215,9 @@ func (p *Placement) covers(to netip.AddrPort) bool {
 	return false
 }
 
-// serves reports whether the network has a server at an address that the placement covers. A wildcard
-// listener on this host, such as a database, also accepts connections at the addresses of VPCs, but is not
-// part of them.
+// serves reports whether the local address to belongs to a server of the simulated network: an edge, a
+// resolver, a registered server, or a program bound to exactly that address. A program that listens on all
+// of this host's addresses, such as a database, does not count, although it would accept the connection.
 func (p *Placement) serves(to netip.AddrPort) bool {
 	return !to.Addr().IsLoopback() || to.Port() == p.EdgePort || p.isResolver(to) || p.Servers.at(to) || listens(to, true)
 }

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// rulesLife is how long cached rules may be used to admit a connection. A connection is refused only by
-	// freshly fetched rules.
+	// rulesLife is how long cached security group rules may be used to admit a connection. Before a
+	// connection is refused, the rules are always fetched again.
 	rulesLife = time.Second
 	// silence is how long the connection of a client that is not admitted is held open without a response.
 	// Linux gives up after about this time if the packets are dropped.
@@ -68,8 +68,8 @@ func (r *entrance) serve(ctx context.Context, client net.Conn) {
 	relay.Both(client, client, program, 0)
 }
 
-// dial connects to the program, if possible from the client's address, so that the
-// program can tell clients apart.
+// dial connects to the program. If possible, it uses the client's address as the source address, so that
+// the program can tell clients apart.
 func (r *entrance) dial(ctx context.Context, source netip.Addr) (conn net.Conn, err error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()

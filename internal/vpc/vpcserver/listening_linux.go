@@ -74,7 +74,8 @@ func (d *descendants) search() {
 	for _, s := range d.sockets {
 		s.looks++
 	}
-	// Between fork and exec, a new process still has this command's own sockets.
+	// Exclude this process's own sockets, because a child that has forked but not yet called exec still has
+	// copies of them.
 	own := socketsOf(d.root)
 	for pid := range d.processes() {
 		for inode := range socketsOf(pid) {

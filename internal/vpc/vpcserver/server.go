@@ -81,7 +81,9 @@ type Server struct {
 
 	keeping sync.Mutex // held during a call of KeepServer
 	mu      sync.Mutex
-	known   *adminv1.KeepServerResponse // the last answer
+	// known is the control plane's last response about the server, which includes its address and its
+	// security group rules.
+	known *adminv1.KeepServerResponse
 	// at is when known was requested.
 	at    time.Time
 	ports []*statev1.ServerPort
@@ -159,7 +161,8 @@ func (s *Server) update(ctx context.Context) error {
 	return nil
 }
 
-// wanted returns the server's ports, with the addresses of this host to connect to.
+// wanted maps each port that the server should offer in the VPC to the local addresses at which the program
+// can be reached for that port.
 func (s *Server) wanted() (map[uint16][]netip.AddrPort, error) {
 	want := map[uint16][]netip.AddrPort{}
 	if len(s.cfg.Ports) > 0 {
@@ -249,8 +252,9 @@ func (s *Server) closeAll() {
 	}
 }
 
-// keep renews the server's registration with KeepServer. It skips the call if another one was made after
-// since.
+// keep renews the server's registration by calling KeepServer, and returns the response, which includes the
+// current security group rules. If a call was already made after the time since, it returns that call's
+// response instead.
 func (s *Server) keep(ctx context.Context, since time.Time) (*adminv1.KeepServerResponse, error) {
 	s.keeping.Lock()
 	defer s.keeping.Unlock()
