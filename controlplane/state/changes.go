@@ -43,8 +43,8 @@ func (l changeLog) with(more []change) changeLog {
 	l.entries = append(l.entries, more...)
 	// Trim at twice the bound, so that copying costs O(1) per change.
 	if excess := len(l.entries) - changesKept; excess > changesKept {
-		// The cut may split the changes of one index. The floor is that index, so no
-		// reader gets only half of them.
+		// The cut may fall among the changes of one log index. Setting floor to that index makes Changed
+		// refuse readers that would get only some of those changes.
 		l.floor = l.entries[excess-1].index
 		l.entries = append(make([]change, 0, 2*changesKept+1<<10), l.entries[excess:]...)
 	}

@@ -18,8 +18,8 @@ const (
 	// The key is the first field of both guards and records.
 	itsKey           protowire.Number = 1
 	guardModifyIndex protowire.Number = 2
-	// When a field occurs several times, the last occurrence wins, so these fields can be appended to an
-	// encoded record.
+	// The create and modify indexes and the audit event can be set by appending them to an encoded record,
+	// because in protobuf the last occurrence of a field wins.
 	recordCreateIndex protowire.Number = 2
 	recordModifyIndex protowire.Number = 3
 	recordAuditEvent  protowire.Number = 67
@@ -67,7 +67,8 @@ type txn struct {
 	// event is the encoded audit event, or nil.
 	event []byte
 
-	// lastKey caches the most recent slot key, because a guard and a put usually have the same key.
+	// lastKey caches the most recently decoded table key. A transaction's guard and put usually name the
+	// same record, so they can share one string.
 	lastKey string
 }
 
@@ -125,8 +126,8 @@ func (t *txn) decode(data []byte) (err error) {
 	return err
 }
 
-// keyed decodes the key of an encoded guard or record, and returns its location in the tables. For a guard,
-// it also returns the modify index that the guard expects.
+// keyed decodes the key of an encoded record or guard (a precondition on a record), and returns the
+// record's location in the tables. For a guard, it also returns the modify index that the record must have.
 func (t *txn) keyed(data []byte) (s slot, modified uint64, err error) {
 	var k keyParts
 	for len(data) > 0 {

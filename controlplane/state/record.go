@@ -19,7 +19,8 @@ import (
 // deployment, stays decoded only while it is in use.
 type record struct {
 	created, modified uint64
-	// decoded caches the decoded record. It stays nil for a large record.
+	// decoded caches the decoded record. It stays nil for a large record, which only the weak pointer inUse
+	// refers to.
 	decoded atomic.Pointer[statev1.Record]
 	// seal is nil unless the record is sealed and the store has a keyring.
 	seal *seal

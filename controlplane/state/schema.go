@@ -34,9 +34,9 @@ var isType = func() []bool {
 
 func known(t statev1.Type) bool { return t > 0 && int(t) < len(isType) && isType[t] }
 
-// private reports whether records of a type are only ever looked up by their full key, which is true for
-// tokens. Such records have no entry in the names table, and nothing is derived from them. Every write
-// creates a token, so this saves a tenth of a write's CPU time.
+// private reports whether records of a type are only ever looked up by their full key. That is true for
+// tokens, the records that deduplicate retried writes. They are left out of the index by ID and of
+// View.Changed. Every write creates a token, so this saves a tenth of a write's CPU time.
 func private(t statev1.Type) bool { return t == statev1.Type_TYPE_TOKEN }
 
 // degree is the degree of a table's B-tree. It is small because a write copies the nodes on the path to its

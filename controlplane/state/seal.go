@@ -88,8 +88,9 @@ func Seal(keys Keyring, txn *statev1.Txn) (*statev1.Txn, error) {
 	return sealed, nil
 }
 
-// contentHashes returns the part of a record's value that stays in clear text: the hashes of the files
-// that it refers to. Saving, checking and restoring a backup therefore needs no key.
+// contentHashes returns the part of a record's value that is not encrypted: the hashes of the files that it
+// refers to, such as an S3 object's content or a function's code. Saving, checking and restoring a backup
+// therefore needs no key.
 func contentHashes(r *statev1.Record) *statev1.Record {
 	part := &statev1.Record{}
 	switch v := r.GetValue().(type) {

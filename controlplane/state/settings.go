@@ -14,8 +14,8 @@ func SettingsKey() Key {
 	return Key{Type: statev1.Type_TYPE_SETTINGS, ID: "settings"}
 }
 
-// DNSHistoryKey is the key of the single record that summarizes the forgotten DNS changes. Like the
-// settings, it survives a reset.
+// DNSHistoryKey is the key of the single record that summarizes the DNS changes whose own records have been
+// deleted. Like the settings, it survives a reset.
 func DNSHistoryKey() Key {
 	return Key{Type: statev1.Type_TYPE_SETTINGS, ID: "dns-history"}
 }
@@ -61,8 +61,9 @@ func withDefaults(s *statev1.Settings) *statev1.Settings {
 	return filled
 }
 
-// Functions returns the setting that maps functions to the servers that invoke them. Unless the setting has
-// its own entry for "*", all other functions map to the server that runs deployed functions.
+// Functions returns a map from Lambda function names, or patterns, to the URLs of the servers that run
+// them. It contains the functions that an operator has registered. Unless one of them is "*", it also maps
+// "*" to the server that runs the functions deployed through the Lambda API, if there is one.
 func Functions(s *statev1.Settings) map[string]string {
 	const others = "*"
 	if s.GetDeployedFunctions() == "" || s.GetFunctions()[others] != "" {

@@ -183,8 +183,9 @@ func (s *Store) Restore(index uint64, records iter.Seq2[[]byte, error]) error {
 	old := s.View().index
 	floor := index
 	if index <= old {
-		// The content at index old has changed, so readers that have seen this index
-		// need a full pass too.
+		// Keep the current index, because an index never decreases. The records at that index have now
+		// changed, so set floor above it. Changed then tells even readers that have seen this index to read
+		// everything again.
 		index, floor = old, old+1
 	}
 	s.publish(newView(index, all, changeLog{floor: floor}, audits, all.settings()))

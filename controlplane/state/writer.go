@@ -40,7 +40,8 @@ func (w *writer) names(t statev1.Type) *table {
 	return &w.tables[t]
 }
 
-// refuses returns the key of the first guard that fails, or nil.
+// refuses checks the guards of a transaction, each of which requires a record to have a given modify index.
+// It returns the key of the first record that does not, or nil.
 func (w *writer) refuses(t *txn) *Key {
 	for _, g := range t.guards {
 		if w.tables.lookup(g.slot).modifyIndex() != g.modified {
@@ -112,7 +113,8 @@ func (w *writer) record(p put, created, modified uint64) *record {
 	return &record{created: created, modified: modified, seal: seal, encoded: bytes.Clone(p.encoded)}
 }
 
-// reseal replaces the stored form of a record whose value stays the same. Readers see no change.
+// reseal replaces a record's stored bytes with a newly encrypted form of the same value. It keeps the
+// record's indexes and logs no change, so readers notice nothing.
 func (w *writer) reseal(p put) {
 	if before := w.tables.lookup(p.slot); before != nil {
 		w.records(p.of).records.Set(p.key, w.record(p, before.created, before.modified))

@@ -13,7 +13,8 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// Refuse implements service.TestInvoker. It compiles the stage as an edge does.
+// Refuse validates a test invocation's parameters and body, and returns the error response if they are
+// invalid, or else nil. It compiles the stage as an edge does. It implements service.TestInvoker.
 func (t *Invoker) Refuse(invocation service.TestInvocation, stage *edgev1.Stage) *service.TestResult {
 	method, err := methodOf(stage, invocation.Input.Method)
 	if err != "" {

@@ -42,7 +42,8 @@ type Config struct {
 
 // Invoker implements service.TestInvoker.
 type Invoker struct {
-	// configured connects to the addresses in the cluster's settings.
+	// configured connects to the addresses that an operator has put into the cluster's settings: function
+	// servers, token issuers and load balancers.
 	configured *integration.Pool
 	// backends connects to the addresses that the authors of APIs choose.
 	backends *integration.Pool

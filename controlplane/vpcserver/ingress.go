@@ -57,8 +57,9 @@ func members(v *state.View, c service.Caller, vpc, group string) (addresses []st
 	return addresses
 }
 
-// onPrem is the pseudo-VPC of clients behind Direct Connect. The tag of their
-// interfaces lists the VPCs to which they have a route (package admin).
+// onPrem is the key prefix of the network interfaces of on-premises clients, which belong to no real VPC.
+// tagRoutes is the tag on such an interface that lists the VPCs to which the client has a route. Package
+// admin writes both.
 const (
 	onPrem    = "onprem/"
 	tagRoutes = "postern:routes"

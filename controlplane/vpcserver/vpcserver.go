@@ -231,7 +231,8 @@ func (s *Servers) overdue(v *state.View) (keys []state.Key) {
 		}
 	}
 	for key, at := range s.kept {
-		// A server that was created just now may be missing in v.
+		// Keep a recent renewal even if v has no record of the server, because the server may have been
+		// created just now.
 		if _, ok := present[key]; !ok && now.Sub(at) < life {
 			present[key] = at
 		}

@@ -38,7 +38,8 @@ func (c *certificatesCmd) Run(ctx context.Context, g *cli.Globals) error {
 		if err != nil {
 			return fmt.Errorf("--api-ca: %w", err)
 		}
-		// The file may contain a whole system bundle of certificates.
+		// Show only the CAs that the cluster uses, because the file may be a whole system bundle of
+		// certificates.
 		for _, ca := range chain {
 			if !slices.ContainsFunc(all, func(h cli.Held) bool { return h.Kind == pki.KindCA && h.Name == ca.Subject.CommonName }) {
 				continue

@@ -14,7 +14,8 @@ import (
 // ready asks the first node that answers whether it is ready.
 func (c *Status) ready(ctx context.Context, g *cli.Globals) error {
 	if role := roleBeside("/proc/1/cmdline"); role != "" && slices.Equal(c.API, []string{"http://127.0.0.1:4780"}) {
-		// The image's health check runs in every container, but only dev listens at a known address.
+		// Report success without checking. The Docker image's health check runs this command in every
+		// container, but only `postern dev` serves the API at the default address.
 		cli.Fprintf(g.Stdout, "not checked: the %s of this container reports its readiness at its --listen-admin address\n", role)
 		return nil
 	}
@@ -29,8 +30,9 @@ func (c *Status) ready(ctx context.Context, g *cli.Globals) error {
 	return nil
 }
 
-// roleBeside returns the role (server, edge or dns) of a container's main process. It returns an empty
-// string for dev and for other programs.
+// roleBeside reads the command line of a container's main process from the file commandLine, and returns
+// the Postern command that it runs: server, edge or dns. It returns an empty string for dev and for other
+// programs.
 func roleBeside(commandLine string) string {
 	// The file exists only on Linux.
 	text, _ := os.ReadFile(commandLine)

@@ -121,8 +121,9 @@ func (c *snapshotRestoreCmd) Run(_ context.Context, g *cli.Globals) error {
 	return nil
 }
 
-// load reads the backup and stores its content in a directory. Backups of formats before 4 have no
-// content, so the old cluster's data directory supplies what is missing.
+// load reads the backup, and stores the files of its S3 objects and functions in the directory into.
+// Backups in formats before 4 do not contain these files, so load copies missing files from the old
+// cluster's data directory (--keys).
 func (c *snapshotRestoreCmd) load(into string) (*savedState, error) {
 	saved, err := openSaved(c.File, into)
 	if err != nil || c.Keys == "" || len(saved.Missing()) == 0 {

@@ -66,8 +66,9 @@ type checked struct {
 	Force bool `help:"Skip the check of the cluster. Processes that are not prepared lose their connections."`
 }
 
-// await waits until all processes of the cluster are ready for the next step. The function lacks describes
-// what a process is still missing, or returns an empty string.
+// await waits until all processes of the cluster are ready for the next step of the CA rotation. It calls
+// lacks with each process's certificates. lacks describes what that process is still missing, or returns an
+// empty string.
 func (c *checked) await(ctx context.Context, lacks func([]*syncv1.Certificate) string) error {
 	if c.Force {
 		return nil

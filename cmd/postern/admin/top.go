@@ -54,7 +54,8 @@ type glance struct {
 
 type topJSON struct {
 	Time string `json:"time"`
-	// The rates are omitted in the first snapshot.
+	// PerSecond and Calls are rates, so they are omitted from the first line of output, which has no
+	// earlier sample to compare with.
 	PerSecond *float64    `json:"versions_per_second,omitempty"`
 	Calls     []edgeCalls `json:"calls,omitempty"`
 	statusJSON

@@ -40,7 +40,7 @@ Examples:
 type differences struct {
 	API   string `json:"api_id"`
 	Stage string `json:"stage"`
-	// Made is true if the stage does not exist yet.
+	// Made is true if the stage does not exist yet, so that deploying the file would create it.
 	Made     bool     `json:"made"`
 	Equal    bool     `json:"equal"`
 	Warnings []string `json:"warnings"`

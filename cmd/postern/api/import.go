@@ -173,8 +173,8 @@ func (c *importCmd) deploy(ctx context.Context, g *cli.Globals, config aws.Confi
 	return nil
 }
 
-// replace deletes the previous deployment of --watch. Each deployment stores the whole API, and a day of
-// editing would otherwise leave many behind.
+// replace records the deployment that --watch has just made, and deletes the previous one. Each deployment
+// stores the whole API, and a day of editing would otherwise leave many behind.
 func (c *importCmd) replace(ctx context.Context, client *apigateway.Client, by deployment) {
 	if c.last.api == by.api {
 		// The deletion fails if another stage now uses the deployment, which is then kept.
@@ -235,8 +235,8 @@ func (d *deployed) print(g *cli.Globals) {
 	}
 	cli.Fprintf(g.Stdout, "Deployed: %s\n", d.URL)
 	if d.Made && !d.private {
-		// Advise waiting, because a request made too early gets "no such host", and the resolver caches
-		// that answer.
+		// Advise waiting for DNS. A request made before the new API's name has propagated gets "no such
+		// host", and the resolver caches that answer.
 		cli.Fprintf(g.Stdout, "When postern wait --latest returns, its name resolves everywhere.\n")
 	}
 }

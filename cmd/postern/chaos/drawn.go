@@ -106,7 +106,8 @@ func (c *pairsCmd) Run(ctx context.Context, g *cli.Globals) error {
 	return c.all(ctx, g, "pairs", chaos.Pairs(pairsAtOnce), "postern chaos pairs")
 }
 
-// all runs generated experiments on one cluster.
+// all runs the generated experiments in texts one after another on one cluster, and returns their combined
+// exit code as an error. again is the command that repeats the run.
 func (c *onCluster) all(ctx context.Context, g *cli.Globals, name string, texts [][]byte, again string) error {
 	c.drawn = true
 	dir, end, err := c.cluster(ctx, g)

@@ -13,8 +13,9 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 )
 
-// libraryDirs are the prefixes under which an argument can name an experiment of the library.
-// In a checkout, test/chaos/experiments is a symbolic link, which Windows and module downloads lack.
+// libraryDirs lists the directory prefixes that may precede the name of a built-in experiment. A path such
+// as test/chaos/experiments/NAME thus works even where that symbolic link is missing, as on Windows and in
+// module downloads.
 var libraryDirs = []string{".", "chaos/experiments", "test/chaos/experiments"}
 
 // load returns the text of the experiment that an argument names. A file takes precedence over

@@ -32,7 +32,7 @@ func newLive(g *cli.Globals) *live {
 	}
 }
 
-// say prints a permanent line.
+// say prints a line that stays on the screen, above the status line.
 func (l *live) say(format string, args ...any) {
 	if l.quiet {
 		return

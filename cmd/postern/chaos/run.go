@@ -92,8 +92,8 @@ func (c *onCluster) cluster(ctx context.Context, g *cli.Globals) (dir string, en
 	if err != nil {
 		return "", nil, fmt.Errorf("find the postern binary: %w", err)
 	}
-	// The directory contains the key of the cluster's CA, so it must be cleaned up even if this process is
-	// killed.
+	// Use a temporary directory that is cleaned up even if this process is killed, because it contains the
+	// key of the cluster's CA.
 	own, err := ownfolder.New("postern-chaos-")
 	if err != nil {
 		return "", nil, err

@@ -33,7 +33,8 @@ func (s *simulated) check(c *onCluster) error {
 	case !s.Sim && (s.Seeds != 1 || s.Nodes != 3 || s.Edges != 2):
 		return errors.New("--seeds, --nodes and --edges need --sim")
 	case s.Sim && c.Dir != "" && os.Getenv(processes.DirVariable) == "":
-		// A directory from the environment is meant for other commands, and is ignored.
+		// Reject only an explicit --dir. A directory from POSTERN_CLUSTER_DIR is meant for other commands,
+		// and is ignored.
 		return errors.New("--sim and --dir can't be used together: a simulation creates its own cluster")
 	case s.Seeds < 1 || s.Seeds > 1_000_000:
 		return fmt.Errorf("--seeds %d: must be 1 to 1000000", s.Seeds)
@@ -64,7 +65,8 @@ func (s *simulated) flags(rate float64) flags {
 	return f
 }
 
-// drawn describes an experiment to simulate. Its text may be generated from the random seed.
+// drawn describes an experiment to simulate. The experiment is either the same for all seeds, or generated
+// from each seed, as by `chaos random`.
 type drawn struct {
 	name string
 	text func(seed uint64) []byte

@@ -9,7 +9,8 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 )
 
-// strategies contains Chaos Toolkit's flags that override the key runtime of an experiment.
+// strategies contains the flags, named as in Chaos Toolkit, that override the "runtime" section of an
+// experiment file: when to check the hypothesis, and when to roll back.
 type strategies struct {
 	RollbackStrategy    string  `help:"When to roll back: default (unless the run was interrupted or the hypothesis did not hold before), always, never or deviated." placeholder:"WHEN"`
 	HypothesisStrategy  string  `help:"When to check the hypothesis: default (before and after), before-method-only, after-method-only, during-method-only, continuously or skip." placeholder:"WHEN"`

@@ -7,7 +7,8 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// VPCAddresses describes how VPC addresses are represented on this machine.
+// VPCAddresses describes, for the user, how this machine stands in for the private IP addresses of VPCs:
+// with 127.x.x.x addresses, or with sockets in a directory if loopback has only 127.0.0.1.
 func VPCAddresses() string {
 	if folder := netx.Doors(); folder != "" {
 		return fmt.Sprintf("sockets in %s, since loopback has 127.0.0.1 alone", folder)
@@ -23,7 +24,8 @@ func VPCAddressKind() string {
 	return "loopback"
 }
 
-// exampleResolver is the address of the resolver of a VPC 10.1.0.0/16.
+// exampleResolver is the loopback address that stands for the DNS resolver of a VPC with the range
+// 10.1.0.0/16. It is used only in the text of a hint.
 var exampleResolver = netip.AddrFrom4([4]byte{127, 1, 0, 2})
 
 // VPCAddressHint explains how other programs can reach VPC addresses that are represented by sockets. It is

@@ -140,7 +140,7 @@ func (f *Client) FetchCA(ctx context.Context) ([]byte, error) {
 
 // Get fetches a path from the first node that serves it.
 func (f *Client) Get(ctx context.Context, path string) (page []byte, err error) {
-	// This happens if AWS_ENDPOINT_URL is set but empty.
+	// The list of URLs is empty if AWS_ENDPOINT_URL is set to an empty string.
 	if len(f.API) == 0 {
 		return nil, Usagef("--api: must not be empty")
 	}

@@ -181,7 +181,8 @@ func (v configValue) of(flag *kong.Flag) (any, error) {
 	case flag.Tag.Sep != -1:
 		return kong.JoinEscaped(v.text, flag.Tag.Sep), nil
 	}
-	// The flag is repeated rather than split at a separator. All such flags contain strings.
+	// This flag has no separator, and takes several values by being repeated, so pass the values as a list.
+	// All such flags contain strings.
 	list := make([]any, len(v.text))
 	for i, text := range v.text {
 		list[i] = text

@@ -81,8 +81,9 @@ func staticKeys(keys aws.Credentials) aws.CredentialsProvider {
 	return credentials.StaticCredentialsProvider{Value: keys}
 }
 
-// configuredEndpoint resolves --api from the AWS CLI's other sources besides AWS_ENDPOINT_URL: the
-// service-specific variable, which takes precedence, and the configuration file.
+// configuredEndpoint supplies the default of --api from the places where the AWS CLI also looks for its
+// endpoint URL. AWS_ENDPOINT_URL_API_GATEWAY takes precedence over AWS_ENDPOINT_URL, and the AWS
+// configuration file comes last.
 type configuredEndpoint struct{}
 
 // Validate implements kong.Resolver.
@@ -115,7 +116,8 @@ func (configuredEndpoint) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag
 }
 
 func readProfile(ctx context.Context, env config.EnvConfig) (config.SharedConfig, error) {
-	// The SDK for Go prefers AWS_PROFILE, the AWS CLI does not.
+	// Check AWS_DEFAULT_PROFILE before AWS_PROFILE, as the AWS CLI does. The SDK for Go uses the opposite
+	// order.
 	name := cmp.Or(os.Getenv("AWS_DEFAULT_PROFILE"), env.SharedConfigProfile, config.DefaultSharedConfigProfile)
 	keyFile := cmp.Or(underHome(env.SharedCredentialsFile), config.DefaultSharedCredentialsFilename())
 	file := cmp.Or(underHome(env.SharedConfigFile), config.DefaultSharedConfigFilename())
@@ -125,7 +127,8 @@ func readProfile(ctx context.Context, env config.EnvConfig) (config.SharedConfig
 			// The file need not exist.
 			continue
 		}
-		// With another encoding, the SDK would silently miss the first profile, or all profiles.
+		// Reject a file that is not plain UTF-8, because the SDK would silently miss its first profile, or
+		// all profiles.
 		if plain, err := textfile.Decode(text); err != nil || !bytes.Equal(plain, text) {
 			return config.SharedConfig{}, Usagef(
 				"%s: save it as UTF-8 without a byte-order mark, and with the line ends of this system", name)

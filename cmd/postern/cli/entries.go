@@ -43,7 +43,8 @@ func (e *Entries) All(ctx context.Context, from *Client) (map[string]string, err
 	return *e.In(answer.GetSettings()), nil
 }
 
-// Setting selects an Entries through a type parameter, for the generic list and remove commands.
+// Setting is the type parameter of the generic commands ListEntries and RemoveEntry. Its method returns the
+// description of the cluster setting that they work on.
 type Setting interface{ Entries() *Entries }
 
 // ListEntries is the command that lists the entries of a setting.

@@ -2,5 +2,6 @@
 
 package cli
 
-// inForeground returns true: the console signals all of its processes.
+// inForeground always returns true on this system, because the console sends Ctrl-C to all of its
+// processes.
 func inForeground() bool { return true }

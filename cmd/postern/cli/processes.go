@@ -9,7 +9,8 @@ import (
 	"github.com/posternhq/postern/deploy/processes"
 )
 
-// Processes contains the flag that selects a cluster of `postern cluster`.
+// Processes contains the --dir flag, which selects one of the local clusters that `postern cluster up` has
+// started.
 type Processes struct {
 	Dir string `env:"POSTERN_CLUSTER_DIR" help:"Directory of the cluster, with its data and logs. By default postern/cluster in the user's cache directory, so that the commands work from any directory." placeholder:"DIR" type:"path"`
 }

@@ -51,7 +51,8 @@ func CatchSignals() chan os.Signal {
 // Forward sends signals to a process.
 func Forward(signals <-chan os.Signal, to *os.Process) {
 	for s := range signals {
-		// A terminal signals all processes in the foreground, the program included.
+		// Forward only signals that the program has not received already. A terminal sends signals such as
+		// SIGINT to every foreground process, including the program, but never sends SIGTERM.
 		if s == syscall.SIGTERM || !inForeground() {
 			// The program may have exited already.
 			_ = to.Signal(s)

@@ -39,9 +39,9 @@ type standIn interface{ Instead() []string }
 // example in a JUnit file.
 type refusable interface{ Refused() error }
 
-// Run parses args, runs the command that they name, and returns the exit code.
-// Commands is a pointer to a struct with a field for each command, in the order of the
-// help. Tests of a few commands run them with a struct of their own.
+// Run parses args, runs the command that they name, and returns the exit code. commands is a pointer to a
+// struct with a field for each command, in the order of the help. A test can pass a struct with only the
+// commands that it needs.
 func Run(ctx context.Context, commands any, args []string, stdout, stderr io.Writer) ExitCode {
 	a := &application{commands: commands}
 	a.Stdin = os.Stdin
@@ -102,10 +102,11 @@ func Run(ctx context.Context, commands any, args []string, stdout, stderr io.Wri
 	}
 }
 
-// only returns the name of the command that args select, if the parser does not need the other commands.
-// Building the model of all commands takes longer than most commands run.
+// only returns the name of the top-level command in args, so that the parser can be built for that command
+// alone. Building it for all commands takes longer than most commands run. only returns "" if the parser
+// needs all commands.
 func only(args []string) string {
-	// A configuration file may have the flags of any command.
+	// A configuration file may have the flags of any command, so validating it needs all commands.
 	_, config := os.LookupEnv("POSTERN_CONFIG")
 	if config || slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--config") }) {
 		return ""
@@ -113,8 +114,8 @@ func only(args []string) string {
 	return args[0]
 }
 
-// Parser returns a parser of all commands, which prints nothing. Commands is as for
-// Run, and has the values after parsing.
+// Parser returns a parser for all commands that prints nothing. commands is a pointer to a struct, as for
+// Run. Parsing stores the flags' values in that struct.
 func Parser(commands any) (*kong.Kong, error) {
 	return newParser(context.Background(), &application{commands: commands}, "", io.Discard, io.Discard, func(int) {})
 }
@@ -131,7 +132,8 @@ func newParser(ctx context.Context, a *application, only string, stdout, stderr 
 		kong.DefaultEnvars("POSTERN"),
 		kong.PostBuild(withoutEnvironment),
 		kong.Resolvers(configuredEndpoint{}),
-		// The file's values take precedence over the AWS CLI's configuration.
+		// Add the --config file as a later resolver, so that its values take precedence over the AWS CLI's
+		// configuration.
 		kong.WithBeforeResolve(resolveFile),
 		kong.KindMapper(reflect.Bool, switchValue{}),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(durationValue)),
@@ -174,7 +176,8 @@ func printHelp(options kong.HelpOptions, ctx *kong.Context) error {
 		options.FlagsLast = true
 		return kong.DefaultHelpPrinter(options, ctx)
 	}
-	// Subcommands would inherit the heading of their top-level command.
+	// Clear the help groups, such as "Get started:". Otherwise kong would print the top-level command's
+	// group heading above its subcommands.
 	for _, command := range ctx.Model.Children {
 		command.Group = nil
 	}
@@ -190,9 +193,9 @@ func commandName(field reflect.StructField) string {
 // of a cluster.
 func isLongRunning(command *kong.Node) bool { return command.Tag.Has("longrunning") }
 
-// withoutEnvironment removes the environment variables of per-invocation flags, such as --name and --for,
-// because the same variable would mean something else to another command. The flags of long-running
-// commands, and the flags that locate a cluster, keep their variables.
+// withoutEnvironment stops POSTERN_… environment variables from setting the flags of one-off commands, such
+// as --name and --for, because the same variable would mean something else to another command. The flags of
+// long-running commands, and the flags that locate a cluster, can still be set that way.
 func withoutEnvironment(k *kong.Kong) error {
 	addresses := []string{"api", "api-ca", "edge-port", "dns-port", "dir"}
 	for _, command := range k.Model.Leaves(false) {

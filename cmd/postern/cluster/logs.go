@@ -55,8 +55,8 @@ func (c *logsCmd) Run(ctx context.Context, g *cli.Globals) error {
 	})
 }
 
-// names returns the processes whose logs were requested. Names also work for a stopped cluster, but roles
-// require a running cluster.
+// names returns the names of the processes whose logs were requested. A process name such as n1 also works
+// for a stopped cluster, but only a running cluster can resolve a role such as leader.
 func (c *logsCmd) names(ctx context.Context, state *processes.State) ([]string, error) {
 	wanted := selectors(c.Targets)
 	known := []string{"supervisor"}

@@ -35,7 +35,8 @@ func groups(words []string) (out [][]string) {
 		}
 		return out
 	}
-	// A space separates groups, except inside a selector or next to a comma.
+	// A space separates groups, except next to a comma or inside a selector of several words, such as
+	// "edges of n2".
 	text = strings.Join(strings.Fields(strings.ReplaceAll(text, ",", " , ")), " ")
 	text = strings.ReplaceAll(text, " , ", ",")
 	for _, list := range selectorWords(text) {

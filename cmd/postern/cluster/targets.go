@@ -14,8 +14,8 @@ type targetFlags struct {
 	Targets []string `arg:"" name:"process" help:"Names or roles: n1, edge2, dns1, leader, follower, followers, majority, minority, nodes, edges, dns, all, edges of n2, az a."`
 }
 
-// selectors returns the selectors in the words of a command line, with spaces or commas
-// between them.
+// selectors splits command-line arguments at spaces and commas into process selectors, such as "n1",
+// "leader" or "az a".
 func selectors(words []string) []string {
 	return selectorWords(strings.ReplaceAll(strings.Join(words, " "), ",", " "))
 }

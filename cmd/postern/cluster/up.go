@@ -153,7 +153,8 @@ func (c *upCmd) Run(ctx context.Context, g *cli.Globals) error {
 	return cli.Misused(processes.Launch(ctx, cfg, []string{"cluster", "supervise"}, report))
 }
 
-// again restarts the exited processes of a running cluster, and prints its addresses.
+// again handles `postern cluster up` for a cluster that is already running. It restarts the processes that
+// have exited, applies the given settings and accounts, and prints the cluster's addresses.
 func (c *upCmd) again(ctx context.Context, g *cli.Globals, running *processes.Client, layout *processes.Layout) error {
 	if err := cmp.Or(layout.Agrees(running.State), layout.Differs(running.State)); err != nil {
 		return cli.Misused(err)

@@ -95,7 +95,7 @@ func (s *story) as(account string, key aws.Credentials) {
 	})
 }
 
-// asCaller returns the context of a call by gRPC.
+// asCaller returns a context whose gRPC calls act in the demo's current account and region.
 func (s *story) asCaller() context.Context { return cli.AsCaller(s.ctx, s.caller, region) }
 
 // startBackend starts the pet store that the API's integrations call.
@@ -221,7 +221,7 @@ func reason(err error) string {
 	}
 }
 
-// statusOf is the first word of what call returned.
+// statusOf returns the HTTP status code at the start of a result of story.call.
 func statusOf(answer string) string {
 	code, _, _ := strings.Cut(answer, " ")
 	return code
