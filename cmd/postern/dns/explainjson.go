@@ -25,8 +25,9 @@ type placeAnswerJSON struct {
 	Place    string        `json:"place"`
 	Kind     string        `json:"kind"`
 	Outcomes []outcomeJSON `json:"outcomes"`
-	// ChangesAt is omitted if the answer will not change on its own. The wall time is also omitted if the
-	// DNS clock is frozen.
+	// ChangesAt is when the answer will change, on the DNS clock. It is omitted if the answer will not
+	// change on its own. ChangesAtWall is the same instant in real time, and is also omitted if the DNS
+	// clock is frozen.
 	ChangesAt     string      `json:"changes_at,omitempty"`
 	ChangesAtWall string      `json:"changes_at_wall_time,omitempty"`
 	NotBefore     bool        `json:"not_before,omitempty"`

@@ -149,7 +149,8 @@ func (c *simulateCmd) Run(ctx context.Context, g *cli.Globals) error {
 // maxSettings is the maximum number of configurations in a sweep. More would not fit into one chart.
 const maxSettings = 8
 
-// settings returns the settings to simulate. Errors name the flag.
+// settings returns the configurations to simulate: one for each value of --sweep, or a single one without
+// that flag. An error names the flag that is invalid.
 func (c *simulateCmd) settings() ([]setting, error) {
 	if c.Sweep == "" {
 		cfg, err := c.config(c.Profile, c.Queries, c.ClientCache, c.ResolverCache, "--resolver-cache")
@@ -217,7 +218,8 @@ func (c *simulateCmd) config(profile, queries, clients, cache, cacheFlag string)
 		return cfg, fmt.Errorf("%s: %w", cacheFlag, err)
 	}
 	if own {
-		// Capacity applies only to real resolvers, because the simulation handles one name at a time.
+		// Ignore the profile's limit on the cache size. It matters only to real resolvers, because the
+		// simulation handles one name at a time.
 		cfg.Cache.Capacity = 0
 	}
 	if cfg.Every, err = simulate.ParseRate(queries); err != nil {
@@ -275,9 +277,9 @@ func asSimulated(text string) (string, error) {
 	return text, nil
 }
 
-// simulationProgress returns a function that draws a progress bar on a terminal, or
-// nil if there is none. Its argument is how many settings are done. Any goroutine may
-// call it.
+// simulationProgress returns a function that draws a progress bar, or nil unless text output goes to a
+// terminal. The function's argument is the number of simulations that are done, including a fraction for
+// the current one. Any goroutine may call it.
 func simulationProgress(g *cli.Globals, settings int) func(played float64) {
 	if !cli.IsTerminal(g.Stderr) || g.Output != "text" {
 		return nil

@@ -51,7 +51,8 @@ func openFiles() finding {
 
 var versionOfCLI = pattern.Lazy(`aws-cli/(\d+)\.(\d+)`)
 
-// awsCLI checks whether the AWS CLI on the path obeys AWS_ENDPOINT_URL. Otherwise it calls AWS.
+// awsCLI checks whether the installed AWS CLI obeys AWS_ENDPOINT_URL. A CLI that ignores the variable would
+// send the user's commands to the real AWS.
 func awsCLI(ctx context.Context) finding {
 	const check = "AWS CLI"
 	if strings.EqualFold(os.Getenv("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"), "true") {
@@ -97,7 +98,8 @@ func folder(data string) []finding {
 	return []finding{disk, owner(data)}
 }
 
-// owner checks who owns the files of each role.
+// owner checks that the files in a data directory belong to the directory's owner, and that this process
+// runs as that user or as root.
 func owner(data string) finding {
 	const check = "data folder"
 	user, known := userOf(data)

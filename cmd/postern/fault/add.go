@@ -80,8 +80,9 @@ func (c *addCmd) Validate() error {
 	return nil
 }
 
-// Arguments moves the flags of `fault add` before the fault, whose words can look like
-// flags, as in `jump -1h`, and whose program has flags of its own.
+// Arguments reorders the command line of `fault add` for the parser: the command's own flags first, then
+// "--", then the words of the fault. Otherwise the parser would mistake a word such as -1h in `jump -1h`,
+// or a flag of the program to run, for one of its own flags.
 func Arguments(args []string) []string {
 	if len(args) < 3 || args[0] != "fault" || args[1] != "add" {
 		return args

@@ -11,16 +11,18 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// cluster selects the target of a command. That is either a cluster of `postern cluster`, or any other
-// cluster, which supports only the faults that its control plane records.
+// cluster contains the flags that select the cluster for a fault command. A cluster that `postern cluster
+// up` started has a supervisor process and supports all faults. Any other cluster supports only DNS and
+// endpoint faults, which its control plane stores.
 type cluster struct {
 	cli.Processes
 	API    []string `name:"api" env:"POSTERN_API,AWS_ENDPOINT_URL" help:"URL of the AWS-compatible API of a cluster that postern cluster has not started. By default that of postern dev, http://127.0.0.1:4780, unless the cluster in --dir runs." placeholder:"URL"`
 	CAFile string   `name:"api-ca" env:"POSTERN_API_CA,AWS_CA_BUNDLE" help:"CA certificate for an https URL: ca.pem in a node's data directory. By default the system's CAs are trusted." placeholder:"FILE"`
 }
 
-// supervisor returns the supervisor of the cluster. If there is none, supervised reports whether one was
-// expected, in which case err suggests a fix.
+// supervisor returns a client of the process that runs the selected local cluster. supervised is true if
+// the user selected such a cluster, by --dir or because --api is unset or points to it. If that cluster is
+// not running, err suggests a fix.
 func (c *cluster) supervisor() (client *processes.Client, supervised bool, err error) {
 	client, err = processes.Find(c.Dir)
 	return client, c.Dir != "" || err == nil && c.isAt(client.State), err

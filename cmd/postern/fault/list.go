@@ -72,7 +72,8 @@ func (c *clearCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err := client.Call(ctx, http.MethodDelete, "/faults", processes.Unwanted{IDs: c.IDs}, &cleared); err != nil {
 		return cli.Misused(err)
 	}
-	// The remaining recorded faults were set directly, or by a supervisor that was killed.
+	// Also clear the DNS and endpoint faults that the control plane still stores. They were set without the
+	// supervisor, or by a supervisor that was killed.
 	var records []recorded
 	if len(c.IDs) == 0 {
 		c.API = []string{"http://" + client.State.Addresses.API}

@@ -21,7 +21,8 @@ type record struct {
 	id     string
 }
 
-// record injects a fault, for a duration on the DNS clock or until it is cleared.
+// record injects a DNS or endpoint fault by storing it in the control plane. The fault lasts for --for,
+// measured on the DNS clock, or else until it is cleared.
 func (c *addCmd) record(ctx context.Context, client adminv1.AdminClient, wanted fault.Fault) (processes.Held, lasting, error) {
 	request := fault.Record(wanted)
 	held := processes.Held{Fault: wanted, Renewed: c.For == nil}
@@ -36,7 +37,7 @@ func (c *addCmd) record(ctx context.Context, client adminv1.AdminClient, wanted 
 	return held, record{client, held.ID}, nil
 }
 
-// endPatience limits how long the end of a command may wait for the cluster.
+// endPatience is the timeout for clearing stored faults in the control plane before a command exits.
 const endPatience = 10 * time.Second
 
 func (r record) during(ctx context.Context, do func(context.Context) error) error {

@@ -115,7 +115,8 @@ func (c *serveCmd) Run(ctx context.Context, g *cli.Globals) error {
 	return err
 }
 
-// place is the address of the functions, as written to the output and the ready file.
+// place is the URL at which this command serves one function, or all deployed functions, as written to the
+// output and the ready file.
 type place struct {
 	Function string `json:"function,omitempty"`
 	URL      string `json:"url"`
@@ -261,7 +262,8 @@ func (c *serveCmd) tell(ctx context.Context, url string, known bool) (at string,
 	return url, functions.Put(ctx, &c.Client, c.Name, url)
 }
 
-// leave removes the function's entry, unless somebody has changed it.
+// leave unregisters the function from the cluster, unless another command has registered a different URL
+// for it in the meantime.
 func (c *serveCmd) leave(ctx context.Context, url string) {
 	ctx, cancel := context.WithTimeout(ctx, registerEvery)
 	defer cancel()

@@ -162,8 +162,9 @@ func (c *benchCmd) processors() ([]int, error) {
 	return c.Processors, nil
 }
 
-// decisions counts the decisions by kind. It returns an error for a request that
-// contradicts the bound values.
+// decisions counts how many requests are allowed, explicitly denied and implicitly denied. It returns an
+// error if bound, the program specialized with --bind, decides a request differently, because the request
+// then contradicts those values.
 func (c *benchCmd) decisions(program, bound *policy.Program, queries []*policy.Query) (map[string]int, error) {
 	count := map[string]int{}
 	for i, q := range queries {

@@ -75,7 +75,7 @@ func drawLatencies(d *chart.Drawing, run benchRun, h *histogram) {
 	right := math.Inf(-1)
 	for _, tick := range chart.LogTicks(low, high) {
 		at := position(tick)
-		// A label at the right edge would not fit.
+		// Skip a tick whose label would overlap the previous label.
 		if at < right {
 			continue
 		}

@@ -89,7 +89,8 @@ func (c *checkCmd) check(name string, text []byte) checkJSON {
 	}
 	doc, err := parsePolicy(text, policy.Parse)
 	if answer.Kind == "auto" {
-		// Never infer identity, because a resource policy may lack its Principal by mistake.
+		// Choose only between resource and private. A policy without a Principal is not taken for an
+		// identity policy, because it may be a resource policy that lacks the element by mistake.
 		answer.Kind = "resource"
 		if err == nil && (kindFlag{}).of(doc) == policy.PrivateResourcePolicy {
 			answer.Kind, answer.guessed = "private", true

@@ -36,7 +36,8 @@ func (f *requestFlags) queries(g *cli.Globals) ([]*policy.Query, error) {
 		return nil, cli.Usagef("one of --request FILE and --resource ARN must be given")
 	}
 	q := &policy.Query{Principal: f.Principal, Action: f.Action, Resource: f.Resource, Context: map[string]policy.Values{}}
-	// spelled contains the first spelling of each key.
+	// Condition keys are case-insensitive, so spelled maps each lower-case key to its first spelling, under
+	// which all its values are collected.
 	spelled := map[string]string{}
 	for _, kv := range f.Context {
 		key, value, ok := strings.Cut(kv, "=")

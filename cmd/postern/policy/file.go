@@ -84,8 +84,8 @@ func (f kindFlag) load(g *cli.Globals, name string) (*policy.Program, error) {
 	return program, nil
 }
 
-// savable returns the first problem of a document. It checks the size only if the kind is given explicitly,
-// because people also evaluate oversized policies before splitting them.
+// savable returns an error if the cluster would refuse to save the policy. It checks the size only if
+// --kind is given explicitly, because people also evaluate oversized policies before splitting them.
 func (f kindFlag) savable(name string, doc *policy.Document) error {
 	kind := f.of(doc)
 	problems, _ := doc.Validate(kind)

@@ -12,7 +12,7 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 )
 
-// bench measures how fast a program decides queries.
+// bench measures how fast a compiled policy (program) evaluates a set of requests (queries).
 type bench struct {
 	program *policy.Program
 	queries []*policy.Query

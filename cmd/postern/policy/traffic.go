@@ -14,8 +14,9 @@ import (
 
 // This file provides the requests and policies that policy bench measures when none are given.
 
-// These constants limit the requests that reach generates, because each costs a policy comparison of about
-// a millisecond.
+// These constants limit the work of the function reach, because each generated request costs a policy
+// comparison of about a millisecond. maxReached limits the statements that get a request, maxDenies the
+// Deny statements that a request tries to avoid, and reachBudget the work of one comparison.
 const (
 	maxReached  = 500
 	maxDenies   = 20
@@ -94,8 +95,8 @@ func reach(doc *policy.Document) (queries []*policy.Query, missed int, err error
 	return queries, missed, nil
 }
 
-// builtIn measures the workloads of package policytest, each for a part of the duration,
-// with one processor.
+// builtIn benchmarks each built-in policy of package workload on one CPU core, for a quarter of --duration,
+// and prints the results.
 func (c *benchCmd) builtIn(ctx context.Context, g *cli.Globals) error {
 	rows := [][]string{{"workload", "statements", "characters", "requests", "decisions/s", "ns", "CPU ns", "p50", "p99", "allocations"}}
 	var runs []benchRun

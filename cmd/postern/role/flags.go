@@ -52,7 +52,8 @@ func (f *flags) faults() (*fault.Set, netx.Network) {
 	return set, fault.Network(netx.Host(), set)
 }
 
-// faultsHandler returns the handler through which the supervisor changes the faults.
+// faultsHandler returns the HTTP handler through which the supervisor process of `postern cluster up`
+// injects and clears faults in this process. It returns nil if there is no fault set.
 func (f *flags) faultsHandler(set *fault.Set) (http.Handler, error) {
 	if set == nil {
 		return nil, nil

@@ -86,7 +86,8 @@ func (f *flags) serve(
 	admin := debughttp.New(debughttp.Config{Listener: ln, Gatherer: registry, Ready: ready, Faults: handler})
 	logger := g.Logger(slog.LevelInfo)
 	if folder := netx.Doors(); folder != "" {
-		// VPC addresses are sockets in this directory, because loopback lacks those addresses.
+		// On this machine the loopback interface lacks the VPC addresses, so sockets in this directory
+		// stand in for them. Log the directory.
 		addresses = append(addresses, "vpc_addresses", folder)
 	}
 	logger.Info("starting", append([]any{"id", f.ID, "admin", ln.Addr().String()}, addresses...)...)

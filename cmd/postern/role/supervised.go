@@ -10,7 +10,8 @@ import (
 	"github.com/posternhq/postern/internal/pki"
 )
 
-// supervisedFlags are set by the supervisor of `postern cluster` alone.
+// supervisedFlags are hidden flags that only the supervisor process of `postern cluster` passes, to the
+// nodes, edges and DNS servers that it starts.
 type supervisedFlags struct {
 	Supervised bool `hidden:"" help:"Exit immediately when standard input is closed, which means that the parent process has died."`
 }

@@ -21,7 +21,9 @@ const (
 	api  = "AWS::ApiGateway::RestApi"
 )
 
-// access compares the policies of a changed resource, or returns a note on why it cannot.
+// access compares a resource's policy before and after a change, to find the requests that are newly
+// allowed or denied. result is nil if the policy is unchanged or cannot be compared. note tells the user
+// what was not compared, or that an API becomes public or private.
 func access(r *cfnv1.ResourceChange, stack string) (result *diff.Result, note string) {
 	kind := r.GetResourceType()
 	if kind == "AWS::CloudFormation::Stack" {
@@ -70,7 +72,8 @@ func access(r *cfnv1.ResourceChange, stack string) (result *diff.Result, note st
 		note = strings.TrimSpace(note + " " + laterKnown + " stands for what only the deployment will know, such as the id of a new endpoint.")
 		for _, w := range []*diff.Witness{compared.NewlyAllowed, compared.NewlyDenied, compared.NewlyExplicit, compared.NewlySilent} {
 			if w != nil {
-				// The placeholder cannot be a real id.
+				// Do not mark the example request as hypothetical. The placeholder is not a valid id, but
+				// it stands for a real one.
 				w.Hypothetical = false
 			}
 		}

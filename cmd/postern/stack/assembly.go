@@ -16,7 +16,7 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// deployment is a template with the stack that it is for.
+// deployment is the name of a stack and the text of the template to deploy to it.
 type deployment struct{ stack, template string }
 
 var stackName = pattern.Lazy(`^[a-zA-Z][-a-zA-Z0-9]*$`)

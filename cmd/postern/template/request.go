@@ -15,7 +15,8 @@ import (
 	"github.com/posternhq/postern/dataplane/policy/lookalike"
 )
 
-// request is the file of --request.
+// request is the JSON content of the file that --request names: the request for which the template is
+// rendered.
 type request struct {
 	Body           json.RawMessage   `json:"body"`
 	Path           map[string]text   `json:"path"`
@@ -78,7 +79,8 @@ func loadRequest(g *cli.Globals, name string) (*template.Input, error) {
 	}, nil
 }
 
-// flatten gives each value its full name in $context.
+// flatten copies the values of nested JSON objects to out, under dotted names such as identity.sourceIp. It
+// skips nulls.
 func flatten(out map[string]string, prefix string, values map[string]any) {
 	for name, v := range values {
 		switch v := v.(type) {

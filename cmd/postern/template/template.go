@@ -144,7 +144,8 @@ func byName(list []template.Override) map[string]string {
 	return m
 }
 
-// report prints the overrides for people.
+// report prints to standard error the values that the template set in $context.requestOverride and
+// $context.responseOverride.
 func report(g *cli.Globals, o *template.Overrides) {
 	for _, list := range []struct {
 		what      string

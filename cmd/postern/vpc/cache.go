@@ -34,8 +34,8 @@ func clientCache(ctx context.Context, admin adminv1.AdminClient, name string) (*
 	return &vpcclient.Cache{Keep: c.Keep, Now: clock.now}, nil
 }
 
-// clockPatience is how long an answer from a client's cache may wait for the cluster
-// to return the time of the DNS clock.
+// clockPatience is the timeout for reading the DNS clock from the cluster. Lookups in the client's DNS
+// cache wait for that read.
 const clockPatience = time.Second
 
 // clusterClock is the DNS clock. It asks the cluster each time, so that cached answers
@@ -51,10 +51,11 @@ type clusterClock struct {
 	speed float64
 }
 
-// read asks the cluster, and returns the profile in force.
+// read fetches the DNS clock's time and speed from the cluster and stores them in c. It returns the name of
+// the current DNS profile.
 func (c *clusterClock) read(ctx context.Context) (profile string, err error) {
 	answer, err := c.admin.GetSettings(ctx, &adminv1.GetSettingsRequest{})
-	// The cluster has no leader.
+	// The cluster has no leader, so accept settings that may be out of date.
 	if status.Code(err) == codes.Unavailable {
 		answer, err = c.admin.GetSettings(vpcclient.Stale(ctx), &adminv1.GetSettingsRequest{})
 	}

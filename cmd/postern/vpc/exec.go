@@ -164,7 +164,7 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
-	// From here on, signals are for the program.
+	// From here on, signals are forwarded to the program instead of ending this command.
 	signals := cli.CatchSignals()
 	defer signal.Stop(signals)
 	if ctx.Err() != nil {

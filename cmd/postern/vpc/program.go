@@ -14,12 +14,12 @@ import (
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 )
 
-// program is what vpc exec runs.
+// program is the user's child process that `vpc exec` runs inside a VPC.
 type program struct {
 	run *exec.Cmd
 	// trust has the files and variables that make the program trust the cluster's CA.
 	trust *vpcclient.Trust
-	// calls is nil if the program uses a proxy.
+	// calls handles the program's intercepted system calls. It is nil if the program uses a proxy.
 	calls *intercept.Supervisor
 	// refused is the reason why interception failed. It is nil if the user asked for the proxy.
 	refused error

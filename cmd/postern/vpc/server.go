@@ -24,8 +24,8 @@ is created if necessary. Several programs with one name are a service with sever
 as usual. Security groups apply to its TCP connections; the command prints which it dropped. APIs call from the VPC's first
 address + 1. Name and address disappear when the program ends.`
 
-// serve makes the program a server, if it has a name, until the returned function is
-// called. From then on, the program's own connections come from the server's address.
+// serve registers the program as a server in the VPC if --name is set, until the returned function is
+// called. While it is registered, the program's outgoing connections come from the server's address.
 func (c *serverFlags) serve(
 	ctx context.Context, g *cli.Globals, placer *vpcclient.Placer, where vpcclient.Where, place vpcclient.Placement,
 ) (stop func(), err error) {
