@@ -171,9 +171,11 @@ func (c *Checkers) Verdict(guarantee int) Verdict {
 // faults tracks the faults that are active at the current line of the history.
 type faults struct {
 	brief time.Duration
-	// young contains the active faults that have had no effect yet (see struck).
+	// young contains the active faults that don't count as a test yet, usually because they have not lasted
+	// long enough. The function struck decides when they do.
 	young []history.Line
-	// missed contains the faults that lasted long enough, but ended without an effect.
+	// missed contains the faults that lasted long enough but ended without a visible effect, such as an
+	// expired certificate that made no request fail. The report warns about them.
 	missed []string
 	// disturbed contains the parts of the cluster that a fault has affected.
 	disturbed parts
@@ -189,9 +191,9 @@ type faults struct {
 	delayed bool
 	// ended contains the faults that ended recently. Return is the time of their end.
 	ended []history.Line
-	// starved is the last time at which the machine's CPUs were overloaded, and starves is true if they
-	// were overloaded at the latest measurement. The time alone is not enough, because an overloaded
-	// machine takes measurements rarely.
+	// starves is true if the machine's CPUs were overloaded at the latest measurement, and starved is the
+	// time of the last measurement that found them overloaded. Both are needed, because an overloaded
+	// machine takes measurements rarely, so starved can be old while the overload continues.
 	starved int64
 	starves bool
 	// bounds contains the staleness bounds of the edges that have one.
@@ -251,8 +253,9 @@ func (f *faults) slow(l history.Line) bool {
 	return f.starves || f.starved > 0 && l.Call < f.starved+recovery.Microseconds()
 }
 
-// mayDeny reports whether a denial could come from an edge that was out of contact for longer than its
-// staleness bound.
+// mayDeny reports whether a denied request can be explained by the edge's staleness bound: an edge with
+// such a bound denies everything after losing contact with the control plane for too long. That is
+// plausible during a fault, shortly after one, or on an overloaded machine.
 func (f *faults) mayDeny(l history.Line) bool {
 	denied := l.Outcome == history.Refused || l.Kind == history.Enter && l.Value == history.Denied
 	bounded := f.bounds[l.Target] > 0 || l.Target == history.Edges && len(f.bounds) > 0
@@ -304,8 +307,8 @@ type first struct {
 	evidence  []history.Line
 }
 
-// saw counts an observation that satisfied the guarantee. Observations count only after a fault has begun
-// that could have violated the guarantee.
+// saw counts an observation that was checked against the guarantee, for Verdict.Checked. Observations count
+// only after a fault has begun that could have violated the guarantee.
 func (f *first) saw() {
 	if _, exercised := f.faults.began[f.guarantee]; exercised {
 		f.checked++
@@ -322,7 +325,8 @@ func (f *first) verdict() Verdict {
 	return Verdict{Checked: f.checked, Why: f.why, Evidence: f.evidence}
 }
 
-// maxima finds the line with the highest version among the lines that ended before a given time.
+// maxima stores the history lines that set a new highest version, in order. It finds the highest version
+// that had been seen before a given time, or the highest up to a given version.
 type maxima struct{ lines []history.Line }
 
 func (m *maxima) add(l history.Line) {

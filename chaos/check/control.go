@@ -84,7 +84,8 @@ func (d *durable) add(l history.Line) {
 			d.violated(fmt.Sprintf("an acknowledged write of %s is gone", l.Key), write, l)
 		}
 		if write.Return < d.faults.began[d.guarantee] {
-			// The fault could have lost this write, so the observation counts.
+			// The write was acknowledged before the last relevant fault began, so this read really tests
+			// whether it survived.
 			d.checked++
 		}
 	}
@@ -96,7 +97,8 @@ func (d *durable) add(l history.Line) {
 type convergence struct {
 	first
 	bound time.Duration
-	// since is the start of the first wait after the last successful wait, or 0 if there is none.
+	// since is when clients first started waiting for the newest version without success so far, so that
+	// retries count toward the time limit. It is 0 after a successful wait.
 	since int64
 }
 

@@ -90,7 +90,8 @@ func (a *atomicity) verdict() Verdict {
 			versions[answer{api: api, value: l.Value}] = l.Version
 		}
 	}
-	// An edge may apply a write before the writer receives its response.
+	// Skip responses from the last few seconds of the history. An edge may apply a deployment before the
+	// deploying client gets its response, so the matching write may not be recorded yet.
 	early := func(l history.Line) bool { return l.Return+deploying.Microseconds() >= a.now }
 	for said, l := range a.answers {
 		if early(l) {
@@ -107,9 +108,10 @@ func (a *atomicity) verdict() Verdict {
 			continue
 		}
 		last, own := lines[later-1], versions[answer{api: said.api, value: said.value}]
-		// Skip the response if a deployment whose version is unknown could explain it. Such a deployment
-		// may have come later, so it can explain a value that is too new, but never a value that is too
-		// old.
+		// A deployment whose request got no response has an unknown version (0). Skip the edge's response
+		// if it has the value of such a deployment, or if its value is newer than expected and such a
+		// deployment exists, which could have published that value early. A value that is too old is never
+		// excused.
 		if own == 0 || own > last.Version && lines[0].Version == 0 {
 			continue
 		}
@@ -124,7 +126,8 @@ func (a *atomicity) verdict() Verdict {
 		var last history.Line
 		excused := false
 		for _, w := range a.deployed[said.api] {
-			// A write without a version may have taken effect at any time.
+			// A deployment that got no response has no version and may have taken effect at any time, so it
+			// can explain this decision.
 			excused = excused || w.Version == 0 && w.Value == said.value
 			if w.Version <= said.version {
 				last = w
@@ -164,10 +167,12 @@ func (b *barrier) add(l history.Line) {
 // its last good version.
 type snapshots struct {
 	first
-	// values contains the deployed values, by API and value.
+	// values is the set of all values that clients have deployed. Each key is the API's key and the value,
+	// joined by a NUL byte.
 	values map[string]bool
-	// early contains the responses whose values belong to deployments that are still in flight. An edge may
-	// apply a deployment before the deployer receives its response.
+	// early holds evidence for responses with a value that no recorded deployment has. That is not yet a
+	// violation, because an edge may apply a deployment before the deploying client gets its response. The
+	// entry is removed when that deployment is recorded.
 	early map[string][]history.Line
 	now   int64
 	// news and took contain the evidence that an edge accepted a corrupted snapshot, by the key of the
@@ -180,7 +185,8 @@ type snapshots struct {
 // confirmation until this long before its end is recorded.
 const surely = time.Second
 
-// deploying is an upper bound on the duration of a deployment.
+// deploying is the longest time that a deployment request is assumed to take. A response's value must match
+// a recorded deployment within this time.
 const deploying = 10 * time.Second
 
 func (s *snapshots) verdict() Verdict {
@@ -224,8 +230,8 @@ func (s *snapshots) add(l history.Line) {
 	}
 }
 
-// follow checks whether an edge accepts newer versions although its snapshots are corrupted. If only one
-// resource is unreadable, the edge may still accept the other resources.
+// follow detects an edge that moves to a newer version while the fault f corrupts its snapshots. It skips
+// the fault "uncompilable", which damages only one resource, so that the edge may still accept the rest.
 func (s *snapshots) follow(f, l history.Line) {
 	if strings.HasSuffix(f.Value, " uncompilable") {
 		return
@@ -260,8 +266,8 @@ func (s *stability) add(l history.Line) {
 	}
 	switch {
 	case l.Outcome == history.OK:
-		// Count only successful responses. A refusal would mean that the behavior has changed without a
-		// control plane.
+		// Only a successful response counts. A refusal is handled below like any failure, because requests
+		// must keep succeeding without a leader.
 		s.saw()
 	case !s.faults.touched(l) && !s.faults.mayDeny(l):
 		s.violated("no answer without a control plane", s.since, l)
@@ -274,8 +280,9 @@ type staleness struct {
 	nodes map[string]bool
 }
 
-// tolerated is how long after its bound an edge may still serve requests. A fault is recorded before it
-// takes effect, and the edge's last contact may be one heartbeat old.
+// tolerated is the grace period, beyond its staleness bound, in which an edge that is cut off may still
+// serve requests. It is needed because a fault is recorded before it takes effect, and because the edge's
+// last contact may be one heartbeat old.
 const tolerated = 2 * time.Second
 
 func (s *staleness) add(l history.Line) {

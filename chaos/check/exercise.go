@@ -44,8 +44,9 @@ var exercises = [...]struct {
 	14: {nodes | clients, "a fault of a node or of its clients' connections, and a repeated create after it"},
 }
 
-// struck reports whether a fault has had an effect by the time of the line now. Most faults have an effect
-// once they have lasted for brief. Some need a trigger, and count only once a request has failed.
+// struck reports whether the fault that started with the line began has had an effect by the time of the
+// line now. Most faults count once they have lasted for the duration brief. Faults that may go unnoticed,
+// such as an expired certificate, count only once a request to an affected process has failed.
 func struck(began, now history.Line, brief time.Duration) bool {
 	lasted := time.Duration(now.Call-began.Call) * time.Microsecond
 	switch f, err := fault.Parse(began.Value); {
@@ -55,7 +56,8 @@ func struck(began, now history.Line, brief time.Duration) bool {
 	case f.Effect == fault.Loop:
 		return lasted >= f.Time
 	case f.Kind == fault.Certificate, f.Effect == fault.Memory, f.Kind == fault.Snapshots && disturbed(began) == 0,
-		// The DNS fault affects only some names.
+		// A DNS fault that targets a particular name or zone may not affect the names that the clients
+		// query.
 		f.Kind == fault.DNS && strings.Contains(f.On.String(), "."):
 		return calls.Counts(now) && now.Outcome != history.OK && lasted > 0 && began.Concerns(now.Target)
 	}
@@ -86,7 +88,7 @@ func disturbed(l history.Line) (out parts) {
 	f, err := fault.Parse(l.Value)
 	switch {
 	case err != nil:
-		// The line is an operation on a process.
+		// The line is not a parsable fault but an operation such as a restart. Use its Members below.
 	case f.Kind == fault.Backend || f.Kind == fault.Endpoints:
 		return 0
 	case f.Kind == fault.DNS:
@@ -96,7 +98,8 @@ func disturbed(l history.Line) (out parts) {
 			for _, to := range f.To {
 				switch a, b := partOf(from), partOf(to); {
 				case a == nodes:
-					// All other processes talk to the nodes.
+					// A broken link to a node disturbs the part at its other end, because every other
+					// process depends on the nodes.
 					out |= b
 				case b == nodes:
 					out |= a

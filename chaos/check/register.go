@@ -48,7 +48,8 @@ func (c *linearizable) add(l history.Line) {
 	}
 	if l.Kind == history.Write {
 		if v.write != nil {
-			// The write is to a register that is never read.
+			// The value was written before. That happens only for keys that are never read, such as the
+			// alternating policy, so the write can be ignored.
 			return
 		}
 		v.write = &l
@@ -83,8 +84,9 @@ func contradiction(values map[string]*value, done bool) []history.Line {
 	slices.SortFunc(sorted, func(a, b *value) int {
 		return cmp.Or(cmp.Compare(a.ended.Return, b.ended.Return), cmp.Compare(a.ended.Value, b.ended.Value))
 	})
-	// longest is the value, among those already visited, whose last operation began latest. If any visited
-	// value contradicts the current value, this one does.
+	// longest is the value, among those already visited, whose last operation began latest. Only it needs
+	// to be compared with the current value: if any visited value must come both before and after the
+	// current one, so must longest.
 	var longest *value
 	for _, v := range sorted {
 		switch {
@@ -103,7 +105,8 @@ func contradiction(values map[string]*value, done bool) []history.Line {
 	return nil
 }
 
-// before reports whether an operation with v ended before one with other began.
+// before reports whether some read or write of the value v ended before some read or write of the value
+// other began, so that v must come first.
 func (v *value) before(other *value) bool { return v.ended.Return < other.began.Call }
 
 // evidence returns the fewest operations that show that a and b each precede the other.

@@ -44,9 +44,10 @@ func (t *Tolerance) Accepts(result any, settings Settings) (bool, error) {
 	return acceptsValue(settings.Fill(t.Value), part, value)
 }
 
-// part returns the part of a result that a tolerance applies to: its target, or else the whole result. The
-// results of programs and HTTP requests have several parts. For them, a plain value applies to the status,
-// a JSONPath selects its own part, and other tolerances require a target.
+// part selects what a tolerance is compared with. A simple result is used whole. The result of a program or
+// HTTP request is a map with keys such as status, stdout and body: a plain value is compared with the
+// status, a JSONPath selects its own part, and other tolerances need Target to name a key. name is the
+// selected key.
 func (t *Tolerance) part(result any) (name string, value any, err error) {
 	parts, several := result.(map[string]any)
 	value, has := parts[t.Target]
@@ -78,9 +79,10 @@ func needsTarget(parts map[string]any, missing string) error {
 	return fmt.Errorf("the result has no %s, only %s: the tolerance needs a target", missing, names)
 }
 
-// failure returns an error if a part of a result proves nothing because its program or request failed. For
-// example, a probe that counts lost orders must not read a broken connection as zero. The output of a
-// failed probe can prove that a value is present (found), but not that it is absent.
+// failure returns an error if a probe's program or request failed, so that its output can't be trusted. For
+// example, a probe that counts lost orders must not read a broken connection as zero. There is no error if
+// the tolerance checks the status or headers, or if found is true: even a failed probe can prove that a
+// value is present, but not that it is absent.
 func failure(result any, part string, found bool) error {
 	parts, _ := result.(map[string]any)
 	status, _ := parts["status"].(int)
@@ -108,9 +110,11 @@ func matches(text string, result any, part string, value any) (bool, error) {
 		}
 		in = string(b)
 	}
-	// In Python, $ also matches before a trailing newline.
+	// Also try without a trailing newline. Chaos Toolkit uses Python's regular expressions, in which $ also
+	// matches before one.
 	met := pattern.MatchString(in) || pattern.MatchString(strings.TrimSuffix(in, "\n"))
-	// A pattern that also matches the empty string does not prove that anything is present.
+	// If the probe failed, accept a match only as proof that some text is present. A pattern that also
+	// matches the empty string proves nothing.
 	if err := failure(result, part, met && !pattern.MatchString("")); err != nil {
 		return false, err
 	}
@@ -130,7 +134,8 @@ func acceptsValue(want any, part string, value any) (bool, error) {
 	}
 	var err error
 	for _, allowed := range list {
-		// Settings supply numbers as strings.
+		// Compare a numeric result by value, because the allowed value may be a string such as "200" if it
+		// comes from a variable.
 		if numeric && !text {
 			n, ok := number(allowed)
 			if ok && n == f {

@@ -113,7 +113,8 @@ func (p *parser) safeguard(v *document.Value) *Safeguard {
 	return s
 }
 
-// noControls reports an error for controls on a part of an experiment, which Postern does not support.
+// noControls handles the key "controls" on an activity or the hypothesis. Postern can't run these Chaos
+// Toolkit plug-ins, so each is an error, or usually just a note if SkipControls is set.
 func (p *parser) noControls(v *document.Value) {
 	p.each(v, "controls", func(v *document.Value) {
 		p.module(v)

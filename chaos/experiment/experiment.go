@@ -40,12 +40,13 @@ type Experiment struct {
 	// Document is the whole file, for the journal.
 	Document *document.Value
 
-	// needs lists the settings that the file uses but does not define.
+	// needs lists the ${name} variables that the file uses but does not define, which the command line must
+	// supply.
 	needs  []use
 	places []place
 }
 
-// Hypothesis describes the steady state of a healthy system.
+// Hypothesis is the steady-state hypothesis: a list of probes that all pass while the system is healthy.
 type Hypothesis struct {
 	Title  string
 	Probes []*Activity
@@ -102,15 +103,16 @@ type Activity struct {
 	// Before and After are pauses in seconds, or the name of a setting as ${name}.
 	Before, After any
 	Provider      Provider
-	// Setting names the setting that receives the activity's output, for later steps. It may be empty.
+	// Setting is the name of a variable in which to store the activity's output, so that later steps can
+	// use it as ${name}. It may be empty.
 	Setting string
 	// Tolerance is set for the probes of the hypothesis.
 	Tolerance *Tolerance
 	At        *document.Value
 }
 
-// Breaks reports whether the activity may disturb the system. Postern cannot tell what a program or an HTTP
-// request does.
+// Breaks reports whether the activity may disrupt the system. That is assumed of every action that is not
+// dry, except start and resume, because Postern cannot tell what a program or an HTTP request does.
 func (a *Activity) Breaks() bool {
 	p := a.Provider.Postern
 	return a.Action && !a.Dry && (p == nil || p.Operation != "start" && p.Operation != "resume")
@@ -159,8 +161,9 @@ type Postern struct {
 	// Program names the program that Operation applies to, instead of Targets.
 	Program   string
 	Guarantee int
-	// Calls selects the load's requests to a process, or to all, nodes, edges or dns. The result is the
-	// Quantile of their latency in milliseconds or, if Quantile is 0, the percentage that failed.
+	// Calls makes this a probe that measures the test clients' requests. It names their target: one
+	// process, or all, nodes, edges or dns. The result is the Quantile of their latency in milliseconds or,
+	// if Quantile is 0, the percentage that failed.
 	Calls    string
 	Quantile float64
 }

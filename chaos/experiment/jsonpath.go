@@ -19,8 +19,8 @@ import (
 // cannot parse, such as those with ==, follow RFC 9535 and test the members.
 type path struct {
 	steps steps
-	// filtered is the first name that is directly followed by a filter. If it names a list, the author
-	// probably meant to filter the list's members.
+	// filtered is the first name that is directly followed by a filter, such as items in $.items[?(…)]. The
+	// parser adds a note about it, because if it is a list, the author probably meant items[*][?(…)].
 	filtered string
 }
 
@@ -36,8 +36,8 @@ type walk struct {
 	// unordered is set if the order of the results depends on the order of an object's members, which
 	// decoding does not preserve.
 	unordered bool
-	// single is set if the path treated a scalar as a list or an object, and contains that scalar. An empty
-	// result then does not prove that nothing matched.
+	// single holds a scalar to which the path applied a wildcard, as $.lost[*] does if lost is a number. An
+	// empty result is then reported as an error, rather than taken for an empty list.
 	single any
 }
 
@@ -75,7 +75,8 @@ func (w *walk) members(of any) []any {
 	return nil
 }
 
-// named returns the members of a named value, such as lost in $.lost[*]. It notes if the value is a scalar.
+// named implements a wildcard that follows a name, as in $.lost[*]. It returns the members of the value,
+// and records the value in w.single if it is a scalar.
 func (w *walk) named(of any) []any {
 	switch of.(type) {
 	case nil, []any, map[string]any:
@@ -376,7 +377,8 @@ func (p *pathParser) one() (condition, error) {
 			continue
 		}
 		right, err := p.operand()
-		// The condition holds if it holds for any pair of values.
+		// Each side can select several values. The condition holds if the comparison is true for any pair
+		// of them.
 		return func(w *walk, at any) bool {
 			return slices.ContainsFunc(left(w, at), func(a any) bool {
 				return slices.ContainsFunc(right(w, at), func(b any) bool { return compare(a, sign, b) })

@@ -140,7 +140,8 @@ func (p *parser) text(into *string, what string) func(*document.Value) {
 	return func(v *document.Value) {
 		switch v.Kind {
 		case document.Text, document.Number, document.Bool:
-			// YAML does not require quotes around strings.
+			// Also accept numbers and booleans as text, because YAML users often leave the quotes off
+			// strings.
 			*into = v.Text
 		case document.Null:
 			// The key has no value.

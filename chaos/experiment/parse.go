@@ -55,7 +55,8 @@ type parser struct {
 	refs     []reference
 	programs []use
 	places   []place
-	// filled contains the strings that refer to settings, and are incomplete until the settings are known.
+	// filled marks the strings in which only Postern expands ${name}, such as URLs and pauses. An undefined
+	// name there must come from the command line, because no shell will expand it.
 	filled map[*document.Value]bool
 }
 
@@ -201,8 +202,9 @@ func (p *parser) hypothesis(v *document.Value) *Hypothesis {
 	return h
 }
 
-// judges validates an activity that is used as a check, and reports an error if the activity cannot serve
-// as one.
+// judges reports an error unless an activity can serve as a check in the hypothesis or a safeguard. It must
+// be a probe, and must have a tolerance unless it checks a guarantee. why ends the error message for an
+// action.
 func (p *parser) judges(a *Activity, why string) {
 	switch {
 	case a.Action:
@@ -248,7 +250,8 @@ func (p *parser) activity(v *document.Value, read func(*document.Value, string, 
 		"secrets":       nil,
 		"configuration": nil,
 		"dry":           p.bool(&a.Dry, "dry"),
-		// The key ref was read earlier.
+		// Accept the key ref without reading it here. The caller has already handled references to other
+		// activities.
 		"ref": nil,
 		"pauses": func(v *document.Value) {
 			if !v.IsNull() {

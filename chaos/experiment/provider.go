@@ -228,8 +228,8 @@ func called(whom string) bool {
 	return slices.Contains([]string{"all", "nodes", "edges", "dns"}, whom) || member(whom) && strings.TrimRight(whom, "0123456789") != whom
 }
 
-// member reports whether a target is a possible member. `postern cluster` names its members by role and
-// number.
+// member reports whether a fault's target can refer to processes of a cluster: a role such as leader, or a
+// name such as n1, edge2 or dns1.
 func member(target string) bool {
 	// The target has a form such as "edges of n2", "az a" or HOST:PORT.
 	if strings.ContainsAny(target, " :") {

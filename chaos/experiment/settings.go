@@ -64,8 +64,8 @@ func (e *Experiment) Settings(more map[string]any, run func(*Activity, Settings)
 	return out, nil
 }
 
-// place is a string in the file that refers to settings, with the rule that the string must satisfy after
-// they are substituted.
+// place is a string in the file that contains ${name} variables, such as a pause or a regular expression.
+// rule validates the string once the variables have been replaced.
 type place struct {
 	at   *document.Value
 	rule func(any) error
@@ -187,9 +187,9 @@ func lookup(environment []string, name string) (value string, set bool) {
 // nameInText matches the references that Fill replaces: ${name} or $name, but not after $$.
 var nameInText = pattern.Lazy(`\$\$|\$\{([A-Za-z_]\w*)\}|\$([A-Za-z_]\w*)`)
 
-// known checks the references to settings (${name}) in the file. An undefined name that resembles the name
-// of a setting is reported. Any other undefined name is left for a shell to expand. Where there is no
-// shell, as in a pause, the command line must supply the name.
+// known checks every ${name} in the file against the defined settings. An undefined name that resembles a
+// defined one is reported as a typo. Any other undefined name is left for a shell to expand or, where no
+// shell runs, as in a pause, must be supplied with --var.
 func (p *parser) known(e *Experiment) {
 	// The probe of a tolerance can always use ${value}.
 	names := map[string]bool{"value": true}
@@ -245,8 +245,9 @@ func (p *parser) known(e *Experiment) {
 	}
 }
 
-// fixed validates the strings that refer to settings whose values are known before the run. That excludes
-// settings that come from environment variables or probes.
+// fixed reports invalid strings at parse time where it can: it substitutes the settings whose values are
+// already known, and validates the results. Settings from environment variables or probes are known only at
+// run time.
 func (p *parser) fixed(e *Experiment) {
 	known, later := maps.Clone(Settings(p.Variables)), map[string]bool{}
 	if known == nil {
@@ -265,8 +266,8 @@ func (p *parser) fixed(e *Experiment) {
 	}
 }
 
-// ofShell reports whether a name looks like a shell variable that the text defines itself, or like a system
-// variable.
+// ofShell guesses whether a name in a command is a shell variable rather than a setting. It is if it is all
+// upper case, like HOME, or if it also appears in text outside ${name}, as in an assignment.
 func ofShell(name, text string) bool {
 	return strings.ToUpper(name) == name || strings.Count(text, name) > strings.Count(text, "${"+name+"}")
 }
@@ -387,7 +388,7 @@ func (p *parser) settings(v *document.Value, what string) map[string]Setting {
 // types lists the types to which environment variables can be converted.
 var types = []string{"str", "string", "int", "integer", "float", "number", "bool", "bytes", "json"}
 
-// sources are the types of settings that are looked up.
+// sources lists the values of "type" that make a setting come from elsewhere instead of being a literal.
 var sources = []string{"env", "probe", "vault"}
 
 func (p *parser) setting(v *document.Value) Setting {
@@ -396,7 +397,7 @@ func (p *parser) setting(v *document.Value) Setting {
 		return s
 	}
 	kind := v.Get("type")
-	// A map without a type is a literal value, unless it looks like an incomplete lookup.
+	// A map without the key "type" is a literal value. Report a probable typo, such as "tpye: env".
 	if kind == nil {
 		for _, f := range v.Fields {
 			if near(f.Key, "type") && slices.Contains(sources, f.Value.Text) {
@@ -424,7 +425,8 @@ func (p *parser) setting(v *document.Value) Setting {
 	case "vault":
 		p.wrong(kind, "Postern doesn't ask Vault: pass the secret by an environment variable, with type env")
 	default:
-		// Any other map is a literal value, unless it looks like a misspelled lookup.
+		// A map with any other type is a literal value. Report an error if it has keys of an env or probe
+		// setting, or if the type is a near miss such as "evn".
 		nearKind := func(source string) bool { return near(kind.Text, source) }
 		if v.Get("key") != nil || v.Get("provider") != nil || slices.ContainsFunc(sources, nearKind) {
 			p.wrong(kind, "the type of a setting %q: must be %s", kind.Text, or(sources))

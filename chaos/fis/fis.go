@@ -23,7 +23,8 @@ import (
 // maxBytes limits the size of a template. It is several times AWS's limit.
 const maxBytes = 1 << 20
 
-// Left is a part of a template that has no exact equivalent in Postern.
+// Left describes a part of an AWS FIS template that Import left out or only approximated, because Postern
+// has no exact equivalent.
 type Left struct {
 	Line   int    `json:"line"`
 	Part   string `json:"part"`
@@ -117,7 +118,8 @@ type importer struct {
 	root    *document.Value
 	targets map[string]string
 	left    []Left
-	// named contains the targets that are already reported in left.
+	// named contains the template's targets that already have an entry in left, so that each is reported
+	// once.
 	named map[string]bool
 }
 
@@ -170,8 +172,9 @@ func (i *importer) action(f document.Field) *action {
 		id += " " + document[strings.LastIndexByte(document, '/')+1:]
 		i.inner(given)
 	}
-	// Different actions capitalize the same parameter differently. Parameters that remain at the end have
-	// no equivalent.
+	// take returns a parameter's value and removes it from given. It ignores case, because FIS actions
+	// capitalize the same parameter differently. Parameters that are never taken are reported as
+	// unsupported.
 	take := func(name string) string {
 		for key, value := range given {
 			if strings.EqualFold(key, name) {
@@ -220,7 +223,8 @@ func (i *importer) action(f document.Field) *action {
 		return a
 	}
 	a.provider = fmt.Sprintf("postern, fault: %q, for: %v}", parsed.String(), a.lasts)
-	// The rollbacks restart the instances.
+	// Without a duration, stopped instances stay stopped, so leave out "for". The fault then lasts until
+	// the experiment's rollbacks.
 	if a.id == "aws:ec2:stop-instances" && !lasts {
 		a.provider = fmt.Sprintf("postern, fault: %q}", parsed.String())
 	}
@@ -258,7 +262,10 @@ func itemsOf(v *document.Value) []*document.Value {
 // clusterSize is the default number of nodes in a cluster.
 const clusterSize = 3
 
-// target returns the members that an action disturbs, and reports which AWS resources they replace.
+// target returns the cluster members, such as "follower", that stand in for the AWS resources that an
+// action targets. It uses the user's mapping in i.targets if there is one. Otherwise it derives them from
+// the default, usual, and from the template's filters and selection mode, and reports that choice in
+// i.left.
 func (i *importer) target(v *document.Value, usual string) string {
 	names := v.Get("targets")
 	if names == nil || len(names.Fields) == 0 {
@@ -348,8 +355,9 @@ func (i *importer) write(order []*action) []byte {
 	return []byte(b.String())
 }
 
-// row describes the fault for an action. Capitalized words in the fault are parameters, whose default
-// values are in defaults.
+// row maps one FIS action to a Postern fault. In the fault's text, TARGET stands for the targeted members,
+// by default usual. Other capitalized words stand for the action's parameters, whose default values are in
+// defaults.
 type row struct {
 	fault    string
 	usual    string

@@ -138,7 +138,8 @@ func (l *Lab) Follow(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-time.After(time.Second):
-			// An error means that the file is being replaced, or that the cluster has stopped.
+			// Keep the previous member list on an error, which means that the cluster's state file is being
+			// replaced or that the cluster has stopped.
 			_ = l.refresh()
 		}
 	}
@@ -163,10 +164,12 @@ func (l *Lab) begins(text string, members []string) (key string) {
 
 func (l *Lab) ends(key string) { l.record.Event(history.Line{Kind: history.Healed, Key: key}) }
 
-// electionPatience is how long a command waits for the role that it names, such as leader.
+// electionPatience is how long a fault or operation that targets a role, such as "leader", waits for some
+// process to have that role, for example during an election.
 const electionPatience = 10 * time.Second
 
-// patiently retries a command while no process has the role that the command names.
+// patiently calls do, and retries it for up to electionPatience while the supervisor reports a usage error.
+// That happens if a target such as "leader" matches no process because an election is in progress.
 func patiently(ctx context.Context, do func() error) error {
 	for began := time.Now(); ; {
 		err := do()

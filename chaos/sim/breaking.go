@@ -33,7 +33,8 @@ type breaker struct {
 type held struct {
 	fault fault.Fault
 	over  *event
-	// recorded is the id of a name server fault, which is stored in the cluster's state.
+	// recorded is set only for a DNS fault. It is the ID under which the fault is stored in the cluster's
+	// state, which heal needs in order to clear it.
 	recorded string
 }
 
@@ -47,7 +48,8 @@ var supported = map[fault.Kind][]fault.Effect{
 	fault.Process:   {fault.Kill, fault.Pause},
 	fault.Clock:     {fault.Jump, fault.Rate},
 	fault.Snapshots: {fault.Corrupt, fault.Unsigned, fault.Old, fault.Uncompilable},
-	// Other processes refuse new connections with such a certificate.
+	// A certificate fault is simulated by refusing new connections between its target and the other
+	// processes of the cluster.
 	fault.Certificate: {fault.Expired, fault.WrongName},
 	fault.DNS:         {fault.Down, fault.ServFail, fault.Lag},
 }
@@ -110,7 +112,8 @@ func (b *breaker) heal(id int) {
 		h.over.do = nil
 	}
 	b.stir(stirred)
-	// The remaining faults were applied successfully before.
+	// Ignore the error: this only reapplies the other active faults, which were applied successfully
+	// before.
 	_ = b.apply(context.Background())
 	if h.recorded != "" {
 		b.clear(h.recorded)
@@ -118,7 +121,8 @@ func (b *breaker) heal(id int) {
 	b.record.event(history.Line{Kind: history.Healed, Key: fmt.Sprint(id)})
 }
 
-// apply applies the active faults to all members.
+// apply brings the simulated cluster in line with the currently active faults. It updates the network,
+// kills or pauses the members that a fault targets, and restarts or resumes the others.
 func (b *breaker) apply(ctx context.Context) error {
 	var links []fault.Fault
 	kill, pause := map[string]bool{}, map[string]bool{}
@@ -161,7 +165,7 @@ func (b *breaker) apply(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// faulty applies to a member the faults that target it.
+// faulty applies the active disk, clock and snapshot faults to one running member.
 func (l *cluster) faulty(m *member) {
 	if l.inForce == nil || m.process == nil {
 		return
@@ -268,13 +272,16 @@ func (b *breaker) running(names []string) (alive []string, err error) {
 const (
 	// restartTime is how long a process needs to start.
 	restartTime = 300 * time.Millisecond
-	// stirred is how long the clients stay active after an event.
+	// stirred is how long the simulated clients keep sending requests after a fault begins or ends. After
+	// that they go idle, so that time can be skipped.
 	stirred = 12 * time.Second
-	// electionPatience is how long a command waits for the role that it names.
+	// electionPatience is how long a fault or operation that targets a role, such as "leader", waits for
+	// some member to have that role, for example during an election.
 	electionPatience = 10 * time.Second
 )
 
-// patiently retries a command while no member has the role that the command names.
+// patiently retries do for up to electionPatience of virtual time, because a target such as "leader"
+// matches no member during an election.
 func (b *breaker) patiently(ctx context.Context, do func() error) error {
 	for began := b.world.now(); ; {
 		err := do()

@@ -27,7 +27,8 @@ type cluster struct {
 	nodes []string
 	// inForce returns the active faults.
 	inForce func() []fault.Fault
-	// stays reports whether a member must stay down.
+	// stays reports whether a member must not be restarted after a power failure, because the experiment
+	// has also killed or paused it.
 	stays func(m *member) bool
 }
 
@@ -218,7 +219,8 @@ func (r randomness) Read(b []byte) (int, error) {
 
 func (l *cluster) randomness() io.Reader { return randomness{l.world.random} }
 
-// seal replaces the cluster's certificates in a simulation: all processes sign with a common key.
+// seal stands in for the signing and encryption of snapshots, because a simulation has no certificates. It
+// signs with a fixed HMAC key that all processes share, and does not encrypt.
 type seal struct{}
 
 var sealKey = []byte("the CA of a simulated cluster")

@@ -22,7 +22,8 @@ const (
 	electionTimeout  = time.Second
 	diskTimeout      = 9 * electionTimeout / 5
 	readTimeout      = 5 * time.Second
-	// noticed is how long it takes to elect a new leader if the old one's process has ended.
+	// noticed is the minimum delay before a follower starts an election after the leader's process has
+	// exited. It is much shorter than the usual timeout, because the closed connection reveals the exit.
 	noticed = 10 * time.Millisecond
 	// entriesUnderWay limits the number of uncommitted log entries, and entryTxns the number of
 	// transactions in one entry.
@@ -46,9 +47,10 @@ const (
 	leads
 )
 
-// consensus is a model of controlplane/cluster: Raft (Ongaro's thesis) with pre-votes,
-// read indexes and raft snapshots, as one state machine that reacts to messages, time-outs
-// and its disk. It has the interface that services, forwarding and the barrier need.
+// consensus simulates one node's Raft implementation (Ongaro's thesis), with pre-votes, read indexes and
+// snapshots, in place of package controlplane/cluster. It is an event-driven state machine that reacts to
+// messages, timeouts and completed disk writes. It implements the interfaces through which the node's real
+// services use Raft.
 type consensus struct {
 	p   *process
 	lab *cluster
@@ -59,7 +61,8 @@ type consensus struct {
 	store *state.Store
 	fsm   *fsm.FSM
 
-	// saved contains everything that was written, whether or not it is synced.
+	// saved is the node's in-memory copy of its term, vote and log. It includes writes that have not
+	// reached the disk yet.
 	saved
 	// synced is the index of the newest entry on disk.
 	synced  uint64
@@ -79,7 +82,8 @@ type consensus struct {
 	// contact contains the time of each peer's last answer.
 	contact map[string]time.Duration
 	round   uint64
-	// began is the index of this leader's first entry.
+	// began is the index of the first entry of this node's current term as leader. Until that entry is
+	// applied, the node's state may lack writes that earlier leaders committed.
 	began   uint64
 	changes chan struct{}
 	// rounds is closed when a peer answers a heartbeat round.
@@ -92,7 +96,8 @@ type consensus struct {
 	writingSince time.Duration
 	// preparing is true while the node asks for pre-votes.
 	preparing bool
-	// gated is true while the node's disk hangs.
+	// gated is true while the node neither sends nor receives Raft messages because its disk hangs, so that
+	// the other nodes elect a new leader.
 	gated         bool
 	pendingWrites int
 }
@@ -221,8 +226,8 @@ func (c *consensus) refused() {
 	}
 }
 
-// hangs reports whether a write has been pending for too long. A leader in that state would prevent an
-// election, although it cannot serve any request.
+// hangs reports whether a disk write has been pending for longer than diskTimeout. A leader must then step
+// down, because its heartbeats would prevent an election although it cannot commit anything.
 func (c *consensus) hangs() bool {
 	return c.writingSince != 0 && c.p.world.steady-c.writingSince > diskTimeout
 }

@@ -12,7 +12,8 @@ import (
 	dnsreceive "github.com/posternhq/postern/dnsprop/receive"
 )
 
-// dnsProcess is a DNS server with all its places, without sockets.
+// dnsProcess is a simulated DNS server: the real authorities and resolvers, which clients call directly
+// instead of through sockets.
 type dnsProcess struct {
 	p        *process
 	server   *dnsprop.Server

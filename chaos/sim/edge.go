@@ -52,7 +52,8 @@ func (l *cluster) startEdge(m *member) error {
 
 const edgePort = 443
 
-// boundOf returns the staleness bound of an edge, or 0 for none. Only the second edge has a bound.
+// boundOf returns how long an edge keeps serving without contact to the control plane, or 0 for no limit.
+// As in a real temporary cluster, only edge2 has a limit.
 func boundOf(edge string) time.Duration {
 	if edge == "edge2" {
 		return 2 * time.Second

@@ -144,7 +144,7 @@ func (o opened) WriteAt(b []byte, at int64) (int, error) {
 	}
 	if interrupted(o.in.p, o.in.faults) {
 		o.in.powerOff()
-		// The process is killed long before this sleep ends.
+		// Never return from the interrupted write. powerOff kills the process long before this sleep ends.
 		sleep(o.in.p, time.Hour)
 	}
 	if missing := int(at) + len(b) - len(o.data); missing > 0 {

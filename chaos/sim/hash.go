@@ -33,8 +33,8 @@ type hashedRecord struct {
 	modified uint64
 }
 
-// newEvents is the number of audit events that a hash covers. It far exceeds the number of events between
-// two hashes, so earlier hashes have covered the older events.
+// newEvents is how many of the newest audit events a state hash includes. Far fewer events occur between
+// two hashes, so every older event was already included in an earlier hash.
 const newEvents = 200
 
 // kinds lists all record types except audit events.
@@ -57,8 +57,9 @@ func (h *hashed) hash(store *state.Store) (version uint64, value string) {
 		changes = nil
 		for _, t := range kinds {
 			for r := range v.Refs(t, "", "", "") {
-				// Most records are responses stored for retried requests, and never change. If a restart
-				// did change one, the full hash at the end of the run would show it.
+				// Reuse the old hash of an unchanged idempotency-token record, because most records are of
+				// this kind and they never change. If a restart did alter one, the full hash at the end of
+				// the run would show it.
 				if old := before[r.Key]; t == statev1.Type_TYPE_TOKEN && old.modified == r.ModifyIndex {
 					h.records[r.Key] = old
 					h.all.mix(old.sum)

@@ -34,7 +34,8 @@ const (
 	patience = calls.Patience
 	// inFlight limits the number of concurrent operations of one client.
 	inFlight = 64
-	// enough limits the number of created APIs that exist at a time, and the number of deployments per API.
+	// enough keeps the simulated state small. Clients delete the APIs that they created once there are this
+	// many, and delete an API's oldest deployment once it has more than this many.
 	enough = 10
 	// registers is the number of APIs whose description field the clients write and read, as registers for
 	// the linearizability check. A simulation has fewer operations than a real run, so it needs fewer
@@ -67,9 +68,11 @@ type load struct {
 	created []string
 	// deployed contains the deployments of each API, oldest first.
 	deployed map[string][]string
-	// associating is set while an association changes.
+	// associating is true while a client is changing an API's association with the VPC endpoint, so that
+	// only one client does so at a time.
 	associating bool
-	// settled is true if the last wait found all edges at the newest version.
+	// settled is true if all edges were found to have the newest version after the clients went idle.
+	// Virtual time may be skipped only then.
 	settled bool
 	// hashed contains the cached state hash of each node.
 	hashed map[string]*hashed
@@ -240,7 +243,7 @@ func (l *load) create(ctx context.Context, c *client, n int) {
 	}
 	l.created = append(l.created, token)
 	if len(l.created) >= enough {
-		// If this fails, a later call lists the APIs.
+		// Ignore a failure: list then keeps the names in l.created, and a later call handles them.
 		_ = l.list(ctx, c.at)
 	}
 }
@@ -330,7 +333,8 @@ func (l *load) invoke(ctx context.Context, c *client, _ int) {
 	})
 }
 
-// enter calls the API whose policy changes.
+// enter calls the gate API, whose resource policy keeps changing, and records whether the request was
+// allowed.
 func (l *load) enter(ctx context.Context, c *client, _ int) {
 	answered := l.record.Call(history.Line{Kind: history.Enter, Client: c.name, Target: c.at.name, Key: "policy/" + l.gate.id})
 	resp, err := l.get(ctx, c.at, internet, netip.Addr{}, l.gate.id+".execute-api."+region+".amazonaws.com", nil)
@@ -351,7 +355,7 @@ func (l *load) enter(ctx context.Context, c *client, _ int) {
 	})
 }
 
-// internet is a client outside every VPC.
+// internet is the source address of clients that are outside every VPC.
 var internet = netip.MustParseAddr("127.0.0.1")
 
 // forge calls the private API from outside every VPC, and claims to come from within.

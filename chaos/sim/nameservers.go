@@ -12,7 +12,8 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// nameServers records a fault of the name servers in the cluster, and returns its id.
+// nameServers injects a DNS fault through the admin API, which stores it in the cluster's state, and
+// returns the fault's ID.
 func (b *breaker) nameServers(ctx context.Context, f fault.Fault) (id string, err error) {
 	err = b.command(ctx, func(ctx context.Context, client adminv1.AdminClient) error {
 		set, err := client.SetDnsFault(ctx, fault.Record(f))

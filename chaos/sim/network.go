@@ -153,7 +153,7 @@ func (c *conn) send(from, bytes int, deliver func()) {
 	}
 	w := c.net.world
 	if l.corrupt > 0 && w.random.Float64() < l.corrupt {
-		// TLS detects the corruption.
+		// TLS would detect the corrupted data, so simulate the corruption as a connection reset.
 		c.reset()
 		return
 	}

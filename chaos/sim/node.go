@@ -145,7 +145,8 @@ const (
 	upkeepEvery   = time.Minute
 )
 
-// keepContact notices when this node loses the leader, and tells its clients.
+// keepContact checks about once a second whether this node can reach a leader. If not, it marks the node as
+// cut off, which its RPC server, its health check and its snapshot publisher act on.
 func (n *node) keepContact(ctx context.Context) {
 	for patience := startPatience; ; patience = 3 * heartbeatTimeout {
 		changed := n.consensus.LeadershipChanged()

@@ -240,8 +240,8 @@ func (l *load) connect(ctx context.Context, node *member) error {
 	if err != nil {
 		return err
 	}
-	// A loopback address consists of the VPC's own /16 in 127.0.0.0/8 and the low 16 bits of the VPC
-	// address.
+	// Translate the network interface's VPC address to its loopback address 127.N.x.y. N identifies the VPC
+	// and is taken from the client's bind address, and x.y are the last two bytes of the VPC address.
 	low, high := vpc.As4(), l.private.from.As4()
 	l.private.eni = netip.AddrFrom4([4]byte{127, high[1], low[2], low[3]})
 	return nil
@@ -284,8 +284,8 @@ func (l *load) associate(ctx context.Context, c *client, n int) {
 	}
 }
 
-// governed is the turn, in each cycle of 5, on which a client changes the gate API's policy. It is chosen
-// so that the change does not coincide with a deployment of the shop API.
+// governed selects the tick, in each cycle of 5, at which a client deploys the next resource policy to the
+// gate API. The shop API is deployed at tick 0, so the two deployments don't coincide.
 const governed = 3
 
 // govern deploys the next resource policy to the gate API.

@@ -31,7 +31,8 @@ func (c *consensus) append(data []byte) {
 	}
 }
 
-// put writes entries at an index, and truncates the log after them.
+// put writes entries to the log, starting at index. It skips entries that the log or its snapshot already
+// has. If an existing entry has a different term, put discards it and all later entries, as Raft requires.
 func (s *saved) put(index uint64, entries ...entry) {
 	for i, e := range entries {
 		at := index + uint64(i)

@@ -40,7 +40,8 @@ func (c channel) connect() (*conn, services) {
 	return c.lab.network.connect(c.from, m.process), m.serves
 }
 
-// overhead is about how many bytes a message has besides its content.
+// overhead is the assumed size of a message's headers, in bytes. It also serves as the whole size of
+// messages whose content is small.
 const overhead = 100
 
 // sizeOf returns the size of a message, which matters only on rate-limited links.

@@ -39,8 +39,8 @@ type Config struct {
 	Watch  func(phase runner.Phase, r *runner.Run, ended bool)
 }
 
-// DefaultRate is the default number of operations per second that each simulated client starts. It can be
-// low, because a simulation has no connections to keep busy.
+// DefaultRate is the default number of operations per second that each simulated client starts. A low rate
+// is enough, because a simulation has no real connections to keep busy.
 const DefaultRate = 2
 
 // Result is the result of a simulated run.
@@ -215,7 +215,9 @@ func run(cfg Config, b *breaker, clients *load) (*runner.Journal, error) {
 	return journal, clients.list(context.Background(), node)
 }
 
-// script is the experiment's scheduler. It wakes the clients shortly before a long pause ends.
+// script is the scheduler on which the experiment's steps run. During a long pause between steps the
+// clients go idle, so script wakes them shortly before the pause ends, and the next step meets a cluster
+// under load.
 type script struct {
 	*process
 	clients *load

@@ -164,8 +164,8 @@ func (t *task) ready(first int) (int, bool) {
 
 // look wakes the tasks whose channels are ready.
 func (p *process) look() {
-	// lasts is the Done channel of a context that was found not to be canceled. Many tasks wait on the same
-	// context, and this avoids checking it again for each.
+	// lasts caches the Done channel of the last context that was found not to be canceled. Many tasks wait
+	// on the same context, so those that wait for nothing else can be skipped without checking it again.
 	var lasts <-chan struct{}
 	for i := 0; i < len(p.waiting); {
 		t := p.waiting[i]

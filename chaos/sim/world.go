@@ -13,11 +13,12 @@ import (
 // the real date.
 var epoch = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// world contains the virtual time and all scheduled events. Nothing in it runs concurrently.
+// world holds the virtual time and all scheduled events. Nothing in it runs concurrently.
 //
-// There are two clocks. The experiment and its clients follow the calendar. The timers of processes follow
-// a steady clock, which stops while idle time is skipped. Skipping is safe because, without load and
-// faults, an hour of heartbeats leaves a cluster in the state in which it began.
+// To make long experiments fast, the world skips idle periods, and so has two clocks. The calendar clock
+// includes the skipped time; the experiment and its clients follow it. The steady clock excludes it; the
+// timers of the cluster's processes follow that one. Skipping is safe because, without requests and faults,
+// an hour of heartbeats leaves a cluster in the state in which it began.
 type world struct {
 	random *rand.Rand
 	steady time.Duration
@@ -140,8 +141,8 @@ func (w *world) at(at time.Duration, in *process, do func()) *event {
 const (
 	// settles is how long the cluster must be idle before time is skipped.
 	settles = 3 * time.Second
-	// wakes is how long before the next calendar event skipping stops, so that the processes are in a
-	// normal state by then.
+	// wakes is how far before the next scheduled step of the experiment or its clients a time skip ends, so
+	// that the cluster's processes run normally for a moment first.
 	wakes = 2 * time.Second
 )
 
@@ -268,7 +269,7 @@ func (p *process) resume() {
 	late := p.late
 	p.late = nil
 	for _, e := range late {
-		// The event can still be canceled until it runs.
+		// Requeue the event itself rather than a copy, so that its owner can still cancel it until it runs.
 		if e.do != nil {
 			p.world.count++
 			e.at = p.world.steady
