@@ -52,8 +52,8 @@ const (
 	// DefaultConcurrency is the default limit on a function's processes. It is enough for tests with
 	// parallel calls, and bounds the memory.
 	DefaultConcurrency = 10
-	// startTime is how long a process may take to ask for its first event. AWS allows 10 s, but on
-	// dedicated machines.
+	// startTime is how long a new process may take to initialize and ask for its first event before it is
+	// killed. AWS allows 10 s, but runs functions on dedicated machines, so the limit here is longer.
 	startTime = 30 * time.Second
 	// idleTime is how long a process may stay idle before it is stopped, unless it is the last one.
 	idleTime = time.Minute
@@ -187,8 +187,9 @@ func (h *Host) take(gone <-chan struct{}, p *process) *event {
 	}
 }
 
-// withdraw removes a process from the idle list. If surplus is set, it does so only if the process is not
-// the last one. It returns false if the process stays, or was given an event in the meantime.
+// withdraw retires an idle process, so that it gets no more events. If surplus is set, it does so only if
+// the function has another process. It returns false if the process stays, or was given an event in the
+// meantime.
 func (h *Host) withdraw(p *process, surplus bool) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -217,7 +218,7 @@ func (h *Host) Restart() {
 	for p := range h.running {
 		p.old = true
 		if !p.asked {
-			// Kill it, because it may hang during startup.
+			// The process is still initializing with the old program and may hang there, so kill it.
 			p.kill()
 		}
 	}
@@ -256,8 +257,8 @@ func (h *Host) start() {
 	})
 }
 
-// gone records that a process has exited. It reports whether the process failed before it asked for an
-// event; in that case the event that it was started for gets the failure.
+// gone records that a process has exited. It reports whether the process failed during startup, before it
+// asked for an event. In that case the first waiting event fails with the process's error.
 func (h *Host) gone(p *process, failure []byte) (unexpected bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -22,7 +22,8 @@ func (h *Host) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		Complain(w, http.StatusNotFound, "ResourceNotFoundException", "only POST /2015-03-31/functions/NAME/invocations is served")
 		return
 	case nameOf(name) != h.cfg.Name && name != "function":
-		// Container images are always called "function".
+		// The name "function" is accepted too, because clients of Lambda's container image emulator always
+		// use it.
 		Complain(w, http.StatusNotFound, "ResourceNotFoundException", "Function not found: "+name+"; this is "+h.cfg.Name)
 		return
 	}
@@ -104,8 +105,8 @@ func arn(function string) string {
 	return "arn:aws:lambda:us-west-2:123456789012:function:" + nameOf(function)
 }
 
-// Complain writes an error of the Invoke API. For most kinds, the member that holds the text has a
-// lower-case name.
+// Complain writes an error response of Lambda's Invoke API. The text is in the JSON member "message", or
+// "Message" for ResourceNotFoundException and ServiceException.
 func Complain(w http.ResponseWriter, status int, kind, text string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("X-Amzn-Errortype", kind)

@@ -16,7 +16,8 @@ func (h *Host) launch(cmd *exec.Cmd) (release func(), err error) {
 		return func() {}, cmd.Start()
 	}
 	connections := *h.cfg.Connections
-	connections.KeepParent = true // The process is bound to its parent; see bound.
+	// The child is killed when the thread that started it exits (see bound), so keep that thread alive.
+	connections.KeepParent = true
 	supervisor, err := intercept.Start(connections, cmd.Start)
 	if _, unavailable := errors.AsType[*intercept.Unavailable](err); unavailable {
 		h.unintercepted.Do(func() {

@@ -14,12 +14,14 @@ type lines struct {
 	to io.Writer
 	// pipe is the write end of the pipe to which the process prints.
 	pipe *os.File
-	// read signals that everything before a mark has been read.
+	// read signals that the reader has reached the marker that flush wrote to the pipe, and so has
+	// forwarded all earlier output.
 	read chan struct{}
 
 	mu   sync.Mutex
 	rest []byte // the beginning of a line
-	tail []byte // the last lines
+	// tail holds the last longestTail bytes of output, for calls that ask for the function's log.
+	tail []byte
 }
 
 const (
@@ -58,7 +60,7 @@ func (l *lines) Write(p []byte) (int, error) {
 	for text := l.rest[:end]; len(text) > 0; {
 		before, after, marked := bytes.Cut(text, []byte(mark))
 		if marked && len(before) > 0 && !bytes.HasSuffix(before, []byte("\n")) {
-			// Replace the mark with a line break.
+			// The output before the marker is an unterminated line, so end it with a line break.
 			before = append(before, '\n')
 		}
 		if len(before) > 0 {

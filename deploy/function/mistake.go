@@ -9,8 +9,9 @@ import (
 	"unicode/utf8"
 )
 
-// expectations maps the part of encoding/json's error after "invalid character 'x' " to Lambda's wording.
-// The character replaces the formatting verb.
+// expectations translates encoding/json's syntax errors into Lambda's wording. ours is the end of Go's
+// message, after "invalid character 'x' ". lambdas is the replacement, in which %s stands for the
+// character.
 var expectations = []struct{ ours, lambdas string }{
 	{"in string escape code", "Unrecognized character escape %s"},
 	{"in \\u hexadecimal character escape", "Unexpected character (%s): expected a hex-digit for character escape sequence"},

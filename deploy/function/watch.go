@@ -77,7 +77,8 @@ func look(dir, program string) (s state) {
 func (s *state) add(file string) {
 	info, err := os.Stat(file)
 	if err != nil {
-		return // it has just gone, or it is a program of the system
+		// Skip a file that was just deleted, or a program that is given by name and found through PATH.
+		return
 	}
 	s.files++
 	s.size += info.Size()

@@ -211,7 +211,9 @@ func (c *Cluster) assembleNodes(open *listeners) error {
 		}
 		address := c.cfg.API
 		if i > 0 {
-			address = "" // one address serves AWS clients; the others are unused
+			// Only the first node listens on the configured API address. The other nodes get free ports,
+			// which clients do not use.
+			address = ""
 		}
 		api, err := open.tcp("--listen-api", address)
 		if err != nil {
@@ -456,7 +458,8 @@ func (c *Cluster) Run(ctx context.Context) (err error) {
 		}
 	})
 	err = planes.Wait()
-	// Calls in flight may need all nodes.
+	// Close the API listeners of all nodes before stopping any node, because the calls still in flight may
+	// need all nodes.
 	var fronts sync.WaitGroup
 	for _, n := range c.nodes {
 		n.Node().ExpectStop()
@@ -467,8 +470,8 @@ func (c *Cluster) Run(ctx context.Context) (err error) {
 	return errors.Join(err, <-failed)
 }
 
-// start prepares the cluster until it is ready: it commits the settings,
-// creates accounts, removes stale places and waits for the roles.
+// start brings the cluster to the ready state. It commits the settings, creates the accounts, deregisters
+// the edges and DNS servers of earlier runs, and waits for all roles.
 func (c *Cluster) start(ctx context.Context, functions string) error {
 	conn, err := localConn(c.addresses.API)
 	if err != nil {
@@ -505,7 +508,8 @@ func (c *Cluster) dropStalePlaces(ctx context.Context, client adminv1.AdminClien
 	if err != nil {
 		return fmt.Errorf("list places: %w", err)
 	}
-	started := map[string]string{} // instances by id
+	// started maps the ID of each edge, name server and resolver of this run to its instance number.
+	started := map[string]string{}
 	for i, e := range c.edges {
 		started[edgeID(i)] = e.Instance()
 	}

@@ -75,7 +75,8 @@ type Faults struct {
 	mu   sync.Mutex
 	held []*lease
 	made int
-	// faulty lists the members that are believed to have faults.
+	// faulty is the set of members whose last response listed faults. They keep getting updates until they
+	// confirm that they have none.
 	faulty map[string]bool
 	// turns holds one lock per member. It is held while the member is sent its faults, so that an older
 	// list never arrives last.
@@ -89,13 +90,16 @@ type lease struct {
 	id    string
 	fault fault.Fault
 	until time.Time // zero: no end; guarded by Faults.mu
-	// renewed is true if the request gave no duration.
+	// renewed is true if the request gave no duration, which means that the requesting command keeps
+	// renewing the fault while it runs.
 	renewed bool
-	tried   bool // Run is ending it; guarded by Faults.mu
+	// tried is true while Run is trying to end the expired fault. Faults.mu guards it.
+	tried bool
 
 	ending sync.Mutex
 	ended  bool
-	// end is nil for a fault that the processes apply themselves.
+	// end undoes a fault that the supervisor applied, such as a killed process or a DNS fault stored in the
+	// cluster. It is nil for the faults that are sent to the processes, such as link and disk faults.
 	end func() error
 }
 
@@ -150,9 +154,8 @@ type Added struct {
 // Cleared is the response to ending faults.
 type Cleared struct {
 	Cleared []Held `json:"cleared"`
-	// Clean lists the processes that have confirmed their new set of faults, which is empty if all faults
-	// were ended. Silent lists the processes that have not, with the reason; their faults expire within
-	// fault.Lease.
+	// Clean lists the processes that have confirmed their updated list of faults. Silent maps each process
+	// that has not confirmed it to the reason; the ended faults expire there within fault.Lease anyway.
 	Clean  []string          `json:"clean"`
 	Silent map[string]string `json:"silent,omitempty"`
 }
@@ -356,7 +359,7 @@ func (f *Faults) expire(ending *sync.WaitGroup) time.Duration {
 			next = min(next, left)
 			continue
 		}
-		// An attempt to end the fault is still running.
+		// Skip a fault that an earlier call is still trying to end.
 		if l.tried {
 			continue
 		}
@@ -383,7 +386,8 @@ func concerns(f fault.Fault, name string) bool {
 		return slices.Contains(f.On, name) || slices.Contains(f.To, name)
 	case fault.Disk, fault.Clock:
 		return slices.Contains(f.On, name)
-	case fault.Snapshots, fault.Backend: // every node sends snapshots, and every edge calls backends
+	case fault.Snapshots, fault.Backend:
+		// Send these to all processes, because every node sends snapshots and every edge calls backends.
 		return true
 	}
 	return false
@@ -399,8 +403,8 @@ func (f *Faults) has(name string) bool {
 // renewals of the others.
 const tellPatience = fault.Renew
 
-// tell sends each running process the faults that concern it. It returns the processes that confirmed
-// exactly those faults, and the reason for each process that did not.
+// tell sends each running process for which who returns true the list of faults that concern it. It returns
+// the processes that confirmed that list, and maps each of the others to the reason why it did not.
 func (f *Faults) tell(ctx context.Context, who func(name string) bool) (confirmed []string, silent map[string]string) {
 	ctx, cancel := context.WithTimeout(ctx, tellPatience)
 	defer cancel()

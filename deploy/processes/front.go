@@ -155,7 +155,8 @@ func (f *front) healthy(n *member) bool {
 	return f.bad[n] == 0
 }
 
-// hold remembers a connection until the returned function is called.
+// hold registers a client's connection to a node, so that it can be closed if the node becomes unhealthy.
+// The returned function unregisters it.
 func (f *front) hold(n *member, conn net.Conn) (done func()) {
 	if n == nil {
 		return func() {}
@@ -187,7 +188,8 @@ func (f *front) watch(ctx context.Context) {
 				continue
 			}
 			if conn != nil {
-				// Discard the connection, because gRPC would back off before reconnecting.
+				// Replace the connection to an unhealthy node with a new one, because gRPC's reconnect
+				// backoff would delay noticing that the node is back.
 				_ = conn.Close()
 			}
 			conn, err := n.Conn()

@@ -64,7 +64,8 @@ func (s *Supervisor) impose(ctx context.Context, f fault.Fault) (end func() erro
 		return s.repeat(members, memoryEvery, func(m *member) error {
 			used, err := m.memory(context.Background())
 			if err != nil || used <= f.Bytes {
-				// The member may be starting.
+				// Leave the member alone if it is within the limit, or if it does not report its memory
+				// use, as when it is still starting.
 				return nil
 			}
 			s.log.Info("killed, because it uses too much memory", "member", m.ID, "bytes", used, "limit", f.Bytes)
@@ -110,8 +111,8 @@ func (s *Supervisor) repeat(members []*member, every time.Duration, do func(*mem
 	}
 }
 
-// revived restarts the members that have exited, and waits until they are up far enough to confirm that
-// they have no faults.
+// revived restarts those of the members that have exited, and waits until their admin listeners accept
+// connections, so that they can confirm that they have no faults.
 func (s *Supervisor) revived(members []*member) error {
 	if err := s.launch(members...); err != nil {
 		return err
@@ -128,7 +129,8 @@ func (s *Supervisor) revived(members []*member) error {
 				return fmt.Errorf("%s does not answer: %w", m.ID, err)
 			}
 		}
-		// The member was removed, or fails for an unrelated reason.
+		// The member is not running, because it was removed or exited for a reason unrelated to the fault.
+		// Do not wait for it.
 		return nil
 	})
 }

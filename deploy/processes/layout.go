@@ -23,12 +23,13 @@ type Layout struct {
 	Nodes, Edges, DNS int
 	// AZs are the availability zones among which the members are distributed.
 	AZs []string
-	// MaxStaleness lists the staleness bounds of the first edges, in order. Zero means no bound.
+	// MaxStaleness holds the value of --max-staleness for the first edge, the second edge and so on. Zero
+	// means no limit.
 	MaxStaleness []time.Duration
 	// FreePorts picks a free port for every address that is not set here.
 	FreePorts bool
-	// Addresses of the cluster, of its first node (GRPC) and its first DNS server (Resolver).
-	// Port 0 means a free port.
+	// These are listen addresses. API, Admin and Proxy are those of the whole cluster, GRPC is the first
+	// node's, and Resolver is the first DNS server's. Port 0 means a free port.
 	API, GRPC, Admin, Resolver, Proxy string
 	// Host is the address on which API, Resolver and Proxy listen unless they are set.
 	Host string
@@ -81,7 +82,8 @@ func (l *Layout) Differs(s *State) error {
 	address := func(flag, wanted, has string) {
 		host, port, err := net.SplitHostPort(wanted)
 		if hasHost, _, _ := net.SplitHostPort(has); err == nil && port == "0" && host == hasHost {
-			return // any port will do
+			// Port 0 asks for any free port, so the running cluster's port matches.
+			return
 		}
 		is(flag, wanted, has)
 	}
@@ -113,7 +115,8 @@ func (l *Layout) Differs(s *State) error {
 	return misuse("the cluster is already running with %s: to change that, run `postern cluster down`, then this command again", strings.Join(differences, ", "))
 }
 
-// lay creates the members of a new cluster, and assigns free addresses to all members.
+// lay applies the layout to the cluster's state. For a new cluster it creates the members. It then sets the
+// requested addresses, and picks free ones for the rest.
 func (l *Layout) lay(s *State, binary, data string) error {
 	fresh := len(s.Members) == 0
 	if fresh {
@@ -123,7 +126,8 @@ func (l *Layout) lay(s *State, binary, data string) error {
 			wanted, otherwise int
 		}{{fault.Node, l.Nodes, defaults.Nodes}, {fault.Edge, l.Edges, defaults.Edges}, {fault.DNSServer, l.DNS, defaults.DNS}} {
 			for range cmp.Or(role.wanted, role.otherwise) {
-				// The initial nodes are configured with each other, so they need not join.
+				// Mark the initial members as joined. The first nodes are started with each other's
+				// addresses (--peers), so they need not ask to join.
 				s.add(role.Role).Joined = true
 			}
 		}

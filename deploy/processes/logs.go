@@ -120,7 +120,8 @@ func (l *logReader) next(last int) (lines []LogLine, err error) {
 			return nil, err
 		}
 	}
-	// The log was rotated.
+	// A file that is shorter than the read position was rotated. Read the remaining lines from the rotated
+	// copy, and then start again at the beginning.
 	if info, err := l.file.Stat(); err == nil && info.Size() < l.at {
 		if lines, err = l.earlier(func(*os.File) (int64, error) { return l.at, nil }); err != nil {
 			return nil, err
@@ -214,8 +215,8 @@ func tail(f *os.File, lines int) (start int64, found int, err error) {
 	return start, found, err
 }
 
-// followEvery is how often the logs are read while they are followed. Lines that processes
-// wrote within that time are sorted.
+// followEvery is how often the logs are polled in follow mode. The lines of all processes that are found in
+// one poll are sorted by time.
 const followEvery = 200 * time.Millisecond
 
 // Logs calls take for the log lines of the named processes, or of all processes if none is named, in time

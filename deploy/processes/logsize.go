@@ -14,7 +14,7 @@ import (
 const (
 	maxLogPart = 16 << 20
 	earlierLog = ".1"
-	// logSizeEvery is how often the sizes are looked at.
+	// logSizeEvery is how often the supervisor checks whether a log must be rotated.
 	logSizeEvery = 5 * time.Second
 )
 
@@ -51,7 +51,8 @@ func turnOver(name string, limit int64) (err error) {
 	if info, err := log.Stat(); err != nil || info.Size() <= limit {
 		return err
 	}
-	// Truncate the old file first, because the disk may have no other free space.
+	// Truncate the previous rotated copy before writing the new one, because the disk may have no other
+	// free space.
 	earlier, err := os.OpenFile(name+earlierLog, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err

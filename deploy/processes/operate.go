@@ -120,7 +120,7 @@ func (s *Supervisor) resume(_ context.Context, m *member) error {
 
 // restart stops a process gracefully, if it runs, starts it, and waits until it is ready.
 func (s *Supervisor) restart(ctx context.Context, m *member) error {
-	// Clear the marks even if the start fails.
+	// Clear the member's paused and leaving flags at the end, even if the start fails.
 	defer m.mark(false, false)
 	stopping, cancel := context.WithTimeout(ctx, stopPatience)
 	defer cancel()
@@ -235,8 +235,8 @@ func (s *Supervisor) enrol(a Addition) (*member, error) {
 	return m, s.record()
 }
 
-// remove takes the selected members out of the cluster, stops them and deletes their data. It removes none
-// of them if the cluster needs any one.
+// remove takes the selected members out of the cluster, stops them and deletes their data. It removes
+// nothing if that would leave the cluster without a node, an edge or a DNS server.
 func (s *Supervisor) remove(ctx context.Context, selection Selection) (any, error) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
@@ -297,8 +297,8 @@ func (s *Supervisor) removeOne(ctx context.Context, m *member, force bool) error
 	return s.forget(m)
 }
 
-// removePeer removes a node from the voters. A leader that removes itself may not learn whether
-// it has, so the call is repeated until that is certain.
+// removePeer removes a node from the Raft voters. It retries while the cluster is unavailable, because a
+// leader that removes itself may not learn whether it succeeded. NotFound then confirms the removal.
 func removePeer(ctx context.Context, client adminv1.AdminClient, id string, force bool) error {
 	ctx, cancel := context.WithTimeout(ctx, readyPatience)
 	defer cancel()
@@ -317,7 +317,8 @@ func removePeer(ctx context.Context, client adminv1.AdminClient, id string, forc
 	}
 }
 
-// removePlaces deregisters the places of a member, so that barriers no longer wait for them.
+// removePlaces deregisters the edge, or the name servers and resolvers, that a member ran, so that callers
+// who wait for a change to propagate no longer wait for them.
 func removePlaces(ctx context.Context, client adminv1.AdminClient, name string) error {
 	cluster, err := client.Status(ctx, &adminv1.StatusRequest{})
 	if err != nil {

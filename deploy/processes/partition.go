@@ -90,7 +90,7 @@ func (s *Supervisor) heal(ctx context.Context) (any, error) {
 	s.partitions = nil
 	s.mu.Unlock()
 	var ids []string
-	// The list omits faults that were already cleared by other means.
+	// Clear only the partitions that are still in force. Some may already have been cleared by other means.
 	for _, held := range s.faults.List() {
 		if slices.Contains(parted, held.ID) {
 			ids = append(ids, held.ID)

@@ -84,7 +84,9 @@ func (p *Process) Start(more ...string) error {
 		if err != nil {
 			return fmt.Errorf("start %s: %w", p.ID, err)
 		}
-		_ = life // cmd.Wait closes it
+		// The pipe is never written to. It only stays open, so that the child sees EOF if this process
+		// dies. cmd.Wait closes it.
+		_ = life
 		cmd.Env = append(withoutSettings(os.Environ()), DirVariable+"="+p.home)
 	}
 	fmt.Fprintf(out, startMark+" %s starts: %v\n", time.Now().UTC().Format(time.RFC3339Nano), cmd.Args[1:])

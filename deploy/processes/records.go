@@ -14,20 +14,22 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// recordPatience limits how long the cluster may take to commit a change to a recorded fault. The record
-// has no expiry, because that would be measured on the DNS clock, which users advance while the fault is in
-// force. If the supervisor is killed, `postern fault clear` removes the record.
+// recordPatience limits how long the cluster may take to commit a DNS or endpoint fault to its replicated
+// state, or to remove it. Such a fault is stored without an expiry, because that would be measured on the
+// simulated DNS clock, which users advance while the fault is in force. If the supervisor is killed,
+// `postern fault clear` removes the fault.
 const recordPatience = 5 * time.Second
 
-// records tracks the faults that this supervisor has recorded in the cluster. The cluster stores one record
-// per kind and target, so several leases can share a record. The record then reflects the newest lease, and
-// is removed with the last lease.
+// records tracks the DNS and endpoint faults that this supervisor has stored in the cluster's replicated
+// state. The cluster stores one record per kind and target, so several active faults (leases) can share a
+// record. The record then reflects the newest of them, and is removed when the last one ends.
 type records struct {
 	mu     sync.Mutex // held during a change, so that none is undone by an older one
 	wanted []*recorded
 }
 
-// recorded is the record that one lease asks for.
+// recorded is the request that stores one active fault in the cluster's state, together with the key of its
+// record.
 type recorded struct {
 	target  target
 	request *adminv1.SetDnsFaultRequest
@@ -45,7 +47,7 @@ func targetOf(r interface {
 	return target{r.GetKind(), r.GetPlace(), r.GetName(), r.GetZone()}
 }
 
-// newest returns the newest lease's record for a target, or nil.
+// newest returns the most recently added fault that is stored under the key t, or nil if there is none.
 func (r *records) newest(t target) *recorded {
 	for _, w := range slices.Backward(r.wanted) {
 		if w.target == t {
@@ -55,7 +57,8 @@ func (r *records) newest(t target) *recorded {
 	return nil
 }
 
-// inRecord commits a lease's fault to the cluster's replicated state.
+// inRecord stores a DNS or endpoint fault in the cluster's replicated state. It sets l.end to a function
+// that removes the record again, or restores another active fault with the same target.
 func (f *Faults) inRecord(ctx context.Context, l *lease) error {
 	request := fault.Record(l.fault)
 	w := &recorded{targetOf(request), request}

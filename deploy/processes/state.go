@@ -31,8 +31,8 @@ type State struct {
 	PID       int             `json:"pid,omitempty"`
 	Control   *Control        `json:"control,omitempty"`
 	Addresses setup.Addresses `json:"addresses"`
-	// Bound maps the local client address of each wildcard listener to the address that it binds, such as
-	// 0.0.0.0:4780.
+	// Bound covers the listeners that bind a wildcard address. It maps the address that local clients use,
+	// such as 127.0.0.1:4780, to the address that is bound, such as 0.0.0.0:4780.
 	Bound   map[string]string `json:"bound,omitempty"`
 	Members []Member          `json:"members"`
 	// Made counts the members of each role that were ever created. A name is never reused, because the
@@ -68,7 +68,8 @@ type Member struct {
 	Public      string `json:"public,omitempty"`
 	DNS         string `json:"dns,omitempty"`
 	Authorities int    `json:"authorities,omitempty"`
-	// MaxStaleness is the staleness bound of an edge.
+	// MaxStaleness is an edge's --max-staleness: how long it may keep serving without confirming that it is
+	// up to date.
 	MaxStaleness time.Duration `json:"max_staleness,omitempty"`
 	// Joined is set for a node once it is a member of the cluster. Until then it asks the
 	// others to add it.

@@ -113,7 +113,7 @@ func (s *Supervisor) ask(ctx context.Context) *adminv1.StatusResponse {
 	answers := make(chan *adminv1.StatusResponse, len(nodes))
 	for _, n := range nodes {
 		go func() {
-			// After an error, try the next node.
+			// Ignore an error. The answer is then nil, and another node's answer is used.
 			answer, _ := n.ClusterStatus(ctx)
 			answers <- answer
 		}()
@@ -122,7 +122,7 @@ func (s *Supervisor) ask(ctx context.Context) *adminv1.StatusResponse {
 	for range nodes {
 		answer := <-answers
 		if answer != nil && !working[answer.GetLeader()] {
-			// The leader that this node names has just died.
+			// The leader that this node names has exited or is paused, which the node has not noticed yet.
 			answer.Leader = ""
 		}
 		if answer.GetLeader() != "" {
@@ -165,7 +165,8 @@ func (m *member) describe(ctx context.Context, out *MemberStatus) {
 	}
 }
 
-// place fills in the fields of a member's status that come from the cluster's own status response.
+// place fills in the member's version, lag, leadership and upstream node from the cluster's status
+// response.
 func (m *MemberStatus) place(cluster *adminv1.StatusResponse) {
 	known := false
 	note := func(version uint64) {
@@ -180,7 +181,9 @@ func (m *MemberStatus) place(cluster *adminv1.StatusResponse) {
 			note(n.GetApplied())
 		}
 	}
-	for _, p := range cluster.GetPlaces() { // a DNS server has several
+	// A DNS server appears once for each of its name servers and resolvers. The lowest of their versions
+	// counts.
+	for _, p := range cluster.GetPlaces() {
 		if ownerOf(p.GetId()) == m.Name && m.Role != fault.Node {
 			m.Server = p.GetNode()
 			note(p.GetVersion())
@@ -194,8 +197,8 @@ func (m *MemberStatus) place(cluster *adminv1.StatusResponse) {
 	}
 }
 
-// ownerOf returns the name of the member that runs a place. A DNS server runs one place for each of its
-// name servers and resolvers, such as dns1-ns1.
+// ownerOf returns the name of the member that runs a place, which is an edge, a name server or a resolver.
+// For example, the name server dns1-ns1 belongs to the member dns1.
 func ownerOf(place string) string {
 	name, _, _ := strings.Cut(place, "-")
 	return name

@@ -65,7 +65,7 @@ type Supervisor struct {
 	state   State
 	members []*member
 	ready   bool
-	// partitions are the ids of the faults that heal ends.
+	// partitions holds the IDs of the link faults that partition added, so that heal can end them.
 	partitions []string
 }
 
@@ -73,7 +73,8 @@ type Supervisor struct {
 type member struct {
 	*Process
 	role fault.Role
-	// flaw is the flaw of the member's certificate. Supervisor.mu guards it.
+	// flaw is the defect, such as expiry, that an active certificate fault gives the member's certificate,
+	// or "" for none. Supervisor.mu guards it.
 	flaw pki.Flaw
 
 	mu sync.Mutex
@@ -164,7 +165,8 @@ func (s *Supervisor) open() error {
 		return err
 	}
 	s.state.Control = &Control{Secret: rand.Text()}
-	// Write the secret first, because onlyOurs takes it as proof that the other files are ours.
+	// Write the secret file before the data and log directories. If this start is killed, onlyOurs takes
+	// that file as proof that the directories belong to a cluster.
 	if err := durable.WriteFile(durable.Host{}, s.path(secretName), []byte(s.state.Control.Secret+"\n")); err != nil {
 		return err
 	}
@@ -199,7 +201,7 @@ func onlyOurs(dir string) error {
 	if exists(stateName) {
 		return nil
 	}
-	// The last two names are left by an interrupted write.
+	// The two ".new" files are temporary files that an interrupted write leaves behind.
 	ours := []string{lockName, stateName + ".new", secretName + ".new"}
 	if exists(secretName) && exists(lockName) {
 		ours = append(ours, dataName, logsName, secretName)
@@ -434,7 +436,8 @@ func (s *Supervisor) of(m *member) *Member {
 	return &s.state.Members[i]
 }
 
-// changed notifies the components that depend on the processes and their addresses.
+// changed is called after members were started or removed. It makes the fault manager send the current
+// faults and addresses to the processes immediately.
 func (s *Supervisor) changed() {
 	if s.faults != nil {
 		s.faults.Push()
@@ -534,7 +537,7 @@ func (m *member) quit(ctx context.Context) error {
 		return nil
 	}
 	if paused, _ := m.marks(); paused {
-		// A paused process can't react to any other signal.
+		// Kill a paused process, because it can't react to a request to stop.
 		return m.Kill()
 	}
 	m.mark(false, true)

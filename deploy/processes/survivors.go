@@ -12,8 +12,8 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// lock makes this process the only user of a directory. Other processes also take the lock briefly, just to
-// check whether the directory is in use.
+// lock makes this process the only user of a directory. It retries briefly, because other processes take
+// the lock for a moment just to check whether the directory is in use.
 func lock(dir string) (unlock func() error, err error) {
 	for range 20 {
 		if unlock, err = lockfile.Lock(filepath.Join(dir, lockName)); !errors.Is(err, lockfile.ErrLocked) {

@@ -124,7 +124,8 @@ func (s *Supervisor) caughtUp(ctx context.Context, m *member) error {
 	}
 }
 
-// shows reports whether a member has reached a version and is healthy enough for the next member to stop.
+// shows reports whether the cluster's status says that a member is reachable and has reached the given
+// version, so that a rolling upgrade can go on to the next member.
 func shows(cluster *adminv1.StatusResponse, m *member, version uint64) bool {
 	if m.role == fault.Node {
 		return slices.ContainsFunc(cluster.GetNodes(), func(n *adminv1.Node) bool {

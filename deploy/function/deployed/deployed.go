@@ -233,7 +233,8 @@ func (r *Runner) load(ctx context.Context, called string) (*running, error) {
 	session.renew(ctx, loadPatience)
 	cfg.Connections = &network.connections
 	cfg.BaseEnv = func() []string { return append(network.variables(), session.variables()...) }
-	if parts := strings.Split(called, ":"); len(parts) == 8 { // a version or an alias
+	// An ARN with eight parts ends in a version or an alias, which may have provisioned concurrency.
+	if parts := strings.Split(called, ":"); len(parts) == 8 {
 		of := &lambdav1.GetProvisionedConcurrencyConfigRequest{FunctionName: f.GetConfiguration().FunctionName, Qualifier: &parts[7]}
 		if _, err := r.cluster.GetProvisionedConcurrencyConfig(ctx, of); err == nil {
 			cfg.Env = append(cfg.Env, "AWS_LAMBDA_INITIALIZATION_TYPE=provisioned-concurrency")
@@ -289,7 +290,7 @@ func (one *running) end() {
 func (one *running) release() {
 	one.Host.Close()
 	one.network.leave()
-	// Any leftovers are in a temporary directory.
+	// Ignore a failure: whatever remains is in a temporary directory.
 	_ = os.RemoveAll(one.dir)
 }
 

@@ -45,7 +45,8 @@ func (r *Runner) join(ctx context.Context, cfg *lambdav1.FunctionConfiguration, 
 	asking, cancel := context.WithTimeout(ctx, loadPatience)
 	defer cancel()
 	where := placeOf(cfg)
-	// After an error, the first connection asks again and reports the reason.
+	// Fetch the function's network configuration in advance. An error is ignored here, because the
+	// function's first connection asks again and reports the reason.
 	if place, err := placer.Place(asking, where); err == nil {
 		proxy.Remember(where, place)
 	}
@@ -64,13 +65,14 @@ func (r *Runner) join(ctx context.Context, cfg *lambdav1.FunctionConfiguration, 
 
 // variables returns the environment that makes a function trust the cluster.
 func (n *network) variables() []string {
-	// Over UDP, some resolvers accept an answer only from the address that they asked.
+	// use-vc makes the C library send DNS queries over TCP. Queries are redirected, and over UDP some
+	// resolvers accept an answer only from the address that they asked.
 	return append(n.trust.Environment(nil, ""), "RES_OPTIONS=use-vc")
 }
 
 // leave releases the network after the function's processes have exited.
 func (n *network) leave() {
 	n.stop()
-	// Any leftovers are in a temporary directory.
+	// Ignore a failure: whatever remains is in a temporary directory.
 	_ = n.trust.Remove()
 }

@@ -50,7 +50,7 @@ func (r *Runner) prepare(ctx context.Context, f *lambdav1.GetFunctionResponse, o
 		return r.program(ctx, cfg, task)
 	}()
 	if err != nil {
-		// Any leftovers are in a temporary directory.
+		// Ignore a failure: whatever remains is in a temporary directory.
 		_ = os.RemoveAll(dir)
 		return function.Config{}, err
 	}
@@ -112,7 +112,8 @@ func extract(f *zip.File, into *os.Root) error {
 		}
 		return into.Symlink(string(to), name)
 	}
-	// Archives made on Windows, or by a program, often lack permissions.
+	// Always let the owner read and write the file, because archives made on Windows or by a program often
+	// lack permission bits.
 	to, err := into.OpenFile(name, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, f.Mode().Perm()|0o600)
 	if err != nil {
 		return err

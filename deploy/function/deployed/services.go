@@ -36,7 +36,8 @@ type services struct {
 	key *ecdsa.PrivateKey
 }
 
-// clusterHost stands for the cluster in URLs. Config.Connect determines where connections lead.
+// clusterHost is a placeholder host name in the URLs of requests to the cluster. It is never resolved,
+// because Config.Connect opens the connections.
 const clusterHost = "postern"
 
 // startServices listens on two ports of loopback and serves them until close is called.
@@ -59,7 +60,8 @@ func startServices(cfg Config) (*services, error) {
 			r.Out.URL.RawQuery = r.In.URL.RawQuery
 		},
 		ModifyResponse: func(response *http.Response) error {
-			// Older SDKs retry status 501 for longer than most functions may run, which hides the message.
+			// Turn status 501 into 400. Older SDKs retry a 501 for longer than most functions may run, so
+			// the user would see a timeout instead of the error message.
 			if response.StatusCode == http.StatusNotImplemented {
 				response.StatusCode = http.StatusBadRequest
 			}

@@ -87,8 +87,9 @@ func (s *session) awaitEdges(ctx context.Context) {
 func (s *session) variables() []string {
 	c := s.credentials.Load()
 	if c == nil {
-		// Without any credentials, SDKs would search this machine for some. An account's id identifies the
-		// account where callers are not authenticated, and is refused where they are.
+		// The cluster has issued no credentials, so set dummy ones; otherwise SDKs would search this
+		// machine for real ones. The account ID serves as the access key. A cluster without authentication
+		// takes it as the caller's account, and a cluster with authentication refuses it.
 		account := strings.Split(s.function.GetFunctionArn(), ":")[4]
 		return []string{"AWS_ACCESS_KEY_ID=" + account, "AWS_SECRET_ACCESS_KEY=none"}
 	}
