@@ -106,7 +106,8 @@ type Activity struct {
 	// Setting is the name of a variable in which to store the activity's output, so that later steps can
 	// use it as ${name}. It may be empty.
 	Setting string
-	// Tolerance is set for the probes of the hypothesis.
+	// Tolerance defines the acceptable results of a probe. Probes in the hypothesis or a safeguard need one,
+	// unless they check a guarantee.
 	Tolerance *Tolerance
 	At        *document.Value
 }

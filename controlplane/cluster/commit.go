@@ -14,9 +14,8 @@ import (
 // raft would send later: an empty AppendEntries for its term, whose previous entry is the committed entry.
 // A follower that has that entry commits up to it, and other followers reject the message.
 //
-// Invariant: the message names the same entry as previous entry and as commit index. This node has applied
-// that entry, and created it as leader of the term that the message carries. A lost, late or repeated
-// message is therefore harmless, and raft repeats it after CommitTimeout anyway.
+// Invariant: PrevLogEntry and LeaderCommitIndex are the index of one entry. This node created that entry
+// as leader of the message's term, and has applied it.
 func (n *Node) announceCommits(ctx context.Context, r *raft.Raft, t *transport) {
 	messages := newSender()
 	defer messages.wait()

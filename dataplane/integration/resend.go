@@ -15,7 +15,7 @@ import (
 // rewind their body.
 type resender struct {
 	direct *direct // for requests that are in memory
-	// again is the transport for requests that direct can't send and that net/http may retry.
+	// The again transport sends requests that are safe to retry, if the direct transport cannot send them.
 	again *http.Transport
 	// once is the transport for all remaining requests, which must not be retried. It opens a new
 	// connection for each, which costs little compared with sending a large body.

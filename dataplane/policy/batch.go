@@ -160,8 +160,8 @@ func (b *batch) acting(r *Request, invoke bool) uint64 {
 	return alive
 }
 
-// satisfied takes alive, a bit mask of the rules that may still apply, and clears the rules that fail a
-// condition covered by a mask. It skips the keys that no rule in alive tests.
+// satisfied returns alive without the rules that fail a condition in b.bools, b.keys or b.networks. alive
+// has one bit for each rule that may still apply. Keys that none of these rules tests are skipped.
 func (b *batch) satisfied(r *Request, alive uint64) uint64 {
 	for i := range b.bools {
 		if m := &b.bools[i]; alive&m.asked != 0 {

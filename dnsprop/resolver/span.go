@@ -12,9 +12,9 @@ type Span struct {
 	Keep    int64 // until when it may be served stale; equal to Expires if never
 }
 
-// Span returns the lifetime of an answer that an authority gave at an instant
-// with a TTL. The TTL of a negative answer is that of RFC 2308. An answer with
-// an empty lifetime is not cached.
+// Span returns the cache lifetime of an answer. The lifetime starts at the given time and lasts for the
+// TTL, within the configured bounds. For a negative answer, pass the negative TTL (RFC 2308). An answer
+// with an empty lifetime is not cached.
 func (o Options) Span(at int64, positive bool, ttl time.Duration) Span {
 	bounds := o.NegativeTTL
 	if positive {
