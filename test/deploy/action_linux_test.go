@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -77,12 +78,16 @@ func TestAction(t *testing.T) {
 		}
 		temp := t.TempDir()
 		env := []string{
-			"RUNNER_OS=Linux", "RUNNER_ARCH=X64", "RUNNER_TEMP=" + temp,
+			"PATH=" + os.Getenv("PATH"), "RUNNER_OS=Linux", "RUNNER_ARCH=X64", "RUNNER_TEMP=" + temp,
 			"GITHUB_ACTION_PATH=" + repository, "GITHUB_ENV=" + temp + "/env", "GITHUB_PATH=" + temp + "/path",
 		}
-		// The build needs Go's caches, because the test has no network.
-		for _, name := range []string{"PATH", "HOME", "GOCACHE", "GOFLAGS", "GOMODCACHE", "GOPATH"} {
-			env = append(env, name+"="+os.Getenv(name))
+		// The job has an empty home directory and no network, so the build needs this machine's caches.
+		for _, name := range []string{"GOCACHE", "GOFLAGS", "GOMODCACHE"} {
+			value, err := exec.CommandContext(t.Context(), "go", "env", name).Output()
+			if err != nil {
+				t.Fatalf("go env %s: %v", name, err)
+			}
+			env = append(env, name+"="+strings.TrimSpace(string(value)))
 		}
 		if out := run(t, env, "bash", "-e", "-c", script); !strings.HasSuffix(out, pets) {
 			t.Errorf("with Postern from the %s, the job printed %q", source, out)
