@@ -37,8 +37,9 @@ func TestUpgrade(t *testing.T) {
 	t.Run("objects", func(t *testing.T) { upgrade(t, objects, true) })
 }
 
-// upgrade upgrades a cluster. If smoothly is true, no request may fail, and the cluster is rolled back to the old
-// version once before the final upgrade.
+// upgrade upgrades a cluster. If smoothly is true, no request may fail. A cluster of format 3 is also rolled
+// back to the old version once before the final upgrade. Versions that write format 2 cannot read the checksum
+// that follows the term, so they cannot be rolled back to.
 func upgrade(t *testing.T, commit string, smoothly bool) {
 	if testing.Short() {
 		t.Skip("real processes are not for -short")
@@ -106,7 +107,7 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 	// Upgrade an edge first, because new edges must also understand old nodes.
 	order := append([]*processes.Process{c.Edges[0]}, append(c.Nodes, c.Edges[1], c.DNS)...)
 	binaries := []string{current}
-	if smoothly {
+	if commit == objects {
 		binaries = []string{current, old, current}
 	}
 	for i, binary := range binaries {
