@@ -61,7 +61,7 @@ func TestNamesAndRegions(t *testing.T) {
 	postern(`no API with the id or the name "shop"`, "api", "import", file, "--id", "shop")
 	postern(`"shop" is not the id or name of an API`, "dns", "trace", "shop")
 	postern(`"shop" is not the id or name of an API`, "dns", "trace", "shop", "--watch")
-	postern(`There is no API .* 'shop'`, "vpc", "why", vpc, "shop")
+	postern(`'shop' is not an API`, "vpc", "why", vpc, "shop")
 
 	postern(`execute-api\.us-east-2`, "api", "import", file, "--region", "us-east-2")
 	postern(`several APIs .*`+id, "dns", "trace", "petstore")
