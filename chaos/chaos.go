@@ -35,7 +35,8 @@ import (
 type Config struct {
 	Experiment *experiment.Experiment
 	Variables  map[string]any
-	// Cluster is the directory of a running cluster. Throwaway starts a temporary cluster.
+	// Cluster is the directory of the running cluster to test. To test a temporary cluster, start it with
+	// the function Throwaway.
 	Cluster string
 	// Out is the results directory, which must not exist yet.
 	Out string
@@ -170,8 +171,8 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	return result, result.Write(cfg.Out, page)
 }
 
-// run runs the experiment. The context asked is canceled when ctx is, or when a user asks the experiment to
-// stop.
+// run executes the experiment's steps and the final checks. It takes two contexts: ctx ends on an
+// interrupt, and asked also ends when a user asks the experiment to stop.
 func run(ctx, asked context.Context, cfg Config, s system, shown *live) (*runner.Journal, error) {
 	began := time.Now()
 	following, stop := context.WithCancel(asked)
@@ -199,7 +200,8 @@ func run(ctx, asked context.Context, cfg Config, s system, shown *live) (*runner
 		go func() {
 			err := clients.Run(following)
 			if err != nil {
-				// Stop the run, because it proves nothing without its history.
+				// Stop the run, because the guarantees cannot be checked without the recorded history of
+				// requests.
 				stop()
 			}
 			loaded <- err
@@ -242,7 +244,8 @@ func run(ctx, asked context.Context, cfg Config, s system, shown *live) (*runner
 	return journal, err
 }
 
-// asker queries the cluster after the load's clients have stopped.
+// asker makes the final queries of a run, such as reading back what was written, after the test clients
+// have stopped.
 type asker interface {
 	Settle(ctx context.Context, atMost time.Duration, edgesOnly bool)
 	Compare(ctx context.Context)
@@ -298,8 +301,8 @@ func (r *Result) Write(out string, page report.Input) error {
 	return errors.Join(report.Write(file, page), file.Close())
 }
 
-// DelaysNames reports whether an experiment contains a fault that delays DNS changes so long that the run
-// cannot wait for the DNS servers.
+// DelaysNames reports whether the experiment contains a fault that slows DNS propagation too much for the
+// run to wait until the DNS servers catch up.
 func DelaysNames(e *experiment.Experiment) bool {
 	return slices.ContainsFunc(slices.Concat(e.Method, e.Rollbacks), func(a *experiment.Activity) bool {
 		p := a.Provider.Postern

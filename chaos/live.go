@@ -136,9 +136,9 @@ func (l *live) lasts() (all time.Duration) {
 	return all
 }
 
-// page renders the HTML report of a run that is still in progress. It has no verdicts on the guarantees
-// yet: they need the complete history, because whether a response is correct may depend on a write that is
-// still in flight.
+// page renders the HTML report of a run that is still in progress. The report has no verdicts on the
+// guarantees yet. Verdicts need the complete history, because a write that is still in flight can decide
+// whether a response was correct.
 func (l *live) page(j *runner.Journal, so verdict.Outcome) []byte {
 	in := l.input()
 	in.Journal, in.Outcome = j, so

@@ -35,7 +35,7 @@ var cheap = []string{
 	"certificate edge1 expired",
 }
 
-// step is a fault of a schedule.
+// step is one fault in a generated experiment, with the delay before it starts.
 type step struct {
 	fault string
 	// after is the delay since the previous step.
@@ -144,8 +144,9 @@ func pairs() [][]step {
 const (
 	pairLasts = 3 * time.Second
 	pairGap   = 4 * time.Second
-	// cutLasts is the duration of the fault edgesCut. It is long enough for an edge to exceed its staleness
-	// bound and then receive requests, and ends before the next pair begins.
+	// cutLasts is how long the fault edgesCut disconnects the edges from the nodes. An edge has time to
+	// exceed its limit for serving without the control plane, and then to receive some requests. The fault
+	// still ends before the next pair of faults begins.
 	cutLasts = 2*staleness + pairLasts/6
 )
 

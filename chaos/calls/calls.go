@@ -10,8 +10,8 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 )
 
-// Latencies are counted in buckets that grow by a tenth, so memory does not depend on the length of a run.
-// The last bucket is at 10 minutes.
+// Latencies are counted in histogram buckets, each 10% larger than the previous bucket, so memory use does
+// not grow with the length of a run. The last bucket is at 10 minutes.
 const (
 	shortest = 100 * time.Microsecond
 	growth   = 1.1

@@ -33,8 +33,8 @@ type Verdict struct {
 	Guarantee int    `json:"guarantee"`
 	Title     string `json:"title"`
 	Result    Result `json:"result"`
-	// Checked counts the observations that could have revealed a violation, during or after a fault that
-	// could have caused one.
+	// Checked counts the observations, such as responses, that really tested the guarantee. An observation
+	// counts only during or after a fault that could have violated the guarantee.
 	Checked int `json:"checked"`
 	// Why and Evidence explain a violation. If the guarantee was not exercised, Why says what would
 	// exercise it.
@@ -171,8 +171,8 @@ func (c *Checkers) Verdict(guarantee int) Verdict {
 // faults tracks the faults that are active at the current line of the history.
 type faults struct {
 	brief time.Duration
-	// young contains the active faults that don't count as a test yet, usually because they have not lasted
-	// long enough. The function struck decides when they do.
+	// young contains the active faults that do not yet count as having tested a guarantee, usually because
+	// they began too recently. The function struck decides when a fault counts.
 	young []history.Line
 	// missed contains the faults that lasted long enough but ended without a visible effect, such as an
 	// expired certificate that made no request fail. The report warns about them.
@@ -191,12 +191,13 @@ type faults struct {
 	delayed bool
 	// ended contains the faults that ended recently. Return is the time of their end.
 	ended []history.Line
-	// starves is true if the machine's CPUs were overloaded at the latest measurement, and starved is the
-	// time of the last measurement that found them overloaded. Both are needed, because an overloaded
-	// machine takes measurements rarely, so starved can be old while the overload continues.
+	// starved is the time of the last measurement that found the machine's CPUs overloaded, and starves is
+	// true if that was the latest measurement. The time alone is not enough: an overloaded machine measures
+	// rarely, so the time can be old while the overload continues.
 	starved int64
 	starves bool
-	// bounds contains the staleness bounds of the edges that have one.
+	// bounds maps an edge's name to how long that edge keeps serving without contact to the control plane.
+	// Edges without such a limit have no entry.
 	bounds map[string]time.Duration
 }
 
@@ -263,8 +264,9 @@ func (f *faults) mayDeny(l history.Line) bool {
 	return denied && bounded && !(news && !f.slow(l))
 }
 
-// touched reports whether a failed operation has an excuse: a fault of the target process or its clients,
-// or an overloaded machine. Bad snapshots are no excuse, because the edge must keep responding.
+// touched reports whether something outside the guarantees can explain a failed operation: a fault of the
+// target process or its clients, or an overloaded machine. A fault that corrupts configuration snapshots
+// does not count, because the edge must keep responding during it.
 func (f *faults) touched(l history.Line) bool {
 	if f.slow(l) {
 		return true
@@ -325,8 +327,9 @@ func (f *first) verdict() Verdict {
 	return Verdict{Checked: f.checked, Why: f.why, Evidence: f.evidence}
 }
 
-// maxima stores the history lines that set a new highest version, in order. It finds the highest version
-// that had been seen before a given time, or the highest up to a given version.
+// maxima stores, in order, each history line that reported a higher configuration version than all earlier
+// lines. It can look up the highest version seen before a given time, and the highest version that does not
+// exceed a given version.
 type maxima struct{ lines []history.Line }
 
 func (m *maxima) add(l history.Line) {

@@ -14,8 +14,9 @@ type durable struct {
 	// versions contains the versions of the acknowledged writes, by key and value.
 	versions map[string]uint64
 	// read is the start of the last read that got a response.
-	read    int64
-	uploads map[string]history.Line // the acknowledged uploads, by key
+	read int64
+	// uploads contains the acknowledged uploads, by object key.
+	uploads map[string]history.Line
 }
 
 // verdict returns the verdict on guarantee 1. The guarantee counts as checked only if there was a read
@@ -69,9 +70,9 @@ func (d *durable) add(l history.Line) {
 		d.versions[l.Key+"\x00"+l.Value] = l.Version
 	case history.Read:
 		d.read = max(d.read, l.Call)
-		// A read at a version must reflect every acknowledged write up to that version, regardless of
-		// timing. Compare the version of the write whose value was read: the version in the response is
-		// that of the whole state, which keeps growing even if a write is lost.
+		// A read at version N must reflect every acknowledged write up to N. To detect a lost write, look
+		// up the version at which the returned value was written. The version in the response would not
+		// reveal the loss, because it belongs to the whole state and keeps growing.
 		own, known := d.versions[l.Key+"\x00"+l.Value]
 		if write, ok := d.written[l.Key].upTo(l.Version); ok && (known || l.Value == "") && own < write.Version {
 			d.violated(fmt.Sprintf("an acknowledged write of %s is gone", l.Key), write, l)
@@ -92,8 +93,9 @@ func (d *durable) add(l history.Line) {
 }
 
 // convergence checks guarantee 11: after the last fault, all edges and DNS servers reach the newest version
-// in time. A wait for that version must succeed, possibly after retries. A wait that skips the DNS servers
-// can prove a violation, but cannot prove that the guarantee held.
+// in time. The evidence is a client's request to wait for that version, which must succeed, possibly after
+// retries. If the request waits only for the edges, it can prove a violation, but not that the guarantee
+// held.
 type convergence struct {
 	first
 	bound time.Duration
@@ -142,8 +144,9 @@ func (r *replicas) add(l history.Line) {
 	}
 }
 
-// repeats checks guarantee 14: a repeated create takes effect once. The Key of a Once line is its client
-// token, and the List line with the same Key contains the resources that were created.
+// repeats checks guarantee 14: a create request that is retried with the same client token creates only one
+// resource. In the history, each create (kind Once) has its token as Key, and the List line with the same
+// Key lists the resources that were created.
 type repeats struct {
 	first
 	ids map[string]history.Line

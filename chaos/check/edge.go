@@ -108,10 +108,10 @@ func (a *atomicity) verdict() Verdict {
 			continue
 		}
 		last, own := lines[later-1], versions[answer{api: said.api, value: said.value}]
-		// A deployment whose request got no response has an unknown version (0). Skip the edge's response
-		// if it has the value of such a deployment, or if its value is newer than expected and such a
-		// deployment exists, which could have published that value early. A value that is too old is never
-		// excused.
+		// A deployment request that got no response has an unknown version, stored as 0. Skip the edge's
+		// response in two cases: it contains the value of such a deployment, or its value is newer than
+		// expected and such a deployment could have published that value early. A value that is too old is
+		// always a violation.
 		if own == 0 || own > last.Version && lines[0].Version == 0 {
 			continue
 		}
@@ -266,8 +266,8 @@ func (s *stability) add(l history.Line) {
 	}
 	switch {
 	case l.Outcome == history.OK:
-		// Only a successful response counts. A refusal is handled below like any failure, because requests
-		// must keep succeeding without a leader.
+		// Count only a successful response as evidence for the guarantee. A refused request is treated as a
+		// failure below, because requests must keep succeeding without a leader.
 		s.saw()
 	case !s.faults.touched(l) && !s.faults.mayDeny(l):
 		s.violated("no answer without a control plane", s.since, l)

@@ -67,9 +67,9 @@ func struck(began, now history.Line, brief time.Duration) bool {
 // Quick is the longest DNS propagation time for which a run waits for the DNS servers.
 const Quick = 10 * time.Second
 
-// DelaysNames reports whether names that change during a fault may appear or disappear long after its end,
-// or never. That is by design: a change keeps the schedule with which it was committed. lasts is 0 if the
-// fault's duration is unknown.
+// DelaysNames reports whether the fault f can postpone DNS changes until long after the fault ends, or
+// forever. Such a delay is by design: a change's propagation times are fixed when it is committed. lasts is
+// the fault's duration, or 0 if that is unknown.
 func DelaysNames(f fault.Fault, lasts time.Duration) bool {
 	switch {
 	case f.Effect == fault.Jump:

@@ -84,9 +84,9 @@ func contradiction(values map[string]*value, done bool) []history.Line {
 	slices.SortFunc(sorted, func(a, b *value) int {
 		return cmp.Or(cmp.Compare(a.ended.Return, b.ended.Return), cmp.Compare(a.ended.Value, b.ended.Value))
 	})
-	// longest is the value, among those already visited, whose last operation began latest. Only it needs
-	// to be compared with the current value: if any visited value must come both before and after the
-	// current one, so must longest.
+	// longest is the visited value whose last read or write began latest. A contradiction is a visited
+	// value that must come both before and after the current value. If any visited value is a
+	// contradiction, longest is too, so comparing with longest is enough.
 	var longest *value
 	for _, v := range sorted {
 		switch {

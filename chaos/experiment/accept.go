@@ -80,9 +80,10 @@ func needsTarget(parts map[string]any, missing string) error {
 }
 
 // failure returns an error if a probe's program or request failed, so that its output can't be trusted. For
-// example, a probe that counts lost orders must not read a broken connection as zero. There is no error if
-// the tolerance checks the status or headers, or if found is true: even a failed probe can prove that a
-// value is present, but not that it is absent.
+// example, a probe that counts lost orders must not read a broken connection as zero.
+//
+// It returns nil if the tolerance checks the status or headers. It also returns nil if found is true,
+// meaning that the expected value is in the output: even a failed probe can prove that a value is present.
 func failure(result any, part string, found bool) error {
 	parts, _ := result.(map[string]any)
 	status, _ := parts["status"].(int)
@@ -176,7 +177,8 @@ func (t *Tolerance) acceptsPath(pattern string, result any, part string, value a
 	in := value
 	if parts, several := result.(map[string]any); several && part == "" {
 		if part = firstName(pattern); part == "" && parts["body"] != nil {
-			// The path starts at the whole result, so failures are judged by the body.
+			// The JSONPath is applied to the whole result. Name the body as the checked part, so that a
+			// failed request counts as an error, as it does for any check of the body.
 			part = "body"
 		}
 		var has bool

@@ -162,9 +162,10 @@ type Postern struct {
 	// Program names the program that Operation applies to, instead of Targets.
 	Program   string
 	Guarantee int
-	// Calls makes this a probe that measures the test clients' requests. It names their target: one
-	// process, or all, nodes, edges or dns. The result is the Quantile of their latency in milliseconds or,
-	// if Quantile is 0, the percentage that failed.
+	// Calls, if set, makes this activity a probe that measures the test clients' requests. Its value
+	// selects the requests by destination: a process name, "all", "nodes", "edges" or "dns". The probe
+	// returns their latency at Quantile in milliseconds. If Quantile is 0, it returns the percentage that
+	// failed.
 	Calls    string
 	Quantile float64
 }

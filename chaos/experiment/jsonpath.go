@@ -19,8 +19,9 @@ import (
 // cannot parse, such as those with ==, follow RFC 9535 and test the members.
 type path struct {
 	steps steps
-	// filtered is the first name that is directly followed by a filter, such as items in $.items[?(…)]. The
-	// parser adds a note about it, because if it is a list, the author probably meant items[*][?(…)].
+	// filtered is the first name in the path that is directly followed by a filter, such as items in
+	// $.items[?(…)]. The parser warns about this form: if items is a list, the author probably meant
+	// items[*][?(…)].
 	filtered string
 }
 
@@ -36,8 +37,9 @@ type walk struct {
 	// unordered is set if the order of the results depends on the order of an object's members, which
 	// decoding does not preserve.
 	unordered bool
-	// single holds a scalar to which the path applied a wildcard, as $.lost[*] does if lost is a number. An
-	// empty result is then reported as an error, rather than taken for an empty list.
+	// single is set if the path applied a wildcard to a scalar, as $.lost[*] does if lost is a number. It
+	// holds that scalar, so that the empty result can be reported as an error instead of passing for an
+	// empty list.
 	single any
 }
 
@@ -101,7 +103,7 @@ const maxPath = 4 << 10
 // pathParser reads a path from left to right.
 type pathParser struct{ rest, filtered string }
 
-// parsePath also reads paths without the leading $, which older files have.
+// parsePath parses a JSONPath. The leading $ is optional, because older experiment files omit it.
 func parsePath(text string) (path, error) {
 	if len(text) > maxPath {
 		return path{}, fmt.Errorf("the path has more than %d characters", maxPath)
@@ -235,7 +237,8 @@ func length(_ *walk, at any) []any {
 	return nil
 }
 
-// bracket reads what is between brackets. after is the name before them.
+// bracket parses the selectors between [ and ]. after is the name that precedes the brackets, such as items
+// in items[0].
 func (p *pathParser) bracket(after string) (step, error) {
 	var choices []step
 	for {

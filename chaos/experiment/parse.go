@@ -170,7 +170,8 @@ func (p *parser) runtime(v *document.Value, r *Runtime) {
 	})
 }
 
-// frequency reads the key of that name, which in Chaos Toolkit is the time between two checks.
+// frequency returns the parser for the key "frequency". Despite its name, Chaos Toolkit defines the value
+// as the time between two checks.
 func (p *parser) frequency(into *time.Duration) func(*document.Value) {
 	return func(v *document.Value) {
 		f, ok := v.Float()
@@ -202,9 +203,9 @@ func (p *parser) hypothesis(v *document.Value) *Hypothesis {
 	return h
 }
 
-// judges reports an error unless an activity can serve as a check in the hypothesis or a safeguard. It must
-// be a probe, and must have a tolerance unless it checks a guarantee. why ends the error message for an
-// action.
+// judges reports an error unless the activity can serve as a check in the hypothesis or a safeguard. Such
+// an activity must be a probe, and must have a tolerance unless it checks a guarantee. If the activity is
+// an action, why is appended to the error message.
 func (p *parser) judges(a *Activity, why string) {
 	switch {
 	case a.Action:
@@ -231,8 +232,8 @@ func (p *parser) activities(v *document.Value, what string) []*Activity {
 	return all
 }
 
-// activity reads an action or a probe, using read, which is p.shared or p.own. The caller may allow
-// additional keys.
+// activity parses an action or a probe. read decides how unknown keys are treated: p.own rejects them, and
+// p.shared tolerates the keys of other tools. more lists additional keys that the caller allows.
 func (p *parser) activity(v *document.Value, read func(*document.Value, string, keys) bool, more keys) *Activity {
 	a := &Activity{At: v}
 	known := keys{

@@ -107,7 +107,7 @@ func (p *parser) target(v *document.Value, of Provider) {
 }
 
 // applies warns about a tolerance that does not fit its activity, such as a string compared with an exit
-// code. It finds out by trying the tolerance on a dummy result of the activity's provider.
+// code. To detect the mismatch, it evaluates the tolerance on a dummy result of the activity's provider.
 func (p *parser) applies(v *document.Value, t *Tolerance, of Provider) {
 	text := "{}"
 	if t.Kind == "range" {

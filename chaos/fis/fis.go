@@ -263,9 +263,9 @@ func itemsOf(v *document.Value) []*document.Value {
 const clusterSize = 3
 
 // target returns the cluster members, such as "follower", that stand in for the AWS resources that an
-// action targets. It uses the user's mapping in i.targets if there is one. Otherwise it derives them from
-// the default, usual, and from the template's filters and selection mode, and reports that choice in
-// i.left.
+// action targets. The user's mapping in i.targets takes precedence. Without a mapping, target starts from
+// the default members in usual, applies the template's filters and selection mode, and adds a note about
+// its choice to i.left.
 func (i *importer) target(v *document.Value, usual string) string {
 	names := v.Get("targets")
 	if names == nil || len(names.Fields) == 0 {

@@ -62,7 +62,7 @@ const (
 	Healed Kind = "healed"
 	// Name records a change of the DNS name Key at Version. Value is "added" or "removed".
 	Name Kind = "name"
-	// Place means that Target, an edge or a DNS server, has reached Version.
+	// Place records that Target, an edge or a DNS server, has applied the configuration up to Version.
 	Place Kind = "place"
 	// Leader means that Target is the leader.
 	Leader Kind = "leader"
@@ -104,7 +104,8 @@ const (
 // Outcome is how an operation ended.
 type Outcome string
 
-// These are the outcomes. A refused operation got a response, and had no effect.
+// These are the outcomes of an operation. An operation counts as refused if the server responded with a
+// rejection, which proves that the operation had no effect.
 const (
 	OK      Outcome = "ok"
 	Refused Outcome = "refused"

@@ -37,7 +37,8 @@ type Lab struct {
 	held map[string]*held
 	// ended contains the processes that were killed or paused.
 	ended map[string]bool
-	// meant contains the times of the process exits that this run's faults caused on purpose.
+	// meant is the set of times at which this run's faults deliberately made a process exit. These exits
+	// are not reported as crashes.
 	meant map[int64]bool
 	// flipped contains the members whose data was corrupted on purpose.
 	flipped map[string]bool

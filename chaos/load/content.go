@@ -72,10 +72,12 @@ func (l *Load) uploadedKeys() []string {
 	return slices.Clip(l.uploaded)
 }
 
-// download reads the most recently uploaded S3 object, which is the most likely not to be replicated yet.
+// download reads the most recently uploaded S3 object. That object is the best test, because it may not
+// have been replicated yet.
 func (l *Load) download(ctx context.Context, c *client, n int) {
 	if keys := l.uploadedKeys(); n%contentEvery == contentEvery/2 && len(keys) > 0 {
-		_ = l.readObject(ctx, c, keys[len(keys)-1]) // The history has the error.
+		// Ignore the error, because readObject has recorded it in the history.
+		_ = l.readObject(ctx, c, keys[len(keys)-1])
 	}
 }
 
@@ -101,7 +103,8 @@ func (l *Load) readObject(ctx context.Context, c *client, key string) error {
 		case contentLost(err):
 			line.Value = history.Lost
 		case line.Outcome == history.Refused && !strings.Contains(line.Error, "NoSuch"):
-			line.Outcome = history.Unknown // A throttled request says nothing about the object.
+			// A throttled request says nothing about whether the object exists.
+			line.Outcome = history.Unknown
 		}
 	})
 	return err

@@ -10,7 +10,8 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 )
 
-// gate is a REGIONAL API whose policy changes with each deployment.
+// gate is a REGIONAL test API whose resource policy changes with each deployment, to check that edges
+// enforce the policy of the version that they serve.
 type gate struct {
 	id     string
 	turn   sync.Mutex
@@ -27,11 +28,12 @@ var Policies = []struct{ Text, Effect string }{
 		`{"Effect":"Deny","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*"}]}`, history.Denied},
 }
 
-// governed selects the tick, in each cycle of 20, at which a client deploys the next resource policy to the
-// gate API. The shop API is deployed at tick 0, so the two deployments don't coincide.
+// governed is the position, in each cycle of 20 client operations, at which a client deploys the next
+// resource policy to the policy test API (gate). The other test API (shop) is deployed at position 0, so
+// the two deployments don't coincide.
 const governed = 10
 
-// govern deploys the next resource policy in Policies to the gate API.
+// govern deploys the next resource policy in Policies to the API that tests policy enforcement (see gate).
 func (l *Load) govern(ctx context.Context, c *client, n int) {
 	g := &l.gate
 	if n%20 != governed || !g.turn.TryLock() {

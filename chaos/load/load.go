@@ -148,7 +148,8 @@ func (l *Load) Run(ctx context.Context) error {
 			return err
 		case <-time.After(time.Second):
 			if err := l.cfg.Record.Err(); err != nil {
-				// Stop the run, because it proves nothing without its history.
+				// Stop the run, because the guarantees cannot be checked without the recorded history of
+				// requests.
 				return err
 			}
 		}

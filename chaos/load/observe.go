@@ -65,7 +65,8 @@ func jumped(from, to time.Time) time.Duration { return to.Round(0).Sub(from.Roun
 
 type observer struct {
 	load *Load
-	// audited is the last audit event that the method others has seen.
+	// audited identifies the last audit event that was examined in the search for writes by other users of
+	// the cluster (see observer.others).
 	audited  string
 	leader   string
 	known    bool
@@ -94,9 +95,9 @@ func (o *observer) admin(m Member) adminv1.AdminClient {
 	return adminv1.NewAdminClient(conn)
 }
 
-// status queries all nodes concurrently, since one may hang. A node counts as the leader if it says so
-// itself, or if a node in contact with it says so. The queries outlive ctx, so that the end of the load is
-// not recorded as a lost leader.
+// status asks all nodes for their status, concurrently because a node may hang. A node counts as the leader
+// if it reports so itself, or if a node in contact with it does. Canceling ctx does not abort the queries,
+// because an aborted query would be recorded as a lost leader.
 func (o *observer) status(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
@@ -162,8 +163,9 @@ func (l *Load) ready(ctx context.Context) error {
 	if _, err = o.wait(ctx, edges); err != nil {
 		return err
 	}
-	// The wait skips edges that have exceeded their staleness bound, for example after an earlier fault.
-	// Such edges deny requests until they reconnect, so check each edge directly.
+	// Also send a request to each edge directly. The cluster's wait operation skips an edge that has been
+	// out of contact for too long, for example after an earlier fault, and such an edge denies requests
+	// until it reconnects.
 	for _, m := range l.cfg.Members() {
 		if m.Public == "" {
 			continue
@@ -194,14 +196,15 @@ func (l *Load) serves(ctx context.Context, m Member) error {
 	}
 }
 
-// These are the kinds of places (edges, DNS servers) that a wait for a version can cover.
+// These lists select which servers a request to wait for a configuration version covers: edges, DNS servers
+// or both.
 var (
 	edges = []string{"edges"}
 	all   = []string{"edges", "dns"}
 )
 
-// Settle waits until every place has the newest version, and records the wait. It is called after the last
-// fault has ended, and then also records the states of all nodes.
+// Settle waits until every edge and DNS server has the newest configuration version, and records the wait
+// in the history. It then records the states of all nodes. Call it after the last fault has ended.
 //
 // edgesOnly skips the DNS servers. It is used after faults that delay DNS changes.
 func (l *Load) Settle(ctx context.Context, atMost time.Duration, edgesOnly bool) {
@@ -235,7 +238,8 @@ func (l *Load) Settle(ctx context.Context, atMost time.Duration, edgesOnly bool)
 	o.compare(ctx)
 }
 
-// follow records leaders and the versions of places until ctx ends, and once more afterwards.
+// follow records the current leader and the version of each edge and DNS server until ctx ends, and once
+// more afterwards.
 func (l *Load) follow(ctx context.Context) {
 	o := &observer{load: l, versions: map[string]uint64{}}
 	defer o.close()
@@ -267,8 +271,8 @@ func (o *observer) compare(ctx context.Context) {
 	}
 }
 
-// wait waits until the given kinds of places have the newest version. It sends the request to any node that
-// responds.
+// wait waits until the kinds of servers listed in places (edges, DNS servers) have the newest version. It
+// sends the request to any node that responds.
 func (o *observer) wait(ctx context.Context, places []string) (version uint64, err error) {
 	for {
 		for _, m := range o.load.nodes() {

@@ -9,8 +9,8 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// others records the writes that did not come from this load, since its last call. The first call only
-// finds the starting point in the audit log.
+// others reads the audit log and records the writes that other users of the cluster have made since the
+// previous call. The first call only finds the starting point in the log.
 func (o *observer) others(ctx context.Context) {
 	if !o.load.cfg.Shared {
 		return

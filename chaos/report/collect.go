@@ -58,8 +58,9 @@ type step struct {
 	version uint64
 }
 
-// collect reads a history twice, because its length determines the duration of a cell. The time axis
-// extends at least to until.
+// collect gathers the report's data from a history. It reads the history twice: the first pass finds the
+// length of the run, which determines the size of the intervals on the time axis. The axis extends at least
+// to until.
 func collect(lines func() iter.Seq2[history.Line, error], until time.Duration) (*collected, error) {
 	c := &collected{
 		length: max(until.Microseconds(), 1), endpoints: map[string]*endpoint{}, roles: map[string]*[cells]calls.Stats{},
@@ -155,7 +156,8 @@ func (c *collected) call(l history.Line) {
 		role = &[cells]calls.Stats{}
 		c.roles[calls.Role(l.Target)] = role
 	}
-	// Use the start time, so that a hanging request counts as bad from its beginning.
+	// Assign the request to the interval in which it started, so that a hanging request shows as a failure
+	// from its beginning.
 	cell := c.cell(l.Call)
 	e.Add(l)
 	role[cell].Add(l)

@@ -11,7 +11,8 @@ import (
 	"github.com/posternhq/postern/chaos/verdict"
 )
 
-// activity is a step that ran, a check of a probe, or a program of the experiment.
+// activity is an entry in the report: a step that ran, one check of a probe, or a background program of the
+// experiment.
 type activity struct {
 	Number                       int
 	Name, When, Took, Why, Class string
@@ -94,8 +95,9 @@ func journal(start time.Time, j *runner.Journal) (all []*activity, hypothesis []
 	return all, hypothesis
 }
 
-// Few returns the checks to show: the checks before and after the method, and one check during the method,
-// which is the first that failed or else the last.
+// Few selects which checks of the probe the report shows. These are the checks before and after the
+// experiment's steps, plus one check from during the steps: the first failed check, or the last check if
+// none failed.
 func (p *probe) Few() (few []*activity) {
 	var during *activity
 	for _, a := range p.Checks {
@@ -163,7 +165,8 @@ func shown(all []*activity) (kept []*activity, left int) {
 		kept = append(kept, a)
 	}
 	if len(kept) > most {
-		// The class "none" (failed) sorts before "well".
+		// Sort failed steps first. Their CSS class "none" sorts alphabetically before "well", the class of
+		// successful steps.
 		slices.SortStableFunc(kept, func(a, b *activity) int { return cmp.Compare(a.Class, b.Class) })
 		kept = kept[:most]
 		slices.SortStableFunc(kept, func(a, b *activity) int { return cmp.Compare(a.Number, b.Number) })

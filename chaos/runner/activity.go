@@ -94,8 +94,9 @@ func (r *run) activity(ctx context.Context, phase Phase, a *experiment.Activity)
 // requests. Such a probe is inconclusive and does not count as a deviation.
 type unknown struct{ error }
 
-// refused returns an error if the program or HTTP request of an action reports a failure. For a probe, such
-// a failure is a valid result, unless a signal killed its program.
+// refused returns an error if the output shows that a program or HTTP request failed. That applies to
+// actions. For a probe, a failure is a valid result, so refused returns an error only if a signal killed
+// the probe's program.
 func refused(output any, action bool) error {
 	result, _ := output.(map[string]any)
 	status, _ := result["status"].(int)

@@ -47,8 +47,8 @@ func (j *Journal) Lasted(r *Run) (lasted, wanted time.Duration, ok bool) {
 	return j.mended.Sub(time.Time(r.End)), r.fault.For, true
 }
 
-// StoppedBy is the cancellation cause (see context.Cause) when a user stops an experiment deliberately. The
-// experiment then runs its rollbacks as if it had finished, which it does not after an interruption.
+// StoppedBy is the cancellation cause (see context.Cause) when a user stops an experiment deliberately. A
+// stopped experiment runs its rollbacks as if it had finished. An interrupted experiment does not.
 type StoppedBy string
 
 func (by StoppedBy) Error() string { return "stopped by " + string(by) }
@@ -89,8 +89,8 @@ type Run struct {
 	unknown bool
 	// fault is the fault that the activity injected into the cluster.
 	fault *experiment.Postern
-	// bounds is the activity's tolerance if that is a list, with variables replaced by their values unless
-	// these are strings.
+	// bounds is the activity's tolerance if the tolerance is a list, such as [1, "${max}"]. Variables are
+	// replaced by their values, except for string values, which may be secrets.
 	bounds []any
 	// instant is the start time, with a monotonic clock reading.
 	instant time.Time

@@ -86,7 +86,8 @@ type run struct {
 	journal  *Journal
 	programs map[string]*program
 
-	mu sync.Mutex // guards the journal
+	// mu guards the journal.
+	mu sync.Mutex
 }
 
 // settings returns an immutable snapshot of the current settings. Later steps can add settings.

@@ -20,8 +20,8 @@ type breaker struct {
 	*cluster
 	calls *calls.Tally
 	judge func(guarantee int) (holds bool, evidence any)
-	// stir keeps the simulated clients sending requests for the duration d. Otherwise they go idle, so that
-	// time can be skipped.
+	// stir keeps the simulated clients sending requests for the duration d. Without it the clients go idle,
+	// which lets the simulation fast-forward its virtual clock.
 	stir func(d time.Duration)
 	held map[int]*held
 	// down contains the members that an operation has killed or paused.

@@ -70,7 +70,8 @@ type consensus struct {
 	leader  string
 	commit  uint64
 	applied uint64
-	// heard is the time of the last message from a leader, on the steady clock.
+	// heard is the time of the last message from a leader, on the simulation's steady clock, which excludes
+	// skipped idle time.
 	heard       time.Duration
 	timeout     *event
 	votes       map[string]bool
@@ -218,7 +219,7 @@ func (c *consensus) write(change func(s *saved), then func()) {
 	})
 }
 
-// refused is called when the disk is full. A leader must then step down.
+// refused is called when a write fails because the disk is full. A leader must then step down.
 func (c *consensus) refused() {
 	if c.role == leads {
 		c.became(follower, "")

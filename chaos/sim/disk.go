@@ -93,7 +93,7 @@ func (d *disk) sync(p *process) {
 		}
 		if interrupted(p, d.faults) {
 			d.powerOff()
-			// The writes stay unsynced, so a crash loses some of them.
+			// Return without syncing. The writes stay pending, so a crash loses some of them.
 			return
 		}
 		if d.full() {

@@ -53,7 +53,7 @@ func (l *cluster) startEdge(m *member) error {
 const edgePort = 443
 
 // boundOf returns how long an edge keeps serving without contact to the control plane, or 0 for no limit.
-// As in a real temporary cluster, only edge2 has a limit.
+// Only edge2 has a limit, as in the temporary clusters of real chaos runs.
 func boundOf(edge string) time.Duration {
 	if edge == "edge2" {
 		return 2 * time.Second

@@ -27,7 +27,8 @@ type folder struct {
 
 type file struct {
 	data []byte
-	// synced is the number of bytes that survive a crash, including bytes that were overwritten since.
+	// synced is the length of the file's prefix that survives a crash. Bytes in this prefix count even if
+	// they were overwritten after the last sync.
 	synced int
 }
 

@@ -33,8 +33,8 @@ type hashedRecord struct {
 	modified uint64
 }
 
-// newEvents is how many of the newest audit events a state hash includes. Far fewer events occur between
-// two hashes, so every older event was already included in an earlier hash.
+// newEvents is how many of the newest audit events a state hash includes. Older events can be left out: far
+// fewer than 200 events occur between two hashes, so an earlier hash has already covered them.
 const newEvents = 200
 
 // kinds lists all record types except audit events.

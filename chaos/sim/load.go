@@ -34,8 +34,8 @@ const (
 	patience = calls.Patience
 	// inFlight limits the number of concurrent operations of one client.
 	inFlight = 64
-	// enough keeps the simulated state small. Clients delete the APIs that they created once there are this
-	// many, and delete an API's oldest deployment once it has more than this many.
+	// enough is a limit that keeps the simulated state small. Clients delete the APIs that they created
+	// once there are 10, and delete an API's oldest deployment once the API has more than 10.
 	enough = 10
 	// registers is the number of APIs whose description field the clients write and read, as registers for
 	// the linearizability check. A simulation has fewer operations than a real run, so it needs fewer
@@ -94,8 +94,8 @@ func (l *load) gateway(m *member) apigatewayv1.ApiGatewayClient {
 	return apigatewayv1.NewApiGatewayClient(l.conn(m))
 }
 
-// stir keeps the clients sending requests for the duration d. Otherwise they go idle, so that time can be
-// skipped.
+// stir keeps the clients sending requests for the duration d. Without it the clients go idle, which lets
+// the simulation fast-forward its virtual clock.
 func (l *load) stir(d time.Duration) {
 	l.settled = false
 	l.awake = max(l.awake, l.world.now()+d)
@@ -243,7 +243,8 @@ func (l *load) create(ctx context.Context, c *client, n int) {
 	}
 	l.created = append(l.created, token)
 	if len(l.created) >= enough {
-		// Ignore a failure: list then keeps the names in l.created, and a later call handles them.
+		// Ignore the error. On failure, the APIs' names stay in l.created, so the next call of list records
+		// and deletes those APIs.
 		_ = l.list(ctx, c.at)
 	}
 }

@@ -128,8 +128,8 @@ func (n *node) register(ctx context.Context, req *adminv1.RegisterPlacesRequest)
 	return err
 }
 
-// follow notifies the barrier, which tracks the versions of edges and DNS servers, when this node gains or
-// loses the leadership.
+// follow reports this node's gains and losses of leadership to the barrier, the component that lets clients
+// wait until edges and DNS servers have a version.
 func (n *node) follow(ctx context.Context) {
 	for {
 		changed := n.consensus.LeadershipChanged()

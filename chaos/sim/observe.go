@@ -15,7 +15,8 @@ const (
 	waitEvery    = 300 * time.Millisecond
 )
 
-// These are the kinds of places (edges, DNS servers) that a wait for a version can cover.
+// These lists select which servers a request to wait for a configuration version covers: edges, DNS servers
+// or both.
 var (
 	edges = []string{"edges"}
 	all   = []string{"edges", "dns"}
@@ -88,8 +89,8 @@ func (l *load) waits(ctx context.Context) {
 	}
 }
 
-// settle waits until every place has the newest version, and compares the states of all
-// nodes, since nothing changes any more.
+// settle waits until the edges or DNS servers selected by places have the newest version. The state no
+// longer changes by then, so settle also compares the states of all nodes.
 func (l *load) settle(ctx context.Context, atMost time.Duration, places []string) {
 	ctx, cancel := sched.WithTimeout(ctx, l.p, atMost, nil)
 	defer cancel()
@@ -114,8 +115,8 @@ func (l *load) settle(ctx context.Context, atMost time.Duration, places []string
 	}
 }
 
-// wait waits until the given kinds of places have the newest version. It sends the request to any node that
-// responds.
+// wait waits until the kinds of servers listed in places (edges, DNS servers) have the newest version. It
+// sends the request to any node that responds.
 func (l *load) wait(ctx context.Context, places []string) (version uint64, err error) {
 	for {
 		for _, name := range l.nodes {
@@ -129,7 +130,8 @@ func (l *load) wait(ctx context.Context, places []string) (version uint64, err e
 	}
 }
 
-// waitAt sends a wait request to one node. The leader's barrier serves it.
+// waitAt asks the node m to wait until the servers selected by places have the newest version. The leader
+// handles the request.
 func (l *load) waitAt(ctx context.Context, m *member, places []string) (version uint64, err error) {
 	link := l.network.connect(l.p, m.process)
 	if link == nil {

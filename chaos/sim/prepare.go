@@ -284,11 +284,12 @@ func (l *load) associate(ctx context.Context, c *client, n int) {
 	}
 }
 
-// governed selects the tick, in each cycle of 5, at which a client deploys the next resource policy to the
-// gate API. The shop API is deployed at tick 0, so the two deployments don't coincide.
+// governed is the position, in each cycle of 5 client operations, at which a client deploys the next
+// resource policy to the policy test API (gate). The other test API (shop) is deployed at position 0, so
+// the two deployments don't coincide.
 const governed = 3
 
-// govern deploys the next resource policy to the gate API.
+// govern deploys the next resource policy to the API that tests policy enforcement (see gate).
 func (l *load) govern(ctx context.Context, c *client, n int) {
 	g := &l.gate
 	if n%5 != governed || g.turn {

@@ -140,7 +140,7 @@ func (c channel) NewStream(ctx context.Context, _ *grpc.StreamDesc, method strin
 			})
 		})
 	})
-	// The server learns when the client gives up.
+	// Start a task that notifies the server when the client cancels the stream.
 	c.from.Go(func() {
 		c.from.Wait(ctx, sched.Forever)
 		if client.over == nil {

@@ -215,9 +215,9 @@ func run(cfg Config, b *breaker, clients *load) (*runner.Journal, error) {
 	return journal, clients.list(context.Background(), node)
 }
 
-// script is the scheduler on which the experiment's steps run. During a long pause between steps the
-// clients go idle, so script wakes them shortly before the pause ends, and the next step meets a cluster
-// under load.
+// script is the scheduler on which the experiment's steps run. The simulated clients go idle during a long
+// pause between steps. script wakes them shortly before the pause ends, so that the next step runs against
+// a cluster under load.
 type script struct {
 	*process
 	clients *load

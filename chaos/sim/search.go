@@ -58,7 +58,8 @@ func (s Search) Run(ctx context.Context) (Found, error) {
 	for i := range found.Results {
 		found.Results[i] = map[check.Result]int{}
 	}
-	var mu sync.Mutex // guards found and next
+	// mu guards found and next.
+	var mu sync.Mutex
 	next := 0
 	take := func() (seed uint64, ok bool) {
 		mu.Lock()

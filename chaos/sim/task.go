@@ -27,7 +27,7 @@ type worker struct {
 	next  func() (struct{}, bool)
 	stop  func()
 	yield func(struct{}) bool
-	// do is nil while the worker is idle.
+	// do is the function of the worker's current task. It is nil while the worker is idle.
 	do func()
 }
 
@@ -141,7 +141,8 @@ func (p *process) Wait(ctx context.Context, d time.Duration, on ...<-chan struct
 	return t.woke
 }
 
-// ready returns the index of a ready channel that the task waits for. It starts looking at the index first.
+// ready returns the index of a ready channel among the channels that the task waits for. The argument first
+// is the index at which the search starts.
 func (t *task) ready(first int) (int, bool) {
 	for i := range t.many {
 		n := first + i
@@ -164,8 +165,8 @@ func (t *task) ready(first int) (int, bool) {
 
 // look wakes the tasks whose channels are ready.
 func (p *process) look() {
-	// lasts caches the Done channel of the last context that was found not to be canceled. Many tasks wait
-	// on the same context, so those that wait for nothing else can be skipped without checking it again.
+	// lasts caches the Done channel of the context most recently found to be still active. Many tasks wait
+	// on the same context. A task that waits only on this channel can be skipped without another check.
 	var lasts <-chan struct{}
 	for i := 0; i < len(p.waiting); {
 		t := p.waiting[i]

@@ -105,8 +105,8 @@ func (c *consensus) readIndex(ctx context.Context) (uint64, bool) {
 	return index, err == nil && ok
 }
 
-// leaderReadIndex returns the index of the leader's View, once a majority has confirmed the leader in a
-// heartbeat round that began after the call.
+// leaderReadIndex returns the log index of the leader's current state. It first waits until a majority has
+// answered heartbeats sent after the call began, which proves that this node is still the leader.
 func (c *consensus) leaderReadIndex(ctx context.Context) (uint64, bool) {
 	term := c.term
 	ctx, cancel := sched.WithTimeout(ctx, c.p, 2*electionTimeout, nil)

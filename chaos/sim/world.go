@@ -26,7 +26,7 @@ type world struct {
 	// steady clock.
 	skipped time.Duration
 
-	// timers contains the events on the steady clock.
+	// timers contains the events that are scheduled on the steady clock, which excludes skipped idle time.
 	timers   events
 	calendar events
 	// count is the number of events created so far.
@@ -37,7 +37,8 @@ type world struct {
 	free []*worker
 	// quiet reports whether the cluster is idle apart from its timers.
 	quiet func() bool
-	// busyAt is when quiet last returned false, on the steady clock.
+	// busyAt is the last time at which the cluster was not idle (quiet returned false), on the clock that
+	// excludes skipped time.
 	busyAt time.Duration
 }
 
@@ -122,7 +123,8 @@ func (q *events) first() *event {
 	return nil
 }
 
-// after schedules an event on the steady clock.
+// after schedules do to run in the process after d. The delay is measured on the steady clock, which
+// excludes skipped idle time.
 func (w *world) after(d time.Duration, in *process, do func()) *event {
 	w.count++
 	e := &event{at: w.steady + max(d, 0), in: in, do: do}
@@ -141,8 +143,9 @@ func (w *world) at(at time.Duration, in *process, do func()) *event {
 const (
 	// settles is how long the cluster must be idle before time is skipped.
 	settles = 3 * time.Second
-	// wakes is how far before the next scheduled step of the experiment or its clients a time skip ends, so
-	// that the cluster's processes run normally for a moment first.
+	// wakes is the margin that the simulation leaves when it skips idle time. A skip ends this long before
+	// the next action of the experiment or its clients, so that the cluster's processes run normally for a
+	// moment first.
 	wakes = 2 * time.Second
 )
 
@@ -185,7 +188,8 @@ func (w *world) happen(e *event) {
 	}
 }
 
-// process is a process of the cluster, or all clients together.
+// process is a simulated operating-system process. Each node, edge and DNS server has its own, and all
+// clients share one.
 type process struct {
 	world  *world
 	name   string

@@ -28,7 +28,8 @@ func (e *event) end(r Result) { e.once.Do(func() { e.result <- r }) }
 
 // failed returns an error object in Lambda's format.
 func failed(kind, text string) []byte {
-	b, _ := json.Marshal(struct { // strings can always be marshalled
+	// Encoding a struct of strings cannot fail.
+	b, _ := json.Marshal(struct {
 		Type    string `json:"errorType"`
 		Message string `json:"errorMessage"`
 	}{kind, text})

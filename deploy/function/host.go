@@ -63,9 +63,10 @@ const (
 type Call struct {
 	Payload []byte
 	// ARN is the function's ARN as the caller wrote it, including any qualifier.
-	ARN           string
-	TraceID       string
-	ClientContext string // base64
+	ARN     string
+	TraceID string
+	// ClientContext is the caller's client context, in base64.
+	ClientContext string
 	// Tail requests the last part of the function's output during this call.
 	Tail bool
 }
@@ -87,11 +88,13 @@ type Host struct {
 	cfg Config
 	// ended waits for the processes to exit.
 	ended sync.WaitGroup
-	// unintercepted logs once that Config.Connections has no effect.
+	// unintercepted ensures that the warning that connections cannot be intercepted on this system is
+	// logged only once.
 	unintercepted sync.Once
 
-	mu    sync.Mutex
-	queue []*event // events that no process has taken, in order
+	mu sync.Mutex
+	// queue holds the events that no process has taken yet, oldest first.
+	queue []*event
 	idle  []*process
 	// running holds the processes that may get events, including idle ones.
 	running map[*process]struct{}
@@ -269,7 +272,8 @@ func (h *Host) gone(p *process, failure []byte) (unexpected bool) {
 		h.queue[0].end(Result{Payload: failure, Failed: true})
 		h.queue = h.queue[1:]
 	}
-	h.startNeeded() // other events may have waited for this process
+	// Start replacement processes, because other events may have been waiting for this process.
+	h.startNeeded()
 	return unexpected
 }
 

@@ -65,7 +65,8 @@ func (h *Host) invoke(w http.ResponseWriter, r *http.Request, call Call) {
 		Complain(w, http.StatusServiceUnavailable, "ServiceException", err.Error())
 		return
 	case err != nil:
-		return // the client is gone
+		// The client has disconnected, so no response is needed.
+		return
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("X-Amz-Executed-Version", h.cfg.Version)

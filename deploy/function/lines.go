@@ -18,8 +18,9 @@ type lines struct {
 	// forwarded all earlier output.
 	read chan struct{}
 
-	mu   sync.Mutex
-	rest []byte // the beginning of a line
+	mu sync.Mutex
+	// rest is the start of a line whose line break has not arrived yet.
+	rest []byte
 	// tail holds the last longestTail bytes of output, for calls that ask for the function's log.
 	tail []byte
 }

@@ -10,7 +10,8 @@ import (
 func memory(pid int) int64 {
 	status, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/status")
 	if err != nil {
-		return 0 // it has ended
+		// The process has exited.
+		return 0
 	}
 	_, peak, _ := bytes.Cut(status, []byte("VmHWM:"))
 	peak, _, _ = bytes.Cut(peak, []byte(" kB"))

@@ -23,10 +23,11 @@ type process struct {
 	// given delivers an event to this process while it is idle. A nil event tells it to exit.
 	given chan *event
 
-	// Guarded by h.mu.
-	// asked is true once the process has asked for an event, which means that it started successfully.
+	// asked is true once the process has asked for an event, which means that it started successfully. It
+	// is guarded by h.mu.
 	asked bool
-	old   bool // its program was replaced
+	// old is true if the function's code has changed since this process started.
+	old bool
 
 	mu     sync.Mutex
 	cmd    *exec.Cmd
@@ -151,7 +152,8 @@ func (p *process) kill() {
 	defer p.mu.Unlock()
 	p.killed = true
 	if p.cmd != nil && p.cmd.Process != nil {
-		_ = p.cmd.Cancel() // it may have ended
+		// Ignore the error, because the process may have exited already.
+		_ = p.cmd.Cancel()
 	}
 }
 
@@ -203,7 +205,8 @@ func (p *process) finish(e *event, r Result) {
 	if r.Failed {
 		report.Failure = r.Payload
 	}
-	p.out.flush() // so that the report follows what the event has printed
+	// Flush the process's output first, so that the report appears after everything that the event printed.
+	p.out.flush()
 	if printed := p.out.take(); e.Tail {
 		r.Log = last(append(printed, report.String()...))
 	}

@@ -70,7 +70,8 @@ func (p *process) answer(w http.ResponseWriter, r *http.Request, isError bool) {
 func (p *process) initError(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, lambda.MaxPayload))
 	if err != nil {
-		return // the process is gone
+		// The process has exited.
+		return
 	}
 	p.mu.Lock()
 	p.failure = body

@@ -58,7 +58,8 @@ func look(dir, program string) (s state) {
 		name := d.Name()
 		switch {
 		case err != nil:
-			return nil // it has just gone
+			// The file was just deleted, so skip it.
+			return nil
 		case d.IsDir() && path != dir && (strings.HasPrefix(name, ".") || name == "node_modules" || name == "__pycache__"):
 			return filepath.SkipDir
 		case d.IsDir():

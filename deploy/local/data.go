@@ -55,7 +55,7 @@ func (c *Cluster) closeData() error {
 	return errors.Join(errs...)
 }
 
-// listeners holds what New has opened so far.
+// listeners holds the listeners that New has opened so far, so that they can be closed after an error.
 type listeners struct {
 	open []io.Closer
 }

@@ -108,10 +108,12 @@ type Cluster struct {
 	dns       *dnsprop.Server
 	dnsSupply *dnsreceive.Receiver
 	proxy     *vpcclient.Proxy
-	functions *deployed.Runner // nil if Config.Open is set
+	// functions runs the deployed Lambda functions. It is nil if Config.Open is set.
+	functions *deployed.Runner
 	admin     *debughttp.Server
 	ready     chan struct{}
-	accounts  []setup.Account // set before ready is closed
+	// accounts lists the accounts that were created at startup. It is set before ready is closed.
+	accounts []setup.Account
 }
 
 // New opens the data folder and all listeners and assembles the roles. The
@@ -137,7 +139,8 @@ func New(cfg Config) (_ *Cluster, err error) {
 	if nodes, err := controlplane.NodesIn(c.addresses.Data); err != nil {
 		return nil, err
 	} else if len(nodes) > 0 && len(nodes) != cfg.Nodes {
-		// Starting the missing nodes empty could elect a leader that lacks the cluster's data.
+		// Refuse to start. The missing nodes would start without data, and could elect a leader that lacks
+		// the cluster's data.
 		return nil, fmt.Errorf("data folder %s has %d of %d nodes: start it with --nodes %d, or choose another folder with --data",
 			c.addresses.Data, len(nodes), cfg.Nodes, len(nodes))
 	}
@@ -500,9 +503,9 @@ func (c *Cluster) start(ctx context.Context, functions string) error {
 	return nil
 }
 
-// dropStalePlaces deregisters the places (edges, name servers and resolvers) of earlier runs that this run
-// does not start, because every wait for propagation would block on them. It also deregisters the places of
-// the cluster from which the data was restored, so that the new places can take their names.
+// dropStalePlaces deregisters the edges, name servers and resolvers of earlier runs that this run does not
+// start, because every wait for propagation would block on them. After a restore from a backup, it also
+// deregisters the old cluster's servers, so that the new servers can take their names.
 func (c *Cluster) dropStalePlaces(ctx context.Context, client adminv1.AdminClient) error {
 	known, err := c.nodes[0].Node().ReadView(ctx)
 	if err != nil {
@@ -518,7 +521,8 @@ func (c *Cluster) dropStalePlaces(ctx context.Context, client adminv1.AdminClien
 	}
 	for r := range known.All(statev1.Type_TYPE_PLACE) {
 		if p := r.GetPlace(); started[p.GetId()] != p.GetInstance() {
-			// NotFound is fine: a process that registers its places removes its former ones itself.
+			// NotFound is not an error here. A process that registers may already have removed the servers
+			// that it ran earlier.
 			request := &adminv1.RemovePlaceRequest{Id: p.GetId(), Force: true}
 			if _, err := client.RemovePlace(ctx, request); err != nil && status.Code(err) != codes.NotFound {
 				return fmt.Errorf("remove place %s of an earlier run: %w", p.GetId(), err)
@@ -528,7 +532,8 @@ func (c *Cluster) dropStalePlaces(ctx context.Context, client adminv1.AdminClien
 	return nil
 }
 
-// registered reports whether all places of this cluster are registered.
+// registered reports whether all edges, name servers and resolvers of this cluster have registered with the
+// control plane.
 func (c *Cluster) registered(ctx context.Context, client adminv1.AdminClient) bool {
 	status, err := client.Status(ctx, &adminv1.StatusRequest{})
 	return err == nil && len(status.GetPlaces()) == len(c.edges)+len(c.dns.Places())

@@ -83,9 +83,7 @@ func (m *Member) data(dir string) string {
 	return filepath.Join(dir, dataName)
 }
 
-// order is the configuration that Launch sends to the background supervisor on its standard input. The
-// input then stays open until the cluster is ready, when Launch sends the word "detached". If the input
-// closes before that, the launching command has died.
+// folder returns the directory in which a member stores its own files, for the cluster in dir.
 func (m *Member) folder(dir string) string {
 	switch m.Role {
 	case fault.Node:

@@ -17,9 +17,9 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// order is the configuration that a background supervisor reads from its standard input. The input then
-// stays open until the cluster is ready. If it closes without the message detached, the launching command
-// has died.
+// order is the configuration that Launch sends to the background supervisor on its standard input. The
+// input then stays open until the cluster is ready, when Launch sends the word "detached". If the input
+// closes before that, the launching command has died.
 type order struct {
 	Binary   string          `json:"binary"`
 	Dir      string          `json:"dir"`
@@ -60,7 +60,8 @@ func Launch(ctx context.Context, cfg SupervisorConfig, command []string, report 
 	for from := json.NewDecoder(out); ; {
 		var p Progress
 		if err := from.Decode(&p); err != nil {
-			_ = cmd.Wait() // its exit code adds nothing
+			// Ignore the supervisor's exit code, which adds no information.
+			_ = cmd.Wait()
 			if ctx.Err() != nil {
 				return fmt.Errorf("stopped before the cluster was ready: %w", context.Cause(ctx))
 			}
@@ -79,8 +80,8 @@ func Launch(ctx context.Context, cfg SupervisorConfig, command []string, report 
 	}
 }
 
-// Supervise is the other side of Launch. It runs a cluster until ctx ends or a command stops
-// it.
+// Supervise is the main function of the background process that Launch starts. It runs a cluster until ctx
+// ends or a command stops it.
 func Supervise(ctx context.Context, in io.Reader, out io.Writer) error {
 	from := json.NewDecoder(in)
 	var o order

@@ -14,7 +14,8 @@ import (
 
 // ControlError is the supervisor's response to a command that it refuses or can't carry out.
 type ControlError struct {
-	Kind    string `json:"kind"` // Usage or CouldNot
+	// Kind is Usage or CouldNot.
+	Kind    string `json:"kind"`
 	Message string `json:"message"`
 }
 
@@ -22,7 +23,8 @@ func (e *ControlError) Error() string { return e.Message }
 
 // The kinds of a ControlError.
 const (
-	Usage    = "usage" // the command is at fault
+	// Usage means that the command itself is invalid.
+	Usage    = "usage"
 	CouldNot = "could_not"
 )
 

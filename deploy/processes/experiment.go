@@ -61,9 +61,9 @@ func (e *experiments) running() string {
 	return ""
 }
 
-// tell records a report from an experiment, and responds with whether it should stop. If someone is viewing
-// the page, the final report waits briefly until it has been read, because the cluster may stop when the
-// run ends.
+// tell records a status report from a running experiment, and responds with whether the experiment should
+// stop. For the final report, tell waits briefly until any viewer has fetched the page, because the cluster
+// may stop when the run ends.
 func (e *experiments) tell(ctx context.Context, in Experiment) (any, error) {
 	e.mu.Lock()
 	now := e.current()

@@ -89,7 +89,8 @@ type Faults struct {
 type lease struct {
 	id    string
 	fault fault.Fault
-	until time.Time // zero: no end; guarded by Faults.mu
+	// until is when the fault expires, or zero if it never does. It is guarded by Faults.mu.
+	until time.Time
 	// renewed is true if the request gave no duration, which means that the requesting command keeps
 	// renewing the fault while it runs.
 	renewed bool
@@ -154,8 +155,9 @@ type Added struct {
 // Cleared is the response to ending faults.
 type Cleared struct {
 	Cleared []Held `json:"cleared"`
-	// Clean lists the processes that have confirmed their updated list of faults. Silent maps each process
-	// that has not confirmed it to the reason; the ended faults expire there within fault.Lease anyway.
+	// Clean lists the processes that have confirmed that the faults are gone. Silent maps each process that
+	// has not confirmed to the reason. In such a process, the faults expire by themselves within
+	// fault.Lease.
 	Clean  []string          `json:"clean"`
 	Silent map[string]string `json:"silent,omitempty"`
 }
@@ -403,8 +405,9 @@ func (f *Faults) has(name string) bool {
 // renewals of the others.
 const tellPatience = fault.Renew
 
-// tell sends each running process for which who returns true the list of faults that concern it. It returns
-// the processes that confirmed that list, and maps each of the others to the reason why it did not.
+// tell sends the current list of faults to the running processes that the filter who selects. Each process
+// gets only the faults that concern it. tell returns the processes that confirmed their list, and the
+// reason for each process that did not.
 func (f *Faults) tell(ctx context.Context, who func(name string) bool) (confirmed []string, silent map[string]string) {
 	ctx, cancel := context.WithTimeout(ctx, tellPatience)
 	defer cancel()

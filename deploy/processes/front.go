@@ -32,8 +32,9 @@ type front struct {
 
 	mu sync.Mutex
 	// bad counts each node's consecutive failed health checks.
-	bad   map[*member]int
-	conns map[*member]map[net.Conn]struct{} // the connections to each node
+	bad map[*member]int
+	// conns contains the open client connections to each node.
+	conns map[*member]map[net.Conn]struct{}
 }
 
 const (

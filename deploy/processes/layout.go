@@ -194,7 +194,8 @@ func (l *Layout) lay(s *State, binary, data string) error {
 
 func (s *State) first(role fault.Role) *Member {
 	i := slices.IndexFunc(s.Members, func(m Member) bool { return m.Role == role })
-	return &s.Members[i] // there is one of each role
+	// The cluster has at least one member of each role, so the index is valid.
+	return &s.Members[i]
 }
 
 // add adds a member, without addresses. Availability zones are assigned round-robin.
@@ -304,9 +305,9 @@ func portOf(address string) int {
 	return port
 }
 
-// claim reserves an address and returns it. If address is empty or has port 0, claim picks a free port.
-// flag names the flag that sets the address. An address without a flag is replaced by a free one if another
-// program has taken it since the last start.
+// claim reserves a listen address and returns it. If address is empty or has port 0, claim picks a free
+// port. flag names the command-line flag that sets the address, and is empty if there is none. An address
+// without such a flag is replaced by a free address if another program has taken it.
 func claim(held *freeport.Ports, flag, address string) (string, error) {
 	host, port, err := net.SplitHostPort(address)
 	if address != "" && err != nil {

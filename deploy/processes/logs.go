@@ -86,7 +86,8 @@ type logReader struct {
 	name    string
 	file    *os.File
 	in      *bufio.Reader
-	at      int64 // how much of the file was read
+	// at is the offset up to which the file has been read.
+	at int64
 	// part holds an incomplete last line.
 	part []byte
 	last time.Time
@@ -98,7 +99,8 @@ func (l *logReader) next(last int) (lines []LogLine, err error) {
 	if l.file == nil {
 		f, err := os.Open(l.name)
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil, nil // the process hasn't started yet
+			// There is no log file, because the process hasn't started yet.
+			return nil, nil
 		}
 		if err != nil {
 			return nil, err
@@ -298,7 +300,8 @@ func lastWords(name string) string {
 
 // Logged is a request for the last lines of the logs.
 type Logged struct {
-	Process string `json:"process,omitempty"` // all if it is empty
+	// Process selects one process's log. Empty means all logs.
+	Process string `json:"process,omitempty"`
 	// Level is the lowest level to include.
 	Level slog.Level `json:"level"`
 	Last  int        `json:"last"`

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// A log consists of two files: the one that its process writes to, and the previous content of that file,
-// under the suffix earlierLog.
+// A log consists of two files: the current file, to which the process writes, and one rotated copy, whose
+// name has the suffix earlierLog.
 const (
 	maxLogPart = 16 << 20
 	earlierLog = ".1"

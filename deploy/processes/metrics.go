@@ -39,7 +39,8 @@ func (g gatherer) Gather() ([]*dto.MetricFamily, error) {
 		asking.Go(func() {
 			var err error
 			if families, err = m.metrics(ctx); err != nil {
-				g.log.Debug("no metrics of a member", "member", m.ID, "error", err) // it may have just ended
+				// This is not worth a warning, because the member may have just exited.
+				g.log.Debug("no metrics of a member", "member", m.ID, "error", err)
 			}
 		})
 		sources = append(sources, prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return families, nil }))

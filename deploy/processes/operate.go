@@ -24,7 +24,7 @@ type Changed struct {
 	Members []string `json:"members"`
 }
 
-// Selection names members by selectors, as command lines do.
+// Selection is a request that identifies cluster members by selectors, such as "n1" or "leader".
 type Selection struct {
 	Targets []string `json:"targets"`
 	// Force removes nodes even if that costs the cluster its majority.

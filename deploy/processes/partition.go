@@ -11,7 +11,8 @@ import (
 // Partition is a request to split the members into groups that can't reach each other. A single group is
 // cut off from all other members.
 type Partition struct {
-	Groups [][]string `json:"groups"` // selectors
+	// Groups lists the members of each group as selectors, such as "n1" or "leader".
+	Groups [][]string `json:"groups"`
 }
 
 // Parted is the response to a Partition. It lists the groups by member name.
@@ -77,7 +78,8 @@ func (s *Supervisor) parted(a, b []string) bool {
 	s.mu.Unlock()
 	a, b = slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b))
 	return slices.ContainsFunc(s.faults.List(), func(h Held) bool {
-		on, to := h.Fault.On, h.Fault.To // sorted
+		// Both lists of targets are sorted.
+		on, to := h.Fault.On, h.Fault.To
 		return slices.Contains(partitions, h.ID) &&
 			(slices.Equal(on, a) && slices.Equal(to, b) || slices.Equal(on, b) && slices.Equal(to, a))
 	})

@@ -43,8 +43,9 @@ type Process struct {
 
 	binary string
 	args   []string
-	// home is the cluster's directory if the current process is its supervisor, and otherwise "".
-	// Supervised processes exit with the supervisor on any system, because their standard input closes.
+	// home is the cluster's directory if the current process is the cluster's supervisor, and "" otherwise.
+	// If it is set, the child exits when the supervisor does, on any system, because its standard input
+	// closes.
 	home string
 
 	mu    sync.Mutex
@@ -101,7 +102,8 @@ func (p *Process) Start(more ...string) error {
 		err := cmd.Wait()
 		code := 0
 		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-			code = exit.ExitCode() // -1: a signal ended it
+			// The exit code is -1 if a signal ended the process.
+			code = exit.ExitCode()
 		} else if err != nil {
 			code = -1
 		}

@@ -14,17 +14,20 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// recordPatience limits how long the cluster may take to commit a DNS or endpoint fault to its replicated
-// state, or to remove it. Such a fault is stored without an expiry, because that would be measured on the
-// simulated DNS clock, which users advance while the fault is in force. If the supervisor is killed,
-// `postern fault clear` removes the fault.
+// recordPatience limits how long the cluster may take to store a DNS or endpoint fault in its replicated
+// state, or to remove it.
+//
+// Such a fault is stored without an expiry. An expiry would be measured on the simulated DNS clock, which
+// users advance while the fault is active. If the supervisor is killed, `postern fault clear` removes the
+// fault.
 const recordPatience = 5 * time.Second
 
 // records tracks the DNS and endpoint faults that this supervisor has stored in the cluster's replicated
 // state. The cluster stores one record per kind and target, so several active faults (leases) can share a
 // record. The record then reflects the newest of them, and is removed when the last one ends.
 type records struct {
-	mu     sync.Mutex // held during a change, so that none is undone by an older one
+	// mu is held while a record is changed, so that an older change cannot overwrite a newer one.
+	mu     sync.Mutex
 	wanted []*recorded
 }
 

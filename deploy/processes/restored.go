@@ -15,9 +15,9 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// A new cluster can start from a backup, which `postern admin snapshot restore` has put into its data
-// directory. One node has the data, and the other nodes must join it; otherwise they would form the
-// majority of an empty cluster.
+// This file starts a new cluster from a backup that `postern admin snapshot restore` has put into its data
+// directory. Only one node has the data, so the other nodes must join that node. Otherwise they would form
+// the majority of an empty cluster.
 
 // nodesIn returns the nodes that have a folder in a data folder.
 func nodesIn(data string) ([]string, error) {

@@ -35,8 +35,8 @@ type State struct {
 	// such as 127.0.0.1:4780, to the address that is bound, such as 0.0.0.0:4780.
 	Bound   map[string]string `json:"bound,omitempty"`
 	Members []Member          `json:"members"`
-	// Made counts the members of each role that were ever created. A name is never reused, because the
-	// cluster may still be waiting for its former owner.
+	// Made counts the members of each role that were ever created. The count numbers new members, so that a
+	// name is never reused: the cluster may still be waiting for a removed member of that name.
 	Made map[fault.Role]int `json:"made"`
 	AZs  []string           `json:"azs,omitempty"`
 	// DNSArgs are further arguments of the DNS servers.

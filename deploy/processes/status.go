@@ -181,8 +181,8 @@ func (m *MemberStatus) place(cluster *adminv1.StatusResponse) {
 			note(n.GetApplied())
 		}
 	}
-	// A DNS server appears once for each of its name servers and resolvers. The lowest of their versions
-	// counts.
+	// A DNS server process has one entry for each of its name servers and resolvers. Report the lowest of
+	// their versions.
 	for _, p := range cluster.GetPlaces() {
 		if ownerOf(p.GetId()) == m.Name && m.Role != fault.Node {
 			m.Server = p.GetNode()

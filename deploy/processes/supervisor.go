@@ -44,7 +44,8 @@ type Supervisor struct {
 	own     string
 	log     *slog.Logger
 	logFile *os.File
-	fresh   bool // the cluster is new
+	// fresh is true if this start creates the cluster.
+	fresh bool
 	// restored lists the nodes of a new cluster that already have data from a backup.
 	restored []string
 	unlock   func() error
@@ -54,7 +55,8 @@ type Supervisor struct {
 	functions string
 	// experiments has the experiment that runs on the cluster.
 	experiments experiments
-	stop        context.CancelFunc // ends Run
+	// stop makes Run return.
+	stop context.CancelFunc
 	// announced holds the addresses that were reported at startup. Only Run uses it.
 	announced setup.Addresses
 
@@ -165,8 +167,8 @@ func (s *Supervisor) open() error {
 		return err
 	}
 	s.state.Control = &Control{Secret: rand.Text()}
-	// Write the secret file before the data and log directories. If this start is killed, onlyOurs takes
-	// that file as proof that the directories belong to a cluster.
+	// Write the secret file before creating the data and log directories. If this start is killed, the next
+	// start recognizes the directories as a cluster's by that file (see onlyOurs).
 	if err := durable.WriteFile(durable.Host{}, s.path(secretName), []byte(s.state.Control.Secret+"\n")); err != nil {
 		return err
 	}
@@ -206,7 +208,8 @@ func onlyOurs(dir string) error {
 	if exists(secretName) && exists(lockName) {
 		ours = append(ours, dataName, logsName, secretName)
 	} else if nodes, err := nodesIn(filepath.Join(dir, dataName)); err == nil && len(nodes) > 0 {
-		ours = append(ours, dataName) // a backup was restored there
+		// Allow the data directory too, because a backup was restored into it.
+		ours = append(ours, dataName)
 	}
 	for _, e := range entries {
 		if !slices.Contains(ours, e.Name()) {
@@ -262,8 +265,9 @@ func (s *Supervisor) member(m Member) *member {
 type Progress struct {
 	// Member is the member that the step concerns. It is empty for the whole cluster.
 	Member string `json:"member,omitempty"`
-	State  string `json:"state"` // starting, ready, stopping, stopped, failed
-	Error  string `json:"error,omitempty"`
+	// State is "starting", "ready", "stopping", "stopped" or "failed".
+	State string `json:"state"`
+	Error string `json:"error,omitempty"`
 	// Kind is the kind of error, as in ControlError.
 	Kind string `json:"kind,omitempty"`
 	// Addresses are set when the whole cluster is ready.
@@ -301,7 +305,8 @@ func (s *Supervisor) Run(ctx context.Context, report func(Progress)) (err error)
 		services.Go(func() error { return s.followCA(inner) })
 		select {
 		case <-ctx.Done():
-		case <-inner.Done(): // a service failed
+		case <-inner.Done():
+			// One of the shared services has failed.
 		}
 	}
 	setup.RemoveReadyFile(s.cfg.Layout.ReadyFile, s.announced)
@@ -489,8 +494,8 @@ func (s *Supervisor) awaitPlaces(ctx context.Context, client adminv1.AdminClient
 	}
 }
 
-// noteResolvers records the addresses of the named resolvers, which the first DNS server has
-// chosen. Their places are called dns1-NAME.
+// noteResolvers records the addresses that the first DNS server has chosen for its named resolvers. In
+// places, such a resolver has the ID dns1-NAME.
 func (s *Supervisor) noteResolvers(places []*adminv1.Place) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -59,7 +59,8 @@ func endSurvivors(ctx context.Context, dir string, state *State) error {
 		folder := m.folder(dir)
 		if m.PID != 0 && inUse(folder) {
 			if p, err := os.FindProcess(m.PID); err == nil {
-				_ = p.Kill() // it may be ending by itself
+				// Ignore the error, because the process may be exiting by itself.
+				_ = p.Kill()
 			}
 		}
 		for inUse(folder) {

@@ -34,18 +34,19 @@ func (s *Supervisor) serveUpgrade(w http.ResponseWriter, r *http.Request) {
 	}
 	out := json.NewEncoder(w)
 	report := func(p Progress) {
-		_ = out.Encode(p) // the command may be gone; the upgrade goes on
+		// Ignore the error. The upgrade continues even if the client has disconnected.
+		_ = out.Encode(p)
 		_ = http.NewResponseController(w).Flush()
 	}
-	// Finish the upgrade even if the client disconnects, because half an upgrade is worse.
+	// Finish the upgrade even if the client disconnects, so that the cluster is not left half upgraded.
 	if err := s.upgrade(context.WithoutCancel(r.Context()), in.Binary, report); err != nil {
 		report(Progress{State: stateFailed, Error: err.Error()})
 	}
 }
 
-// upgrade restarts the members one after another with another binary: edges first, then DNS
-// servers, then the nodes, and the leader last, so that the leadership moves once. Each is
-// ready and has caught up before the next stops. After an error, the rest keeps its binary.
+// upgrade restarts the members one after another with another binary: edges first, then DNS servers, then
+// the nodes. The leader comes last, so that the leadership moves only once. Each member must be ready and
+// have caught up before the next one stops. After an error, the remaining members keep their old binary.
 func (s *Supervisor) upgrade(ctx context.Context, binary string, report func(Progress)) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()

@@ -59,7 +59,7 @@ func (m *Memory) Size() int64 {
 	return m.held
 }
 
-// Share returns the Share of a request that names an access key.
+// Share returns the memory account for one request, which is charged to the given access key.
 func (m *Memory) Share(key string) Share { return Share{memory: m, key: key} }
 
 // Share is the memory that one request uses. Release may be called on the zero Share.

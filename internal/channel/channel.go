@@ -23,9 +23,9 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// MaxMessage limits the size of a message that a client receives, and that a server
-// sends. A client refuses a larger answer after the call took effect, so nothing
-// that a server sends may be larger. gRPC's own limit of 4 MiB is below one large API.
+// MaxMessage is the maximum size of a gRPC message that a server sends or a client receives. Both sides use
+// the same limit, because a client that rejects an oversized response does so after the call has taken
+// effect. gRPC's default of 4 MiB is too small for a single large API definition.
 const MaxMessage = 256 << 20
 
 // Window is the HTTP/2 flow-control window, in bytes: enough for 20 MB/s at a round-trip time of 100 ms. A
@@ -50,7 +50,8 @@ const (
 	transfer = 4 << 10
 )
 
-// AllowPings returns the option that a server needs to accept the pings of Between.
+// AllowPings returns the option that makes a gRPC server accept the keepalive pings of connections created
+// by the function Between.
 func AllowPings() grpc.ServerOption {
 	return grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingAfter / 2})
 }

@@ -14,7 +14,7 @@ import (
 // is immutable.
 type wrong struct {
 	since time.Time
-	// ahead is the offset at the instant since.
+	// ahead is the clock's offset from the system clock at the time in the field since.
 	ahead time.Duration
 	rate  float64
 	// jump is the offset that was passed to Adjust. The rest of ahead is drift that accumulated under

@@ -2,9 +2,9 @@ package clock
 
 import "time"
 
-// Steady returns a clock that follows now, but never advances by more than the time that has really passed
-// since this call. Use it to expire data that is needed until a certain time, which a clock that jumped
-// ahead would delete too early. passed is a monotonic measure of elapsed time.
+// Steady returns a clock that follows now, but ignores forward jumps: it never advances by more than the
+// time that has really passed since this call. Use it to expire data, so that a clock jump does not delete
+// the data too early. passed is a monotonic measure of elapsed time.
 //
 // If a clock that was behind is corrected, the returned clock stays behind until the process exits.
 func Steady(now func() time.Time, passed func() time.Duration) func() time.Time {

@@ -79,9 +79,9 @@ func local(next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// fromHere reports whether a request comes from loopback, and was not passed on by a
-// reverse proxy there. The addresses from 127.1.0.0 on stand for clients in VPCs, which
-// can be elsewhere.
+// fromHere reports whether a request comes from a program on this machine. It must come from a loopback
+// address, and must not have been forwarded by a reverse proxy. Addresses from 127.1.0.0 upward do not
+// count, because they represent clients in simulated VPCs, which may be on other machines.
 func fromHere(r *http.Request) bool {
 	for _, name := range []string{"Forwarded", "X-Forwarded-For", "Via"} {
 		if len(r.Header[name]) > 0 {

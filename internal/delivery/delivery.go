@@ -16,7 +16,8 @@ type Update struct {
 // Resource is one named part of a snapshot.
 type Resource struct {
 	Name string
-	Hash [sha256.Size]byte // of Body
+	// Hash is the SHA-256 hash of Body.
+	Hash [sha256.Size]byte
 	Body []byte
 }
 

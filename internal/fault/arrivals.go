@@ -13,7 +13,8 @@ import (
 
 // piece is a delayed item on a connection: a chunk of data, the end of the stream, or a network error.
 type piece struct {
-	at   time.Time // when it arrives
+	// at is when the piece is due to be delivered.
+	at   time.Time
 	data []byte
 	// from is the sender of a packet.
 	from net.Addr
@@ -42,11 +43,14 @@ type arrivals struct {
 	// schedule computes when each piece of data arrives. It is nil until a fault first affects the
 	// connection.
 	schedule *schedule
-	queue    []piece // in the order in which they arrive
-	size     int     // bytes in queue
+	// queue holds the delayed data, sorted by delivery time.
+	queue []piece
+	// size is the number of bytes in queue.
+	size int
 
-	mu       sync.Mutex
-	deadline time.Time // as the caller set it
+	mu sync.Mutex
+	// deadline is the read deadline that the caller set.
+	deadline time.Time
 	// look is when the first queued piece is due, at which time the Read in progress must wake up. It is
 	// zero if no wake-up is needed.
 	look time.Time
@@ -69,8 +73,8 @@ func (a *arrivals) read(w *wire, from source, b []byte) (int, net.Addr, error) {
 		n, addr, err := from.receive(b)
 		switch {
 		case timeout(err) && !a.over():
-			// The timeout came from stir, which wakes the Read to recheck its state, and not from the
-			// caller's deadline. Continue with the loop below.
+			// This timeout was not the caller's deadline. The method stir caused it to make this Read
+			// recheck its state, so continue with the loop below.
 		case w.path.Load() == nil, timeout(err), errors.Is(err, net.ErrClosed):
 			return n, addr, err
 		default:
@@ -207,7 +211,8 @@ func (a *arrivals) arm(from source, look time.Time) bool {
 		return false
 	}
 	a.look = look
-	_ = a.apply(from) // the Read that follows returns the error
+	// Ignore the error, because the Read that follows returns it too.
+	_ = a.apply(from)
 	return true
 }
 

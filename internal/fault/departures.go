@@ -15,8 +15,10 @@ type ending int
 
 const (
 	goesOn ending = iota
-	half          // CloseWrite
-	whole         // Close
+	// half closes only the sending side, as CloseWrite does.
+	half
+	// whole closes the connection, as Close does.
+	whole
 )
 
 // linger is how long a closed stream may take to send its queued data.
@@ -25,18 +27,22 @@ const linger = 30 * time.Second
 // departures delays the data that a stream sends. A timer sends each piece when it is due, so no goroutine
 // has to wait.
 type departures struct {
-	writing sync.Mutex // held by the Write in progress
+	// writing is held by the Write in progress.
+	writing sync.Mutex
 
 	mu sync.Mutex
 	// schedule computes when each piece of data is sent. It is nil until a fault first affects the
 	// connection.
 	schedule *schedule
-	queue    []piece // in order
-	size     int     // bytes in queue
-	timer    *time.Timer
+	// queue holds the delayed data in the order in which it was written.
+	queue []piece
+	// size is the number of bytes in queue.
+	size  int
+	timer *time.Timer
 	// sending is true while send is running.
-	sending  bool
-	deadline time.Time // as the caller set it
+	sending bool
+	// deadline is the write deadline that the caller set.
+	deadline time.Time
 	room     chan struct{}
 	// err is the connection's error, which the next Write returns.
 	err error
@@ -173,14 +179,16 @@ func (s *stream) send() {
 	s.plan()
 }
 
-// limitSending replaces the caller's write deadline while queued data is sent: there is no deadline on an
-// open stream, and a closed stream gets the time linger. The caller holds s.out.mu.
+// limitSending sets the write deadline that applies while queued data is being sent, in place of the
+// caller's deadline. An open stream has no deadline, and a closed stream has 30 seconds (linger). The
+// caller holds s.out.mu.
 func (s *stream) limitSending() {
 	var limit time.Time
 	if s.closed.Load() {
 		limit = time.Now().Add(linger)
 	}
-	_ = s.Conn.SetWriteDeadline(limit) // an error shows when something is sent
+	// Ignore the error, because the next write reports it too.
+	_ = s.Conn.SetWriteDeadline(limit)
 }
 
 func (s *stream) sendPiece(p piece) error {

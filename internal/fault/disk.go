@@ -26,8 +26,9 @@ type diskFaults struct {
 	// The probability, from 0 to 1, that an operation fails or is damaged in each way.
 	readError, torn, lost, flip float64
 
-	mu     *sync.Mutex
-	random *rand.Rand // guarded by mu
+	mu *sync.Mutex
+	// random decides which operations fail. It is guarded by mu.
+	random *rand.Rand
 }
 
 func newDiskFaults(faults []Leased, random *rand.Rand) diskFaults {

@@ -12,7 +12,8 @@ type effects struct {
 	delay, jitter  time.Duration
 	// answer is the backend's extra response time, in addition to the link's delay.
 	answer time.Duration
-	rate   int64 // bytes a second; 0: unlimited
+	// rate is the bandwidth limit in bytes per second, or 0 for no limit.
+	rate int64
 	// breakAfter is the number of response bytes after which the connection is cut. Zero means never.
 	breakAfter      int64
 	loss, duplicate float64
@@ -94,8 +95,8 @@ type peer struct {
 	dialled string
 	// address is the resolved, numeric form of dialled, once it is known.
 	address string
-	// over lists the IDs of the "first N" faults that no longer affect this connection, because their first
-	// N requests have already been made.
+	// over lists the IDs of the expired "first N" faults, which affect only the first N requests to a
+	// backend. They no longer apply to this connection.
 	over []string
 }
 
@@ -150,7 +151,8 @@ type schedule struct {
 	random *rand.Rand
 	// free is when a rate-limited link has finished sending the earlier data.
 	free time.Time
-	last time.Time // when the newest data of a stream arrives
+	// last is the arrival time of the most recently scheduled data of a TCP stream.
+	last time.Time
 }
 
 // rest resets the schedule when no data is in transit, so that new data is not delayed behind data that has

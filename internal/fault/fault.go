@@ -13,17 +13,21 @@ const (
 	// Link affects the traffic from one process to another.
 	Link Kind = "link"
 	// Disk affects a process's files.
-	Disk    Kind = "disk"
-	Process Kind = "process" // the process itself
+	Disk Kind = "disk"
+	// Process affects the process itself.
+	Process Kind = "process"
 	// Clock affects a process's wall clock.
 	Clock Kind = "clock"
 	// Snapshots affects the snapshots that edges and DNS servers receive.
 	Snapshots Kind = "snapshots"
 	// Certificate affects the certificate that identifies a process.
 	Certificate Kind = "certificate"
-	Backend     Kind = "backend"   // a server behind the edges
-	DNS         Kind = "dns"       // name servers
-	Endpoints   Kind = "endpoints" // VPC endpoints that are created while the fault is in force
+	// Backend affects a server to which the edges forward requests.
+	Backend Kind = "backend"
+	// DNS affects the name servers.
+	DNS Kind = "dns"
+	// Endpoints affects the VPC endpoints that are created while the fault is active.
+	Endpoints Kind = "endpoints"
 )
 
 // Effect is how a fault breaks its target.
@@ -63,8 +67,8 @@ const (
 	Late         Effect = "late"
 )
 
-// Fault is one fault. Parse returns only complete ones, in which the fields that the
-// effect doesn't use are zero.
+// Fault describes one fault, such as a delayed link or a full disk. In a Fault from Parse, the fields that
+// the effect needs are set, and all other fields are zero.
 type Fault struct {
 	Kind Kind
 	// On is the fault's target. For a link, On is the sender and To the receiver; if Both is set, both
@@ -82,7 +86,8 @@ type Fault struct {
 	Jitter time.Duration
 	// Percent is the percentage of traffic or operations that is affected.
 	Percent float64
-	// Bytes is the bytes per second for Rate, the size for Memory, or the bytes before a Backend's Cut.
+	// Bytes depends on the effect: the bytes per second for Rate, the amount of memory for Memory, or the
+	// number of response bytes after which Cut breaks a backend's connection.
 	Bytes int64
 	// Factor is the speed of a Clock with the effect Rate.
 	Factor float64

@@ -2,7 +2,7 @@ package fault
 
 import "os"
 
-// File is an open file that is written at offsets, such as one of a log.
+// File is an open file that is read and written at offsets, such as a file of the Raft log.
 type File interface {
 	ReadAt(b []byte, at int64) (int, error)
 	WriteAt(b []byte, at int64) (int, error)

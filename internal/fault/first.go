@@ -22,9 +22,9 @@ func (s *state) counted(faults []Leased) map[string]*atomic.Int64 {
 	return begun
 }
 
-// request counts a request to a peer against the faults that affect only the first N requests, and lists in
-// to.over those whose N is used up. dialled is true for a new connection. A fault that refuses connections
-// counts only those; the other faults count only requests.
+// request counts one request to a peer for each fault that affects only the first N requests. It lists the
+// faults that have reached their N in to.over. dialled is true if the event is a new connection: a fault
+// that refuses connections counts only new connections, and the other faults count only requests.
 func (s *state) request(to *peer, dialled bool) {
 	to.over = nil
 	for _, f := range s.list() {
@@ -55,8 +55,8 @@ func (n *network) request(w *wire) {
 	n.look(w)
 }
 
-// asks reports whether writing data starts a new request. It does not if data is a TLS handshake record, or
-// if it continues a request to which nothing has been answered yet. Only Write calls it.
+// asks reports whether writing data starts a new request. A TLS handshake record does not. Neither does
+// further data of a request whose response has not begun. Only Write calls asks.
 func (s *stream) asks(data []byte) bool {
 	const changeCipherSpec, handshake = 20, 22
 	if len(data) == 0 || data[0] == changeCipherSpec || data[0] == handshake || s.asked && s.answered.Load() == 0 {

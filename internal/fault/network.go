@@ -13,10 +13,10 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// Network wraps inner so that its connections suffer the faults in set. A dialled connection is attributed
-// to the member that listens at its address, and an accepted connection to Clients. Between two members,
-// the dialling side therefore applies the faults of both directions. Faults that begin or end while a
-// connection is open take effect on it.
+// Network wraps inner so that the faults in set apply to its connections, including connections that are
+// already open. The peer of an outgoing connection is the cluster member that listens at the dialed
+// address. The peer of an accepted connection is always Clients. Between two members, the dialing side
+// therefore applies the faults of both directions.
 //
 // As on a real link, TCP hides some effects: lost data arrives late, and nothing is duplicated or
 // reordered. Cut breaks open connections, which both ends notice, and refuses new ones. Under Blackhole,

@@ -20,9 +20,11 @@ type packets struct {
 	mu sync.Mutex
 	// schedule applies to outgoing packets. It is nil before the first fault.
 	schedule *schedule
-	queue    []piece // in the order in which they leave
-	size     int     // bytes in queue
-	timer    *time.Timer
+	// queue holds the delayed outgoing packets, sorted by sending time.
+	queue []piece
+	// size is the number of bytes in queue.
+	size  int
+	timer *time.Timer
 }
 
 func (n *network) packets(inner net.PacketConn, other peer) *packets {

@@ -13,7 +13,7 @@ import (
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// bothWays is the first word of a link that is faulty in both directions.
+// bothWays is the keyword that begins a fault of both directions of a link, as in "links edges nodes cut".
 const bothWays = "links"
 
 // Parse reads the text of a fault. It is made of words, so that a shell needs no quotes.
@@ -137,7 +137,8 @@ func (p *parser) whom(f *Fault) (err error) {
 	return err
 }
 
-// nameServer matches an authority, a DNS name, or a name at one authority.
+// nameServer matches the target of a DNS fault: an authoritative server (ns1), a DNS name (example.com), or
+// a name at one server (example.com@ns1).
 var nameServer = pattern.Lazy(`^(ns[1-4]|[A-Za-z0-9_*-]+(\.[A-Za-z0-9_-]+)+\.?(@ns[1-4])?)$`)
 
 // region matches a region or an availability zone, whose name ends in a letter.

@@ -9,9 +9,9 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Words formats a fault that is stored in the cluster's state in the syntax of `postern fault add`, if that
-// syntax can express it. It omits the end time, because `postern cluster` keeps extending that time for as
-// long as the fault is wanted.
+// Words formats a DNS or endpoint fault from the cluster's state in the syntax of `postern fault add`, if
+// that syntax can express the fault. It omits the end time, which means little because `postern cluster`
+// keeps extending it.
 func Words(r *adminv1.DnsFault) string {
 	if known, ok := Recorded(r); ok {
 		return known.String()

@@ -26,7 +26,8 @@ type Leased struct {
 // Resolve).
 type Set struct {
 	name string
-	now  atomic.Pointer[state] // nil without faults
+	// now holds the active faults. It is nil if there are none.
+	now atomic.Pointer[state]
 
 	// mu is held while observers are notified of a change, so that all of them see changes in the same
 	// order.
@@ -35,7 +36,8 @@ type Set struct {
 	expiry *time.Timer
 	tell   []func()
 
-	members atomic.Pointer[map[string]string] // name by address; immutable
+	// members maps a listening address to the name of its cluster member. A stored map is never modified.
+	members atomic.Pointer[map[string]string]
 	seed    atomic.Uint64
 	// streams counts the random sources that have been handed out.
 	streams atomic.Uint64

@@ -19,8 +19,9 @@ type stream struct {
 	in  arrivals
 	out departures
 	// broken is true if a fault has broken the connection.
-	broken   atomic.Bool
-	answered atomic.Int64 // bytes read since the last Write
+	broken atomic.Bool
+	// answered is the number of bytes read since the last Write.
+	answered atomic.Int64
 	// asked is true once a request has been written. Only Write uses it.
 	asked bool
 }
@@ -60,7 +61,8 @@ func (s *stream) failed(op string, err error) error {
 		return nil
 	case s.broken.Load() && !s.closed.Load():
 		err = os.NewSyscallError(op, syscall.ECONNRESET)
-	case err != net.ErrClosed && err != os.ErrDeadlineExceeded: // from the real connection
+	case err != net.ErrClosed && err != os.ErrDeadlineExceeded:
+		// The error came from the real connection.
 		return err
 	}
 	return &net.OpError{Op: op, Net: "tcp", Source: s.LocalAddr(), Addr: s.RemoteAddr(), Err: err}
@@ -93,8 +95,8 @@ func (s *stream) Read(b []byte) (int, error) {
 	return n, s.failed("read", err)
 }
 
-// answers reports whether n more bytes of a backend's response may be delivered before a fault that cuts
-// responses after a given size breaks the connection.
+// answers reports whether n more bytes of a backend's response may be delivered. It returns false if they
+// would exceed the size at which an active fault cuts responses off.
 func (s *stream) answers(n int) bool {
 	limit := s.path.Load().receiving().breakAfter
 	return limit == 0 || s.answered.Load()+int64(n) <= limit
@@ -141,8 +143,8 @@ func (s *stream) Close() error {
 	return s.end()
 }
 
-// follows queues a Close or CloseWrite behind the outgoing data, if data is still queued or a fault affects
-// sending. It reports whether it did; if not, the caller must close the connection itself.
+// follows queues a Close or CloseWrite behind the delayed outgoing data, and returns true. If no data is
+// queued and no fault affects sending, it returns false, and the caller must close the connection itself.
 func (s *stream) follows(end ending) bool {
 	d := &s.out
 	d.mu.Lock()

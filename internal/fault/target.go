@@ -25,7 +25,8 @@ const (
 	followers = "followers"
 	// majority selects the smallest majority of nodes that includes the leader.
 	majority = "majority"
-	minority = "minority" // the other nodes
+	// minority selects the nodes that majority does not select.
+	minority = "minority"
 	edgesOf  = "edges of "
 	inZone   = "az "
 
@@ -47,13 +48,13 @@ const (
 type Member struct {
 	Name string
 	Role Role
-	// AZs are the availability zones that it is in or serves.
+	// AZs lists the availability zones that the member is in or serves.
 	AZs []string
-	// Leader reports whether it is the node that leads.
+	// Leader is true if the member is the Raft leader.
 	Leader bool
 	// Server is the node that an edge or a DNS server gets its snapshots from.
 	Server string
-	// Down reports whether it does not run, or is paused.
+	// Down is true if the member's process is not running, or is paused.
 	Down bool
 }
 
@@ -74,8 +75,8 @@ func (t Targets) String() string { return strings.Join(t, ",") }
 
 var name = pattern.Lazy(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
-// targets reads selectors with commas between them. Those of a link can be addresses
-// and Clients.
+// targets parses a comma-separated list of selectors. If link is true, addresses and the word "clients" are
+// allowed too.
 func (p *parser) targets(link bool) (Targets, error) {
 	var t Targets
 	for {
@@ -135,7 +136,8 @@ func (t Targets) Resolve(members []Member) ([]string, error) {
 }
 
 func selected(selector string, members []Member) []string {
-	var found, voters []string // voters with the leader first
+	// voters lists the Raft nodes, with the leader first.
+	var found, voters []string
 	down := map[string]bool{}
 	for _, m := range members {
 		down[m.Name] = m.Down

@@ -35,7 +35,8 @@ func Sandbox(w http.ResponseWriter) http.ResponseWriter { return &sandbox{Respon
 
 type sandbox struct {
 	http.ResponseWriter
-	sent bool // The final header has been written.
+	// sent is true once the final response header has been written.
+	sent bool
 }
 
 func (s *sandbox) WriteHeader(status int) {

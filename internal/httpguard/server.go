@@ -26,9 +26,10 @@ func NewServer(handler http.Handler) *http.Server {
 	}
 }
 
-// mayBeRebound reports whether the Host of a request must be checked. Programs on other machines, such
-// as Prometheus, may use any name for a listener beyond loopback. They never send Origin, while browsers
-// send it with every method but GET and HEAD.
+// mayBeRebound reports whether a request could be a DNS rebinding attack, so that its Host header must be
+// checked. Not every request can be checked, because programs on other machines, such as Prometheus, may
+// use any name for a non-loopback listener. Such programs never send Origin, whereas browsers send it with
+// every method but GET and HEAD.
 func mayBeRebound(r *http.Request) bool {
 	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	return !ok || local.IP.IsLoopback() || r.Header.Get("Origin") != ""

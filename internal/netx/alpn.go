@@ -19,7 +19,8 @@ type ALPNSplitter struct {
 	cfg     *tls.Config
 	timeout time.Duration
 	parts   map[string]*alpnListener
-	slots   chan struct{} // bounds the handshakes in flight
+	// slots is a semaphore that limits the number of concurrent handshakes.
+	slots chan struct{}
 
 	stop     chan struct{}
 	stopOnce sync.Once
@@ -75,7 +76,8 @@ func (s *ALPNSplitter) Run(ctx context.Context) error {
 	defer handshakes.Wait()
 	defer s.stopOnce.Do(func() { close(s.stop) })
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // ends handshakes in flight
+	// Canceling on return aborts the handshakes in progress.
+	defer cancel()
 	release := context.AfterFunc(ctx, func() { s.inner.Close() })
 	defer release()
 	for {
@@ -102,7 +104,8 @@ func (s *ALPNSplitter) Run(ctx context.Context) error {
 func (s *ALPNSplitter) handshake(ctx context.Context, raw net.Conn) {
 	ctx, cancel := context.WithTimeout(ctx, maxHandshakeTime)
 	defer cancel()
-	// A peer behind a slow link may take a long time, but keeps sending data.
+	// Time out on silence rather than on total duration, because a peer behind a slow link may need a long
+	// time but keeps sending data.
 	progress := NewProgress(1)
 	ctx, silent := context.WithCancelCause(ctx)
 	defer silent(nil)
@@ -122,7 +125,8 @@ func (s *ALPNSplitter) handshake(ctx context.Context, raw net.Conn) {
 	case part.conns <- conn:
 	case <-part.closed:
 		conn.Close()
-	case <-ctx.Done(): // nobody accepted it in time
+	case <-ctx.Done():
+		// No caller accepted the connection in time.
 		conn.Close()
 	}
 }
@@ -152,10 +156,12 @@ func temporary(err error) bool {
 
 // alpnListener is the net.Listener of one protocol.
 type alpnListener struct {
-	addr   net.Addr
-	conns  chan net.Conn
-	stop   chan struct{} // the splitter has ended
-	closed chan struct{} // this listener was closed
+	addr  net.Addr
+	conns chan net.Conn
+	// stop is closed when the splitter stops.
+	stop chan struct{}
+	// closed is closed when this listener is closed.
+	closed chan struct{}
 	once   sync.Once
 }
 

@@ -19,11 +19,12 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// folder is the directory that holds the doors of one user's programs. A door is a Unix socket that stands
-// in for a loopback address. The door of a listener on 127.1.0.4:8443 is in the subdirectory
-// tcp-127.1.0.4:8443, where a client finds it by name. Only the user and root can open the directory, so a
-// client at a door is one of the user's own programs. It may therefore claim any source address, as it
-// could on a machine that has all loopback addresses.
+// folder is the directory that holds one user's doors. A door is a Unix socket that emulates a TCP listener
+// on a loopback address that the machine lacks. For example, clients find the door for 127.1.0.4:8443 in
+// the subdirectory tcp-127.1.0.4:8443.
+//
+// Only the user and root can open the directory, so every client is one of the user's own programs. A
+// client may therefore claim any source address, as it could on a machine that has all loopback addresses.
 //
 // A socket's name consists of its kind, its process and a number, and is never reused. So any process that
 // finds a socket without a listener may remove it.
@@ -43,7 +44,7 @@ const (
 )
 
 var (
-	// process names this process in the names of its sockets.
+	// process is a random prefix that identifies this process in the file names of its Unix sockets.
 	process = fmt.Sprintf("%08x-", rand.Uint32())
 	doorIDs atomic.Uint32
 	ports   atomic.Uint32
@@ -139,12 +140,14 @@ func (f *folder) openAt(dir string, share bool) (*door, error) {
 			ln, err = net.ListenUnix("unix", &net.UnixAddr{Net: "unix", Name: filepath.Join(dir, name)})
 		}
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // another listener's Close has just removed an empty folder
+			// Retry, because another listener's Close has just removed the empty directory.
+			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		ln.SetUnlinkOnClose(false) // see hide
+		// The method door.hide removes the socket file instead.
+		ln.SetUnlinkOnClose(false)
 		d = &door{ln}
 		break
 	}
@@ -244,7 +247,8 @@ func (f *folder) dial(ctx context.Context, from, to netip.AddrPort) (*net.UnixCo
 					if _, err := conn.Write(proxyHeader(from, to)); err == nil {
 						return conn.(*net.UnixConn), nil
 					}
-					conn.Close() // the listener has just closed
+					// The listener has just closed, so drop this connection.
+					conn.Close()
 				case ctx.Err() != nil:
 					return nil, ctx.Err()
 				case errors.Is(err, syscall.EAGAIN):

@@ -53,7 +53,8 @@ func (u *undecided) Accept() (net.Conn, error) {
 type firstRead struct {
 	net.Conn
 	calls *alpnListener
-	in    io.Reader // nil before the first read
+	// in supplies the data for the HTTP server. It is nil before the first Read.
+	in io.Reader
 
 	mu sync.Mutex
 	// gone is true once the gRPC server owns the connection.
@@ -162,7 +163,8 @@ func (c *firstRead) firstRequest() (read []byte, acknowledged, call bool) {
 		}
 		read = append(read, frame.Bytes()...)
 		if err != nil {
-			break // the HTTP server answers it
+			// Stop reading, and leave the frame for the HTTP server to answer.
+			break
 		}
 		if headers, ok := f.(*http2.MetaHeadersFrame); ok {
 			return read, acknowledged, isCall(headers)
@@ -206,9 +208,10 @@ type ends struct{ err error }
 
 func (e ends) Read([]byte) (int, error) { return 0, e.err }
 
-const frameHeader = 9 // bytes
+// frameHeader is the size of an HTTP/2 frame header, in bytes.
+const frameHeader = 9
 
-// withoutAck removes the first acknowledgement of settings from the frames of a client.
+// withoutAck is a reader that removes the first SETTINGS acknowledgment from a client's HTTP/2 frames.
 type withoutAck struct {
 	from io.Reader
 	// head is the part of a frame header that has not been delivered yet.

@@ -14,11 +14,15 @@ import (
 
 const (
 	proxySignature = "\r\n\r\n\x00\r\nQUIT\n"
-	proxyCommand   = 0x21 // version 2, PROXY
-	proxyStream    = 0x11 // TCP over IPv4
-	proxyStart     = 16   // bytes before the addresses
+	// proxyCommand is the header byte for protocol version 2 and the command PROXY.
+	proxyCommand = 0x21
+	// proxyStream is the header byte for TCP over IPv4.
+	proxyStream = 0x11
+	// proxyStart is the number of header bytes before the addresses.
+	proxyStart     = 16
 	proxyAddresses = 12
-	proxyMax       = 1024 // bytes of addresses and extensions
+	// proxyMax is the maximum size of the addresses and extensions, in bytes.
+	proxyMax = 1024
 )
 
 func proxyHeader(from, to netip.AddrPort) []byte {
@@ -30,8 +34,8 @@ func proxyHeader(from, to netip.AddrPort) []byte {
 	return binary.BigEndian.AppendUint16(b, to.Port())
 }
 
-// readProxyHeader reads exactly the header. Both addresses must be on loopback, because doors represent
-// only loopback addresses.
+// readProxyHeader reads a PROXY protocol header, and nothing beyond it. Both addresses in it must be
+// loopback addresses, because only those are emulated with Unix sockets.
 func readProxyHeader(r io.Reader) (from, to netip.AddrPort, err error) {
 	var none netip.AddrPort
 	start := make([]byte, proxyStart)

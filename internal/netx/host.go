@@ -62,7 +62,7 @@ type doors struct {
 	has    func(netip.Addr) bool
 }
 
-// loopbackAddress parses an address; false if it is not in 127/8.
+// loopbackAddress parses host:port. It returns false if the host is not in 127/8.
 func loopbackAddress(address string) (netip.AddrPort, bool) {
 	a, err := netip.ParseAddrPort(address)
 	if err != nil {
@@ -178,7 +178,7 @@ func (d *doors) Dial(ctx context.Context, network, address string, opts ...Optio
 		}
 	}
 	if !from.IsValid() {
-		// Linux chooses this source address too.
+		// Default to the source address 127.0.0.1, as Linux does for loopback connections.
 		from = localhost
 	}
 	conn, err := dialStream(ctx, d.folder, from, to)

@@ -12,10 +12,12 @@ import (
 // packets is a UDP socket for a loopback address that the machine does not have yet. It receives nothing
 // until the user adds the address and the real socket is bound.
 type packets struct {
-	addr  *net.UDPAddr
-	ctx   context.Context // ends with Close
-	end   context.CancelFunc
-	bound chan struct{} // closed when the machine has the address
+	addr *net.UDPAddr
+	// ctx is canceled by Close.
+	ctx context.Context
+	end context.CancelFunc
+	// bound is closed once the machine has the address.
+	bound chan struct{}
 
 	mu sync.Mutex
 	// real is nil until the address is bound.

@@ -13,10 +13,12 @@ import (
 // Progress tracks when data last arrived on a connection. It distinguishes a slow transfer from a dead
 // peer: over a slow link, one message can take minutes, but its bytes keep arriving.
 type Progress struct {
-	least   int64
-	began   time.Time
-	last    atomic.Int64 // nanoseconds after began
-	pending atomic.Int64 // bytes since last
+	least int64
+	began time.Time
+	// last is the time of the last progress, in nanoseconds after began.
+	last atomic.Int64
+	// pending is the number of bytes that have arrived since the last progress.
+	pending atomic.Int64
 }
 
 // NewProgress returns a Progress that starts now. least is how many bytes must arrive to count as progress;

@@ -17,7 +17,8 @@ const (
 	settleLimit = time.Second
 )
 
-// tcpFlags is the offset of a TCP header's flags; the filter sees packets from there on.
+// tcpFlags is the offset of the flags in a TCP header. The socket filter sees each packet starting at its
+// TCP header.
 const (
 	tcpFlags = 13
 	flagSYN  = 0x02

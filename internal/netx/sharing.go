@@ -17,7 +17,8 @@ type sharedSocket struct {
 	net.Listener
 	conns chan accepted
 	ended chan struct{}
-	users int // guarded by sharing.mu
+	// users is the number of listeners that share the socket. It is guarded by sharing.mu.
+	users int
 }
 
 // listen returns a listener on an address. It calls bind only if no other listener in this process has the

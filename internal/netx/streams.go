@@ -15,8 +15,8 @@ const (
 	// headerTime is the timeout for the PROXY header, which a client sends as soon as it connects to the
 	// Unix socket.
 	headerTime = 10 * time.Second
-	// maxArriving bounds the connections of a door that wait for Accept. More wait in
-	// the system's queue.
+	// maxArriving limits how many connections to the listener's Unix socket are held in memory until Accept
+	// is called. Further connections wait in the kernel's queue.
 	maxArriving = 128
 )
 
@@ -26,14 +26,16 @@ type streams struct {
 	addr  *net.TCPAddr
 	door  *door
 	conns chan accepted
-	ctx   context.Context // ends with Close
-	end   context.CancelFunc
+	// ctx is canceled by Close.
+	ctx context.Context
+	end context.CancelFunc
 	// quiet is closed once the Unix socket (the door) has stopped accepting and all its pending connections
 	// have been delivered.
 	quiet chan struct{}
 
-	mu   sync.Mutex
-	real net.Listener // nil while the machine lacks the address
+	mu sync.Mutex
+	// real is the real TCP listener. It is nil while the machine lacks the address.
+	real net.Listener
 }
 
 type accepted struct {
@@ -142,7 +144,8 @@ func (l *streams) refuse() {
 	real := l.real
 	l.mu.Unlock()
 	l.door.hide()
-	_ = l.door.SetDeadline(time.Now().Add(settleTime)) // an error means that it is closed
+	// An error only means that the socket is already closed.
+	_ = l.door.SetDeadline(time.Now().Add(settleTime))
 	if real != nil {
 		Refuse(real)
 	}
@@ -190,7 +193,8 @@ func dialStream(ctx context.Context, f *folder, from netip.Addr, to netip.AddrPo
 
 // failed wraps an error so that it names the connection's TCP addresses instead of the Unix socket's path.
 func (c *stream) failed(op string, err error) error {
-	if err == nil || err == io.EOF { // callers compare it, so it must not be wrapped
+	// Return io.EOF unwrapped, because callers compare it with ==.
+	if err == nil || err == io.EOF {
 		return err
 	}
 	if inner, ok := errors.AsType[*net.OpError](err); ok {

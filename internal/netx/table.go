@@ -27,7 +27,8 @@ func ListeningSockets() ([]ListeningSocket, error) {
 		return nil, err
 	}
 	v6, err := readTable("/proc/self/net/tcp6")
-	if err != nil && !errors.Is(err, fs.ErrNotExist) { // without IPv6 there is no such file
+	// A missing file is not an error, because a system without IPv6 has no table for it.
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	return append(all, v6...), nil
@@ -46,7 +47,8 @@ func readTable(file string) ([]ListeningSocket, error) {
 func parseTable(table io.Reader) (all []ListeningSocket, err error) {
 	const listening = "0A"
 	lines := bufio.NewScanner(table)
-	lines.Scan() // the heading
+	// Skip the table's heading.
+	lines.Scan()
 	for lines.Scan() {
 		columns := strings.Fields(lines.Text())
 		if len(columns) < 10 || columns[3] != listening {

@@ -42,11 +42,13 @@ type CA struct {
 	dir string
 	// certs holds the certificates in ca.pem. There are several while the CA is being rotated.
 	certs []*x509.Certificate
-	cert  *x509.Certificate // the one that belongs to key
-	key   *ecdsa.PrivateKey
-	pem   []byte
+	// cert is the certificate in certs that belongs to key.
+	cert *x509.Certificate
+	key  *ecdsa.PrivateKey
+	pem  []byte
 
-	latest atomic.Pointer[CA] // see current
+	// latest is the CA that was most recently read from disk. See the method current.
+	latest atomic.Pointer[CA]
 }
 
 // current returns the CA as it is now on disk, since it may have been rotated. If the files can't be read,
@@ -78,7 +80,8 @@ func advise(err error, what string) error {
 // subdirectories only after the CA exists.
 func used(dir string) bool {
 	for _, data := range []string{"nodes/*/*", "edges/*/*", "dns/*", "pki/*-*.pem"} {
-		if found, _ := filepath.Glob(filepath.Join(dir, data)); len(found) > 0 { // the pattern is valid
+		// Glob fails only for a malformed pattern, so its error is ignored.
+		if found, _ := filepath.Glob(filepath.Join(dir, data)); len(found) > 0 {
 			return true
 		}
 	}
@@ -194,9 +197,9 @@ func LoadCA(dir string) (*CA, error) {
 	return ca, nil
 }
 
-// renew adds a new certificate for the same key to ca.pem. It is called if the existing certificate is not
-// valid now, as happens if a clock was wrong when it was created. A process that has only the old
-// certificate trusts the CA only while that certificate is valid.
+// renew adds a new certificate for the same CA key to ca.pem. It is called if the existing certificate is
+// not valid now, for example because the clock was wrong when it was created. Processes that lack the new
+// ca.pem trust the CA only within the old certificate's validity period.
 func (c *CA) renew() error {
 	der, err := selfSigned(c.key, &c.cert.Subject)
 	if err != nil {
@@ -298,9 +301,9 @@ func ServingNames(regions []string) []string {
 }
 
 // SignServing signs an edge's request (PKCS #10, DER) for a serving certificate and returns the chain, leaf
-// first. The request may contain only the ServingNames of the given regions (of any region if regions is
-// nil), and custom domain names for which domain returns true (none if domain is nil). An edge therefore
-// can't get a certificate to impersonate anything else.
+// first. To keep an edge from impersonating other hosts, the request may contain only two kinds of names.
+// The first is the ServingNames of the given regions, or of any region if regions is nil. The second is
+// custom domain names for which domain returns true; a nil domain allows none.
 func (c *CA) SignServing(csr []byte, regions []string, domain func(name string) bool) ([][]byte, error) {
 	req, err := x509.ParseCertificateRequest(csr)
 	if err != nil {
@@ -389,7 +392,8 @@ func newSerial() (*big.Int, error) {
 	if _, err := rand.Read(b[:]); err != nil {
 		return nil, fmt.Errorf("generate a serial number: %w", err)
 	}
-	b[0] = b[0]&0x7f | 0x40 // positive, and always of full length (RFC 5280 §4.1.2.2)
+	// Make the serial number positive and of full length (RFC 5280 §4.1.2.2).
+	b[0] = b[0]&0x7f | 0x40
 	return new(big.Int).SetBytes(b[:]), nil
 }
 

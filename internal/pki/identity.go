@@ -40,7 +40,8 @@ type Identity struct {
 	// injection. See Volatile.
 	volatile bool
 
-	reloading sync.Mutex // one reload at a time
+	// reloading serializes the reloads of the files.
+	reloading sync.Mutex
 	now       atomic.Pointer[material]
 }
 
@@ -99,8 +100,8 @@ func (c *CA) issueFiles(certFile, keyFile string, role Role, id string, hosts []
 	if err != nil {
 		return err
 	}
-	// A crash in between leaves a certificate that does not match the key,
-	// which c.good rejects.
+	// Write the key, then the certificate. A crash between the two writes leaves a mismatched pair, which
+	// CA.good detects, so that a new pair is issued.
 	if err := replaceFile(keyFile, keyText, 0o600); err != nil {
 		return err
 	}
@@ -226,7 +227,8 @@ func (i *Identity) reload() error {
 	if i.role != "" && !i.volatile && (role != i.role || id != i.id) {
 		return fmt.Errorf("certificate %s belongs to %s/%s, not %s/%s", i.certFile, role, id, i.role, i.id)
 	}
-	if i.role == "" { // the first reload, before anyone else has the Identity
+	// This is the first load, so no other goroutine uses the Identity yet.
+	if i.role == "" {
 		i.role, i.id = role, id
 	}
 	m := &material{caText: caText, certText: certText, keyText: keyText, key: key, leaf: leaf, cas: caCerts, pool: poolOf(caCerts)}

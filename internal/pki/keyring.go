@@ -18,7 +18,8 @@ import (
 const (
 	sealingKeyType = "POSTERN SEALING KEY"
 	sealingKeySize = 32
-	maxSealingKeys = 16 // in one file
+	// maxSealingKeys is the maximum number of encryption keys in one keyring file.
+	maxSealingKeys = 16
 )
 
 // ErrSealed is wrapped in the error of Open if a secret was encrypted with a key that is not in this
@@ -40,10 +41,10 @@ type sealingKey struct {
 	aead cipher.AEAD
 }
 
-// Keyring returns the keyring of the replicated state, pki/sealing.key in the CA's
-// folder, and creates the file if it is missing. It keeps secrets out of the log,
-// of raft snapshots, and of their backups. All control-plane nodes need the same
-// file. It is next to the CA's key, and has to be copied together with it.
+// Keyring returns the keyring that encrypts the secrets in the replicated state, so that the Raft log, its
+// snapshots and their backups contain no plaintext secrets. The file is pki/sealing.key in the CA's
+// directory, and is created if it is missing. All control-plane nodes need the same file, so copy it
+// together with the CA's key.
 func (c *CA) Keyring() (*Keyring, error) {
 	name := sealingKeyFile(c.dir)
 	// If a node's Raft log exists, the key file must exist too, because it is created first. Do not
@@ -86,7 +87,8 @@ func (i *Identity) Keyring() (*Keyring, error) {
 func LoadOrCreateKeyring(name string) (*Keyring, error) {
 	if absent(name) {
 		var key [sealingKeySize]byte
-		_, _ = rand.Read(key[:]) // never fails
+		// crypto/rand.Read never fails.
+		_, _ = rand.Read(key[:])
 		if err := createFile(name, pem.EncodeToMemory(&pem.Block{Type: sealingKeyType, Bytes: key[:]}), 0o600); err != nil {
 			return nil, err
 		}

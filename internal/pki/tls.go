@@ -53,7 +53,8 @@ func (i *Identity) ClientTLS(peers []Role, alpn ...string) *tls.Config {
 		MinVersion: tls.VersionTLS13,
 		NextProtos: alpn,
 
-		DynamicRecordSizingDisabled: true, // as in ServerTLS
+		// Always use full-size TLS records, which need fewer system calls.
+		DynamicRecordSizingDisabled: true,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return i.certificate(), nil
 		},

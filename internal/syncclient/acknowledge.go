@@ -8,8 +8,9 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// acks returns the acknowledgments to send now: an Ack or a Nack for the installed version or, with
-// ManualAck, for the versions that were passed to Client.Ack and not yet sent on this stream.
+// acks returns the acknowledgments to send to the control plane now. Normally that is one Ack or Nack for
+// the installed version. With Config.ManualAck, it covers the versions that were passed to Client.Ack and
+// not yet sent on this stream.
 func (s *stream) acks() []*syncv1.SubscribeRequest {
 	c := s.c
 	c.mu.Lock()
@@ -36,11 +37,12 @@ func (s *stream) acks() []*syncv1.SubscribeRequest {
 	return []*syncv1.SubscribeRequest{s.ack(versions...)}
 }
 
-// manualAcks returns the messages to send with ManualAck: one Ack that covers all places (authorities and
-// resolvers), and a Nack for each place that has rejected resources. To the control plane, an Ack means
-// that the place has applied every resource of every version up to the acknowledged one. So a place with
-// rejections acknowledges no later version, and its last Ack is sent before its Nack. The caller holds
-// c.mu.
+// manualAcks returns the acknowledgments to send if Config.ManualAck is set. One Ack covers all the name
+// servers and resolvers in this process, and each of them that has rejected resources also gets a Nack. The
+// caller holds c.mu.
+//
+// An Ack tells the control plane that every resource up to that version was applied. A server with
+// rejections therefore acknowledges no later version, and its last Ack is sent before its Nack.
 func (s *stream) manualAcks() (list []*syncv1.SubscribeRequest) {
 	var versions []*syncv1.PlaceVersion
 	for _, id := range slices.Sorted(maps.Keys(s.c.shown)) {

@@ -2,12 +2,14 @@ package syncclient
 
 import "time"
 
-// The cluster's leader assumes that an unreachable edge denies all requests once its staleness bound
-// (MaxStaleness) has passed. It uses the bound that the edge registered last. So an edge that restarts with
-// a longer bound, or none, must not serve its cached data before the cluster knows the new bound. The data
-// directory therefore stores the shortest bound that the cluster may have on record.
+// This file persists an edge's staleness bound (MaxStaleness), the time after which an edge without contact
+// to the control plane denies all requests. The leader relies on the bound that the edge registered last.
+// An edge that restarts with a longer bound, or none, must therefore not serve its cached data until it has
+// registered again. To detect that case, the data directory stores the shortest bound that the cluster may
+// have on record.
 
-// bound returns the shortest staleness bound of the places, 0 for none.
+// bound returns the shortest MaxStaleness among the servers in this process, or 0 if none of them has a
+// limit.
 func (c *Client) bound() time.Duration {
 	var shortest time.Duration
 	for _, p := range c.cfg.Places {
@@ -42,7 +44,8 @@ func (c *Client) registered() {
 		return
 	}
 	if err := c.setPromised(c.bound()); err != nil {
-		c.cfg.Logger.Warn("can't save the staleness bound", "error", err) // the shorter bound remains in force
+		// The shorter bound that was saved earlier remains in force, which is safe.
+		c.cfg.Logger.Warn("can't save the staleness bound", "error", err)
 	}
 }
 

@@ -66,7 +66,8 @@ type cache struct {
 	f        fault.File
 	// size is the size of the file: the magic number and all frames written so far.
 	size int64
-	base int64 // size of the full snapshot
+	// base is the size of the full snapshot at the start of the file.
+	base int64
 }
 
 // envelope encrypts and decrypts the frames of one process's cache file.
@@ -123,7 +124,8 @@ type frames struct {
 	r        *bufio.Reader
 	envelope *envelope
 	end      int64
-	max      int64 // size of the file, which bounds the length of a frame
+	// max is the size of the file. No valid frame can be longer.
+	max int64
 }
 
 func readFrames(r io.Reader, size int64, e *envelope) (*frames, error) {
@@ -162,11 +164,13 @@ func (f *frames) next() (*syncv1.CachedSnapshot, error) {
 	return f.envelope.open(sealed)
 }
 
-// outlived reads on after a damaged frame of the cache file and reports whether a valid frame follows. A
-// crash can damage only the end of the file, because every snapshot is synced before the next one is
-// written. So if a valid frame follows, the damaged one had been written completely and acknowledged, and
-// the frames before it are out of date. (A large change has several frames, and a crash may destroy only
-// the first. Then nothing was acknowledged, and the result errs on the safe side.)
+// outlived reports whether a valid frame follows a damaged frame in the cache file. If so, the frames
+// before the damage are out of date and must not be served.
+//
+// A crash can damage only the end of the file, because every snapshot is synced before the next one is
+// written. Damage in the middle therefore hit a snapshot that was complete and acknowledged. The exception
+// is a crash that destroys only the first frame of a large change. Nothing was acknowledged then, and
+// outlived errs on the safe side.
 func (f *frames) outlived() bool {
 	for {
 		if _, err := f.next(); !errors.Is(err, errDamaged) {
@@ -267,9 +271,9 @@ func (c *Client) closeCache() {
 	}
 }
 
-// keep persists a change before it is used. Without a folder it does nothing.
-// If the disk fails, keep deletes the cache. The next start then has no data
-// until it reaches a server, which is better than serving an old version.
+// keep writes a change to the cache file before the change is used. It does nothing if there is no data
+// directory. If the write fails, keep deletes the cache. After a restart the process then has no data until
+// it reaches the control plane, which is better than serving an old version.
 func (c *Client) keep(ch *change) error {
 	if c.cfg.Dir == "" || c.cache == nil && !ch.update.Full {
 		return nil

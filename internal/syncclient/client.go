@@ -25,9 +25,9 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// ErrRemoved is returned by Run when an operator removed this place, or another
-// instance took over its id. Its data must not be served any more. The folder
-// records the removal, so the place can only return with a new folder.
+// ErrRemoved is returned by Run when an operator removed this edge or DNS server from the cluster, or
+// another instance took over its ID. Its data must not be served any more. The data directory records the
+// removal, so the process can rejoin only with a new directory.
 var ErrRemoved = errors.New("the place was removed from the cluster")
 
 // Config configures a Client. Fields with a default may be zero.
@@ -43,8 +43,9 @@ type Config struct {
 	// The client receives no other kinds.
 	Kinds []string
 	// Dir is the data folder, created if absent. If it is empty, everything stays in memory.
-	Dir   string
-	Files durable.Files // the file system of Dir; nil: that of this machine
+	Dir string
+	// Files is the file system that contains Dir. Nil means this machine's file system.
+	Files durable.Files
 	// Seal encrypts the cache in Dir. It is required with Dir.
 	Seal Sealer
 	// Faults injects disk faults into operations on Dir. It may be nil.
@@ -53,7 +54,7 @@ type Config struct {
 	Servers []string
 	// Dial connects to one of the Servers. A connection that is an io.Closer is closed after use.
 	Dial func(address string) (grpc.ClientConnInterface, error)
-	// Verify checks the signature of a set hash.
+	// Verify checks the control plane's signature of setHash, the hash over all resources of a snapshot.
 	Verify func(domain int32, index uint64, setHash, signature, signer []byte) error
 	// Install applies an update. It returns all resources whose latest version could not be applied,
 	// including those of earlier updates.
@@ -74,11 +75,15 @@ type Config struct {
 	// Usage supplies the process's usage reports. It may be nil.
 	Usage Usage
 
-	Logger *slog.Logger // nil: discards
+	// Logger receives the client's log. Nil discards it.
+	Logger *slog.Logger
 	// Clock is a monotonic clock that includes suspend time; nil means the system's.
 	Clock func() time.Duration
-	Rand  io.Reader       // source of instance numbers; nil: crypto/rand
-	Sched sched.Scheduler // nil: goroutines on real time
+	// Rand is the source of the random instance number that identifies a data directory. Nil means
+	// crypto/rand.
+	Rand io.Reader
+	// Sched runs the client's tasks and timers. Nil means goroutines and real time.
+	Sched sched.Scheduler
 	// Heartbeat is the interval between messages to the server. Default 1 s, less
 	// with a small staleness bound.
 	Heartbeat time.Duration
@@ -94,30 +99,35 @@ type Config struct {
 // Place is a server in this process, such as an edge or a DNS resolver, for which the control plane
 // separately tracks the version that it serves.
 type Place struct {
-	ID           string
-	Kind         string // edge, authority, resolver
-	AZ           string
-	Address      string
-	VPCPort      uint16        // the port that clients in VPCs connect to; 0: none
-	MaxStaleness time.Duration // 0: none
+	ID string
+	// Kind is "edge", "authority" or "resolver".
+	Kind    string
+	AZ      string
+	Address string
+	// VPCPort is the port to which clients in VPCs connect, or 0 if there is none.
+	VPCPort uint16
+	// MaxStaleness is how long the server keeps serving without contact to the control plane. 0 means no
+	// limit.
+	MaxStaleness time.Duration
 }
 
-// PlaceVersion says that a place serves the version Index or a later one, except for the resources in
-// Rejections.
+// PlaceVersion reports that one server in this process, such as a resolver, serves the version Index or a
+// later one. The resources in Rejections are the exception.
 type PlaceVersion struct {
 	Place string
 	Index uint64
-	// Whole is the newest version that the place serves completely. It is used only if there are
-	// Rejections.
+	// Whole is the newest version that the server has applied without rejecting any resource. It is used
+	// only if there are Rejections.
 	Whole      uint64
 	Rejections []delivery.Rejection
 }
 
-// Client is the EdgeSync client for one domain.
+// Client receives configuration snapshots from the control plane over the EdgeSync gRPC service. It follows
+// one domain, that is, one kind of snapshot, such as that for edges or for DNS servers.
 type Client struct {
 	cfg      Config
 	instance string
-	// removed is true if the data directory records that the place was removed.
+	// removed is true if the data directory records that this process was removed from the cluster.
 	removed  bool
 	envelope *envelope
 
@@ -130,7 +140,8 @@ type Client struct {
 	// none. See bound.go.
 	promised time.Duration
 
-	degraded atomic.Pointer[string] // nil: not degraded
+	// degraded describes why the disk cache is not working. It is nil while the cache works.
+	degraded atomic.Pointer[string]
 
 	// index is written under mu, together with rejected.
 	index atomic.Uint64
@@ -141,9 +152,10 @@ type Client struct {
 	mu       sync.Mutex
 	places   []Place
 	rejected map[string]string
-	// shown holds the latest version that was passed to Ack for each place.
-	shown  map[string]PlaceVersion
-	stream *stream // the open stream, or nil
+	// shown holds, for each server in this process, the latest version that was passed to Client.Ack.
+	shown map[string]PlaceVersion
+	// stream is the open stream to the control plane, or nil.
+	stream *stream
 }
 
 // New returns a Client and opens its data folder. It starts nothing.
@@ -202,7 +214,8 @@ func New(cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// Instance returns the instance number of the data folder.
+// Instance returns the random number that was assigned to the data directory when it was created. The
+// cluster uses it to tell instances with the same ID apart.
 func (c *Client) Instance() string { return c.instance }
 
 // Server returns the server in use, or "" without an open stream.
@@ -228,8 +241,8 @@ func (c *Client) Freshness() time.Duration {
 	return max(0, c.cfg.Clock()-as)
 }
 
-// Ack acknowledges the versions that places serve. It is used with ManualAck, and ignores versions older
-// than those reported before.
+// Ack tells the control plane which versions the servers in this process now serve. It is used with
+// Config.ManualAck, and ignores versions older than those reported before.
 func (c *Client) Ack(versions []PlaceVersion) {
 	c.mu.Lock()
 	for _, v := range versions {
@@ -247,7 +260,8 @@ func (c *Client) Ack(versions []PlaceVersion) {
 	}
 }
 
-// SetPlaces replaces the places of this process. It reopens the stream to register them.
+// SetPlaces replaces the list of servers, such as resolvers, that run in this process. It reopens the
+// stream to register them with the control plane.
 func (c *Client) SetPlaces(places []Place) {
 	c.mu.Lock()
 	c.places = slices.Clone(places)
@@ -263,8 +277,8 @@ func (c *Client) SetPlaces(places []Place) {
 	}
 }
 
-// Discard deletes the cache of a place that leaves the cluster permanently. Run
-// must have returned.
+// Discard deletes the cache file, for a process that leaves the cluster permanently. Run must have
+// returned.
 func (c *Client) Discard() error { return dropCache(c.cfg.Files, c.cfg.Dir) }
 
 // Run installs the cached data and follows the control plane. It returns nil

@@ -31,7 +31,8 @@ type mending struct {
 	// at is the time of the next attempt.
 	at    time.Time
 	pause time.Duration
-	ask   bool // the next Hello asks for all resources
+	// ask is true if the next stream must request all resources in its Hello message.
+	ask bool
 }
 
 // Degraded describes what is not working although the process is serving: a cache that can't be written,

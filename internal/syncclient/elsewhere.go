@@ -32,7 +32,9 @@ const (
 )
 
 // movedError ends a stream because another server is better.
-type movedError struct{ to int } // index in Config.Servers
+// movedError ends a stream so that the client switches to a node that has contact with the leader. to is
+// that node's index in Config.Servers.
+type movedError struct{ to int }
 
 func (movedError) Error() string { return "the server has lost contact with the cluster's leader" }
 

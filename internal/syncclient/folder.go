@@ -20,7 +20,8 @@ const (
 	boundFile    = "max-staleness"
 )
 
-// openFolder creates the folder with a new instance number, or reads an existing one.
+// openFolder opens the data directory and returns its instance number, a random ID that identifies the
+// directory to the cluster. It creates both if the directory is new.
 func openFolder(files durable.Files, dir string, random io.Reader) (instance string, removed bool, err error) {
 	var b [16]byte
 	if dir == "" {

@@ -26,7 +26,9 @@ type restored struct {
 	// outdated means that the file once had a later version, which was acknowledged.
 	outdated bool
 
-	previous map[string][]byte // bodies that the last snapshot replaced or removed
+	// previous contains the earlier bodies of the resources that the last snapshot replaced or removed, by
+	// name.
+	previous map[string][]byte
 }
 
 func nothing() *restored {
@@ -120,7 +122,8 @@ func (out *restored) reject(names []string) {
 		}
 		good, ok := out.held[name]
 		if !ok {
-			good = out.previous[name] // nil if it never had a good form
+			// The result is nil if the resource never had a valid version.
+			good = out.previous[name]
 		}
 		held[name] = good
 	}
@@ -178,8 +181,8 @@ func (c *Client) restore() error {
 		c.cfg.Logger.Warn("cache is damaged; using its last verified state", "version", out.set.index, "error", out.broken)
 	}
 	if out.outdated {
-		// Serving an older version than the acknowledged one would be wrong. Serving
-		// nothing until a server is reached is only a delay.
+		// Discard the cache, because it is older than a version that this process has acknowledged. Serving
+		// it would be wrong, whereas waiting for the control plane is only a delay.
 		_ = f.Close()
 		return dropCache(c.cfg.Files, c.cfg.Dir)
 	}

@@ -24,7 +24,7 @@ type set struct {
 
 func newSet() *set { return &set{hashes: map[string][sha256.Size]byte{}} }
 
-// change is a verified step from one set to the next.
+// change is a verified update that turns the current set of resources into the next version.
 type change struct {
 	update delivery.Update
 	parts  []*syncv1.Snapshot

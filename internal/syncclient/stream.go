@@ -28,35 +28,44 @@ var (
 // sends. Snapshots are sent in parts, but a single resource is never split.
 const receiveLimit = frameLimit
 
-// stream is one stream to one server. Run's goroutine receives. A second one
-// sends, so that callers with something to send never wait for the network.
+// stream is one gRPC stream to one control-plane node. Run's goroutine receives messages. A second
+// goroutine sends them, so that callers with something to send never wait for the network.
 type stream struct {
 	c      *Client
 	rpc    syncv1.EdgeSync_SubscribeClient
 	cancel context.CancelCauseFunc
-	opened time.Duration // clock reading in the Hello
-	wake   chan struct{} // capacity 1
-	server int           // index in Config.Servers
-	cutOff atomic.Bool   // the server has lost the contact with the leader
+	// opened is the clock reading that was sent in the stream's first message, Hello.
+	opened time.Duration
+	// wake wakes the sending goroutine. Its capacity is 1.
+	wake chan struct{}
+	// server is the index of the stream's node in Config.Servers.
+	server int
+	// cutOff is true while the stream's node has no contact with the leader.
+	cutOff atomic.Bool
 	// lost signals that cutOff became true. Its capacity is 1.
 	lost chan struct{}
 
 	// asked signals that there are questions. Its capacity is 1.
 	asked chan struct{}
 
-	mu      sync.Mutex
-	queries []*syncv1.Query  // pending questions
-	answers []*syncv1.Answer // answers to send
-	due     bool             // an acknowledgement is due
+	mu sync.Mutex
+	// queries contains the control plane's queries that have not been answered yet.
+	queries []*syncv1.Query
+	// answers contains the answers that have not been sent yet.
+	answers []*syncv1.Answer
+	// due is true if an acknowledgment needs to be sent.
+	due     bool
 	refusal *refusal
-	// told holds the version that this stream has acknowledged for each place. It is used with ManualAck.
+	// told holds the version that this stream has acknowledged for each server in this process. It is used
+	// with Config.ManualAck.
 	told map[string]PlaceVersion
 
 	// counts is true if the server accepts usage reports.
 	counts atomic.Bool
 	// reported is the last usage report that was sent. Only send uses it.
 	reported *edgev1.Usage
-	// lacks is the last result of Config.Lacks that was sent. Only send uses it.
+	// lacks is the last list of locally unusable resources (from Config.Lacks) that was sent to the control
+	// plane. Only the method send uses it.
 	lacks []delivery.Rejection
 }
 
@@ -67,8 +76,8 @@ type refusal struct {
 	sent   chan struct{}
 }
 
-// follow runs one stream until it ends. spoke reports whether the server sent a
-// snapshot or a Current.
+// follow runs one stream until it ends. spoke reports whether the server sent a snapshot or confirmed that
+// the client is up to date.
 func (c *Client) follow(ctx context.Context, at int) (spoke bool, err error) {
 	server := c.cfg.Servers[at]
 	if err := c.promise(); err != nil {
@@ -83,8 +92,9 @@ func (c *Client) follow(ctx context.Context, at int) (spoke bool, err error) {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	// Start the timer before the handshake, which a stopped server may never finish.
-	// Bytes count, not messages: over a slow link, one resource can take minutes.
+	// Start the idle timer before the handshake, because a stopped server may never finish the handshake.
+	// Any received bytes reset the timer, not only whole messages, because one resource can take minutes
+	// over a slow link.
 	silence := netx.NewSilenceOn(c.cfg.Sched, c.cfg.Silence, netx.HeardOf(conn), func() { cancel(errSilent) })
 	defer silence.Pause()
 	rpc, err := syncv1.NewEdgeSyncClient(conn).Subscribe(ctx, grpc.MaxCallRecvMsgSize(receiveLimit))
@@ -130,7 +140,8 @@ func (c *Client) follow(ctx context.Context, at int) (spoke bool, err error) {
 	return s.receive(ctx, silence)
 }
 
-// hello returns a Hello with the client's places and version. The caller holds c.mu.
+// hello returns the first message of a stream, which registers this process's servers and states its
+// installed version. The caller holds c.mu.
 func (c *Client) hello() *syncv1.Hello {
 	h := &syncv1.Hello{
 		Domain: c.cfg.Domain, Carrier: c.cfg.Carrier, Vpcs: c.cfg.VPCs, Kinds: c.cfg.Kinds, Unpacks: true,
@@ -222,10 +233,9 @@ func (s *stream) take(parts []*syncv1.Snapshot) error {
 	return nil
 }
 
-// current processes a Current message, which confirms that the client is up to date, and advances the time
-// from which Freshness is measured. The message echoes a timestamp that this client sent, and states that
-// its index was still the newest version after that moment. Timestamps from before this stream are ignored,
-// since they may come from another clock.
+// current handles a Current message, in which the control plane confirms that the client is up to date. The
+// message echoes a timestamp that this client sent, and Freshness is measured from that timestamp from now
+// on. Timestamps from before this stream are ignored, since they may come from another clock.
 func (s *stream) current(m *syncv1.Current) {
 	echo := time.Duration(m.GetEcho())
 	if m.GetIndex() > s.c.set.index || echo < s.opened || echo > s.c.cfg.Clock() {

@@ -61,6 +61,7 @@ func (s *stream) report() []*syncv1.SubscribeRequest {
 func (s *stream) recorded(m *syncv1.Recorded) {
 	if s.c.cfg.Usage != nil {
 		s.c.cfg.Usage.Recorded(m.GetRun(), m.GetSequence())
-		s.poke() // the next one may be due
+		// Wake the sending goroutine, because the next usage report may already be due.
+		s.poke()
 	}
 }

@@ -123,8 +123,9 @@ func methodOf(r *http.Request) (name string, method attribute.KeyValue) {
 	return "HTTP", semconv.HTTPRequestMethodOther
 }
 
-// Write starts the span of a control-plane write. parent is the caller's W3C traceparent value. within is
-// the traceparent value of the new span, to pass on so that later spans become its children.
+// Write starts the span of a control-plane write. parent is the caller's W3C traceparent value. The result
+// within is the new span's own traceparent value; spans that are started with it become children of this
+// span.
 func Write(method, parent string) (span *Span, within string) {
 	t := active.Load()
 	if t == nil {

@@ -34,8 +34,9 @@ type Callers struct {
 	group   sync.WaitGroup
 	calls   atomic.Int64
 
-	mu     sync.Mutex
-	made   map[string]bool // names of acknowledged APIs
+	mu sync.Mutex
+	// made is the set of API names whose creation was acknowledged.
+	made   map[string]bool
 	broken []error
 }
 
@@ -155,7 +156,10 @@ func (c *Callers) CheckKept(t *testing.T, address string) {
 			Item     []struct{ Name string }
 			Position string
 		}
-		if _, err := tenant.AWS(ctx, c.client, address, "GET", "/restapis?limit=500&position="+url.QueryEscape(position), nil, &page); err != nil {
+		if _, err := tenant.AWS(
+			ctx, c.client, address, "GET", "/restapis?limit=500&position="+url.QueryEscape(position), nil,
+			&page,
+		); err != nil {
 			t.Fatal(err)
 		}
 		for _, item := range page.Item {

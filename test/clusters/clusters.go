@@ -171,7 +171,14 @@ func (c *Cluster) edges(free *freeport.Ports) error {
 			}
 		}
 		p.Port, p.Public = port, "127.0.0.1:"+strconv.Itoa(port)
-		c.arrange(p, "edge", append([]string{"--servers", c.servers, "--edge-port", strconv.Itoa(port), "--listen-public", p.Public}, c.cfg.EdgeArgs...)...)
+		c.arrange(
+			p,
+			"edge",
+			append(
+				[]string{"--servers", c.servers, "--edge-port", strconv.Itoa(port), "--listen-public", p.Public},
+				c.cfg.EdgeArgs...,
+			)...,
+		)
 		c.Edges = append(c.Edges, p)
 	}
 	return nil
@@ -201,8 +208,7 @@ func (c *Cluster) All() []*processes.Process {
 	return append(all, c.DNS)
 }
 
-// Start starts all processes, and waits until each is ready and every place is
-// registered.
+// Start starts all processes, and waits until each is ready and every edge and DNS server has registered.
 func (c *Cluster) Start(ctx context.Context) error {
 	if err := StartAll(ctx, c.All()...); err != nil {
 		return err

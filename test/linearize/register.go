@@ -28,9 +28,10 @@ const (
 
 // Input is the request of a client.
 type Input struct {
-	Key   string
-	Kind  Kind
-	Value string // the value to write; values are unique within a history
+	Key  string
+	Kind Kind
+	// Value is the value to write. Values are unique within a history.
+	Value string
 	// Expected is the version that a GuardedWrite requires. 0 means that the
 	// register was never written.
 	Expected uint64
@@ -42,8 +43,10 @@ type Output struct {
 	// effect at any later time, or never.
 	Unknown bool
 	Refused bool
-	Value   string // the value that was read
-	Version uint64 // the version that was read, or that the write created
+	// Value is the value that was read.
+	Value string
+	// Version is the version that was read, or that the write created.
+	Version uint64
 }
 
 // Recorder records a history.
@@ -65,7 +68,8 @@ func (r *Recorder) Call(client int, in Input) (answered func(Output)) {
 		returned := int64(time.Since(r.epoch))
 		if out.Unknown {
 			if in.Kind == Read {
-				return // A read without a response gives no information.
+				// Do not record a read that got no response, because it gives no information.
+				return
 			}
 			returned = math.MaxInt64
 		}
@@ -140,8 +144,9 @@ func step(s register, in Input, out Output) []any {
 			next = append(next, s)
 		}
 	default:
-		// Versions never decrease. Plain writes in the same log entry share its
-		// index. A guard cannot pass on a version that its own entry made.
+		// A write must produce a higher version. A plain write may also keep the version, because writes in
+		// the same Raft log entry share that entry's index. A guarded write may not, because it cannot
+		// expect a version that its own entry created.
 		grows := out.Version > s.version || out.Version == s.version && in.Kind == Write
 		if mayHold && (s.unset || grows) {
 			next = append(next, register{value: in.Value, version: out.Version})

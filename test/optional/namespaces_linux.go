@@ -21,7 +21,8 @@ func Namespaces(t testing.TB) {
 func CanUnshare() error {
 	tried := make(chan error)
 	go func() {
-		runtime.LockOSThread() // Never unlock, so that the thread and its namespaces are destroyed with the goroutine.
+		// Never unlock the thread, so that the thread and its namespaces are destroyed with the goroutine.
+		runtime.LockOSThread()
 		tried <- unix.Unshare(unix.CLONE_NEWNET | unix.CLONE_NEWNS)
 	}()
 	if err := <-tried; err != nil {

@@ -51,7 +51,8 @@ func one(q *policy.Query, key policy.Key) string {
 // stage, endpoint and VPC, and whether they are anonymous.
 func Known(q *policy.Query) *policy.Known {
 	k := &policy.Known{Action: q.Action, Anonymous: q.Principal == ""}
-	if parts := strings.SplitN(q.Resource, "/", 3); len(parts) == 3 { // ARN and API, stage, the rest
+	// The three parts are the API's ARN, the stage, and the rest of the resource.
+	if parts := strings.SplitN(q.Resource, "/", 3); len(parts) == 3 {
 		k.Resource = strings.TrimSuffix(q.Resource, parts[2])
 	}
 	for _, key := range wayKeys {
@@ -61,7 +62,12 @@ func Known(q *policy.Query) *policy.Known {
 			k.SetAbsent(key)
 		}
 	}
-	for _, key := range [...]policy.Key{policy.KeySourceARN, policy.KeyTokenIssueTime, policy.KeyMultiFactorAuthPresent, policy.KeyMultiFactorAuthAge} {
+	for _, key := range [...]policy.Key{
+		policy.KeySourceARN,
+		policy.KeyTokenIssueTime,
+		policy.KeyMultiFactorAuthPresent,
+		policy.KeyMultiFactorAuthAge,
+	} {
 		k.SetAbsent(key)
 	}
 	return k
@@ -70,9 +76,9 @@ func Known(q *policy.Query) *policy.Known {
 // wayKeys are the keys that describe how a request reached the edge.
 var wayKeys = [...]policy.Key{policy.KeySourceVpc, policy.KeySourceVpce, policy.KeySourceVpcARN, policy.KeySecureTransport}
 
-// Bind returns for each query the Program that an edge would have bound for it.
-// Queries with the same Known share a Program. It makes at most limit Programs;
-// the remaining queries get nil.
+// Bind returns, for each query, the policy specialized for the values that an edge knows in advance, such
+// as API, stage and endpoint (see Known). Queries with the same such values share a Program. Bind creates
+// at most limit Programs; the remaining queries get nil.
 func Bind(p *policy.Program, queries []*policy.Query, limit int) []*policy.Program {
 	out := make([]*policy.Program, len(queries))
 	made := make(map[string]*policy.Program)

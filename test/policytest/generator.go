@@ -77,7 +77,10 @@ func (g *Generator) CrowdDocument(statements int) []byte {
 				wanted["aws:SourceVpce"] = g.some(4, func() string { return "vpce-" + strconv.Itoa(g.IntN(statements/4)) })
 			}
 		}
-		c := map[string]any{g.one("StringEquals", "StringEquals", "StringEquals", "StringLike", "StringEqualsIfExists", "StringNotEquals"): wanted}
+		c := map[string]any{g.one(
+			"StringEquals", "StringEquals", "StringEquals", "StringLike", "StringEqualsIfExists",
+			"StringNotEquals",
+		): wanted}
 		if g.chance(20) {
 			c["Bool"] = map[string]any{"aws:SecureTransport": g.one("true", "false")}
 		}
@@ -97,7 +100,8 @@ func (g *Generator) CrowdQuery(statements int) *policy.Query {
 	q := g.Query()
 	q.Context = map[string]policy.Values{
 		"aws:SourceVpce": {"vpce-" + strconv.Itoa(g.IntN(statements/4))}, "aws:SourceVpc": {g.one("vpc-1", "vpc-2", "vpc-3")},
-		"custom:Place": {"place-" + strconv.Itoa(g.IntN(statements)), "place-" + strconv.Itoa(g.IntN(statements))}, "aws:SecureTransport": {"true"},
+		"custom:Place":        {"place-" + strconv.Itoa(g.IntN(statements)), "place-" + strconv.Itoa(g.IntN(statements))},
+		"aws:SecureTransport": {"true"},
 	}
 	for _, key := range []string{"aws:SourceVpce", "custom:Place"} {
 		if g.chance(20) {
@@ -190,8 +194,8 @@ func typed(g *Generator, values any) any {
 	return out
 }
 
-// notPrincipal returns a principal, or all levels of a caller, sometimes
-// without one of them.
+// notPrincipal returns a random value for a NotPrincipal element. It is either one principal, or the
+// identities of a caller (such as account, role and session), sometimes with one of them left out.
 func (g *Generator) notPrincipal() any {
 	if g.chance(40) {
 		return g.principal()
@@ -201,7 +205,11 @@ func (g *Generator) notPrincipal() any {
 	case 0:
 		levels = []string{"111122223333", "arn:aws:iam::111122223333:user/bob"}
 	case 1:
-		levels = []string{"arn:aws:sts::111122223333:assumed-role/dev/s1", g.one("arn:aws:iam::111122223333:role/dev", "arn:aws:iam::111122223333:role/service/dev"), "arn:aws:iam::111122223333:root"}
+		levels = []string{
+			"arn:aws:sts::111122223333:assumed-role/dev/s1",
+			g.one("arn:aws:iam::111122223333:role/dev", "arn:aws:iam::111122223333:role/service/dev"),
+			"arn:aws:iam::111122223333:root",
+		}
 	case 2:
 		levels = []string{"arn:aws:sts::111122223333:federated-user/fay", "111122223333", "444455556666"}
 	case 3:
@@ -241,8 +249,8 @@ func (g *Generator) actionPattern() string {
 		"execute-api:InvalidateCache", "s3:GetObject", "*:*")
 }
 
-// resources draws unrelated patterns, or related ones: a resource, resources
-// below it, and others with the same prefix.
+// resources returns random patterns for a Resource element. They are either unrelated, or related: a
+// resource, resources below it, and resources with the same prefix.
 func (g *Generator) resources() any {
 	if !g.chance(25) {
 		return g.some(3, g.resourcePattern)
@@ -257,8 +265,8 @@ func (g *Generator) resources() any {
 	})
 }
 
-// resourcePattern draws a path pattern after some form of the API's ARN, with
-// wildcards, variables and near misses in all parts.
+// resourcePattern returns a random resource pattern: some form of the API's ARN, followed by a path. Any
+// part may contain wildcards, variables, or values that almost match.
 func (g *Generator) resourcePattern() string {
 	switch g.IntN(12) {
 	case 0, 1:
@@ -281,9 +289,11 @@ func (g *Generator) resourcePattern() string {
 }
 
 func (g *Generator) pathPattern() string {
-	parts := []string{"prod", "dev", "GET", "POST", "pets", "a%20b", ":111122223333:abcde12345", "bob", "*", "*", "*", "?", "p*s", "pet?", "",
+	parts := []string{"prod", "dev", "GET", "POST", "pets", "a%20b", ":111122223333:abcde12345", "bob", "*", "*", "*",
+		"?", "p*s", "pet?", "",
 		"${aws:username}", "${aws:username, 'guest'}", "${aws:PrincipalTag/team}", "${*}", "x${?}y", "${aws:TagKeys}", "${aws:SourceVpce}",
-		"${$}{x}", "${ aws:username}", "${aws:username,'bob'}", "${aws:username, 'a}b'}", "${aws:NoSuchKey, ''}", "pet${?}", "\u00fc", "p\u00e9t"}
+		"${$}{x}", "${ aws:username}", "${aws:username,'bob'}", "${aws:username, 'a}b'}", "${aws:NoSuchKey, ''}",
+		"pet${?}", "\u00fc", "p\u00e9t"}
 	var b strings.Builder
 	for i := range g.IntN(5) {
 		if i > 0 {
@@ -299,10 +309,16 @@ func (g *Generator) pathPattern() string {
 func (g *Generator) operator() (name, key string, draw func() string) {
 	switch g.IntN(10) {
 	case 0, 1, 2:
-		name = g.one("StringEquals", "StringNotEquals", "StringEqualsIgnoreCase", "StringNotEqualsIgnoreCase", "StringLike", "StringNotLike")
+		name = g.one(
+			"StringEquals", "StringNotEquals", "StringEqualsIgnoreCase", "StringNotEqualsIgnoreCase",
+			"StringLike", "StringNotLike",
+		)
 		key, draw = g.stringKey(), g.stringValue
 	case 3:
-		name = g.one("NumericEquals", "NumericNotEquals", "NumericLessThan", "NumericLessThanEquals", "NumericGreaterThan", "NumericGreaterThanEquals")
+		name = g.one(
+			"NumericEquals", "NumericNotEquals", "NumericLessThan", "NumericLessThanEquals",
+			"NumericGreaterThan", "NumericGreaterThanEquals",
+		)
 		key, draw = g.one("aws:MultiFactorAuthAge", "aws:MultiFactorAuthAge", "aws:EpochTime", "aws:UserAgent"), g.number
 	case 4:
 		name = g.one("DateEquals", "DateNotEquals", "DateLessThan", "DateLessThanEquals", "DateGreaterThan", "DateGreaterThanEquals")
@@ -350,53 +366,75 @@ func (g *Generator) recase(key string) string {
 func (g *Generator) stringKey() string {
 	return g.one("aws:SourceVpc", "aws:SourceVpce", "aws:SourceVpce", "aws:UserAgent", "aws:Referer", "aws:username", "aws:userid",
 		"aws:PrincipalType", "aws:PrincipalAccount", "aws:PrincipalArn", "aws:PrincipalTag/team", "aws:PrincipalTag/Dept",
-		"aws:PrincipalOrgPaths", "aws:TagKeys", "aws:NoSuchKey", "aws:SourceIp", "aws:CurrentTime", "aws:EpochTime", "custom:Word", "custom:Words")
+		"aws:PrincipalOrgPaths", "aws:TagKeys", "aws:NoSuchKey", "aws:SourceIp", "aws:CurrentTime", "aws:EpochTime",
+		"custom:Word", "custom:Words")
 }
 
 func (g *Generator) stringValue() string {
-	return g.one("vpce-1", "vpce-2", "VPCE-1", "vpc-1", "vpc*", "vpce-?", "curl", "*curl*", "c?r*", "Ünïcödé", "ÜNÏCÖDÉ", "ü?ï*", "", "*", "?", "bob", "a",
-		"User", "111122223333", "o-1/*", "10.1.*", "2020-*", "*Z", "${aws:SourceVpce}", "${aws:username}", "${aws:username, 'bob'}", "x${*}y", "*${$}*",
-		"${aws:PrincipalTag/dept}", "${aws:TagKeys}", "v${aws:NoSuchKey, 'pce-1'}", "arn:aws:iam::*:role/dev", "*${custom:Word}*", "${aws:SourceIp}",
-		"x${?}y", "${$}{aws:username}", "${aws:username, 'a}b'}", "${aws:username, 'it's'}", "${custom:Word, ''}", "${}", "${,'a'}", "${aws:CurrentTime}", "x*y", "??", "***")
+	return g.one("vpce-1", "vpce-2", "VPCE-1", "vpc-1", "vpc*", "vpce-?", "curl", "*curl*", "c?r*", "Ünïcödé",
+		"ÜNÏCÖDÉ", "ü?ï*", "", "*", "?", "bob", "a",
+		"User", "111122223333", "o-1/*", "10.1.*", "2020-*", "*Z", "${aws:SourceVpce}", "${aws:username}",
+		"${aws:username, 'bob'}", "x${*}y", "*${$}*",
+		"${aws:PrincipalTag/dept}", "${aws:TagKeys}", "v${aws:NoSuchKey, 'pce-1'}", "arn:aws:iam::*:role/dev",
+		"*${custom:Word}*", "${aws:SourceIp}",
+		"x${?}y", "${$}{aws:username}", "${aws:username, 'a}b'}", "${aws:username, 'it's'}", "${custom:Word, ''}",
+		"${}", "${,'a'}", "${aws:CurrentTime}", "x*y", "??", "***")
 }
 
 func (g *Generator) number() string {
-	return g.one("0", "-0.0", "10", "10.0", "010", "9.99", "+10", "-5", "3600", "1577836800", "123456789012345678901234567890.5", "ten", "1e3", "", "-10", "10.000000000000000000000000000001", ".5", "5.", "--1", " 10")
+	return g.one(
+		"0", "-0.0", "10", "10.0", "010", "9.99", "+10", "-5", "3600", "1577836800",
+		"123456789012345678901234567890.5", "ten", "1e3", "", "-10", "10.000000000000000000000000000001", ".5",
+		"5.", "--1", " 10",
+	)
 }
 
 func (g *Generator) date() string {
-	return g.one("2020", "2020-01", "2020-01-01", "2020-01-01T00:00Z", "2020-01-01T00:00:00Z", "2020-01-01T02:00:00+02:00", "2019-12-31T23:59:59.5Z",
+	return g.one("2020", "2020-01", "2020-01-01", "2020-01-01T00:00Z", "2020-01-01T00:00:00Z",
+		"2020-01-01T02:00:00+02:00", "2019-12-31T23:59:59.5Z",
 		"1577836800", "1577836799", "2020-02-30", "2020-13", "soon", "2019-06-01T12:00:00-07:30",
-		"", "0", "-1", "1577836800.5", "2020-01-01T00:00:00", "2020-01-01T00:00:00.000Z", "2020-01-01T00:00:00-00:00", "2020-01-01T24:00:00Z", "2019-12-31T23:59:60Z", "0000", "9999-12-31", "15778368000")
+		"", "0", "-1", "1577836800.5", "2020-01-01T00:00:00", "2020-01-01T00:00:00.000Z", "2020-01-01T00:00:00-00:00",
+		"2020-01-01T24:00:00Z", "2019-12-31T23:59:60Z", "0000", "9999-12-31", "15778368000")
 }
 
 func (g *Generator) network() string {
-	return g.one("10.0.0.0/8", "10.1.2.3", "10.1.2.99/24", "0.0.0.0/0", "::/0", "192.168.0.0/16", "2001:DB8::/32", "2001:db8::1", "not-a-cidr", "10.0.0.0/33",
+	return g.one("10.0.0.0/8", "10.1.2.3", "10.1.2.99/24", "0.0.0.0/0", "::/0", "192.168.0.0/16", "2001:DB8::/32",
+		"2001:db8::1", "not-a-cidr", "10.0.0.0/33",
 		"172.16.0.0/12", "10.1.2.0/31", "2001:db8:1::/48", "::ffff:10.0.0.0/104", "::ffff:10.1.2.3", "::ffff:0:0/90",
-		"", "10.1.2.3/32", "10.1.2.3/", "010.1.2.3", "2001:0db8:0000::0001", "2001:db8:0:0:0:0:0:1/128", "::ffff:0a01:0203", "::/1", "fe80::/10", "fe80::1%eth0", "10.1.2.3:443")
+		"", "10.1.2.3/32", "10.1.2.3/", "010.1.2.3", "2001:0db8:0000::0001", "2001:db8:0:0:0:0:0:1/128",
+		"::ffff:0a01:0203", "::/1", "fe80::/10", "fe80::1%eth0", "10.1.2.3:443")
 }
 
 func (g *Generator) arnPattern() string {
-	return g.one("arn:aws:iam::*:role/*", "arn:aws:iam::111122223333:role/dev", "arn:aws:iam:*:role/dev", "arn:*:*:*:*:*", "*", "arn:aws:iam::1*:user/?ob",
-		"arn:aws:iam::${aws:PrincipalAccount}:role/dev", "arn:aws:iam::111122223333:user/${aws:username}", "arn:aws:ec2:us-east-1:111122223333:vpc/vpc-?")
+	return g.one("arn:aws:iam::*:role/*", "arn:aws:iam::111122223333:role/dev", "arn:aws:iam:*:role/dev",
+		"arn:*:*:*:*:*", "*", "arn:aws:iam::1*:user/?ob",
+		"arn:aws:iam::${aws:PrincipalAccount}:role/dev", "arn:aws:iam::111122223333:user/${aws:username}",
+		"arn:aws:ec2:us-east-1:111122223333:vpc/vpc-?")
 }
 
 // Query returns a request that policy.Query.Request accepts. Each key is
 // present about half of the time.
 func (g *Generator) Query() *policy.Query {
 	q := &policy.Query{
-		Action: g.one("execute-api:Invoke", "execute-api:Invoke", "execute-api:Invoke", "", "execute-api:invoke", "EXECUTE-API:INVALIDATECACHE"),
+		Action: g.one(
+			"execute-api:Invoke", "execute-api:Invoke", "execute-api:Invoke", "", "execute-api:invoke",
+			"EXECUTE-API:INVALIDATECACHE",
+		),
 		Resource: "arn:aws:execute-api:" + g.one("us-east-1", "us-east-1", "eu-west-1") + ":" +
-			g.one("111122223333", "111122223333", "444455556666") + ":" + g.one("abcde12345", "abcde12345", "abcde12345", "fghij67890") + g.path(),
+			g.one("111122223333", "111122223333", "444455556666") + ":" +
+			g.one("abcde12345", "abcde12345", "abcde12345", "fghij67890") + g.path(),
 		Context: map[string]policy.Values{},
 	}
 	if len(g.named) > 0 && g.chance(30) {
 		q.Resource = g.one(g.named...) + g.one("", "", "", "/", "s", "/pets", "/bob", "/pets/1")
 	}
 	if g.chance(60) {
-		q.Principal = g.one("arn:aws:iam::111122223333:root", "arn:aws:iam::111122223333:user/bob", "arn:aws:iam::111122223333:user/team/amy",
-			"arn:aws:sts::111122223333:assumed-role/dev/s1", "arn:aws:sts::111122223333:assumed-role/dev/s2", "arn:aws:sts::444455556666:assumed-role/dev/s1",
-			"arn:aws:sts::111122223333:federated-user/fay", "arn:aws:iam::111122223333:role/service/dev", "arn:aws-cn:iam::111122223333:user/bob")
+		q.Principal = g.one("arn:aws:iam::111122223333:root", "arn:aws:iam::111122223333:user/bob",
+			"arn:aws:iam::111122223333:user/team/amy",
+			"arn:aws:sts::111122223333:assumed-role/dev/s1", "arn:aws:sts::111122223333:assumed-role/dev/s2",
+			"arn:aws:sts::444455556666:assumed-role/dev/s1",
+			"arn:aws:sts::111122223333:federated-user/fay", "arn:aws:iam::111122223333:role/service/dev",
+			"arn:aws-cn:iam::111122223333:user/bob")
 		if g.chance(50) {
 			q.Context["aws:PrincipalTag/team"] = policy.Values{g.one("a", "b", "bob", "*")}
 			q.Context["aws:PrincipalTag/Dept"] = policy.Values{g.one("a", "b", "")}
@@ -425,7 +463,12 @@ func (g *Generator) Query() *policy.Query {
 		return g.one("arn:aws:ec2:us-east-1:111122223333:vpc/vpc-1", "arn:aws:ec2", "arn:aws:iam::111122223333:user/bob")
 	})
 	if g.chance(50) {
-		q.Context["aws:CurrentTime"] = policy.Values{g.one("2020-01-01T00:00:00Z", "2019-12-31T23:59:59Z", "2020-07-01T12:30:00Z", "2020-01-01T02:00:00+02:00")}
+		q.Context["aws:CurrentTime"] = policy.Values{g.one(
+			"2020-01-01T00:00:00Z",
+			"2019-12-31T23:59:59Z",
+			"2020-07-01T12:30:00Z",
+			"2020-01-01T02:00:00+02:00",
+		)}
 	}
 	for _, key := range []string{"aws:TagKeys", "aws:PrincipalOrgPaths", "custom:Words"} {
 		if g.chance(30) {
@@ -470,11 +513,22 @@ func (g *Generator) AnyQuery() *policy.Query {
 func (g *Generator) path() string {
 	var b strings.Builder
 	for range 2 + g.IntN(4) {
-		fmt.Fprintf(&b, "/%s", g.one("prod", "dev", "GET", "POST", "pets", "pet", "bob", "guest", "a%20b", ":111122223333:abcde12345", "", "*", "x?y", "puts", "a}b", "p\u00e9t", "p\xe9t", "${x}", "pet?"))
+		fmt.Fprintf(
+			&b,
+			"/%s",
+			g.one(
+				"prod", "dev", "GET", "POST", "pets", "pet", "bob", "guest", "a%20b",
+				":111122223333:abcde12345", "", "*", "x?y", "puts", "a}b", "p\u00e9t", "p\xe9t", "${x}", "pet?",
+			),
+		)
 	}
 	return b.String()
 }
 
 func (g *Generator) address() string {
-	return g.one("10.1.2.3", "10.1.2.1", "192.168.7.7", "8.8.8.8", "2001:db8::1", "2001:DB8:1::7", "::ffff:10.1.2.3", "fe80::1", "nonsense", "", "2001:0DB8:0:0::1", "::ffff:a01:203", "010.1.2.3", "10.1.2.3/32", "fe80::1%eth0")
+	return g.one(
+		"10.1.2.3", "10.1.2.1", "192.168.7.7", "8.8.8.8", "2001:db8::1", "2001:DB8:1::7", "::ffff:10.1.2.3",
+		"fe80::1", "nonsense", "", "2001:0DB8:0:0::1", "::ffff:a01:203", "010.1.2.3", "10.1.2.3/32",
+		"fe80::1%eth0",
+	)
 }

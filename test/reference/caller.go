@@ -13,9 +13,12 @@ import (
 type caller struct {
 	arn     string
 	account string
-	name    string // the part after the account in the ARN
-	root    string // ARN of the account itself
-	role    string // ARN of a session's role, without its path
+	// name is the part of the caller's ARN after the account.
+	name string
+	// root is the ARN of the caller's account.
+	root string
+	// role is the ARN of a session's role, without the role's path.
+	role string
 	// external is "Service" or "Federated" for a caller outside IAM. Its name is in name.
 	external string
 }
@@ -42,8 +45,8 @@ func readCaller(arn string) (caller, error) {
 
 func (c caller) session() bool { return strings.HasPrefix(c.name, "assumed-role/") }
 
-// readContext returns the context of the request: the keys that follow from the
-// caller and from the ARN of an API, overridden by those in the query.
+// readContext returns the condition keys of a request. It derives keys from the caller and from the API's
+// ARN, and then overrides them with the keys in given.
 func readContext(c caller, resource []string, given map[string]policy.Values) (map[string][]string, error) {
 	context := map[string][]string{}
 	if len(resource) == 6 && resource[2] == "execute-api" {
@@ -94,7 +97,8 @@ func readContext(c caller, resource []string, given map[string]policy.Values) (m
 				values = policy.Values{joined}
 			}
 		}
-		context[key] = values // An empty list means that the key is absent.
+		// An empty list means that the key is absent.
+		context[key] = values
 	}
 
 	// A valid aws:CurrentTime also determines aws:EpochTime.
@@ -127,14 +131,16 @@ func (e *evaluation) principal(s statement) string {
 	if e.caller.namedExternally(s.NotPrincipal) {
 		return ""
 	}
-	// A Deny applies if any level of the caller is not listed.
+	// A Deny with NotPrincipal applies unless all of the caller's identities (account, role, session or
+	// user) are listed.
 	if slices.ContainsFunc(e.caller.levels(), func(level string) bool { return !e.caller.listed(s.NotPrincipal, level) }) {
 		return direct
 	}
 	return ""
 }
 
-// named returns how a Principal element names the caller.
+// named reports how a Principal element matches the caller: direct, delegated (only through the caller's
+// account), or "" for no match.
 func (c caller) named(element any) string {
 	if c.namedExternally(element) {
 		return direct
@@ -179,8 +185,8 @@ func (c caller) levels() []string {
 	return []string{c.root, c.arn}
 }
 
-// listed reports whether a level of the caller is among the entries of a
-// NotPrincipal.
+// listed reports whether level, one of the caller's identities such as its account or role, is among the
+// entries of a NotPrincipal element.
 func (c caller) listed(element any, level string) bool {
 	account := rootOf(level)
 	return slices.ContainsFunc(awsEntries(element), func(entry string) bool {

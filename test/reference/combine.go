@@ -103,7 +103,9 @@ func Combine(c policy.Combination) policy.Outcome {
 		return nobodyAllows(identityKind)
 	}
 	switch {
-	case word(c.Resource) == "Allow" && c.Named: // not limited by silent boundary and session policies
+	case word(c.Resource) == "Allow" && c.Named:
+		// An Allow that names the caller itself applies even if the permissions boundary and the session policy
+		// do not allow the request.
 		return decidedBy(c.Resource, policy.SourceResource)
 	default:
 		if o, limited := limits(c); limited {
@@ -116,8 +118,8 @@ func Combine(c policy.Combination) policy.Outcome {
 	return decidedBy(c.Identity, identityKind)
 }
 
-// limits returns the implicit deny of a permissions boundary or session policy that is
-// attached but silent, and false if there is none.
+// limits returns an implicit deny if a permissions boundary or session policy is attached but neither
+// allows nor denies the request. Otherwise it returns false.
 func limits(c policy.Combination) (policy.Outcome, bool) {
 	if c.Boundary.Attached && word(c.Boundary) == "Silent" {
 		return nobodyAllows(policy.SourceBoundary), true
@@ -128,7 +130,8 @@ func limits(c policy.Combination) (policy.Outcome, bool) {
 	return policy.Outcome{}, false
 }
 
-// word returns a policy's entry in the tables; a missing policy is silent.
+// word returns the word under which a policy's verdict appears in AWS's decision tables, such as "Allow" or
+// "Deny". A missing policy counts as neither allowing nor denying.
 func word(v policy.Verdict) string {
 	switch {
 	case !v.Attached:

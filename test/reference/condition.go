@@ -51,7 +51,8 @@ func (e *evaluation) condition(operator, key string, wanted []string) bool {
 		return !slices.ContainsFunc(values, fails)
 	case forAny:
 		return slices.ContainsFunc(values, satisfies)
-	case negated: // on a list without a set operator, no value may match
+	case negated:
+		// With a negated operator and no set operator, none of the request's values may match.
 		return !slices.ContainsFunc(values, fails)
 	}
 	return slices.ContainsFunc(values, satisfies)
@@ -106,7 +107,7 @@ func ordered(name string, order int) bool {
 	return order == 0
 }
 
-// arnLike compares the six parts one by one.
+// arnLike matches an ARN against a pattern, comparing their six colon-separated parts one by one.
 func (e *evaluation) arnLike(wanted, v string) bool {
 	p, ok := e.pattern(wanted, true)
 	parts, arn := split(p), strings.SplitN(v, ":", 6)

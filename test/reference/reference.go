@@ -73,7 +73,8 @@ func Read(document []byte) (*Document, error) {
 
 func decode(text []byte, into any) error {
 	dec := json.NewDecoder(bytes.NewReader(text))
-	dec.UseNumber() // Keep numbers as written: 1.50 is "1.50".
+	// Keep numbers as they are written, so that 1.50 stays "1.50".
+	dec.UseNumber()
 	if err := dec.Decode(into); err != nil {
 		return fmt.Errorf("read policy: %w", err)
 	}
@@ -156,18 +157,23 @@ func (d *Document) decide(q *policy.Query, speaks func(*evaluation, statement) s
 
 // These constants describe how a statement applies to the caller. The empty string means that it does not apply.
 const (
-	direct    = "direct"    // it names the caller, or everyone
-	delegated = "delegated" // it names only the caller's account
+	// direct means that the statement names the caller, or everyone.
+	direct = "direct"
+	// delegated means that the statement names only the caller's account.
+	delegated = "delegated"
 	anyhow    = "direct or delegated"
 )
 
 // evaluation is the evaluation of one query by one document.
 type evaluation struct {
-	variables bool // ${…} is a variable: Version is 2012-10-17
+	// variables is true if ${…} is a policy variable, which requires the policy Version 2012-10-17.
+	variables bool
 	action    string
-	arn       []string // the six parts of the resource
-	caller    caller
-	context   map[string][]string // by lower-cased key
+	// arn holds the six colon-separated parts of the resource's ARN.
+	arn    []string
+	caller caller
+	// context holds the request's condition values, by lower-case key.
+	context map[string][]string
 }
 
 func (d *Document) ask(q *policy.Query) (*evaluation, error) {
@@ -247,7 +253,8 @@ func (e *evaluation) resource(text string) bool {
 	if text == "*" {
 		return true
 	}
-	if e.arn == nil { // The request has no resource, so only "*" matches.
+	// The request has no resource, so only "*" matches.
+	if e.arn == nil {
 		return false
 	}
 	// The short form refers to the API that the policy is attached to.

@@ -26,7 +26,10 @@ var Packages = []string{
 // in "dnstest.Start func(t testing.TB, opts ...dnstest.Option) *dnstest.Lab".
 // It runs the go command in dir.
 func API(dir string, packages ...string) ([]string, error) {
-	cmd := exec.Command("go", append([]string{"list", "-export", "-deps", "-f", "{{if .Export}}{{.ImportPath}} {{.Export}}{{end}}"}, packages...)...)
+	cmd := exec.Command(
+		"go",
+		append([]string{"list", "-export", "-deps", "-f", "{{if .Export}}{{.ImportPath}} {{.Export}}{{end}}"}, packages...)...,
+	)
 	cmd.Dir = dir
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -70,7 +73,13 @@ func exported(pkg *types.Package) (lines []string) {
 		case *types.Const:
 			// Programs may depend on the value of a string constant, so list it. Numeric values are opaque.
 			if object.Val().Kind() == constant.String {
-				lines = append(lines, fmt.Sprintf("%s.%s const %s = %s", pkg.Name(), name, types.TypeString(object.Type(), short), object.Val().ExactString()))
+				lines = append(
+					lines,
+					fmt.Sprintf(
+						"%s.%s const %s = %s", pkg.Name(), name, types.TypeString(object.Type(), short),
+						object.Val().ExactString(),
+					),
+				)
 			} else {
 				lines = append(lines, fmt.Sprintf("%s.%s const %s", pkg.Name(), name, types.TypeString(object.Type(), short)))
 			}

@@ -114,5 +114,12 @@ func option(d protoreflect.Descriptor, name protoreflect.ExtensionType) proto.Me
 // names returns the options that determine how a member is encoded, without the options that validate its value.
 func names(d protoreflect.Descriptor) proto.Message {
 	m, _ := option(d, awsv1.E_Member).(*awsv1.Member)
-	return &awsv1.Member{Query: m.GetQuery(), Xml: m.GetXml(), Item: m.GetItem(), Flat: m.GetFlat(), Always: m.GetAlways(), Header: m.GetHeader()}
+	return &awsv1.Member{
+		Query:  m.GetQuery(),
+		Xml:    m.GetXml(),
+		Item:   m.GetItem(),
+		Flat:   m.GetFlat(),
+		Always: m.GetAlways(),
+		Header: m.GetHeader(),
+	}
 }

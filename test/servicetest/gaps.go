@@ -14,9 +14,10 @@ import (
 	"github.com/posternhq/postern/controlplane/service"
 )
 
-// WantGaps checks that every field of the stored messages has an effect, is purely descriptive on AWS too, or is in the
-// table of gaps. Each line of effective and descriptive contains a message name followed by field names. A field that
-// is listed as effective must be read by one of the reader packages below root, which implement the effects.
+// WantGaps checks that no field of the stored messages is silently ignored. Each field must be listed in
+// effective (Postern implements it), in descriptive (it has no effect on AWS either), or in table (a known
+// gap). Each line of effective and descriptive contains a message name followed by field names. An
+// effective field must also be read by one of the packages in readers, below the directory root.
 func WantGaps(t *testing.T, table *service.Gaps, root, effective, descriptive string, readers []string, stored ...proto.Message) {
 	t.Helper()
 	source := sourceOf(t, root, readers)
@@ -29,7 +30,8 @@ func WantGaps(t *testing.T, table *service.Gaps, root, effective, descriptive st
 	var walk func(protoreflect.MessageDescriptor)
 	walk = func(m protoreflect.MessageDescriptor) {
 		if seen[m.FullName()] || m.ParentFile().Package() == "postern.aws.v1" {
-			return // the wrappers in aws.v1 are values
+			// Do not descend into the wrapper messages of aws.v1, which count as plain values.
+			return
 		}
 		seen[m.FullName()] = true
 		for i := range m.Fields().Len() {

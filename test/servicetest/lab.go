@@ -33,7 +33,7 @@ func NewLab(t *testing.T, ec2 func(service.Config) ec2v1.EC2Server) *Lab {
 	return l
 }
 
-// View returns the newest View.
+// View returns a snapshot of the cluster's current state.
 func (l *Lab) View() *state.View { return l.Cluster.Store.View() }
 
 // Profile switches the DNS profile.

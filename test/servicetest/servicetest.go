@@ -120,7 +120,8 @@ func WantError(t *testing.T, err error, kind apierr.Kind, message string) {
 // Headers collects the headers that a handler sends.
 type Headers struct {
 	metadata.MD
-	Called string // the full name of the method, if it matters
+	// Called is the full name of the gRPC method. Set it only if the handler needs it.
+	Called string
 }
 
 // Method implements grpc.ServerTransportStream.

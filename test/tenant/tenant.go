@@ -65,7 +65,10 @@ func AWS(ctx context.Context, client *http.Client, front, method, path string, i
 	if err != nil {
 		return 0, err
 	}
-	req.Header.Set("Authorization", "AWS4-HMAC-SHA256 Credential=test/20261122/"+region+"/apigateway/aws4_request, SignedHeaders=host, Signature=0")
+	req.Header.Set(
+		"Authorization",
+		"AWS4-HMAC-SHA256 Credential=test/20261122/"+region+"/apigateway/aws4_request, SignedHeaders=host, Signature=0",
+	)
 	resp, err := client.Do(req)
 	if err != nil {
 		return 0, err
@@ -99,8 +102,8 @@ type Tenant struct {
 	Version uint64
 }
 
-// New creates a Tenant. It does not wait until the places show it. All nodes
-// must be running.
+// New creates a Tenant. It does not wait until the edges and DNS servers serve the new API. All nodes must
+// be running.
 func New(ctx context.Context, c *clusters.Cluster) (*Tenant, error) {
 	t := &Tenant{Roots: x509.NewCertPool()}
 	pem, err := os.ReadFile(filepath.Join(c.Dir, "ca.pem"))
@@ -147,7 +150,10 @@ func (t *Tenant) network(ctx context.Context, p *processes.Process) error {
 		return err
 	}
 	t.Bind, t.Resolver = client.GetBindAddress(), client.GetResolver()
-	described, err := ec2.DescribeNetworkInterfaces(ctx, &ec2v1.DescribeNetworkInterfacesRequest{NetworkInterfaceIds: made.GetVpcEndpoint().GetNetworkInterfaceIds()})
+	described, err := ec2.DescribeNetworkInterfaces(
+		ctx,
+		&ec2v1.DescribeNetworkInterfacesRequest{NetworkInterfaceIds: made.GetVpcEndpoint().GetNetworkInterfaceIds()},
+	)
 	if err != nil {
 		return err
 	}

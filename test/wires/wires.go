@@ -14,11 +14,15 @@ import (
 
 // Net is the network between the nodes. Its methods may be called concurrently.
 type Net struct {
-	mu     sync.Mutex
-	cut    map[string]bool       // by node ID
-	muted  map[string]bool       // by node ID
-	ids    map[string]string     // by address
-	dialed map[string][]net.Conn // by the ID of the node that dialed
+	mu sync.Mutex
+	// cut is the set of IDs of the nodes that are cut off from all other nodes.
+	cut map[string]bool
+	// muted is the set of IDs of the nodes whose outgoing connections are cut.
+	muted map[string]bool
+	// ids maps a node's address to its ID.
+	ids map[string]string
+	// dialed contains the connections that each node has dialed, by node ID.
+	dialed map[string][]net.Conn
 	rate   atomic.Int64
 }
 

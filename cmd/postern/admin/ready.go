@@ -15,7 +15,8 @@ import (
 func (c *Status) ready(ctx context.Context, g *cli.Globals) error {
 	if role := roleBeside("/proc/1/cmdline"); role != "" && slices.Equal(c.API, []string{"http://127.0.0.1:4780"}) {
 		// Report success without checking. The Docker image's health check runs this command in every
-		// container, but only `postern dev` serves the API at the default address.
+		// container, but the check needs the API at its default address, which only `postern dev` provides.
+		// This container runs another role.
 		cli.Fprintf(g.Stdout, "not checked: the %s of this container reports its readiness at its --listen-admin address\n", role)
 		return nil
 	}

@@ -68,7 +68,8 @@ func (c *snapshotRestoreCmd) Run(_ context.Context, g *cli.Globals) error {
 	// Extract the content into a staging directory, so that the node's directory appears only once it is
 	// complete.
 	staging := dir + ".content"
-	if err := os.RemoveAll(staging); err != nil { // An interrupted restore may have left it.
+	// Remove any staging directory that an interrupted restore has left behind.
+	if err := os.RemoveAll(staging); err != nil {
 		return err
 	}
 	defer os.RemoveAll(staging)

@@ -58,8 +58,8 @@ Then run on each node: postern admin rotate-ca switch --data DIR
 	return nil
 }
 
-// checked contains the flags of the rotation steps that could disconnect a process, and that therefore
-// first check that all processes are ready.
+// checked contains the flags of the CA rotation steps that could disconnect a process. These steps first
+// check that all processes are ready.
 type checked struct {
 	cli.Client
 	rotateFlags

@@ -151,8 +151,8 @@ func (g *glance) rows(last *glance) []string {
 				places = append(places, p)
 			}
 		}
-		// Skip this section without a leader, because only the leader knows which version each place
-		// serves.
+		// Skip this section without a leader, because only the leader knows which version each edge and DNS
+		// server serves.
 		if len(places) == 0 || s.GetLeader() == "" {
 			continue
 		}

@@ -31,7 +31,7 @@ type importCmd struct {
 	Private bool   `help:"Create the API as a private API, which requires x-amazon-apigateway-policy in the file. An existing API keeps its type."`
 	Watch   bool   `help:"Import and deploy the file again whenever it is saved, until Ctrl-C."`
 
-	// last is the previous deployment of --watch.
+	// last is the deployment that --watch made for the previous change of the file.
 	last deployment
 }
 
@@ -106,7 +106,8 @@ type deployed struct {
 
 	// methods is the number of methods of a new API.
 	methods int
-	// private is true for a private API, whose name resolves in VPCs immediately.
+	// private is true for a private API. Its host name resolves in VPCs immediately, without DNS
+	// propagation.
 	private bool
 }
 

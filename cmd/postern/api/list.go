@@ -73,7 +73,8 @@ func describeAPIs(ctx context.Context, client *apigateway.Client) ([]listedAPI, 
 		}
 		stages, err := client.GetStages(ctx, &apigateway.GetStagesInput{RestApiId: api.Id})
 		if isNotFound(err) {
-			continue // The API was deleted after it was listed.
+			// Skip an API that was deleted after it was listed.
+			continue
 		}
 		if err != nil {
 			return nil, explained(err)

@@ -41,7 +41,7 @@ Examples:
   postern chaos random --for 2m --seed 7`
 }
 
-// reading contains the flags of commands that read experiments.
+// reading contains the flags that are common to the commands that read experiment files.
 type reading struct {
 	SkipControls bool `help:"Skip the controls that Postern cannot run, such as logging through a Python function. Safeguards still run."`
 }

@@ -158,7 +158,7 @@ Example:
 
 // Validate is called by kong.
 func (c *shrinkCmd) Validate() error {
-	// A JUnit file describes a single run, and shrinking makes many.
+	// Write no JUnit file, because such a file describes a single run and shrinking performs many runs.
 	c.JUnit = ""
 	return c.onCluster.Validate()
 }

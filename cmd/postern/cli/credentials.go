@@ -26,8 +26,8 @@ import (
 	"github.com/posternhq/postern/internal/file/textfile"
 )
 
-// The SDK's default credential chain ends by querying the metadata addresses of EC2 and ECS. A command for
-// a local cluster must not query them, so this file reads the same sources without that last step.
+// This file loads AWS credentials from the same sources as the SDK's default credential chain, except for
+// the metadata services of EC2 and ECS. A command for a local cluster must not query those.
 
 // callerConfig returns the region and the credentials that the AWS CLI would use, from the environment and
 // the shared configuration files. The region may be empty, and the credentials may be nil, because postern
@@ -65,9 +65,9 @@ func (f *Client) callerConfig(ctx context.Context) (region string, keys aws.Cred
 // defaultRegion is the region that postern dev suggests.
 const defaultRegion = "us-west-2"
 
-// refuseChosen is called when an AWS setting is missing. It returns an error if one of the given
-// environment variables is set, because the profile or file that the user selected should have supplied the
-// setting. Otherwise it returns nil, and the caller may use a default.
+// refuseChosen handles a missing AWS setting. If one of the given environment variables is set, the user
+// has selected a profile or file that should have supplied the setting, so refuseChosen returns an error.
+// Otherwise it returns nil, and the caller may use a default.
 func refuseChosen(missing, fix string, variables ...string) error {
 	for _, name := range variables {
 		if value := os.Getenv(name); value != "" {

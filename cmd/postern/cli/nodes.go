@@ -17,8 +17,8 @@ import (
 
 const (
 	// askPatience is how long the client waits for nodes to report whether they are in contact with the
-	// leader. Once one node reports contact, the client waits up to preferPatience more for the nodes that
-	// precede it in the list.
+	// leader. Nodes earlier in the list are preferred. So after the first positive report, the client waits
+	// up to preferPatience longer for the earlier nodes.
 	askPatience    = 2 * time.Second
 	preferPatience = 200 * time.Millisecond
 	// askAgain is how long a chosen node is used before choosing again.

@@ -24,8 +24,8 @@ func Rejections(list []*adminv1.Rejection) []Rejection {
 	return out
 }
 
-// ReasonsShown is the number of rejected resources that the one-line reason of a place lists. If there are
-// more, commands print the full list separately.
+// ReasonsShown is how many rejected resources fit into the one-line status of an edge or DNS server. If
+// there are more, commands print the full list separately.
 const ReasonsShown = 3
 
 // PrintRejections prints each rejection with its reason, after an empty line.
@@ -50,8 +50,8 @@ type DNSClock struct {
 	Frozen  bool    `json:"frozen"`
 }
 
-// Blockers returns "waiting for" followed by the IDs of the first three places, or "" if there are no
-// places.
+// Blockers returns "waiting for" followed by the IDs of the first three edges or DNS servers in places, or
+// "" if the list is empty.
 func Blockers(places []*adminv1.Place) string {
 	var names []string
 	for i, p := range places {

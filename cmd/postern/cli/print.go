@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// All text that a command prints for people goes through this file, and a test enforces that. Text from
-// users, files and servers can contain anything, such as terminal escape sequences, or a line break
-// followed by a forged line. Format strings are trusted, but arguments are not. JSON output must be exact,
-// and goes through JSON instead.
+// This file escapes all text that commands print for people, and a test enforces that no command bypasses
+// it. Text from users, files and servers can contain terminal escape sequences, or a line break followed by
+// a forged line. Format strings are therefore trusted, but their arguments are not. JSON output must be
+// exact, so it uses the function JSON instead.
 
 // Fprintf is like fmt.Fprintf, but quotes arguments that contain unprintable characters or line breaks.
 func Fprintf(w io.Writer, format string, args ...any) {

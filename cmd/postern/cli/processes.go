@@ -24,8 +24,8 @@ func (p *Processes) Call(ctx context.Context, method, path string, in, out any) 
 	return Misused(client.Call(ctx, method, path, in, out))
 }
 
-// NotFound adds a hint to the error that no cluster of processes was found, because the user may
-// have meant a cluster that was started in another way.
+// NotFound adds a hint to the error that no cluster from `postern cluster up` was found. The user may have
+// meant a cluster that was started in another way.
 func (p *Processes) NotFound(err error) error {
 	if p.Dir != "" {
 		return err

@@ -35,7 +35,7 @@ func ExitOf(run *exec.Cmd, err error) error {
 		return fmt.Errorf("run %s: %w", run.Path, err)
 	}
 	if status, ok := exit.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		// Follow the convention of shells.
+		// Report death by a signal as 128 plus the signal's number, as shells do.
 		return ExitCode(128 + int(status.Signal()))
 	}
 	return ExitCode(exit.ExitCode())

@@ -193,9 +193,9 @@ func commandName(field reflect.StructField) string {
 // of a cluster.
 func isLongRunning(command *kong.Node) bool { return command.Tag.Has("longrunning") }
 
-// withoutEnvironment stops POSTERN_… environment variables from setting the flags of one-off commands, such
-// as --name and --for, because the same variable would mean something else to another command. The flags of
-// long-running commands, and the flags that locate a cluster, can still be set that way.
+// withoutEnvironment stops POSTERN_… environment variables from setting the flags of short-lived commands.
+// A flag such as --name or --for means different things to different commands, so one variable would affect
+// them all. Variables still set the flags of long-running commands, and the flags that locate a cluster.
 func withoutEnvironment(k *kong.Kong) error {
 	addresses := []string{"api", "api-ca", "edge-port", "dns-port", "dir"}
 	for _, command := range k.Model.Leaves(false) {

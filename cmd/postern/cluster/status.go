@@ -61,7 +61,7 @@ func printStatus(g *cli.Globals, s processes.Status) {
 	for _, m := range s.Members {
 		role, state := string(m.Role), m.State
 		pid, lag := "-", "-"
-		// Each member has only one of these addresses.
+		// A member has only one of these three addresses, so concatenating them yields that address.
 		address := m.GRPC + m.Public + m.DNS
 		version := "-"
 		if m.Version > 0 {

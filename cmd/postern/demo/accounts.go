@@ -86,9 +86,10 @@ func (s *story) setPolicy(statements ...map[string]any) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	updated, err := s.gateway.UpdateRestApi(s.ctx, &apigateway.UpdateRestApiInput{RestApiId: &s.api, PatchOperations: []types.PatchOperation{
-		{Op: types.OpReplace, Path: aws.String("/policy"), Value: aws.String(string(text))},
-	}})
+	updated, err := s.gateway.UpdateRestApi(s.ctx, &apigateway.UpdateRestApiInput{RestApiId: &s.api,
+		PatchOperations: []types.PatchOperation{
+			{Op: types.OpReplace, Path: aws.String("/policy"), Value: aws.String(string(text))},
+		}})
 	if err != nil {
 		return "", err
 	}
@@ -131,9 +132,10 @@ func (s *story) shareByIdentity(owner, caller aws.Credentials) error {
 		if aws.ToString(r.Path) != "/pets" {
 			continue
 		}
-		if _, err := s.gateway.UpdateMethod(s.ctx, &apigateway.UpdateMethodInput{RestApiId: &s.api, ResourceId: r.Id, HttpMethod: aws.String("GET"), PatchOperations: []types.PatchOperation{
-			{Op: types.OpReplace, Path: aws.String("/authorizationType"), Value: aws.String("AWS_IAM")},
-		}}); err != nil {
+		if _, err := s.gateway.UpdateMethod(s.ctx, &apigateway.UpdateMethodInput{RestApiId: &s.api, ResourceId: r.Id,
+			HttpMethod: aws.String("GET"), PatchOperations: []types.PatchOperation{
+				{Op: types.OpReplace, Path: aws.String("/authorizationType"), Value: aws.String("AWS_IAM")},
+			}}); err != nil {
 			return err
 		}
 	}
@@ -151,8 +153,9 @@ func (s *story) shareByIdentity(owner, caller aws.Credentials) error {
 	s.check("signed, but the caller's account does not allow it", "403", statusOf(answer))
 	s.say("     %s", answer)
 	s.as(callerAccount, caller)
-	if _, err := s.iam.PutUserPolicy(s.asCaller(), &iamv1.PutUserPolicyRequest{UserName: new("bob"), PolicyName: new("invoke"), PolicyDocument: new(
-		`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"execute-api:Invoke","Resource":"arn:aws:execute-api:*:` + ownerAccount + `:*"}}`)}); err != nil {
+	if _, err := s.iam.PutUserPolicy(s.asCaller(), &iamv1.PutUserPolicyRequest{UserName: new("bob"),
+		PolicyName: new("invoke"), PolicyDocument: new(
+			`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"execute-api:Invoke","Resource":"arn:aws:execute-api:*:` + ownerAccount + `:*"}}`)}); err != nil {
 		return err
 	}
 	if err := s.awaitEdges(); err != nil {

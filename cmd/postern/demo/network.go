@@ -10,8 +10,8 @@ import (
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
-// The demo calls EC2 and IAM through gRPC, which every node serves alongside AWS's protocols. The SDK's EC2
-// client alone would be a quarter of the binary, and takes minutes to compile.
+// The demo calls EC2 and IAM through gRPC, which every node also serves, instead of through the AWS SDK.
+// The SDK's EC2 client alone would make up a quarter of the binary, and takes minutes to compile.
 
 // network creates a VPC with DNS hostnames, and one subnet per CIDR block, each in a different zone.
 func (s *story) network(cidr string, subnets ...string) (id string, ids []string, err error) {

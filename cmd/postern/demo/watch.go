@@ -32,8 +32,8 @@ func (s *story) watch(what, subject, name string, present bool) error {
 		if err != nil {
 			return err
 		}
-		// Query only once the authorities have the change. An earlier query would
-		// make the resolver cache NXDOMAIN for its whole negative TTL, as on AWS.
+		// Query the resolver only once all authoritative name servers have the change. An earlier query
+		// would make the resolver cache NXDOMAIN for its whole negative TTL, as on AWS.
 		all := change.GetStatus() == "INSYNC"
 		resolved := false
 		if all {

@@ -10,8 +10,8 @@ import (
 	"github.com/posternhq/postern/dnsprop/simulate"
 )
 
-// simulateJSON is the output of `dns simulate`: the configuration, and the results by
-// setting.
+// simulateJSON is the JSON output of `dns simulate`: the options, and the results of each simulated
+// configuration.
 type simulateJSON struct {
 	Profile   string          `json:"profile"`
 	Seed      uint64          `json:"seed"`

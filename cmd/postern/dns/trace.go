@@ -82,8 +82,9 @@ func (c *traceCmd) Run(ctx context.Context, g *cli.Globals) error {
 	return printChanges(g, answer.GetChanges(), answer.GetRejections())
 }
 
-// rejectedAt returns the reason why the name server at a place, such as ns1, rejected a change on any DNS
-// server. It returns an empty string if none did.
+// rejectedAt returns the reason why the name server with the name place, such as ns1, rejected a DNS
+// change. Each DNS server process runs its own copy of that name server, and a rejection by any copy
+// counts. It returns an empty string if there was none.
 func rejectedAt(list []*adminv1.Rejection, change, place string) string {
 	for _, r := range list {
 		if r.GetResource() == "change/"+change && strings.HasSuffix(r.GetPlace(), "-"+place) {

@@ -29,7 +29,7 @@ type stepJSON struct {
 // maxBars is the maximum number of progress bars, chosen so that they fit on a typical terminal.
 const maxBars = 32
 
-// watch shows the progress of all places until all are done.
+// watch shows how a DNS change propagates to each name server and resolver, until all of them are done.
 func (c *traceCmd) watch(ctx context.Context, g *cli.Globals, client adminv1.AdminClient) error {
 	interactive := cli.IsTerminal(g.Stderr) && g.Output == "text"
 	bars := cli.Screen{W: g.Stderr}
@@ -70,7 +70,7 @@ func (c *traceCmd) watch(ctx context.Context, g *cli.Globals, client adminv1.Adm
 	}
 }
 
-// tell prints a line for each place whose state has changed since its last line.
+// tell prints a line for each name server or resolver whose state has changed since its last line.
 func tell(g *cli.Globals, all []progress.Step, shown map[string]string) {
 	for _, s := range all {
 		key := s.Change.GetId() + " " + s.Place

@@ -21,7 +21,8 @@ import (
 const (
 	// patience is the timeout of each request.
 	patience = 5 * time.Second
-	// tolerance is how far clocks may differ. Signatures are valid for five minutes.
+	// tolerance is the largest difference between this machine's clock and a node's that is not reported.
+	// It is well below the five minutes after which request signatures fail.
 	tolerance = 30 * time.Second
 	// local is the default of --api.
 	local = "http://127.0.0.1:4780"

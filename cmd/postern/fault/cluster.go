@@ -20,9 +20,9 @@ type cluster struct {
 	CAFile string   `name:"api-ca" env:"POSTERN_API_CA,AWS_CA_BUNDLE" help:"CA certificate for an https URL: ca.pem in a node's data directory. By default the system's CAs are trusted." placeholder:"FILE"`
 }
 
-// supervisor returns a client of the process that runs the selected local cluster. supervised is true if
-// the user selected such a cluster, by --dir or because --api is unset or points to it. If that cluster is
-// not running, err suggests a fix.
+// supervisor returns a client of the supervisor process that runs a cluster from `postern cluster up`.
+// supervised is true if the user selected such a cluster: by giving --dir, by leaving --api unset, or by
+// pointing --api at the cluster. If that cluster is not running, err suggests a fix.
 func (c *cluster) supervisor() (client *processes.Client, supervised bool, err error) {
 	client, err = processes.Find(c.Dir)
 	return client, c.Dir != "" || err == nil && c.isAt(client.State), err

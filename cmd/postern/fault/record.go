@@ -15,7 +15,8 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// record is an active fault in a cluster without a supervisor.
+// record is an active DNS or endpoint fault that is stored in the control plane. Clusters without a
+// supervisor process support only such faults.
 type record struct {
 	client adminv1.AdminClient
 	id     string
@@ -56,11 +57,12 @@ func (r record) during(ctx context.Context, do func(context.Context) error) erro
 type recorded struct {
 	ID    string `json:"id"`
 	Fault string `json:"fault"`
-	// LeftMS is measured on the DNS clock.
+	// LeftMS is the fault's remaining time in milliseconds, on the simulated DNS clock.
 	LeftMS int64 `json:"left_ms,omitempty"`
 }
 
-// records lists the faults of a cluster without a supervisor.
+// records lists the faults that are stored in the control plane. It is used for clusters without a
+// supervisor process.
 func (c *listCmd) records(ctx context.Context, g *cli.Globals) error {
 	client, closeConn, err := c.control()
 	if err != nil {
@@ -98,7 +100,8 @@ func (c *listCmd) records(ctx context.Context, g *cli.Globals) error {
 	return nil
 }
 
-// records ends faults of a cluster without a supervisor.
+// records clears faults that are stored in the control plane. It is used for clusters without a supervisor
+// process.
 func (c *clearCmd) records(ctx context.Context, g *cli.Globals) error {
 	cleared, err := c.clearRecords(ctx)
 	if err != nil {

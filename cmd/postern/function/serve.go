@@ -146,7 +146,10 @@ func (c *serveCmd) deployed(ctx context.Context, g *cli.Globals) error {
 		Logger:   g.Logger(slog.LevelInfo),
 	})
 	tell := func(ctx context.Context, url string) error {
-		_, err := adminv1.NewAdminClient(conn).UpdateSettings(ctx, &adminv1.UpdateSettingsRequest{Settings: &adminv1.Settings{DeployedFunctions: &url}})
+		_, err := adminv1.NewAdminClient(conn).UpdateSettings(
+			ctx,
+			&adminv1.UpdateSettingsRequest{Settings: &adminv1.Settings{DeployedFunctions: &url}},
+		)
 		return err
 	}
 	at := place{URL: runner.URL()}
@@ -251,9 +254,9 @@ func (c *serveCmd) register(ctx context.Context, g *cli.Globals, here place) err
 	}
 }
 
-// tell registers the function's URL with the cluster, and returns the URL that the cluster now has. If
-// known is true, this command has registered before, and tell leaves another command's entry in place.
-// Otherwise two commands would keep overwriting each other's entries.
+// tell registers the function's URL with the cluster, and returns the URL that the cluster now has. known
+// is true if this command has registered before. In that case tell does not replace a URL that another
+// command has registered since, because two commands would otherwise keep overwriting each other.
 func (c *serveCmd) tell(ctx context.Context, url string, known bool) (at string, err error) {
 	urls, err := functions.All(ctx, &c.Client)
 	if at = urls[c.Name]; err != nil || at == url || known && at != "" {

@@ -162,9 +162,9 @@ func (c *benchCmd) processors() ([]int, error) {
 	return c.Processors, nil
 }
 
-// decisions counts how many requests are allowed, explicitly denied and implicitly denied. It returns an
-// error if bound, the program specialized with --bind, decides a request differently, because the request
-// then contradicts those values.
+// decisions counts how many requests are allowed, explicitly denied and implicitly denied. bound is the
+// same policy, compiled with the fixed request values from --bind. If bound decides a request differently,
+// the request contradicts those values, and decisions returns an error.
 func (c *benchCmd) decisions(program, bound *policy.Program, queries []*policy.Query) (map[string]int, error) {
 	count := map[string]int{}
 	for i, q := range queries {

@@ -38,8 +38,8 @@ func benchChart(a *benchJSON, latencies *histogram) string {
 	return d.String()
 }
 
-// drawLatencies draws a histogram of the times of the batches, without the
-// slowest, on a logarithmic axis.
+// drawLatencies draws a histogram of the measured latencies on a logarithmic axis. It leaves out the
+// slowest measurements.
 func drawLatencies(d *chart.Drawing, run benchRun, h *histogram) {
 	d.Text(leftPlot, plotTop-16, chart.Start, 12,
 		fmt.Sprintf("ns per decision (means of batches of %d, %s)", run.Batch, cli.Counted(run.Processors, "processor")))

@@ -89,8 +89,8 @@ func (c *checkCmd) check(name string, text []byte) checkJSON {
 	}
 	doc, err := parsePolicy(text, policy.Parse)
 	if answer.Kind == "auto" {
-		// Choose only between resource and private. A policy without a Principal is not taken for an
-		// identity policy, because it may be a resource policy that lacks the element by mistake.
+		// Infer only "resource" or "private" as the policy's kind, never "identity". A policy without a
+		// Principal may be a resource policy that lacks the element by mistake.
 		answer.Kind = "resource"
 		if err == nil && (kindFlag{}).of(doc) == policy.PrivateResourcePolicy {
 			answer.Kind, answer.guessed = "private", true

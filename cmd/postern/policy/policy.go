@@ -62,9 +62,9 @@ func readInput(g *cli.Globals, name string) ([]byte, error) {
 	return text, nil
 }
 
-// requestLines returns a reader that yields the requests one per line. Only input that is already in this
-// form may exceed maxInputFile. The other accepted forms are one or more multi-line requests, and a JSON
-// list.
+// requestLines returns a reader that yields one JSON request per line. It also accepts multi-line requests
+// and a JSON list, which it converts. Conversion reads the whole input, so only input that already has one
+// request per line may exceed maxInputFile.
 func requestLines(in io.Reader) (io.Reader, error) {
 	r := bufio.NewReaderSize(in, 64<<10)
 	var start []byte

@@ -14,9 +14,10 @@ import (
 
 // This file provides the requests and policies that policy bench measures when none are given.
 
-// These constants limit the work of the function reach, because each generated request costs a policy
-// comparison of about a millisecond. maxReached limits the statements that get a request, maxDenies the
-// Deny statements that a request tries to avoid, and reachBudget the work of one comparison.
+// These constants limit the work of generating one benchmark request per policy statement (see reach),
+// which costs a policy comparison of about a millisecond each. maxReached limits the statements that get a
+// request. maxDenies limits the Deny statements that a request tries to avoid. reachBudget limits the work
+// of one comparison.
 const (
 	maxReached  = 500
 	maxDenies   = 20
@@ -48,7 +49,7 @@ func reach(doc *policy.Document) (queries []*policy.Query, missed int, err error
 			denies = append(denies, s)
 		}
 	}
-	// only returns a request that a policy with just these statements decides.
+	// only returns a request that is decided by a policy consisting of just the given statements.
 	only := func(statements ...json.RawMessage) (*policy.Query, error) {
 		if parts.Statement, err = json.Marshal(statements); err != nil {
 			return nil, err
@@ -129,7 +130,8 @@ func (c *benchCmd) builtIn(ctx context.Context, g *cli.Globals) error {
 			cli.JSON(g.Stdout, answer)
 			continue
 		}
-		rows = append(rows, []string{name, fmt.Sprint(answer.Statements), cli.Thousands(float64(answer.Size)), cli.Thousands(float64(answer.Requests)),
+		rows = append(rows, []string{name, fmt.Sprint(answer.Statements), cli.Thousands(float64(answer.Size)),
+			cli.Thousands(float64(answer.Requests)),
 			cli.Thousands(run.PerSecond), short(run.NS), short(run.CPU), short(run.P50), short(run.P99), short(run.Allocations)})
 	}
 	if g.Output != "json" {

@@ -21,8 +21,9 @@ import (
 	"github.com/posternhq/postern/internal/tracing"
 )
 
-// trusting wraps run, so that it fails if the servers use a different CA from this process. An edge or a
-// DNS server that has a cached snapshot keeps running, as it would without servers.
+// trusting wraps run, so that it fails if the control-plane nodes use a different CA than this process. The
+// exception is an edge or DNS server with a cached snapshot, which keeps serving as it would during a
+// control-plane outage.
 func (f *flags) trusting(
 	identity *pki.Identity, network netx.Network, role pki.Role, servers []string,
 	ready func() error, run func(context.Context) error,

@@ -16,7 +16,8 @@ import (
 const (
 	// laterKnown is the placeholder in change sets for a value that is known only after the deployment.
 	laterKnown = "{{changeSet:KNOWN_AFTER_APPLY}}"
-	// open is the effective policy of an endpoint or a non-private API that has no policy.
+	// open is a policy that allows everything. It is the effective policy of a VPC endpoint or a
+	// non-private API that has no policy of its own.
 	open = `{"Statement":{"Effect":"Allow","Principal":"*","Action":"*","Resource":"*"}}`
 	api  = "AWS::ApiGateway::RestApi"
 )
@@ -72,8 +73,8 @@ func access(r *cfnv1.ResourceChange, stack string) (result *diff.Result, note st
 		note = strings.TrimSpace(note + " " + laterKnown + " stands for what only the deployment will know, such as the id of a new endpoint.")
 		for _, w := range []*diff.Witness{compared.NewlyAllowed, compared.NewlyDenied, compared.NewlyExplicit, compared.NewlySilent} {
 			if w != nil {
-				// Do not mark the example request as hypothetical. The placeholder is not a valid id, but
-				// it stands for a real one.
+				// Present the example request as realistic. It was marked as hypothetical because it
+				// contains a placeholder instead of a valid ID, but the placeholder stands for a real ID.
 				w.Hypothetical = false
 			}
 		}

@@ -126,12 +126,12 @@ func (c *diffCmd) changes(ctx context.Context, client cfnv1.CloudFormationClient
 			return nil, err
 		}
 	} else if stack := described.GetStacks()[0]; stack.GetStackStatus() == "ROLLBACK_COMPLETE" {
-		// The stack's creation failed. It has no resources, accepts no change set, and is deleted before
-		// the next deployment.
+		// The existing stack failed to be created, so it has no resources and accepts no change set. The
+		// next deployment would replace it, so compare with a new, temporary stack instead.
 		made, req.StackName = true, new(fmt.Sprintf("%.100s-postern-stack-diff", d.stack))
 	} else if stack.GetStackStatus() != "REVIEW_IN_PROGRESS" {
 		req.ChangeSetType = new("UPDATE")
-		// The cluster reports any errors in the template.
+		// Ignore a parse error here, because the cluster reports errors in the template.
 		root, _ := document.ParseLax([]byte(d.template), len(d.template))
 		for _, p := range stack.GetParameters() {
 			name := p.GetParameterKey()

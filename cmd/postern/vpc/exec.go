@@ -124,8 +124,8 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 		}
 	}()
 	ctx = cli.AsCaller(ctx, c.Account, c.Region)
-	// Create the client, and wait until the edges know it, before the program
-	// starts: its first connection needs the security groups.
+	// Register the program as a client in the VPC before it starts, and wait until the edges know the
+	// client. The edges need its security groups to admit its first connection.
 	placer := &vpcclient.Placer{
 		Admin: admin, DNSPort: c.DNSPort, EdgePort: c.EdgePort,
 		Elsewhere: func(w vpcclient.Where) netx.Network { return vpcclient.Through(c.Connect, w) },

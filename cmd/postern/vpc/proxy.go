@@ -5,13 +5,15 @@ import (
 	"path/filepath"
 )
 
-// bypassed returns a hint if the program may have failed because it ignores proxies, and an empty string
-// otherwise. There is no direct evidence for that. The hint appears if the program reported a failure, and
-// neither it nor its children used the proxy.
+// bypassed returns a hint if the program may have failed because it ignores proxy settings, and an empty
+// string otherwise. This is a guess: the hint appears if the program failed and neither it nor its children
+// ever used the proxy.
 //
-// refused is the reason why interception failed. It is nil if the user asked for the proxy.
+// refused is the reason why the program's connections could not be intercepted instead. It is nil if the
+// user asked for the proxy.
 func bypassed(system, place, program string, code int, proxyUsed bool, refused error) string {
-	// A program that ignores the proxy is on the internet anyway.
+	// No hint is needed if the program used the proxy, or if it was meant to run on the internet, where it
+	// also is without the proxy.
 	if proxyUsed || place == "internet" {
 		return ""
 	}

@@ -69,8 +69,9 @@ type Runner struct {
 	// interpreters maps commands, such as python3, to values of the type interpreter.
 	interpreters sync.Map
 
-	mu      sync.Mutex
-	running map[string]*running // by the name or ARN that is called
+	mu sync.Mutex
+	// running contains the loaded functions, by the name or ARN under which they are called.
+	running map[string]*running
 	all     map[*running]struct{}
 	closed  bool
 }
@@ -136,7 +137,8 @@ func (r *Runner) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	switch {
 	case err == nil:
 		host.ServeHTTP(w, req)
-	case req.Context().Err() != nil: // the client is gone
+	case req.Context().Err() != nil:
+		// The client has disconnected, so no response is needed.
 	case status.Code(err) == codes.NotFound:
 		function.Complain(w, http.StatusNotFound, "ResourceNotFoundException", "Function not found: "+called+
 			": deploy it, start it with postern function serve, or name its server with postern function set")
@@ -154,7 +156,8 @@ const (
 	loadPatience = 10 * time.Second
 )
 
-// find returns the host of a function as it is deployed now.
+// find returns the running instance of a function's currently deployed revision, and loads that revision if
+// necessary.
 func (r *Runner) find(ctx context.Context, called string) (*running, error) {
 	ctx = asOwner(ctx, called)
 	ask, cancel := ctx, func() {}

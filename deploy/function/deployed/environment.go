@@ -42,7 +42,9 @@ func (r *Runner) environment(cfg *lambdav1.FunctionConfiguration, home, layers s
 		"AWS_REGION="+region,
 		"AWS_DEFAULT_REGION="+region,
 		"AWS_ENDPOINT_URL="+r.cfg.Endpoint,
-		"AWS_EC2_METADATA_DISABLED=true", // This machine may have a role in a real account.
+		// Keep SDKs from querying EC2's metadata service, because this machine may have a role in a real
+		// AWS account.
+		"AWS_EC2_METADATA_DISABLED=true",
 		"AWS_LAMBDA_LOG_GROUP_NAME="+out.group,
 		"AWS_LAMBDA_LOG_STREAM_NAME="+out.name,
 		searchPath("NODE_PATH", filepath.Join(layers, "nodejs", "node_modules"), globalModules()),
@@ -85,9 +87,10 @@ type interpreter struct {
 // probeTime limits the run of an interpreter that only reports its location.
 const probeTime = 30 * time.Second
 
-// findInterpreter returns the interpreter that a command starts in the user's own environment. The command
-// may be the shim of a version manager, and pip installs packages below the user's home. Neither would
-// work with a function's environment alone.
+// findInterpreter resolves a command such as python3 to the real interpreter and the variables that it
+// needs, by running the command in the user's own environment. A function's minimal environment is not
+// enough, because the command may be a version manager's shim, and pip installs packages below the user's
+// home.
 func (r *Runner) findInterpreter(ctx context.Context, command string) (interpreter, error) {
 	if known, ok := r.interpreters.Load(command); ok {
 		return known.(interpreter), nil

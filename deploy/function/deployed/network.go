@@ -18,8 +18,8 @@ type network struct {
 	stop        context.CancelFunc
 }
 
-// placeOf returns where a function is in the simulated network. VpcConfig has no effect, so every
-// function is outside all VPCs.
+// placeOf returns a function's location in the simulated network. Postern ignores the function's VpcConfig,
+// so the location is always outside all VPCs.
 func placeOf(*lambdav1.FunctionConfiguration) vpcclient.Where {
 	return vpcclient.Where{VPC: "internet"}
 }

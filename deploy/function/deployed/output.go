@@ -20,8 +20,9 @@ import (
 // stream sends a function's output to the cluster's CloudWatch Logs. It is an io.Writer that never waits
 // for the cluster.
 type stream struct {
-	runner      *Runner
-	arn         string // of the function
+	runner *Runner
+	// arn is the ARN of the function whose output this is.
+	arn         string
 	group, name string
 
 	mu      sync.Mutex

@@ -20,14 +20,16 @@ type session struct {
 	admin    adminv1.AdminClient
 	function *lambdav1.FunctionConfiguration
 	// warn writes a problem to the function's log.
-	warn        func(problem string)
-	credentials atomic.Pointer[adminv1.EnsureFunctionSessionResponse] // nil until the cluster has issued any
+	warn func(problem string)
+	// credentials holds the function's current credentials. It is nil until the cluster has issued any.
+	credentials atomic.Pointer[adminv1.EnsureFunctionSessionResponse]
 
 	// mu is held while the credentials are checked, so that no call proceeds with old credentials during a
 	// renewal.
 	mu      sync.Mutex
 	checked time.Time
-	problem string // the last one that was logged
+	// problem is the last problem that was logged.
+	problem string
 }
 
 // renew checks the credentials, unless it has just done so, and reports whether it replaced them. If the

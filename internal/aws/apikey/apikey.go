@@ -9,8 +9,8 @@ import (
 // Size is the number of bytes of a hash.
 const Size = sha256.Size
 
-// Hash returns the hash of a value. Account and region are part of it, so hashes don't
-// tell whether two accounts use the same value. The result is stored and sent, so it
+// Hash returns the hash of an API key's value. The account and region are hashed too, so hashes do not
+// reveal whether two accounts use the same key. Hashes are stored and sent to edges, so this computation
 // must never change.
 func Hash(account, region, value string) [Size]byte {
 	// This buffer stays on the stack.

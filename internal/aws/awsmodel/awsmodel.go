@@ -21,15 +21,16 @@ var list string
 type Service struct {
 	// ID is the service's name in the AWS CLI, such as "apigatewayv2", and Name is its full name.
 	ID, Name string
-	// SigningName is the service in the credential scope of its requests. Several
-	// services may share it, as API Gateway's two do.
+	// SigningName is the service name in the SigV4 credential scope of requests. Several services may share
+	// a name, as API Gateway v1 and v2 do.
 	SigningName string
 	// EndpointPrefix is the first label of the service's host names.
 	EndpointPrefix string
 	// Protocol is json, query, ec2, rest-json, rest-xml or smithy-rpc-v2-cbor.
 	Protocol string
 
-	target string // prefix of X-Amz-Target
+	// target is the prefix of the X-Amz-Target header in the service's requests.
+	target string
 	// operations parses the service's operations on first use, because parsing them for all services takes
 	// several megabytes.
 	operations func() []operation
@@ -120,9 +121,9 @@ func filter(match func(*Service) bool) []*Service {
 	return out
 }
 
-// Has reports whether the service has an operation. For non-REST services, whose requests carry the
-// operation's name, the list includes operations only if Postern implements part of the service; otherwise
-// Has always returns false.
+// Has reports whether the service has an operation with this name. It always returns false for a non-REST
+// service that Postern does not implement at all, because the embedded list omits the operations of such
+// services.
 func (s *Service) Has(name string) bool {
 	return slices.ContainsFunc(s.operations(), func(op operation) bool { return op.name == name })
 }
@@ -136,7 +137,7 @@ func (s *Service) Operations() []string {
 	return names
 }
 
-// Targeted reports whether an X-Amz-Target header is one of the service's.
+// Targeted reports whether the value of an X-Amz-Target header names an operation of this service.
 func (s *Service) Targeted(target string) bool { return strings.HasPrefix(target, s.target+".") }
 
 // Match returns the operation of a REST request, "" if the service has none with its

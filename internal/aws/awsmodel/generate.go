@@ -71,7 +71,8 @@ func (from module) addTo(m *model) {
 		return
 	}
 	lines := map[string]operation{}
-	text, _ := os.ReadFile(filepath.Join(from.Dir, "serializers.go")) // some modules have schemas instead
+	// Ignore the error: some SDK modules describe their operations with schemas and have no serializers.go.
+	text, _ := os.ReadFile(filepath.Join(from.Dir, "serializers.go"))
 	for _, found := range serialized.FindAllStringSubmatch(string(text), -1) {
 		var op operation
 		op.HTTP.RequestURI, op.HTTP.Method = found[2], found[3]
@@ -160,7 +161,8 @@ func main() {
 func (m *model) members(name, prefix string) []string {
 	var all []string
 	if strings.Count(prefix, ".") > 5 {
-		return nil // a structure that contains itself
+		// Stop the recursion, because this structure contains itself.
+		return nil
 	}
 	s := m.Shapes[name]
 	for member, at := range s.Members {
@@ -204,9 +206,10 @@ func write(b *strings.Builder, name string, m *model) {
 	for _, op := range slices.Sorted(maps.Keys(m.Operations)) {
 		o := m.Operations[op]
 		if !strings.HasPrefix(meta.Protocol, "rest") {
-			// A request to a non-REST service carries its operation's name, so no method or path is needed.
-			// List the names only for the services that Postern serves, so that it can tell an
-			// unimplemented operation from one that AWS does not have.
+			// Requests to a non-REST service carry the operation's name, so the list needs no method or
+			// path for them. It includes the names only for the services below, which Postern serves.
+			// Postern uses the names to distinguish an unimplemented operation from an operation that AWS
+			// does not have.
 			served := []string{"cloudcontrol", "cloudformation", "ec2", "ecr", "iam", "logs", "route53resolver", "ssm", "sts"}
 			if slices.Contains(served, name) {
 				b.WriteString(op + "\n")

@@ -25,7 +25,8 @@ const (
 	// pause is the minimum interval between attempts to fetch an issuer's keys, even if tokens name unknown
 	// key IDs.
 	pause = 10 * time.Second
-	// fetchTimeout bounds one attempt, for which requests may wait.
+	// fetchTimeout limits one attempt to fetch an issuer's keys. API requests may have to wait for that
+	// attempt.
 	fetchTimeout = 5 * time.Second
 	// maxDocument bounds an issuer's answers, in bytes.
 	maxDocument = 1 << 20
@@ -51,8 +52,9 @@ type Keys struct {
 
 // set has the keys of one issuer. Keys.mu guards it.
 type set struct {
-	keys    []jose.JSONWebKey
-	fetched time.Time // zero: never
+	keys []jose.JSONWebKey
+	// fetched is when the keys were last fetched successfully. It is zero if they never were.
+	fetched time.Time
 	tried   time.Time
 	// err is the error of the last attempt.
 	err error
@@ -60,7 +62,7 @@ type set struct {
 	done chan struct{}
 }
 
-// NewKeys returns Keys without any key.
+// NewKeys returns an empty key cache, which fetches each issuer's keys on first use.
 func NewKeys(transport http.RoundTripper, logger *slog.Logger) *Keys {
 	k := &Keys{transport: transport, log: logger, sets: map[Issuer]*set{}}
 	k.ctx, k.cancel = context.WithCancel(context.Background())
@@ -86,7 +88,8 @@ func (k *Keys) find(ctx context.Context, from Issuer, id string, now time.Time) 
 		k.sets[from] = s
 	}
 	found := s.named(id)
-	due := now.Sub(s.tried) >= pause || now.Before(s.tried) // a clock may be set back
+	// A fetch is due after the pause, or if the clock was set back since the last attempt.
+	due := now.Sub(s.tried) >= pause || now.Before(s.tried)
 	if s.done == nil && due && (len(found) == 0 || now.Sub(s.fetched) >= refreshAfter) && k.ctx.Err() == nil {
 		s.tried, s.done = now, make(chan struct{})
 		k.work.Go(func() { k.refresh(from, s, now) })

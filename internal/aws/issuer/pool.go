@@ -15,7 +15,7 @@ import (
 
 // Issuer issues tokens.
 type Issuer struct {
-	// URL is the iss of its tokens.
+	// URL is the value of the iss claim in the issuer's tokens.
 	URL string
 	// Keys is the URL of its key set. If it is empty, OpenID discovery supplies the URL.
 	Keys string
@@ -23,14 +23,17 @@ type Issuer struct {
 
 // Pools finds the issuers of user pools.
 type Pools struct {
-	list []entry // the most specific first
+	// list contains the configured issuers, with the most specific pool pattern first.
+	list []entry
 	// Version is a hash of the configured issuers, so it changes whenever one of them does.
 	Version string
 }
 
 type entry struct {
-	pool string // id, ARN, or a pattern of one
-	// to may contain the placeholders {region} and {pool}.
+	// pool is a user pool's ID or ARN, or a wildcard pattern for either.
+	pool string
+	// to is the issuer of the matching user pools. Its URLs may contain the placeholders {region} and
+	// {pool}.
 	to Issuer
 }
 

@@ -23,7 +23,7 @@ var algorithms = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 }
 
-// The errors of tokens that are not valid. Anything else that Verify returns wraps ErrNoKeys.
+// These are the errors that Verify returns for invalid tokens. Any other error from Verify wraps ErrNoKeys.
 var (
 	ErrInvalid = errors.New("the token is not valid")
 	ErrExpired = errors.New("the token has expired")
@@ -37,11 +37,11 @@ const (
 
 // Token is a verified token.
 type Token struct {
-	// Claims are all claims as text.
+	// Claims contains all claims of the token, with their values converted to strings.
 	Claims map[string]string
 	// Use is Identity or Access; empty if the issuer doesn't say.
 	Use string
-	// Audience are the clients that it was issued for.
+	// Audience lists the clients for which the token was issued.
 	Audience []string
 	Expires  time.Time
 
@@ -132,7 +132,8 @@ func use(claims map[string]any, header jose.Header) (use string, ok bool) {
 	if v, given := claims["token_use"]; given {
 		return fmt.Sprint(v), v == Identity || v == Access
 	}
-	if _, given := claims["events"]; given { // OpenID Connect Back-Channel Logout 1.0 §2.4
+	// An "events" claim marks a logout token (OpenID Connect Back-Channel Logout 1.0 §2.4).
+	if _, given := claims["events"]; given {
 		return "", false
 	}
 	if v, _ := header.ExtraHeaders[jose.HeaderType].(string); v != "" && !strings.EqualFold(v, "JWT") {
@@ -177,8 +178,8 @@ func words(v any) (list []string) {
 	return list
 }
 
-// text returns a claim as API Gateway passes it on: lists with commas, and the times of
-// issue and expiry as dates.
+// text formats a token's claim as API Gateway passes it to backends. A list is joined with commas, and the
+// times of issue and expiry become dates.
 func text(name string, v any) string {
 	if name == "exp" || name == "iat" {
 		if at, ok := instant(v); ok {

@@ -24,15 +24,18 @@ const MaxPayload = 6291556
 
 // Call is an invocation of a function.
 type Call struct {
-	ARN     string // with the qualifier, as the integration has it
-	Payload []byte // JSON
+	// ARN is the function's ARN as configured in the integration, including any version or alias.
+	ARN string
+	// Payload is the event, as JSON.
+	Payload []byte
 	// Header holds additional request headers, which are sent unchanged along with those that Lambda's
 	// Invoke API requires.
 	Header map[string][]string
 	// Credentials sign the call. If they are empty, a dummy key is used, because servers that check no
 	// signatures still read the service and region from the signature.
 	Credentials aws.Credentials
-	Time        time.Time // of the signature
+	// Time is the time at which the request is signed.
+	Time time.Time
 }
 
 var anyone = sigv4.Credentials{KeyID: "test", Secret: "test"}
@@ -95,16 +98,16 @@ type Answer struct {
 	Failed bool
 	// Message is the error's errorMessage.
 	Message string
-	// Header has the headers of the response, the id of the invocation among them.
+	// Header contains the response headers, which include the invocation's request ID.
 	Header http.Header
 }
 
 // ErrTooLarge says that an answer exceeds MaxPayload.
 var ErrTooLarge = errors.New("the function's answer is too large")
 
-// Read reads the response to a call. It returns an error if the server refused the call or can't run the
-// function. As on AWS, a complaint that the event is not valid JSON is returned as an Answer, so that the
-// author of the mapping template sees what is wrong.
+// Read parses the response to a Lambda invocation. It returns an error if the server refused the call or
+// can't run the function. The exception is a complaint that the event is not valid JSON. As on AWS, that is
+// returned as an Answer, so that the author of the mapping template sees what is wrong.
 func Read(res *http.Response) (Answer, error) {
 	body, err := io.ReadAll(io.LimitReader(res.Body, MaxPayload+1))
 	switch {
@@ -116,7 +119,8 @@ func Read(res *http.Response) (Answer, error) {
 	a := Answer{Payload: body, Header: res.Header}
 	kind := res.Header.Get("X-Amz-Function-Error")
 	if res.StatusCode == http.StatusAccepted {
-		return a, nil // an asynchronous call
+		// The call was asynchronous, so there is no result to read.
+		return a, nil
 	}
 	described, message := false, ""
 	// Few responses describe an error, and parsing a large one is slow. So parse the body only if it could

@@ -14,7 +14,8 @@ import (
 
 // Endpoint is a server that runs functions.
 type Endpoint struct {
-	function string // the name, ARN or pattern that it was configured for
+	// function is the function name, ARN or pattern for which this endpoint was configured.
+	function string
 	base     url.URL
 	// fixed is true if base is the complete invocation URL of a single function, including the name that
 	// its server expects.
@@ -26,7 +27,8 @@ type Endpoint struct {
 
 // Endpoints finds the server of a function.
 type Endpoints struct {
-	list []Endpoint // the most specific first
+	// list contains the configured servers, with the most specific function pattern first.
+	list []Endpoint
 }
 
 // invocations is the suffix of an invocation URL's path.

@@ -13,7 +13,8 @@ import (
 	"github.com/posternhq/postern/internal/aws/wildcard"
 )
 
-// Address is where a load balancer, or a server in its place, accepts connections.
+// Address is where a load balancer accepts connections. It can also be the address of an ordinary server
+// that stands in for a load balancer.
 type Address struct {
 	Host string
 	// Port is 0 if the port of the integration's URI is used.
@@ -22,11 +23,13 @@ type Address struct {
 
 // Balancers finds the addresses of load balancers.
 type Balancers struct {
-	list []entry // the most specific first
+	// list contains the configured addresses, with the most specific load balancer pattern first.
+	list []entry
 }
 
 type entry struct {
-	balancer string // name, ARN, or a pattern of one
+	// balancer is a load balancer's name or ARN, or a wildcard pattern for either.
+	balancer string
 	at       []Address
 }
 

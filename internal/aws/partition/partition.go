@@ -17,7 +17,8 @@ type Partition struct {
 	servicePrefix string
 }
 
-// The regions of a partition begin with its prefix. All others belong to "aws".
+// regions maps prefixes of region names to AWS partitions. A region that matches no prefix belongs to the
+// partition "aws".
 var regions = []struct {
 	prefix string
 	Partition
@@ -63,8 +64,8 @@ func Suffixes() []string {
 	return all
 }
 
-// ARN returns an ARN in the partition of a region. Global services have no region in
-// their ARNs: they use Partition.ARN.
+// ARN builds an ARN in the partition that contains region. For a global service, whose ARNs have no region,
+// use Partition.ARN instead.
 func ARN(service, region, account, resource string) string {
 	return Of(region).ARN(service, region, account, resource)
 }

@@ -24,7 +24,8 @@ func DayOf(t time.Time) int32 { return int32(t.Unix() / secondsPerDay) }
 func FirstDay(period string, offset, day int32) int32 {
 	switch period {
 	case Week:
-		const firstSunday = 3 // 1970-01-04
+		// firstSunday is the day number of 1970-01-04, the first Sunday after the Unix epoch.
+		const firstSunday = 3
 		return day - modulo(day-firstSunday-offset, 7)
 	case Month:
 		y, m, d := time.Unix(int64(day)*secondsPerDay, 0).UTC().Date()
@@ -38,10 +39,10 @@ func FirstDay(period string, offset, day int32) int32 {
 
 func modulo(n, by int32) int32 { return (n%by + by) % by }
 
-// Known rounds a client's quota usage to the value that the control plane sends to edges. The value changes
-// only when the remaining quota falls to a quarter, a sixteenth and so on, and when it reaches zero. Edges
-// therefore get only a few updates per key and period, however many calls there are, and overestimate the
-// remaining quota by at most a factor of four.
+// Known rounds an API key's quota usage to the coarse value that the control plane sends to edges. The
+// value changes only when the remaining quota falls to a quarter, a sixteenth and so on, and when it
+// reaches zero. Edges therefore get only a few updates per key and period. In return, they may overestimate
+// the remaining quota by up to a factor of four.
 func Known(allowed, used int64) int64 {
 	left := allowed - used
 	if left <= 0 {
@@ -54,8 +55,8 @@ func Known(allowed, used int64) int64 {
 	return allowed - believed
 }
 
-// Reserve returns how many calls an edge may count without reporting them; at that number it must report
-// immediately. left is the edge's estimate of the remaining quota, which may be up to four times too high
-// (see Known). The edges together then never hold more unreported calls than remain in the quota, so they
-// stop in time.
+// Reserve returns how many calls an edge may count against a quota before it must report them to the
+// control plane. left is the edge's estimate of the remaining quota, which may be up to four times too high
+// (see Known). Dividing by four and by the number of edges ensures that the unreported calls of all edges
+// together fit into the real remaining quota.
 func Reserve(left int64, edges int) int64 { return max(1, left/int64(4*max(edges, 1))) }

@@ -24,8 +24,11 @@ func (v *Verifier) canonical(b []byte, r *http.Request, f form) ([]byte, error) 
 
 // form is one of the ways in which SDKs canonicalize a request.
 type form struct {
-	normal bool // the path is signed without dot segments and empty segments
-	bare   bool // the token was added to the query after signing
+	// normal is true if the path is signed without dot segments and empty segments.
+	normal bool
+	// bare is true if the session token was added to the query after signing, and so is not part of the
+	// signed query.
+	bare bool
 	// absent treats a signed header that is missing from the request as empty. It is used only to build the
 	// error message for a mismatch, never to accept a signature.
 	absent bool
@@ -80,7 +83,8 @@ func ordinary(path string) bool {
 	return !strings.Contains(path, "//") && !strings.Contains(path, "/.")
 }
 
-// param is the position of an escaped query parameter in Verifier.arena.
+// param locates one escaped query parameter in the buffer Verifier.arena, by the offsets of its start, its
+// "=" and its end.
 type param struct{ start, equals, end int }
 
 // params appends the query: names and values decoded, escaped, and sorted.

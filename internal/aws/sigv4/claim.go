@@ -27,8 +27,9 @@ const (
 	timeLayout = "20060102T150405Z"
 	maxKeyID   = 128
 	// maxHeaders limits the number of signed headers.
-	maxHeaders  = 100
-	maxCredNote = 512 // bytes of a header that an error quotes
+	maxHeaders = 100
+	// maxCredNote is the maximum number of bytes of a header that an error message quotes.
+	maxCredNote = 512
 )
 
 // Claim holds the unverified signature parameters of a request, such as its access key, scope and time. Its
@@ -47,11 +48,13 @@ type Claim struct {
 	// signed is the list of signed header names, as the client sent it.
 	signed    []byte
 	signature [32]byte
-	illegible bool // the signature is not written in 64 lower-case digits, so it matches nothing
+	// illegible is true if the signature is not 64 lower-case hexadecimal digits. Such a signature never
+	// matches.
+	illegible bool
 }
 
-// Parse reads the claim of a request. It returns an error if the claim is missing
-// or malformed.
+// Parse extracts a request's signature parameters, such as the access key and scope, without verifying
+// them. It returns an error if they are missing or malformed.
 func (v *Verifier) Parse(r *http.Request) (*Claim, error) {
 	v.text = v.text[:0]
 	v.claim = Claim{}
@@ -131,8 +134,8 @@ func (v *Verifier) header(c *Claim, value string, h http.Header) error {
 	return c.at(v.keep(date))
 }
 
-// query reads the claim of a presigned URL. If a parameter occurs twice, the first
-// one counts.
+// query parses the signature parameters in the query of a presigned URL into c. If a parameter occurs
+// twice, its first value is used.
 func (v *Verifier) query(c *Claim, raw string) error {
 	c.Presigned = true
 	var algorithm, credential, signature, date, expires []byte
@@ -382,7 +385,7 @@ type Error struct {
 	Message string
 }
 
-// Code is the kind of a refusal.
+// Code is AWS's error code for a rejected signature.
 type Code string
 
 // AWS's error codes.

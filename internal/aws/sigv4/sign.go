@@ -20,7 +20,7 @@ type Signer struct {
 	latest  atomic.Pointer[derived]
 }
 
-// derived is a signing key with what it was derived from.
+// derived is a cached signing key, together with the inputs from which it was derived.
 type derived struct {
 	secret, date, region string
 	key                  Key
@@ -31,8 +31,8 @@ func NewSigner(service string) *Signer { return &Signer{service: service} }
 
 var verifiers = sync.Pool{New: func() any { return &Verifier{} }}
 
-// Sign adds the headers of a signature over the host, the type of the content, all headers
-// that begin with X-Amz-, and the body. The names in r.Header must be canonical.
+// Sign signs the request with SigV4 and adds the signature headers. The signature covers Host,
+// Content-Type, all headers that begin with X-Amz-, and the body. The names in r.Header must be canonical.
 func (s *Signer) Sign(r *http.Request, with Credentials, region string, body Payload, at time.Time) error {
 	if len(region)+len(s.service)+len(dateLayout) > maxScope {
 		return fmt.Errorf("the region has %d characters", len(region))

@@ -28,10 +28,12 @@ type Verifier struct {
 	Stored bool
 
 	claim Claim
-	// text backs the slices of the Claim.
-	text   []byte
-	buf    []byte // canonical request
-	arena  []byte // escaped parameters
+	// text is the buffer into which the byte slices of the parsed Claim point.
+	text []byte
+	// buf is the buffer in which the canonical request is built.
+	buf []byte
+	// arena is the buffer that holds the escaped query parameters.
+	arena  []byte
 	sorted []param
 	name   []byte
 }
@@ -46,9 +48,9 @@ var Empty Payload = sha256.Sum256(nil)
 // its hash.
 func NeedsBody(r *http.Request) bool { return first(r.Header["X-Amz-Content-Sha256"]) != Unsigned }
 
-// Verify checks the signature of the request that was parsed last, given the
-// signing key of its claim and the hash of its body. It does not check time and
-// scope.
+// Verify checks the signature of the request that was last passed to Parse. key is the signing key for the
+// request's access key and scope, and body is the hash of its body. Verify does not check the signature's
+// time and scope.
 func (v *Verifier) Verify(r *http.Request, key *Key, body Payload) error {
 	if len(v.claim.Date)+len(v.claim.Region)+len(v.claim.Service) > maxScope {
 		return mismatch()

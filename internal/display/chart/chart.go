@@ -19,12 +19,15 @@ type Drawing struct {
 // Style is the style of a line, bar or curve.
 type Style string
 
-// Styles besides those of Series.
+// These are the styles for everything other than data series, whose styles come from Series.
 const (
-	Ink    Style = "ink"    // axes
-	Grid   Style = "grid"   // grid lines behind the data
-	Dashed Style = "dashed" // combined with another: Series(1) + " " + Dashed
-	// Key is also combined with another style. It draws a legend's line as thick as a curve.
+	// Ink is the style of axes.
+	Ink Style = "ink"
+	// Grid is the style of the grid lines behind the data.
+	Grid Style = "grid"
+	// Dashed is added to another style, as in Series(1) + " " + Dashed.
+	Dashed Style = "dashed"
+	// Key is added to another style to draw the sample line in a legend as thick as a curve.
 	Key Style = "key"
 )
 

@@ -11,18 +11,20 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Remark is a status message that applies to one or more places.
+// Remark is a status message that applies to one or more edges, name servers or resolvers.
 type Remark struct {
 	Text string
 	// Serious is true if the problem will not resolve by itself.
 	Serious bool
-	Places  []string // by id
+	// Places lists the IDs of the edges, name servers and resolvers that the message is about.
+	Places []string
 }
 
-// Who lists the remark's places, abbreviating a long list.
+// Who lists the IDs of the servers that the remark is about, abbreviating a long list.
 func (r Remark) Who() string { return Names(r.Places, 12) }
 
-// Names lists names, abbreviating a list that is longer than most.
+// Names joins the names in all for display. It abbreviates the list if it has more entries than the limit
+// most.
 func Names(all []string, most int) string {
 	if len(all) <= most {
 		return strings.Join(all, ", ")
@@ -30,8 +32,9 @@ func Names(all []string, most int) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(all[:most], ", "), len(all)-most)
 }
 
-// Remarks describes the problems of places, including whatever keeps them from serving the given version.
-// The most serious remarks come first, and each remark lists all the places that it applies to.
+// Remarks describes the problems of edges, name servers and resolvers, including whatever keeps them from
+// serving the given version. The most serious remarks come first, and each remark lists all the servers
+// that it applies to.
 func Remarks(places []*adminv1.Place, version uint64) []Remark {
 	var out []Remark
 	note := func(p *adminv1.Place, serious bool, format string, args ...any) {

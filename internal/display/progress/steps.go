@@ -22,7 +22,8 @@ type Step struct {
 	// cached answer expires. Until is on the simulated DNS clock, and UntilWall on the wall clock. Both are
 	// zero if that never happens, and UntilWall is also zero while the DNS clock is frozen.
 	Until, UntilWall time.Time
-	Now              time.Time // on the DNS clock
+	// Now is the current time on the simulated DNS clock.
+	Now time.Time
 }
 
 // The final states of a step. The other states are those of postern.dns.v1.ProgressState.
@@ -117,15 +118,16 @@ func For(d time.Duration) string {
 	return fmt.Sprintf("%.1fs", d.Seconds())
 }
 
-// Share returns the step's progress, from 0 to 1: the fraction that has elapsed of the time from when the
-// change was submitted until UntilWall.
+// Share returns the step's progress from 0 to 1. That is the elapsed fraction of the period from the
+// submission of the DNS change to its expected end, UntilWall.
 func (s Step) Share() float64 {
 	committed := time.Unix(0, s.Change.GetSubmittedAtUnixNano())
 	switch {
 	case s.State == Done:
 		return 1
 	case !s.UntilWall.After(committed):
-		return 0 // it never ends, or the clock is frozen
+		// Progress is undefined, because the step never ends or the DNS clock is frozen.
+		return 0
 	}
 	return min(1, time.Since(committed).Seconds()/s.UntilWall.Sub(committed).Seconds())
 }

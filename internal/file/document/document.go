@@ -22,8 +22,8 @@ const (
 	// maxValues bounds a document after its aliases are replaced: a few lines of them
 	// can stand for billions of values.
 	maxValues = 4 << 20
-	// The expansion of YAML aliases may add as many bytes as the document's own size limit, but that
-	// allowance is clamped to the range between these two constants.
+	// These constants bound how many bytes the expansion of YAML aliases may add to a document. The
+	// allowance equals the document's size limit, clamped to this range.
 	minAliasLimit = 1 << 20
 	maxAliasLimit = 16 << 20
 )

@@ -17,8 +17,8 @@ import (
 // several.
 const mergeTag = "!!merge"
 
-// yamlReader turns the nodes of a document into values. An alias becomes the value of
-// its anchor itself, not a copy.
+// yamlReader converts the nodes of a YAML document to Values. An alias shares the Value of its anchor
+// instead of copying it.
 type yamlReader struct {
 	anchors map[*yaml.Node]*Value
 	lax     bool

@@ -42,7 +42,8 @@ func New(prefix string) (*Folder, error) {
 		}
 		unlock, err := lockfile.Lock(filepath.Join(path, lockName))
 		if err == nil {
-			// Before the directory was locked, another process may have removed it as a leftover.
+			// Check that the directory still exists. Before it was locked, another process may have removed
+			// it as a leftover.
 			if _, err = os.Stat(filepath.Join(path, lockName)); err == nil {
 				return &Folder{Path: path, unlock: unlock}, nil
 			}

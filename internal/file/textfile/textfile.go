@@ -65,9 +65,9 @@ func withLines(text []byte) []byte {
 	return bytes.ReplaceAll(text, []byte{'\r'}, []byte{'\n'})
 }
 
-// utf16Order reports whether text is UTF-16, and its byte order. Without a byte-order mark, it looks for a
-// zero in one of the first two bytes: an ASCII character has one in UTF-16, and its position gives the byte
-// order. UTF-8 text formats never have a NUL there.
+// utf16Order reports whether text is UTF-16, and returns its byte order. If there is no byte-order mark, it
+// looks for a zero among the first two bytes. An ASCII character in UTF-16 has a zero byte, whose position
+// gives the byte order, whereas UTF-8 text never has a zero there.
 func utf16Order(text []byte) (order unicode.Endianness, wide bool) {
 	switch {
 	case len(text) < 2:

@@ -36,15 +36,16 @@ func (s Session) Options() ([]string, error) {
 		// Resolve no names on this machine, not even for speculative connections. Servers on this machine
 		// stay reachable.
 		"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1, EXCLUDE ::1",
-		// These are the hosts of the browsers' vendors, which a VPC can't reach. They bypass the proxy, so
-		// the rule above makes them fail without the proxy reporting each attempt.
+		// Exclude the browser vendors' own hosts from the proxy. A VPC can't reach them, and the proxy
+		// would report every background request. Outside the proxy, the resolver rule above makes these
+		// requests fail silently.
 		"--proxy-bypass-list=*.google.com;*.googleapis.com;*.gstatic.com;*.gvt1.com;*.microsoft.com;*.msn.com;*.bing.com;*.brave.com",
 		// Disable QUIC and WebRTC's direct UDP, because both would bypass the proxy.
 		"--disable-quic",
 		"--webrtc-ip-handling-policy=disable_non_proxied_udp",
 		"--force-webrtc-ip-handling-policy=disable_non_proxied_udp",
-		// Trusts certificate chains with the key of the cluster's CA, and no others. The browser
-		// obeys it only with a profile of its own.
+		// Trust the certificate chains that contain the key of the cluster's CA. The browser obeys this
+		// option only if it runs with a separate profile.
 		"--ignore-certificate-errors-spki-list=" + key,
 		"--no-first-run",
 		"--no-default-browser-check",

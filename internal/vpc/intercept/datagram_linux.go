@@ -49,7 +49,8 @@ func destinations(n *notification) ([]netip.AddrPort, error) {
 		length := min(binary.NativeEndian.Uint32(messages[i+messageNameLength:]), maxSockaddr)
 		address, err := readMemory(n.pid, at, int(length))
 		if err != nil {
-			return all, err // The kernel stops at the same message.
+			// Return the destinations found so far. The kernel also stops sending at this message.
+			return all, err
 		}
 		all = appendIP(all, address)
 	}

@@ -21,7 +21,8 @@ var architectures = map[string]uint32{
 const (
 	offsetCall = 0
 	offsetArch = 4
-	offsetArgs = 16 // 8 bytes each
+	// offsetArgs is the offset of the system call's arguments, which take 8 bytes each.
+	offsetArgs = 16
 )
 
 // filter returns the seccomp BPF program that the kernel runs for each system call. It notifies the
@@ -37,7 +38,8 @@ func filter(arch uint32) []bpf.Instruction {
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.SYS_SENDMSG, SkipTrue: 5},
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.SYS_SENDMMSG, SkipTrue: 4},
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.SYS_SENDTO, SkipTrue: 2},
-		bpf.LoadAbsolute{Off: offsetArgs + 8*(sendtoAddress+1), Size: 4}, // the length of the address
+		// Load the argument of sendto that holds the length of the address.
+		bpf.LoadAbsolute{Off: offsetArgs + 8*(sendtoAddress+1), Size: 4},
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: 0, SkipTrue: 1},
 		bpf.RetConstant{Val: unix.SECCOMP_RET_ALLOW},
 		bpf.RetConstant{Val: unix.SECCOMP_RET_USER_NOTIF},
@@ -70,7 +72,8 @@ func install() (listener int, err error) {
 		flags |= unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV
 	}
 	listener, err = load(flags, program)
-	if errors.Is(err, unix.EINVAL) && killable { // before Linux 5.19
+	// Kernels before Linux 5.19 reject the flag for killable waits.
+	if errors.Is(err, unix.EINVAL) && killable {
 		flags &^= unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV
 		listener, err = load(flags, program)
 	}

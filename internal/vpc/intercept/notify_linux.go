@@ -47,7 +47,8 @@ func (n *notification) address() (at uintptr, length int) {
 type response struct {
 	id    uint64
 	value int64
-	errno int32 // negative
+	// errno is the call's error number, negated, or 0 for success.
+	errno int32
 	flags uint32
 }
 
@@ -91,7 +92,8 @@ func (l listener) next(n *notification, wake int) (bool, error) {
 		}
 		*n = notification{}
 		err := l.control(unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(n))
-		if errors.Is(err, unix.ENOENT) { // the caller was interrupted or killed
+		// ENOENT means that the calling thread was interrupted or killed.
+		if errors.Is(err, unix.ENOENT) {
 			continue
 		}
 		return err == nil, err
@@ -102,7 +104,8 @@ func (l listener) next(n *notification, wake int) (bool, error) {
 func (l listener) abandoned(within time.Duration) bool {
 	for end := time.Now().Add(within); ; {
 		left := time.Until(end)
-		state := []unix.PollFd{{Fd: int32(l)}} // POLLHUP is always reported
+		// No events need to be requested, because poll always reports POLLHUP.
+		state := []unix.PollFd{{Fd: int32(l)}}
 		_, err := unix.Poll(state, int(max(0, left.Milliseconds())))
 		if state[0].Revents&unix.POLLHUP != 0 {
 			return true

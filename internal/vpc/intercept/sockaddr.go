@@ -19,8 +19,9 @@ const (
 // sockaddr is the address in a connect call. Only one of its fields is set; none is for
 // an address of another family.
 type sockaddr struct {
-	ip   netip.AddrPort
-	path string // of a Unix socket
+	ip netip.AddrPort
+	// path is the path of a Unix socket.
+	path string
 }
 
 // parseSockaddr reads the bytes that a program passes to connect.
@@ -35,7 +36,8 @@ func parseSockaddr(b []byte) sockaddr {
 		return sockaddr{path: string(path)}
 	case family == familyIPv4 && len(rest) >= 6:
 		return sockaddr{ip: netip.AddrPortFrom(netip.AddrFrom4([4]byte(rest[2:6])), binary.BigEndian.Uint16(rest))}
-	case family == familyIPv6 && len(rest) >= 22: // port, flow label, address
+	case family == familyIPv6 && len(rest) >= 22:
+		// An IPv6 sockaddr continues with the port, the flow label and the address, 22 bytes in all.
 		return sockaddr{ip: netip.AddrPortFrom(netip.AddrFrom16([16]byte(rest[6:22])), binary.BigEndian.Uint16(rest))}
 	}
 	return sockaddr{}

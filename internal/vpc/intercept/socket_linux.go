@@ -136,7 +136,8 @@ func (s socket) connect(r Route) error {
 	}
 	six := domain == unix.AF_INET6
 	if six && r.To.Addr().Unmap().Is4() {
-		_ = unix.SetsockoptInt(int(s), unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 0) // an error shows below
+		// If this fails, the calls below report the error.
+		_ = unix.SetsockoptInt(int(s), unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 0)
 	}
 	if r.From.IsValid() {
 		// Let connect choose the port once the destination is known, so that connections to different
@@ -149,7 +150,9 @@ func (s socket) connect(r Route) error {
 	fresh := !s.connected()
 	err = unix.Connect(int(s), native(r.To, six))
 	if fresh && errors.Is(err, unix.EISCONN) {
-		return nil // a signal to this process interrupted the call, which the kernel repeated
+		// A signal to this process interrupted the first connect call, and the kernel repeated it. The
+		// connection was made, so this is a success.
+		return nil
 	}
 	return err
 }

@@ -23,9 +23,9 @@ type Supervisor struct {
 	release func()
 
 	mu sync.Mutex
-	// unheard holds the IDs (cookies) of sockets that were connected for the program, but whose connect
-	// call has not received the result yet. It identifies repeated calls: before Linux 5.19, a signal can
-	// interrupt the waiting call, and the program then makes it again.
+	// unheard holds the IDs (SO_COOKIE) of the sockets that the supervisor has connected, but whose connect
+	// call in the program has not received the result yet. It is used to recognize a repeated call. Before
+	// Linux 5.19, a signal can interrupt the waiting call, and the program then calls connect again.
 	unheard map[uint64]bool
 	// waiting has the ids of the calls that goroutines are working on.
 	waiting map[uint64]bool
@@ -81,7 +81,8 @@ func onThread(f func()) {
 			return
 		}
 		close(locked)
-		f() // the thread ends because it is never unlocked
+		// The goroutine never unlocks its thread, so the thread exits when f returns.
+		f()
 	}()
 	<-locked
 }
@@ -130,9 +131,9 @@ func (s *Supervisor) Run(ctx context.Context) (err error) {
 	return nil
 }
 
-// Close shuts down the Supervisor after Run. If the program has left processes behind, their connect calls
-// would go unanswered. In that case Close calls keep, which must hand the file to another process that
-// calls Pass.
+// Close shuts down the Supervisor after Run. If the program has left child processes running, their connect
+// calls still need a supervisor. Close then calls keep with the seccomp notification file, and keep must
+// hand that file to another process, which calls Pass.
 func (s *Supervisor) Close(keep func(*os.File) error) error {
 	file := os.NewFile(uintptr(s.listener), "calls of the program")
 	defer file.Close()

@@ -8,9 +8,9 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// refreshTime is how long to wait for the control plane to refresh a client's network configuration
-// (Placement) before using the last known one. It applies to connections that probably go to the real
-// network.
+// refreshTime is how long a connection waits for the control plane to refresh the client's network
+// configuration (Placement). After that, the last known configuration is used. The limit applies only to
+// connections that probably go to the real network.
 const refreshTime = time.Second
 
 // Remember caches a client's network configuration that the caller has already fetched from the control
@@ -61,17 +61,17 @@ func keptInside(to netip.AddrPort, where Where) error {
 	return fail(failUnreachable, "connect to %s from %s: %w", to, where, netx.ErrAssigned)
 }
 
-// leadsOutside reports whether connecting to target, as returned by Placement.target, would send traffic
-// for a simulated address to an unrelated server. For an untranslated address, that would be a host on the
-// real network. For a translated address, it would be a program that listens on all addresses of this
-// machine.
+// leadsOutside reports whether a connection to target would reach an unrelated server instead of the
+// simulated network. target is a result of Placement.target. If it is still a VPC address, the unrelated
+// server is a host on the real network. If it was translated to loopback, it is a local program that
+// listens on all addresses.
 func (p *Placement) leadsOutside(target netip.AddrPort) bool {
 	if p.Assigned.Contains(target.Addr()) {
 		return true
 	}
 	if p.Via != nil || target.Port() == closedPort {
-		// There is nothing to check here. With Via, the cluster is on another machine, and its proxy checks
-		// the listeners there. closedPort reaches no listener at all.
+		// No check is needed in these cases. If Via is set, the cluster is on another machine, and the
+		// proxy on that machine does the check. A connection to closedPort reaches no listener at all.
 		return false
 	}
 	for _, m := range p.Mappings {

@@ -32,12 +32,16 @@ type answers struct {
 // question is the key of a cached answer: the resolver, and the relevant parts of the query.
 type question struct {
 	resolver string
-	name     string // in lower case
-	kind     dnsmessage.Type
-	class    dnsmessage.Class
-	checked  bool // CheckingDisabled
-	verified bool // AuthenticData
-	extra    int  // number of additional records, such as EDNS
+	// name is the queried name, in lower case.
+	name  string
+	kind  dnsmessage.Type
+	class dnsmessage.Class
+	// checked is the query's CheckingDisabled (CD) flag.
+	checked bool
+	// verified is the query's AuthenticData (AD) flag.
+	verified bool
+	// extra is the number of additional records in the query, such as EDNS.
+	extra int
 }
 
 type believed struct {
@@ -79,7 +83,8 @@ func (a *answers) ask(ctx context.Context, resolver string, query []byte, exchan
 	now, speed := a.cache.Now(ctx)
 	until := now.Add(a.cache.Keep(positive, scaled(time.Duration(ttl)*time.Second, speed)))
 	if until.Before(now) {
-		until = endOfTime // overflow: keep it forever
+		// The expiry time overflowed, so cache the answer forever.
+		until = endOfTime
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -145,5 +150,6 @@ func lifetime(m dnsmessage.Message) (positive bool, ttl uint32, ok bool) {
 			return false, min(r.Header.TTL, soa.MinTTL), true
 		}
 	}
-	return false, 0, false // without an SOA record, it must not be cached (RFC 2308, 5)
+	// A negative answer without an SOA record must not be cached (RFC 2308, section 5).
+	return false, 0, false
 }

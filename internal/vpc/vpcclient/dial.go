@@ -174,7 +174,8 @@ func (p *Proxy) place(ctx context.Context, w Where, since time.Time) (Placement,
 		case r := <-result:
 			// The shared lookup may have started before the time since. If so, the loop starts another one.
 			if status.Code(r.Err) == codes.Unavailable && !known.at.IsZero() {
-				// Keep the last placement, just as a real host keeps its address without a control plane.
+				// The control plane is down, so use the last known network configuration. A real host also
+				// keeps its address during such an outage.
 				return known.Placement, nil
 			}
 			if r.Err != nil {

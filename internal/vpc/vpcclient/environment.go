@@ -24,9 +24,9 @@ var (
 // knows none of them.
 const ownHost = "localhost,127.0.0.1,::1"
 
-// Environment returns the environment of a program in a VPC. base is the environment that it would have
-// otherwise. The program trusts the cluster's CA and, unless proxy is empty, finds its way through the proxy at
-// that host:port. Settings of the user are kept where they can be combined with these.
+// Environment returns the environment for a program that runs in a VPC. It extends base so that the program
+// trusts the cluster's CA and, unless proxy is empty, connects through the proxy at that host:port. The
+// user's own settings in base are kept where they are compatible.
 func (t *Trust) Environment(base []string, proxy string) []string {
 	vars := variables{}
 	for _, name := range replacingVariables {
@@ -92,7 +92,8 @@ func (v *variables) useProxy(proxy string) (java []string) {
 
 // value returns the value of a variable, or "".
 func value(env []string, name string) string {
-	for _, v := range slices.Backward(env) { // the last one counts
+	// Search backward, because the last entry with a name takes precedence.
+	for _, v := range slices.Backward(env) {
 		if known, value, _ := strings.Cut(v, "="); sameName(known, name) {
 			return value
 		}

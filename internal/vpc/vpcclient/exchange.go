@@ -129,7 +129,8 @@ func (p *Proxy) dialResolver(ctx context.Context, network string, place Placemen
 // query fails, Read returns the reason instead of io.EOF.
 type askingConn struct {
 	net.Conn
-	err error // why a query has no answer; set before the other end is closed
+	// err is the reason why a query got no answer. It is set before the other end is closed.
+	err error
 }
 
 func (c *askingConn) Read(b []byte) (int, error) {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// ServeHTTP serves the CONNECT requests of another HTTP server's listener, so that one
-// port is enough to reach a cluster. Run must be running.
+// ServeHTTP handles CONNECT requests that arrive at another HTTP server, so that a cluster's API and its
+// proxy can share one port. Run must be running.
 func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d, bad := demandOf(r, p.cfg.Default != "")
 	conn, in, err := http.NewResponseController(w).Hijack()

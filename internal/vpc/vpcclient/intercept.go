@@ -16,10 +16,10 @@ const (
 	portDNS   = 53
 )
 
-// Intercept returns the configuration that routes a program's connections as if it ran at a place in the
-// network. It redirects connections to VPC addresses, and DNS queries. Connections and datagrams to an
-// assigned address where nothing listens fail, and all other traffic is left alone. The DNS relays that
-// Intercept starts run until ctx is done. Run is not needed.
+// Intercept returns the configuration that routes a program's connections as if the program ran at the
+// network location where, such as a VPC. It redirects DNS queries and connections to VPC addresses. Traffic
+// to a simulated address on which nothing listens fails, and all other traffic is left alone. The DNS
+// relays that Intercept starts run until ctx is done. Run is not needed.
 func (p *Proxy) Intercept(ctx context.Context, where Where) intercept.Config {
 	names := &nameservers{proxy: p, ctx: ctx, where: where, relays: map[netip.AddrPort]*relays{}}
 	others := &standIns{proxy: p, ctx: ctx, where: where, known: map[netip.AddrPort]netip.AddrPort{}}
@@ -61,16 +61,17 @@ func (p *Proxy) Intercept(ctx context.Context, where Where) intercept.Config {
 
 func unmapped(a netip.AddrPort) netip.AddrPort { return netip.AddrPortFrom(a.Addr().Unmap(), a.Port()) }
 
-// nameServices lists the sockets of the daemons that resolve names for other programs on this machine. They
-// don't know the asking program's place in the network, so they are hidden, and the C library then queries
-// the name servers itself.
+// nameServices lists the sockets of the daemons that resolve names for other programs on this machine. The
+// daemons don't know which VPC a program is in, so their sockets are hidden from the program. Its C library
+// then sends DNS queries itself, and these can be intercepted.
 var nameServices = []string{
 	"/run/nscd/socket", "/var/run/nscd/socket",
 	"/run/systemd/resolve/io.systemd.Resolve", "/var/run/systemd/resolve/io.systemd.Resolve",
 }
 
-// route returns where a TCP connection leads. If ok is false and there is no error, the connection goes to
-// the machine's own network; that never happens for an assigned address.
+// route returns the address to which an intercepted TCP connection is redirected. If ok is false and there
+// is no error, the connection goes unchanged to the machine's own network. That never happens for an
+// address that the simulated network has assigned.
 func (p *Proxy) route(ctx context.Context, where Where, to netip.AddrPort, others *standIns) (r intercept.Route, ok bool, err error) {
 	address := to.Addr()
 	if p.cfg.Services != nil && address == servicesAddress {

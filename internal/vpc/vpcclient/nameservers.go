@@ -19,9 +19,9 @@ import (
 	"github.com/posternhq/postern/internal/vpc/intercept"
 )
 
-// nameservers answers the DNS queries of an intercepted program from its place in the network. Names that
-// the place's resolver does not serve are forwarded to the name server that the program originally
-// addressed.
+// nameservers answers an intercepted program's DNS queries with the resolver of the program's simulated
+// network, such as its VPC. Names that this resolver does not serve are forwarded to the name server that
+// the program originally addressed.
 type nameservers struct {
 	proxy *Proxy
 	ctx   context.Context
@@ -162,12 +162,14 @@ func (n *nameservers) servePackets(conn net.PacketConn, meant netip.AddrPort) {
 		query := append([]byte(nil), buffer[:size]...)
 		select {
 		case slots <- struct{}{}:
-		default: // drop the query, like an overloaded resolver
+		default:
+			// Too many queries are in flight. Drop this query, as an overloaded resolver would.
 			continue
 		}
 		go func() {
 			defer func() { <-slots }()
-			_, _ = conn.WriteTo(fitting(query, n.answer("udp", meant, query)), from) // clients retry lost queries
+			// Ignore a write error, because DNS clients retry lost queries.
+			_, _ = conn.WriteTo(fitting(query, n.answer("udp", meant, query)), from)
 		}()
 	}
 }
@@ -197,7 +199,8 @@ func (n *nameservers) ask(network string, meant netip.AddrPort, query []byte) ([
 	return n.askMachine(network, meant, query), nil
 }
 
-// askWithServices answers a program whose requests must not reach AWS (see Config.Services).
+// askWithServices answers a DNS query when Config.Services is set. In that mode, the host names of AWS's
+// services must never resolve to the real AWS.
 func (n *nameservers) askWithServices(network string, meant netip.AddrPort, query []byte) ([]byte, error) {
 	name := questionName(query)
 	if isServiceName(name) {
@@ -273,7 +276,8 @@ const (
 func fitting(query, response []byte) []byte {
 	var asked dnsmessage.Message
 	limit := smallMessage
-	if asked.Unpack(query) == nil && len(asked.Additionals) > 0 { // EDNS
+	// An additional record in the query indicates EDNS, which allows larger responses.
+	if asked.Unpack(query) == nil && len(asked.Additionals) > 0 {
 		limit = usualMessage
 	}
 	if len(response) <= limit {

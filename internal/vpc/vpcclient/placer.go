@@ -28,8 +28,8 @@ type Placer struct {
 	// Elsewhere returns the network through which a client at the given location reaches a cluster that
 	// runs on another machine or in another container. If it is nil, the cluster must be local.
 	Elsewhere func(Where) netx.Network
-	// Local, if valid, is the address to use for clients in the VPC LocalVPC. It is the address of a
-	// program that is also a server in that VPC.
+	// Local, if valid, is the source address for clients in the VPC LocalVPC. It is set for a program that
+	// also runs as a server in that VPC, so that the program connects from the address at which it listens.
 	Local    netip.Addr
 	LocalVPC string
 	// AllowIncomplete accepts a cluster without edges or DNS servers. The missing port is then 0.

@@ -22,9 +22,8 @@ import (
 // Config configures a Proxy.
 type Config struct {
 	Network netx.Network
-	// Addr is the host:port to listen on. It must be loopback unless Guests is set: a
-	// client of the proxy can choose any place in the network, and reach what this machine
-	// reaches.
+	// Addr is the host:port to listen on. It must be a loopback address unless Guests is set, because a
+	// client of the proxy can pose as a host in any VPC, and can reach whatever this machine reaches.
 	Addr string
 	// Guests means that clients may be on other machines. The proxy then connects only to the cluster's own
 	// servers: not to other listeners on this machine, nor to networks that this machine can reach.
@@ -40,8 +39,8 @@ type Config struct {
 	// Default is the network location, in the syntax of Where, of clients that send no user name. If it is
 	// empty, they are refused.
 	Default string
-	// Failed, if set, is called with the reason why a client got no connection, once
-	// for each place, target and kind of failure, before the client gets its reply.
+	// Failed, if set, is called with the reason why a client got no connection, before the client gets its
+	// reply. It is called only once for each combination of client location, target and kind of failure.
 	Failed func(error)
 	Logger *slog.Logger
 }
@@ -81,13 +80,14 @@ type Proxy struct {
 	mu     sync.Mutex
 	ended  bool
 	placed map[string]placed
-	failed map[failureKey]bool // reported to cfg.Failed
+	// failed is the set of failures that were already reported to cfg.Failed.
+	failed map[failureKey]bool
 	conns  map[net.Conn]struct{}
 }
 
 type placed struct {
 	Placement
-	// at is when the placement was requested.
+	// at is when this network configuration was requested from the control plane.
 	at time.Time
 }
 
@@ -209,10 +209,12 @@ type protocol interface {
 	fail(w io.Writer, err error)
 }
 
-// demand is a client's request.
+// demand is a proxy client's request for a connection to a host.
 type demand struct {
-	user string // empty if none was given
-	host string // a name or an address
+	// user is the proxy user name, or empty if the client sent none.
+	user string
+	// host is the target's host name or IP address.
+	host string
 	port uint16
 }
 

@@ -7,9 +7,9 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Servers maps the addresses and ports of programs that are servers in VPCs
-// (`vpc exec --name`) to the addresses at which this host accepts their connections. A
-// server without ports has an entry for port 0.
+// Servers locates the programs that run as servers in VPCs (`vpc exec --name`). It maps a server's VPC
+// address and port to the local address at which this host accepts its connections. A server without ports
+// has an entry for port 0.
 type Servers map[netip.AddrPort]netip.AddrPort
 
 func serversOf(answer *adminv1.EnsureClientResponse) (Servers, error) {

@@ -45,8 +45,9 @@ func IsAWSName(name string) bool {
 	return slices.ContainsFunc(awsDomains, func(domain string) bool { return strings.HasSuffix(name, "."+domain) })
 }
 
-// isServiceName reports whether a host name leads to Services. The names of APIs and of their VPC
-// endpoints do not: the simulated DNS resolves them.
+// isServiceName reports whether name is the host name of an AWS service, whose requests go to the listeners
+// in Services. The names of APIs and of their VPC endpoints do not count, because the simulated DNS
+// resolves them.
 func isServiceName(name string) bool {
 	return IsAWSName(name) && !strings.Contains(strings.ToLower(name), ".execute-api.")
 }

@@ -51,7 +51,8 @@ func readSOCKS(in *bufio.Reader, out io.Writer, anonymous bool) (demand, error) 
 			return d, fmt.Errorf("write SOCKS method: %w", err)
 		}
 	default:
-		out.Write([]byte{socksVersion, methodRefused}) // the connection is closed anyway
+		// Ignore a write error, because the connection is closed next anyway.
+		out.Write([]byte{socksVersion, methodRefused})
 		return d, fail(failUser, "client sent no user name")
 	}
 	return readRequest(in, d.user)
@@ -189,9 +190,11 @@ var socksCodes = map[failureKind]byte{
 
 func (socks) fail(w io.Writer, err error) {
 	if errors.Is(err, errVersion) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return // the client does not speak SOCKS 5, or is gone
+		// Send no reply, because the client does not speak SOCKS 5 or has disconnected.
+		return
 	}
-	w.Write(reply(socksCodes[kindOf(err)], netip.AddrPort{})) // the connection is closed anyway
+	// Ignore a write error, because the connection is closed next anyway.
+	w.Write(reply(socksCodes[kindOf(err)], netip.AddrPort{}))
 }
 
 func reply(code byte, local netip.AddrPort) []byte {

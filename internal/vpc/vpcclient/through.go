@@ -49,7 +49,9 @@ func (t through) Dial(ctx context.Context, _, address string, _ ...netx.Option) 
 		conn.Close()
 		return nil, err
 	}
-	if in.Buffered() > 0 { // a server may speak first
+	// The target server may have sent data already. Keep the bytes that were read together with the proxy's
+	// response.
+	if in.Buffered() > 0 {
 		return &buffered{conn, in}, nil
 	}
 	return conn, nil

@@ -26,7 +26,8 @@ import (
 type Trust struct{ folder *ownfolder.Folder }
 
 const (
-	bundleFile = "certificates.pem" // everything that the program may trust
+	// bundleFile holds all certificates that the program trusts: the system's and the cluster's.
+	bundleFile = "certificates.pem"
 	// extraFile holds the certificates to trust in addition to the program's own.
 	extraFile = "more-certificates.pem"
 	javaFile  = "java.p12"
@@ -68,8 +69,9 @@ func (t *Trust) write(ca []byte, env []string) error {
 		extraFile:  encode(distinct(extra)),
 		javaFile:   java,
 		nodeFile:   nodeProxy,
-		wgetFile:   fmt.Appendf(ownWgetSettings(env), "ca_certificate = %s\n", t.Bundle()), // wget has no variable for it
-		phpFile:    fmt.Appendf(nil, "openssl.cafile=%[1]q\ncurl.cainfo=%[1]q\n", filepath.ToSlash(t.Bundle())),
+		// wget has no environment variable for a CA file, so it needs a configuration file.
+		wgetFile: fmt.Appendf(ownWgetSettings(env), "ca_certificate = %s\n", t.Bundle()),
+		phpFile:  fmt.Appendf(nil, "openssl.cafile=%[1]q\ncurl.cainfo=%[1]q\n", filepath.ToSlash(t.Bundle())),
 	} {
 		if err := os.MkdirAll(filepath.Dir(t.file(name)), 0o700); err != nil {
 			return err

@@ -32,7 +32,9 @@ type Where struct {
 
 // parseWhere parses a user name.
 func parseWhere(user string) (Where, error) {
-	if strings.Contains(user, "%") { // some clients do not unescape the name from the proxy URL
+	// Unescape the name, because some clients send it still percent-encoded, as it appears in the proxy
+	// URL.
+	if strings.Contains(user, "%") {
 		if plain, err := url.PathUnescape(user); err == nil {
 			user = plain
 		}
@@ -118,7 +120,8 @@ type Placement struct {
 	// Fallbacks are the addresses of the resolver on further DNS servers. They are asked in
 	// turn when Resolver does not answer.
 	Fallbacks []netip.AddrPort
-	// EdgePort replaces port 443 for loopback addresses.
+	// EdgePort is the port on which the edges listen. Connections to port 443 of a loopback address go to
+	// this port instead.
 	EdgePort uint16
 	// Mappings lists the loopback ranges that represent VPC addresses on this host,
 	// the client's own VPC first.
@@ -136,7 +139,8 @@ type Placement struct {
 	Via netx.Network
 }
 
-// Mapping says that the addresses of Prefix are bound in 127.Octet.0.0/16.
+// Mapping says that this host represents the VPC addresses in Prefix by loopback addresses in
+// 127.Octet.0.0/16.
 type Mapping struct {
 	VPC    string
 	Prefix netip.Prefix

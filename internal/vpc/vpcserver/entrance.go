@@ -40,7 +40,8 @@ func (r *entrance) run(ctx context.Context) {
 	for {
 		conn, err := netx.Accept(r.Listener)
 		if err != nil {
-			return // closed
+			// The listener was closed.
+			return
 		}
 		r.server.conns.Go(func() {
 			defer conn.Close()
@@ -59,7 +60,8 @@ func (r *entrance) serve(ctx context.Context, client net.Conn) {
 	}
 	program, err := r.dial(ctx, source.Addr().Unmap())
 	if err != nil {
-		reset(client) // as if the client's connection had been refused
+		// Reset the connection, so that the client sees it as refused.
+		reset(client)
 		return
 	}
 	defer program.Close()

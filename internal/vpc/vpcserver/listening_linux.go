@@ -28,9 +28,11 @@ func Descendants() (func() (Listening, error), error) {
 }
 
 type descendants struct {
-	root    int
-	sockets map[string]*owned // by inode
-	seen    map[int]string    // the descendants that were found, with their start times
+	root int
+	// sockets contains the known listening sockets, by inode.
+	sockets map[string]*owned
+	// seen maps the PID of each descendant process found so far to its start time.
+	seen map[int]string
 }
 
 type owned struct {
@@ -101,8 +103,8 @@ func socketsOf(pid int) map[string]bool {
 	return found
 }
 
-// processes returns the descendants of the root. One that was found before remains a
-// descendant if its parent has ended.
+// processes returns the descendants of the root process, with their start times by PID. A process that was
+// found earlier still counts after its parent has exited.
 func (d *descendants) processes() map[int]string {
 	entries, err := os.ReadDir(proc)
 	if err != nil {
@@ -118,7 +120,8 @@ func (d *descendants) processes() map[int]string {
 		if err != nil {
 			continue
 		}
-		// The second field, the name in parentheses, can contain anything (proc_pid_stat(5)).
+		// Skip past the last ")", because the second field is the program's name in parentheses and can
+		// contain any character (proc_pid_stat(5)).
 		fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
 		if len(fields) < 20 {
 			continue

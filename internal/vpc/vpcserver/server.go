@@ -79,12 +79,13 @@ type Server struct {
 	// silent limits the number of connections that are held without a response.
 	silent chan struct{}
 
-	keeping sync.Mutex // held during a call of KeepServer
+	// keeping serializes the KeepServer calls that renew the server's registration.
+	keeping sync.Mutex
 	mu      sync.Mutex
 	// known is the control plane's last response about the server, which includes its address and its
 	// security group rules.
 	known *adminv1.KeepServerResponse
-	// at is when known was requested.
+	// at is when the response in the field known was requested.
 	at    time.Time
 	ports []*statev1.ServerPort
 	told  map[string]bool
@@ -150,7 +151,9 @@ func (s *Server) update(ctx context.Context) error {
 		return err
 	}
 	if known.GetBindAddress() != bind {
-		s.closeAll() // the server was gone, such as after a reset, and has a new address
+		// Close the old listeners. The server's record was lost, for example in a cluster reset, and the
+		// new record has a different address.
+		s.closeAll()
 		s.news = true
 		return nil
 	}

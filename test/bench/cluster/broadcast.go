@@ -20,7 +20,8 @@ import (
 type broadcast struct {
 	mu      sync.Mutex
 	version uint64
-	first   [][]byte // messages that a new stream receives
+	// first contains the messages that a new stream receives.
+	first   [][]byte
 	streams []grpc.ServerStream
 }
 
@@ -34,9 +35,10 @@ const bareMethod = "/bare.Broadcast/Subscribe"
 func (b *broadcast) register(s *grpc.Server) {
 	s.RegisterService(&grpc.ServiceDesc{
 		ServiceName: "bare.Broadcast", HandlerType: (*any)(nil),
-		Streams: []grpc.StreamDesc{{StreamName: "Subscribe", ServerStreams: true, ClientStreams: true, Handler: func(_ any, stream grpc.ServerStream) error {
-			return b.serve(stream)
-		}}},
+		Streams: []grpc.StreamDesc{{StreamName: "Subscribe", ServerStreams: true, ClientStreams: true,
+			Handler: func(_ any, stream grpc.ServerStream) error {
+				return b.serve(stream)
+			}}},
 	}, b)
 }
 
@@ -55,7 +57,8 @@ func (b *broadcast) serve(stream grpc.ServerStream) error {
 	b.mu.Lock()
 	b.streams = append(b.streams, stream)
 	b.mu.Unlock()
-	for stream.RecvMsg(nil) == nil { // Discard the responses.
+	// Read and discard the client's responses.
+	for stream.RecvMsg(nil) == nil {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -79,7 +82,8 @@ func (b *broadcast) set(what string, _ int, body []byte) (uint64, error) {
 			}
 			message := body[n:][:size]
 			body = body[n:][size:]
-			version := uint64(0) // Only the last message of an update carries the version.
+			// Only the last message of an update carries the version.
+			version := uint64(0)
 			if len(body) == 0 {
 				version = b.version
 			}
@@ -91,7 +95,8 @@ func (b *broadcast) set(what string, _ int, body []byte) (uint64, error) {
 		for part := range slices.Chunk(b.streams, len(b.streams)/runtime.GOMAXPROCS(0)+1) {
 			sending.Go(func() {
 				for _, s := range part {
-					_ = s.SendMsg(message) // Ignore streams that have closed.
+					// Ignore the error from a stream that has closed.
+					_ = s.SendMsg(message)
 				}
 			})
 		}
@@ -128,7 +133,8 @@ func (asIs) Marshal(v any) (mem.BufferSlice, error) {
 	return mem.BufferSlice{mem.SliceBuffer(v.([]byte))}, nil
 }
 
-// bare is the broadcast server as a source of configuration. It sends the same bytes as Postern.
+// bare is the benchmark's baseline: a minimal gRPC server (see broadcast) that sends edges the same bytes
+// as Postern does.
 type bare struct {
 	*served
 	like   *postern

@@ -22,16 +22,21 @@ import (
 // other and watchers use it as edges do, but writing clients do not.
 type etcd struct {
 	members []*member
-	clients []*clientv3.Client // one per member
-	tls     *tls.Config        // for watchers
+	// clients contains one client for each etcd member.
+	clients []*clientv3.Client
+	// tls is the TLS configuration of the watchers.
+	tls *tls.Config
 
-	filled, changes int // numbers of API keys written and of changes to those keys
+	// filled counts the etcd keys written, one per API, and changes counts the updates of those keys.
+	filled, changes int
 }
 
 type member struct {
 	binary string
-	client string // address without TLS
-	secure string // address with TLS
+	// client is the member's client address without TLS.
+	client string
+	// secure is the member's client address with TLS.
+	secure string
 	args   []string
 	log    string
 	cmd    *exec.Cmd
@@ -53,7 +58,10 @@ func startEtcd(ctx context.Context, l *lab) (_ *etcd, err error) {
 	if err != nil {
 		return nil, err
 	}
-	scheme, security := "https://", []string{"--peer-cert-file", l.cert, "--peer-key-file", l.key, "--peer-trusted-ca-file", l.ca, "--peer-client-cert-auth"}
+	scheme, security := "https://", []string{
+		"--peer-cert-file", l.cert, "--peer-key-file", l.key, "--peer-trusted-ca-file", l.ca,
+		"--peer-client-cert-auth",
+	}
 	if l.o.plain {
 		scheme, security = "http://", nil
 	}
@@ -64,19 +72,20 @@ func startEtcd(ctx context.Context, l *lab) (_ *etcd, err error) {
 	for i := range 3 {
 		client, peer := "http://"+ports[i]+",https://"+ports[6+i], scheme+ports[3+i]
 		name := fmt.Sprint("m", i)
-		m := &member{binary: binary, client: ports[i], secure: ports[6+i], log: filepath.Join(l.dir, "etcd-"+name+".log"), args: append([]string{
-			"--name", name, "--data-dir", filepath.Join(l.data(), "etcd-"+name), "--log-level", "warn",
-			"--listen-client-urls", client, "--advertise-client-urls", client,
-			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-			"--cert-file", l.cert, "--key-file", l.key, "--trusted-ca-file", l.ca, "--client-cert-auth",
-			"--initial-cluster", strings.Join(cluster, ","), "--quota-backend-bytes", "8000000000",
-		}, security...)}
+		m := &member{binary: binary, client: ports[i], secure: ports[6+i],
+			log: filepath.Join(l.dir, "etcd-"+name+".log"), args: append([]string{
+				"--name", name, "--data-dir", filepath.Join(l.data(), "etcd-"+name), "--log-level", "warn",
+				"--listen-client-urls", client, "--advertise-client-urls", client,
+				"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+				"--cert-file", l.cert, "--key-file", l.key, "--trusted-ca-file", l.ca, "--client-cert-auth",
+				"--initial-cluster", strings.Join(cluster, ","), "--quota-backend-bytes", "8000000000",
+			}, security...)}
 		if err := m.start(); err != nil {
 			return nil, err
 		}
 		e.members = append(e.members, m)
-		// A client without automatic retries would need a different API. Retries are harmless, because the writes are
-		// idempotent.
+		// This client retries failed requests automatically, which only a different client API could avoid.
+		// The retries are harmless, because the writes are idempotent.
 		c, err := clientv3.New(clientv3.Config{Endpoints: []string{"http://" + m.client}, Logger: zap.NewNop()})
 		if err != nil {
 			return nil, err
@@ -128,7 +137,8 @@ func (m *member) start() error {
 }
 
 func (m *member) kill() {
-	_ = m.cmd.Process.Kill() // The process may already have exited.
+	// The process may already have exited.
+	_ = m.cmd.Process.Kill()
 	_ = m.cmd.Wait()
 }
 

@@ -60,7 +60,9 @@ func failover(ctx context.Context, c contender, kill int) (turn, error) {
 	for {
 		limit := patience
 		if _, ok := c.(*etcd); ok {
-			limit = 200 * time.Millisecond // etcd takes 7 s to report that the killed leader lost a write.
+			// Time out etcd's writes early, because etcd takes 7 s to report that the killed leader lost a
+			// write.
+			limit = 200 * time.Millisecond
 		}
 		attempt, cancel := context.WithTimeout(ctx, limit)
 		err := c.write(attempt, other)
@@ -78,7 +80,7 @@ func failover(ctx context.Context, c contender, kill int) (turn, error) {
 	if err := c.start(ctx, leader); err != nil {
 		return nil, err
 	}
-	// The leader must have found the restarted node before the next one is killed.
+	// Give the leader time to reconnect to the restarted node before the next node is killed.
 	time.Sleep(time.Second)
 	after, err := c.term(ctx)
 	return turn{nextWrite: ms(took), terms: after - term}, err

@@ -39,12 +39,12 @@ type edges interface {
 	Close()
 }
 
-// protocol describes how edges communicate with a peer.
+// protocol describes how the simulated edges talk to a server that Postern is compared with, such as etcd.
 type protocol struct {
 	method string
 	first  []byte
-	// read takes the first bytes of a message and returns the message's version and whether it updates the edge. answer
-	// returns the edge's response to its nth message.
+	// read parses the first bytes of a message. It returns the message's version, and whether the message
+	// updates the edge's configuration. answer returns the edge's response to its nth message.
 	read   func(head []byte) (version uint64, updates bool, err error)
 	answer func(n int) ([]byte, error)
 	// answerAfter is how long an edge delays its responses.
@@ -54,8 +54,8 @@ type protocol struct {
 // headSize is the number of leading bytes that read needs.
 const headSize = 128
 
-// watchers are the edges of one of Postern's peers. They use the same client as Postern's edges, so a comparison
-// measures only the servers.
+// watchers are the simulated edges of a server that Postern is compared with, such as etcd. They use the
+// same gRPC client as Postern's simulated edges, so a comparison measures only the servers.
 type watchers struct {
 	protocol protocol
 	ctx      context.Context
@@ -137,7 +137,8 @@ func (w *watchers) follow(one *watcher, address string, config *tls.Config) erro
 			answer, wrong := w.protocol.answer(messages)
 			err = errors.Join(err, wrong)
 			if after := w.protocol.answerAfter; after > 0 {
-				time.AfterFunc(after, func() { _ = s.Send(answer) }) // Receive reports a broken stream
+				// Ignore a send error, because Receive reports a broken stream.
+				time.AfterFunc(after, func() { _ = s.Send(answer) })
 			} else {
 				err = errors.Join(err, s.Send(answer))
 			}

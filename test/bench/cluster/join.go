@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/test/bench/usage"
 )
 
-// Columns of the table of joins, with perEdge.
+// These are the columns of the table for edges that join, in addition to the column perEdge.
 const (
 	lastJoined = "last edge s"
 	peak       = "peak MB/process"
@@ -18,7 +18,7 @@ const (
 	broken     = "broken streams"
 )
 
-// joining is a number of edges that join at the same time.
+// joining is one benchmark case: how many edges join at the same time, and how many APIs each must receive.
 type joining struct{ apis, edges int }
 
 func parseJoins(list string) (all []joining, err error) {
@@ -35,7 +35,10 @@ func parseJoins(list string) (all []joining, err error) {
 
 // measureJoin measures how long many new edges take to receive the complete configuration.
 func measureJoin(ctx context.Context, l *lab, o options) (*table, error) {
-	t := &table{Title: "New edges that join at the same time, until the last one is complete", Columns: []string{lastJoined, perEdge, updates, peak, elections, broken, timesBare}}
+	t := &table{
+		Title:   "New edges that join at the same time, until the last one is complete",
+		Columns: []string{lastJoined, perEdge, updates, peak, elections, broken, timesBare},
+	}
 	for _, j := range o.joins {
 		all, err := l.sources(ctx, j.apis)
 		if err != nil {
@@ -45,7 +48,8 @@ func measureJoin(ctx context.Context, l *lab, o options) (*table, error) {
 		for round := range o.rounds {
 			for _, s := range all {
 				if _, ok := s.(*etcd); ok {
-					continue // etcd's clients read and then watch, which is a different protocol.
+					// Skip etcd, whose clients first read and then watch, which is not comparable.
+					continue
 				}
 				fmt.Fprintf(l.stderr, "join, round %d of %d: %s, %s\n", round+1, o.rounds, kind, s.name())
 				figures, err := l.measureJoin(ctx, s, j)

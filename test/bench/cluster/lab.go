@@ -28,14 +28,17 @@ type lab struct {
 	o      options
 	built  map[string]string
 
-	// The certificate of the peers, and the configuration of their edges.
+	// cert, key and ca are the TLS files of the servers that Postern is compared with.
 	cert, key, ca string
 	client        *tls.Config
 
 	running []contender
-	peers   []servedSource // peers for configuration distribution, other than etcd
-	apis    int            // the largest number of APIs in any source
-	joined  int            // number of edge groups that have joined
+	// peers lists the other configuration servers that Postern is compared with, apart from etcd.
+	peers []servedSource
+	// apis is the largest number of APIs that any running server holds.
+	apis int
+	// joined counts the groups of edges that have joined.
+	joined int
 }
 
 func newLab(ctx context.Context, o options, stderr io.Writer) (*lab, error) {
@@ -116,7 +119,8 @@ type contender interface {
 	close()
 }
 
-// contenders starts Postern, the base binary if there is one, and etcd, unless they are already running.
+// contenders starts the clusters to compare, unless they are already running: Postern, the baseline Postern
+// binary from -base if there is one, and etcd.
 func (l *lab) contenders(ctx context.Context) (all []contender, err error) {
 	if len(l.running) > 0 {
 		return l.running, nil

@@ -52,16 +52,17 @@ type options struct {
 	kills   int
 	joins   []joining
 	peers   []string
-	plain   bool // etcd's members use no TLS
-	binary  string
-	base    string
-	dir     string
+	// plain is true if etcd's members use no TLS.
+	plain  bool
+	binary string
+	base   string
+	dir    string
 }
 
 // allPeers lists the valid values of -peers.
 var allPeers = []string{"etcd", "go-control-plane", "bare"}
 
-// experiment measures one row of the promises.
+// experiment is one benchmark, which measures one of Postern's performance targets.
 type experiment struct {
 	name string
 	run  func(context.Context, *lab, options) (*table, error)
@@ -147,7 +148,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 			return bad("-only %s: want some of %s", *only, strings.Join(names, ","))
 		}
 	}
-	if flags.NArg() > 0 || o.rounds < 1 || o.changes < 1 || o.kills < 1 || o.turn < 100*time.Millisecond || *output != "text" && *output != "json" {
+	if flags.NArg() > 0 || o.rounds < 1 || o.changes < 1 || o.kills < 1 || o.turn < 100*time.Millisecond ||
+		*output != "text" && *output != "json" {
 		return bad("want 1 or more rounds, changes and kills, turns of 100ms or more, -o text or json, and no arguments")
 	}
 	l, err := newLab(ctx, o, stderr)

@@ -15,7 +15,8 @@ const (
 	lastEdge = "last edge ms"
 	perEdge  = "CPU µs/edge"
 	updates  = "updates/edge"
-	known    = "known ms" // time until the cluster knows that the last edge has the change
+	// known is the column for the time until the cluster knows that the last edge has the change.
+	known = "known ms"
 )
 
 const (
@@ -24,11 +25,12 @@ const (
 	// bigForXDS limits the total number of resources over all edges. Above this limit, go-control-plane needs gigabytes
 	// of memory and minutes of time.
 	bigForXDS = 2_000_000
-	// oneMessage is slightly above 1 to allow for edges that reconnect and receive a second message.
+	// oneMessage is the limit for the average number of messages that an edge receives per change. It is
+	// slightly above 1, because an edge that reconnects receives a second message.
 	oneMessage = 1.05
 )
 
-// servedSource is a source in a process of this program.
+// servedSource is a configuration server that runs in a child process of this benchmark.
 type servedSource interface {
 	source
 	close()
@@ -51,7 +53,8 @@ func (l *lab) sources(ctx context.Context, apis int) (all []source, err error) {
 	if l.peers == nil {
 		for _, kind := range l.o.peers {
 			if kind == "etcd" {
-				continue // The source is already running.
+				// The source is already running.
+				continue
 			}
 			s, err := startServed(ctx, l, kind)
 			if err != nil {
@@ -106,13 +109,18 @@ func measurePolicy(ctx context.Context, l *lab, o options) (*table, error) {
 	few, many := slices.Min(o.apis), slices.Max(o.apis)
 	for _, edges := range o.edges {
 		if few < many {
-			t.flat(fmt.Sprintf("last of %d edges, %d APIs, times %d APIs", edges, many, few), fmt.Sprintf("%d APIs, %d edges", many, edges), fmt.Sprintf("%d APIs, %d edges", few, edges))
+			t.flat(
+				fmt.Sprintf("last of %d edges, %d APIs, times %d APIs", edges, many, few),
+				fmt.Sprintf("%d APIs, %d edges", many, edges),
+				fmt.Sprintf("%d APIs, %d edges", few, edges),
+			)
 		}
 	}
 	return t, nil
 }
 
-// flat adds the goal that a case takes at most 20% longer than the base case.
+// flat adds a goal that the benchmark case kind takes at most 20% longer than the case base, to check that
+// the time does not grow with size.
 func (t *table) flat(what, kind, base string) {
 	t.goals = append(t.goals, func() {
 		if a, b := t.row(kind, "postern"), t.row(base, "postern"); a != nil && b != nil {

@@ -20,16 +20,19 @@ import (
 
 // postern is a cluster of three control-plane nodes.
 type postern struct {
-	who   string
-	c     *clusters.Cluster
-	conns []*grpc.ClientConn // to the nodes
+	who string
+	c   *clusters.Cluster
+	// conns contains one connection to each node.
+	conns []*grpc.ClientConn
 	apis  []string
 
-	deployed, changes int // APIs with a deployment, and changes of their policies
+	// deployed counts the APIs that have a deployment, and changes counts the changes of their policies.
+	deployed, changes int
 
-	mu         sync.Mutex
-	ca         *pki.CA
-	identities map[string]*pki.Identity // of edges, by id
+	mu sync.Mutex
+	ca *pki.CA
+	// identities contains the certificates of the edges, by edge ID.
+	identities map[string]*pki.Identity
 }
 
 func startPostern(ctx context.Context, l *lab, who, binary string) (_ *postern, err error) {
@@ -83,7 +86,10 @@ func (p *postern) create(ctx context.Context, n int) error {
 	p.apis = append(p.apis, make([]string, n-before)...)
 	return inParallel(n-before, func(i int) error {
 		i += before
-		made, err := apigatewayv1.NewApiGatewayClient(p.conns[i%len(p.conns)]).CreateRestApi(ctx, &apigatewayv1.CreateRestApiRequest{Name: new(fmt.Sprint("api ", i))})
+		made, err := apigatewayv1.NewApiGatewayClient(p.conns[i%len(p.conns)]).CreateRestApi(
+			ctx,
+			&apigatewayv1.CreateRestApiRequest{Name: new(fmt.Sprint("api ", i))},
+		)
 		p.apis[i] = made.GetId()
 		return err
 	}, func() {})

@@ -50,10 +50,16 @@ func (p *postern) deploy(ctx context.Context, i int) error {
 		return err
 	}
 	root := found.GetItem()[0].GetId()
-	if _, err := client.PutMethod(ctx, &apigatewayv1.PutMethodRequest{RestApiId: api, ResourceId: root, HttpMethod: "GET", AuthorizationType: new("NONE")}); err != nil {
+	if _, err := client.PutMethod(
+		ctx,
+		&apigatewayv1.PutMethodRequest{RestApiId: api, ResourceId: root, HttpMethod: "GET", AuthorizationType: new("NONE")},
+	); err != nil {
 		return err
 	}
-	if _, err := client.PutIntegration(ctx, &apigatewayv1.PutIntegrationRequest{RestApiId: api, ResourceId: root, ResourceMethod: "GET", Type: new("MOCK")}); err != nil {
+	if _, err := client.PutIntegration(
+		ctx,
+		&apigatewayv1.PutIntegrationRequest{RestApiId: api, ResourceId: root, ResourceMethod: "GET", Type: new("MOCK")},
+	); err != nil {
 		return err
 	}
 	if err := p.setPolicy(ctx, i, 0); err != nil {
@@ -64,9 +70,10 @@ func (p *postern) deploy(ctx context.Context, i int) error {
 }
 
 func (p *postern) setPolicy(ctx context.Context, i, version int) error {
-	_, err := apigatewayv1.NewApiGatewayClient(p.conns[i%len(p.conns)]).UpdateRestApi(ctx, &apigatewayv1.UpdateRestApiRequest{RestApiId: p.apis[i], PatchOperations: []*awsv1.PatchOperation{
-		{Op: new("replace"), Path: new("/policy"), Value: new(policy(version))},
-	}})
+	_, err := apigatewayv1.NewApiGatewayClient(p.conns[i%len(p.conns)]).UpdateRestApi(ctx,
+		&apigatewayv1.UpdateRestApiRequest{RestApiId: p.apis[i], PatchOperations: []*awsv1.PatchOperation{
+			{Op: new("replace"), Path: new("/policy"), Value: new(policy(version))},
+		}})
 	return err
 }
 
@@ -94,13 +101,18 @@ func inParallel(n int, do func(int) error, done func()) error {
 	}
 }
 
-// next changes a policy. Edges receive it with the next deployment, which is the change.
+// next updates an API's policy, which edges don't see yet. The returned function deploys the API; that
+// deployment is the change that the benchmark times.
 func (p *postern) next(ctx context.Context) (change func(context.Context) (uint64, error), err error) {
 	p.changes++
 	i := rand.IntN(p.deployed)
 	return func(ctx context.Context) (uint64, error) {
 		var header metadata.MD
-		_, err := apigatewayv1.NewApiGatewayClient(p.conns[i%len(p.conns)]).CreateDeployment(ctx, &apigatewayv1.CreateDeploymentRequest{RestApiId: p.apis[i], StageName: new(stage)}, grpc.Header(&header))
+		_, err := apigatewayv1.NewApiGatewayClient(p.conns[i%len(p.conns)]).CreateDeployment(
+			ctx,
+			&apigatewayv1.CreateDeploymentRequest{RestApiId: p.apis[i], StageName: new(stage)},
+			grpc.Header(&header),
+		)
 		if err != nil {
 			return 0, err
 		}
@@ -187,7 +199,10 @@ func (p *postern) record(ctx context.Context) (first [][]byte, change []byte, er
 	if err != nil {
 		return nil, nil, err
 	}
-	conn, err := grpc.NewClient(p.c.Nodes[0].GRPC, grpc.WithTransportCredentials(credentials.NewTLS(identity.ClientTLS([]pki.Role{pki.RoleServer}, "h2"))))
+	conn, err := grpc.NewClient(
+		p.c.Nodes[0].GRPC,
+		grpc.WithTransportCredentials(credentials.NewTLS(identity.ClientTLS([]pki.Role{pki.RoleServer}, "h2"))),
+	)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -27,10 +27,12 @@ type table struct {
 	Columns []string `json:"columns"`
 	Rows    []*row   `json:"rows"`
 	Goals   []goal   `json:"goals"`
-	goals   []func() // functions that compute Goals after all turns have been recorded
+	// goals contains the functions that compute Goals after all measurements have been recorded.
+	goals []func()
 }
 
-// row is one contender in one case. Its figures are the medians of its turns.
+// row holds the results of one compared system in one benchmark case. Its figures are the medians of the
+// repeated measurements.
 type row struct {
 	Case   string `json:"case"`
 	Who    string `json:"who"`
@@ -38,19 +40,20 @@ type row struct {
 	Turns  []turn `json:"turns"`
 }
 
-// turn holds the figures of one turn, by column.
+// turn holds the figures of one measurement of one system, by column name.
 type turn map[string]float64
 
-// goal is a figure with its limit.
+// goal is a performance target: a measured value and the limit that it must meet.
 type goal struct {
 	What  string  `json:"what"`
 	Value float64 `json:"value"`
 	Limit float64 `json:"limit"`
-	Least bool    `json:"at_least"` // Limit is a minimum if true and a maximum otherwise
-	Met   bool    `json:"met"`
+	// Least is true if Limit is a minimum, and false if it is a maximum.
+	Least bool `json:"at_least"`
+	Met   bool `json:"met"`
 }
 
-// add records a turn.
+// add records one measurement of the system who in the benchmark case what.
 func (t *table) add(what, who string, figures turn) {
 	r := t.row(what, who)
 	if r == nil {
@@ -80,13 +83,14 @@ func atMost(v float64) limit  { return limit{v, false} }
 
 func (t *table) goal(what string, value float64, l limit) {
 	if math.IsNaN(value) || math.IsInf(value, 0) {
-		return // One of the two was not measured.
+		// Add no goal, because one of the two systems was not measured.
+		return
 	}
 	t.Goals = append(t.Goals, goal{what, value, l.value, l.least, l.least && value >= l.value || !l.least && value <= l.value})
 }
 
-// ratio adds a goal for a contender's figure divided by a peer's figure. The goal applies to the median over the
-// rounds; both have a turn in every round.
+// ratio adds a performance goal for the figure of the system who divided by that of the system peer. Both
+// are measured in every round, and the goal applies to the median of the rounds' ratios.
 func (t *table) ratio(what, kind, column, who, peer string, l limit) {
 	t.goals = append(t.goals, func() {
 		a, b := t.row(kind, who), t.row(kind, peer)
@@ -119,8 +123,8 @@ func (t *table) worst(what, kind, column, who string, l limit) {
 	})
 }
 
-// timesBare is the column with the first figure of a turn divided by that of the bare
-// server in the same round.
+// timesBare is the column that compares a system with the minimal baseline server. It holds the value of
+// the first column divided by the baseline's value in the same round.
 const timesBare = "times bare"
 
 // compare fills in the timesBare column, if the table has that column and the bare server was measured.
@@ -271,7 +275,11 @@ func (r *report) print(w io.Writer) error {
 			if g.Least {
 				bound = "at least"
 			}
-			fmt.Fprintf(w, "%s  %s%s  %7s  %s %s\n", verdict, g.What, strings.Repeat(" ", width-utf8.RuneCountInString(g.What)), number(g.Value), bound, number(g.Limit))
+			fmt.Fprintf(
+				w, "%s  %s%s  %7s  %s %s\n", verdict, g.What,
+				strings.Repeat(" ", width-utf8.RuneCountInString(g.What)), number(g.Value), bound,
+				number(g.Limit),
+			)
 		}
 	}
 	return nil

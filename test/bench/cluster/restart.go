@@ -26,7 +26,10 @@ func measureRestart(ctx context.Context, l *lab, o options) (*table, error) {
 	}
 	apis := slices.Max(o.apis)
 	kind := fmt.Sprintf("%d APIs", apis)
-	t := &table{Title: "All three nodes killed and restarted, then idle", Columns: []string{untilWrite, restartCPU, idleCPU, busiest, memory}}
+	t := &table{
+		Title:   "All three nodes killed and restarted, then idle",
+		Columns: []string{untilWrite, restartCPU, idleCPU, busiest, memory},
+	}
 	for round := range o.rounds {
 		for _, c := range all {
 			fmt.Fprintf(l.stderr, "restart, round %d of %d: %s, %s\n", round+1, o.rounds, kind, c.name())
@@ -67,13 +70,15 @@ func restart(ctx context.Context, c contender, idle time.Duration) (turn, error)
 		return nil, err
 	}
 	figures := turn{untilWrite: time.Since(began).Seconds(), restartCPU: usage.Processor(c.pids()...).Seconds()}
-	time.Sleep(2 * time.Second) // Do not count the work after startup as idle load.
+	// Wait, so that the work after startup does not count as idle load.
+	time.Sleep(2 * time.Second)
 	before := make([]time.Duration, 3)
 	for i, pid := range c.pids() {
 		before[i] = usage.Processor(pid)
 	}
 	began = time.Now()
-	time.Sleep(max(idle, 3*time.Second)) // In 3 s, 1% of a core is 3 ticks of the system clock.
+	// Measure for at least 3 s. CPU time is counted in ticks of 10 ms, so 1% of a core is then 3 ticks.
+	time.Sleep(max(idle, 3*time.Second))
 	for i, pid := range c.pids() {
 		share := 100 * float64(usage.Processor(pid)-before[i]) / float64(time.Since(began))
 		figures[idleCPU] += share / 3

@@ -21,7 +21,8 @@ import (
 	"github.com/posternhq/postern/internal/pki"
 )
 
-// content is what a server in a process of this program distributes to edges.
+// content is the configuration that a comparison server, which runs in a child process of this benchmark,
+// distributes to edges.
 type content interface {
 	register(*grpc.Server)
 	// set changes the content and returns its version. The arguments what, n and body are the path, the parameter and
@@ -58,22 +59,23 @@ func serveAs(ctx context.Context, settings []string) error {
 	}
 	s := grpc.NewServer(options...)
 	c.register(s)
-	front := &http.Server{Addr: settings[2], ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		n, err := strconv.Atoi(r.URL.Query().Get("n"))
-		var body []byte
-		if err == nil {
-			body, err = io.ReadAll(r.Body)
-		}
-		var version uint64
-		if err == nil {
-			version, err = c.set(r.URL.Path, n, body)
-		}
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusBadRequest)
-			return
-		}
-		fmt.Fprint(w, version)
-	})}
+	front := &http.Server{Addr: settings[2], ReadHeaderTimeout: time.Minute,
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			n, err := strconv.Atoi(r.URL.Query().Get("n"))
+			var body []byte
+			if err == nil {
+				body, err = io.ReadAll(r.Body)
+			}
+			var version uint64
+			if err == nil {
+				version, err = c.set(r.URL.Path, n, body)
+			}
+			if err != nil {
+				http.Error(w, err.Error(), http.StatusBadRequest)
+				return
+			}
+			fmt.Fprint(w, version)
+		})}
 	ln, err := net.Listen("tcp", settings[1])
 	if err != nil {
 		return err
@@ -95,8 +97,9 @@ func serveAs(ctx context.Context, settings []string) error {
 type served struct {
 	address, control string
 	cmd              *exec.Cmd
-	tls              *tls.Config // for the server's edges
-	filled           int
+	// tls is the TLS configuration with which edges connect to the server.
+	tls    *tls.Config
+	filled int
 }
 
 func startServed(ctx context.Context, l *lab, kind string) (*served, error) {
@@ -171,6 +174,7 @@ func (s *served) post(ctx context.Context, what string, n int, body []byte) (ver
 func (s *served) pids() []int { return []int{s.cmd.Process.Pid} }
 
 func (s *served) close() {
-	_ = s.cmd.Process.Kill() // The process may already have exited.
+	// The process may already have exited.
+	_ = s.cmd.Process.Kill()
 	_ = s.cmd.Wait()
 }

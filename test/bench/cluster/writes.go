@@ -30,14 +30,18 @@ func measureWrites(ctx context.Context, l *lab, o options) (*table, error) {
 	for _, c := range running {
 		all = append(all, c)
 	}
-	t := &table{Title: fmt.Sprintf("Durable writes, 3 processes, turns of %v", o.turn), Columns: []string{perSecond, p50, p99, micros, syncs, elections}}
+	t := &table{
+		Title:   fmt.Sprintf("Durable writes, 3 processes, turns of %v", o.turn),
+		Columns: []string{perSecond, p50, p99, micros, syncs, elections},
+	}
 	for round := range o.rounds {
 		for _, clients := range o.clients {
 			for _, c := range all {
 				for _, front := range o.fronts {
 					kind, who := writesBy(clients), c.name()
 					if _, ours := c.(*postern); !ours && front != o.fronts[0] {
-						continue // etcd has only one interface.
+						// Skip this case for etcd, which has only one client interface.
+						continue
 					} else if ours && front == "aws" {
 						who += ", AWS front"
 					}
@@ -80,7 +84,7 @@ type writable interface {
 	term(ctx context.Context) (float64, error)
 }
 
-// writeTurn lets clients write one after another for some time.
+// writeTurn makes one measurement: each client writes sequentially for the duration length.
 func writeTurn(ctx context.Context, c writable, front string, clients int, length time.Duration) (turn, error) {
 	writes, done, err := c.writers(ctx, front, clients)
 	if err != nil {

@@ -21,7 +21,8 @@ import (
 // xdsCache is the content of a control plane on go-control-plane: a linear cache behind
 // delta xDS.
 type xdsCache struct {
-	ctx     context.Context // the server's context
+	// ctx is the server's context.
+	ctx     context.Context
 	cache   *cache.LinearCache
 	version int
 	made    int

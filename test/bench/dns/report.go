@@ -20,7 +20,8 @@ type report struct {
 	Missing  []string  `json:"missing,omitempty"`
 }
 
-// row is one server on one network. Its figures are the medians of its turns.
+// row holds the results of one DNS server over one protocol, UDP or TCP. Its figures are the medians of the
+// repeated measurements.
 type row struct {
 	Server  string `json:"server"`
 	Network string `json:"network"`
@@ -28,7 +29,7 @@ type row struct {
 	Turns []turn `json:"turns"`
 }
 
-// summarize computes the figures of the row from its turns.
+// summarize computes the row's figures from its repeated measurements.
 func (r *row) summarize() {
 	r.PerSecond, r.Micros, r.Lost = median(r.each(rate)), median(r.each(micros)), 0
 	for _, t := range r.Turns {
@@ -47,8 +48,8 @@ func (r *row) each(figure func(turn) float64) []float64 {
 func rate(t turn) float64   { return t.PerSecond }
 func micros(t turn) float64 { return t.Micros }
 
-// promise is a promised ratio and its measured result. The result is the median over the rounds; both servers have a
-// turn in every round.
+// promise is a target for the ratio of two servers' speeds, with its measured result. Both servers are
+// measured in every round, and the result is the median of the rounds' ratios.
 type promise struct {
 	What  string  `json:"what"`
 	Ratio float64 `json:"ratio"`
@@ -127,7 +128,10 @@ func median(values []float64) float64 {
 
 func (r *report) print(w io.Writer) error {
 	fmt.Fprintf(w, "%s; %d names, %d turns of %d s each, medians\n\n", r.Platform, r.Names, r.Rounds, r.TurnMS/1000)
-	fmt.Fprintf(w, "%18s  %7s  %10s  %10s  %10s  %10s  %9s  %5s\n", "server", "network", "answers/s", "least", "most", "of CoreDNS", "µs/answer", "lost")
+	fmt.Fprintf(
+		w, "%18s  %7s  %10s  %10s  %10s  %10s  %9s  %5s\n", "server", "network", "answers/s", "least", "most",
+		"of CoreDNS", "µs/answer", "lost",
+	)
 	for _, row := range r.Rows {
 		of := "–"
 		if ratio := r.ratio(row.Network, row.Server, "CoreDNS file"); ratio > 0 {

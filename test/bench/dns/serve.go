@@ -78,7 +78,8 @@ func serveBare(ctx context.Context, port, names int) error {
 		if m.Answer = ready[q.Question[0].Name]; m.Answer == nil {
 			m.Rcode = dns.RcodeNameError
 		}
-		_ = w.WriteMsg(m) // dnsperf counts lost responses.
+		// Ignore a write error, because dnsperf counts lost responses.
+		_ = w.WriteMsg(m)
 	})
 	ended := make(chan error, 2)
 	for _, network := range []string{"udp", "tcp"} {

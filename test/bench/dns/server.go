@@ -31,7 +31,9 @@ type lab struct {
 	dir     string
 	records []record
 	queries string
-	taskset string // if empty, the servers and the load generator share CPUs
+	// taskset is the path of the taskset program. If it is empty, the servers and the load generator share
+	// CPUs.
+	taskset string
 	servers []server
 	missing []string
 	stderr  io.Writer
@@ -101,7 +103,8 @@ func (l *lab) start(what, program string, args ...string) (pid int) {
 		err = cmd.Start()
 	}
 	if err != nil {
-		fmt.Fprintf(l.stderr, "start %s: %v\n", what, err) // await reports that the server does not respond.
+		// Only print the error. The method await fails later, when the server does not respond.
+		fmt.Fprintf(l.stderr, "start %s: %v\n", what, err)
 		return 0
 	}
 	l.running = append(l.running, cmd)
@@ -203,7 +206,7 @@ func (l *lab) agrees(ctx context.Context, s server) error {
 	return nil
 }
 
-// turn is the result of one turn.
+// turn is the result of one dnsperf run against one server.
 type turn struct {
 	PerSecond float64 `json:"answers_per_second"`
 	Lost      int     `json:"lost"`
@@ -215,7 +218,10 @@ type turn struct {
 // load queries a server for the given duration, from the second CPU.
 func (l *lab) load(ctx context.Context, s server, network string, length time.Duration) (turn, error) {
 	seconds := strconv.Itoa(int(length / time.Second))
-	args := []string{"-s", "127.0.0.1", "-p", strconv.Itoa(s.port), "-m", network, "-d", l.queries, "-l", seconds, "-c", "8", "-T", "1", "-q", "200"}
+	args := []string{
+		"-s", "127.0.0.1", "-p", strconv.Itoa(s.port), "-m", network, "-d", l.queries, "-l", seconds, "-c", "8",
+		"-T", "1", "-q", "200",
+	}
 	cmd := exec.CommandContext(ctx, "dnsperf", args...)
 	if l.taskset != "" {
 		cmd = exec.CommandContext(ctx, l.taskset, append([]string{"-c", "1", "dnsperf"}, args...)...)
@@ -258,7 +264,8 @@ func parseTurn(out string, used time.Duration) (turn, error) {
 
 func (l *lab) close() {
 	for _, cmd := range l.running {
-		_ = cmd.Process.Signal(syscall.SIGTERM) // The process may already have exited.
+		// The process may already have exited.
+		_ = cmd.Process.Signal(syscall.SIGTERM)
 		_ = cmd.Wait()
 	}
 	os.RemoveAll(l.dir)

@@ -54,11 +54,13 @@ type Fleet struct {
 
 	mu    sync.Mutex
 	edges []*edge
-	moved chan struct{} // capacity 1; signals that an edge has received a new version
+	// moved signals that an edge has received a new version. Its capacity is 1.
+	moved chan struct{}
 	// dialing limits the number of concurrent handshakes. The simulated edges share a CPU, so a thousand handshakes at
 	// once would all exceed the server's handshake timeout.
 	dialing chan struct{}
-	ends    map[string]int // why streams ended
+	// ends counts the closed streams by reason.
+	ends map[string]int
 
 	messages, snapshots, currents, bytes, ended atomic.Int64
 }
@@ -71,9 +73,11 @@ type edge struct {
 
 	mu     sync.Mutex
 	stream *Stream
-	later  bool        // a delayed acknowledgment is pending
-	seen   [16]arrival // the latest versions
-	at     int
+	// later is true while a delayed acknowledgment is pending.
+	later bool
+	// seen records when the latest versions arrived.
+	seen [16]arrival
+	at   int
 }
 
 type arrival struct {
@@ -132,7 +136,10 @@ func (f *Fleet) Ends() map[string]int {
 
 // Sub returns the difference between two totals.
 func (c Counts) Sub(before Counts) Counts {
-	return Counts{c.Messages - before.Messages, c.Snapshots - before.Snapshots, c.Currents - before.Currents, c.Bytes - before.Bytes, c.Ended - before.Ended}
+	return Counts{
+		c.Messages - before.Messages, c.Snapshots - before.Snapshots, c.Currents - before.Currents,
+		c.Bytes - before.Bytes, c.Ended - before.Ended,
+	}
 }
 
 // Await waits until every edge has a version, and returns the times at which the first and the last edge received it.
@@ -163,7 +170,8 @@ func (f *Fleet) Await(ctx context.Context, index uint64) (first, last time.Time,
 		case <-ctx.Done():
 			return first, last, fmt.Errorf("%d edges, such as %s, don't have version %d: %w; streams ended because of %v", len(open), open[0].id, index, ctx.Err(), f.Ends())
 		}
-		time.Sleep(time.Millisecond) // Leave the CPU to the edges.
+		// Sleep between checks, to leave the CPU to the edges.
+		time.Sleep(time.Millisecond)
 	}
 }
 
@@ -209,7 +217,7 @@ func (f *Fleet) run(e *edge) error {
 	defer conn.Close()
 	release := context.AfterFunc(f.ctx, func() { _ = conn.Close() })
 	defer release()
-	// Like an edge that has lost its snapshot, if it had one.
+	// Register without a version, as an edge without a cached snapshot does.
 	hello, err := proto.Marshal(&syncv1.SubscribeRequest{Message: &syncv1.SubscribeRequest_Hello{Hello: &syncv1.Hello{
 		Domain: syncv1.Domain_DOMAIN_EDGE, Carrier: e.id, SentAt: now(), Unpacks: true,
 		Places: []*syncv1.PlaceInfo{{Id: e.id, Kind: "edge", Instance: "i", Az: "us-west-2a"}},
@@ -287,7 +295,8 @@ func (e *edge) answer(s *Stream, index uint64, after time.Duration) error {
 		newest, current := e.seen[e.at].index, e.stream == s
 		e.mu.Unlock()
 		if current && s.Send(ack(e.id, newest)) != nil {
-			_ = s.Close() // Receive reports the error.
+			// Close the stream, so that Receive reports the error.
+			_ = s.Close()
 		}
 	})
 	return nil
@@ -305,7 +314,8 @@ func ack(place string, index uint64) []byte {
 	}
 	data, err := proto.Marshal(&syncv1.SubscribeRequest{Message: &syncv1.SubscribeRequest_Ack{Ack: a}})
 	if err != nil {
-		panic(err) // Encoding fails only for invalid strings.
+		// Encoding fails only for invalid strings.
+		panic(err)
 	}
 	return data
 }
@@ -333,7 +343,8 @@ func (f *Fleet) beat() {
 				continue
 			}
 			if err := s.Send(ack(e.id, 0)); err != nil && !errors.Is(err, net.ErrClosed) && !errors.Is(err, io.ErrClosedPipe) {
-				_ = s.Close() // Receive reports the error.
+				// Close the stream, so that Receive reports the error.
+				_ = s.Close()
 			}
 		}
 	}

@@ -2,11 +2,15 @@ package fleet
 
 // scan extracts the few fields that an edge needs from a SubscribeResponse as the parts of the message arrive.
 type scan struct {
-	kind    int // field of the response: 1 snapshot, 2 current, 3 refused, 4 query
-	index   uint64
-	more    bool
-	after   uint64 // how many milliseconds the acknowledgment may be delayed
-	changes int    // resources and removals
+	// kind is the protobuf field number of the message's type: 1 for snapshot, 2 for current, 3 for refused
+	// and 4 for query.
+	kind  int
+	index uint64
+	more  bool
+	// after is how many milliseconds the acknowledgment may be delayed.
+	after uint64
+	// changes counts the resources and removals in the message.
+	changes int
 
 	state uint8
 	field int
@@ -61,11 +65,13 @@ func (s *scan) read(part []byte) {
 			case s.kind == 1 && s.field == 10:
 				s.after = value
 			case s.field == 1:
-				s.index = value // of a Snapshot or Current
+				// This field is the version in a Snapshot or Current message.
+				s.index = value
 			}
 		case atLength:
 			if s.state = atTag; s.kind == 0 {
-				s.kind = s.field // continue inside the message
+				// Record the message's type, and continue scanning inside the nested message.
+				s.kind = s.field
 				continue
 			}
 			if s.kind == 1 && (s.field == 3 || s.field == 4) {

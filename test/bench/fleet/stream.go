@@ -23,9 +23,11 @@ type Stream struct {
 	conn   net.Conn
 	framer *http2.Framer
 
-	mu  sync.Mutex // guards writes
+	// mu guards writes to the connection.
+	mu  sync.Mutex
 	out bytes.Buffer
-	to  *http2.Framer // writes to out
+	// to writes HTTP/2 frames to out.
+	to *http2.Framer
 }
 
 // Receiver processes the messages of a stream in parts, in order. begins and ends
@@ -97,7 +99,8 @@ func (s *Stream) control(write func(*http2.Framer) error) error {
 // Receive calls take for all messages until the call ends. It returns io.EOF if the
 // server ended it without an error.
 func (s *Stream) Receive(take Receiver) error {
-	var head [5]byte // of the current message
+	// head holds the 5-byte gRPC prefix of the current message.
+	var head [5]byte
 	have, left := 0, 0
 	unread := 0
 	for {

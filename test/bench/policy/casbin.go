@@ -23,10 +23,9 @@ e = some(where (p.eft == allow)) && !some(where (p.eft == deny))
 [matchers]
 m = r.act == "execute-api:Invoke" && `
 
-// newCasbin loads the rows that a workload needs, with the fastest matcher for
-// them. Lists of a thousand exact values are roles, which casbin looks up by hash.
-// The caching enforcer is excluded: it remembers decisions, which helps only with
-// repeated requests.
+// newCasbin loads a workload's policy into the Casbin engine, with the fastest matcher for its rows. Lists
+// of a thousand exact values become roles, which Casbin looks up by hash. Casbin's caching enforcer is not
+// used, because cached decisions help only with repeated requests.
 func newCasbin(f *field) (*contender, error) {
 	var matcher string
 	var rows, roles [][]string
@@ -63,7 +62,8 @@ func newCasbin(f *field) (*contender, error) {
 		}
 	}
 	head := casbinHead
-	if !f.denies() { // avoids checking the other rows once one allows
+	// Without Deny statements, Casbin can stop at the first row that allows the request.
+	if !f.denies() {
 		head = strings.Replace(head, " && !some(where (p.eft == deny))", "", 1)
 	}
 	m, err := model.NewModelFromString(head + matcher + "\n")

@@ -37,7 +37,8 @@ func newCedar(f *field) (*contender, error) {
 		entities[who] = entity
 		addr := q.addr()
 		requests[i] = &cedar.Request{
-			Principal: who, Action: types.NewEntityUID("Action", types.String(q.Action)), Resource: types.NewEntityUID("Resource", types.String(q.Resource)),
+			Principal: who, Action: types.NewEntityUID("Action", types.String(q.Action)),
+			Resource: types.NewEntityUID("Resource", types.String(q.Resource)),
 			Context: types.NewRecord(types.RecordMap{
 				"arn": types.String(q.Resource), "vpce": types.String(q.SourceVpce), "vpc": types.String(q.SourceVpc),
 				"transport": types.String(q.SecureTransport), "addr": types.IPAddr(netip.PrefixFrom(addr, addr.BitLen())),
@@ -104,7 +105,12 @@ func (s *statement) cedar(text *strings.Builder) {
 }
 
 func cedarIn(c condition) string {
-	subject := map[string]string{"aws:SourceVpce": "context.vpce", "aws:SourceVpc": "context.vpc", "aws:SecureTransport": "context.transport", "aws:PrincipalArn": "principal"}[c.key]
+	subject := map[string]string{
+		"aws:SourceVpce":      "context.vpce",
+		"aws:SourceVpc":       "context.vpc",
+		"aws:SecureTransport": "context.transport",
+		"aws:PrincipalArn":    "principal",
+	}[c.key]
 	quoted := make([]string, len(c.values))
 	for i, v := range c.values {
 		quoted[i] = strconv.Quote(v)

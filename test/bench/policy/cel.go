@@ -68,7 +68,8 @@ func (f *field) celInputs(env *cel.Env) ([]*celInput, error) {
 	out := make([]*celInput, len(all))
 	for i, q := range all {
 		addr := q.addr()
-		out[i] = &celInput{action: adapt(q.Action), arn: adapt(q.Resource), vpce: adapt(q.SourceVpce), vpc: adapt(q.SourceVpc), transport: adapt(q.SecureTransport),
+		out[i] = &celInput{action: adapt(q.Action), arn: adapt(q.Resource), vpce: adapt(q.SourceVpce),
+			vpc: adapt(q.SourceVpc), transport: adapt(q.SecureTransport),
 			principal: adapt(q.Principal), account: adapt(q.PrincipalAccount), addr: adapt(addr)}
 	}
 	return out, nil
@@ -178,7 +179,12 @@ func (s *statement) cel() string {
 	return "(" + strings.Join(append(append(all, celAny(either)), last...), " && ") + ")"
 }
 
-var celVariable = map[string]string{"aws:SourceVpce": "vpce", "aws:SourceVpc": "vpc", "aws:PrincipalArn": "principal", "aws:SecureTransport": "transport"}
+var celVariable = map[string]string{
+	"aws:SourceVpce":      "vpce",
+	"aws:SourceVpc":       "vpc",
+	"aws:PrincipalArn":    "principal",
+	"aws:SecureTransport": "transport",
+}
 
 func celIn(variable string, values []string) string {
 	if len(values) == 1 {
@@ -219,10 +225,9 @@ func regexpOf(pattern string) string {
 	return "^" + strings.Join(pieces, ".*") + "$"
 }
 
-// newCELTable is W3 as an engineer would write it for cel-go by hand: a table of
-// what the statements have in common. It is not a peer, because no policy arrives
-// in this form. It shows what a peer could reach if it analyzed policies as Postern
-// does.
+// newCELTable implements workload W3 for cel-go as an engineer would by hand, as a lookup table that
+// exploits the statements' common shape. It does not count as a competitor, because no real policy arrives
+// in this form. It shows what another engine could reach if it analyzed policies as Postern does.
 func newCELTable(f *field) (*contender, error) {
 	if !strings.HasPrefix(f.name, "W3-") {
 		return nil, nil

@@ -11,21 +11,24 @@ import (
 // its requests in the form that suits the evaluator best.
 type contender struct {
 	name string
-	peer bool // true for the engines that Postern is compared with
+	// peer is true for the third-party engines that Postern is compared with.
+	peer bool
 	// decide evaluates n requests in turn, beginning at position from, and returns
 	// how many were allowed. Only one goroutine may call it.
 	decide func(from, n int) (allowed int)
-	// covers lists the positions of the queries that decide takes. nil means all.
+	// covers lists the indexes of the workload's requests that decide can evaluate. Nil means all.
 	covers []int
 	// absent is the reason why there is no such contender for this workload.
 	absent string
 }
 
-// field is a workload with all its contenders.
+// field is one benchmark workload, with all the policy evaluators (contenders) that are compared on it.
 type field struct {
-	name       string
-	workload   *workload.Workload
-	queries    []*policy.Query // the workload's queries, then the probes
+	name     string
+	workload *workload.Workload
+	// queries contains the workload's requests, followed by probe requests that are used only to check
+	// correctness.
+	queries    []*policy.Query
 	statements []statement
 	program    *policy.Program
 	contenders []*contender
@@ -77,8 +80,9 @@ func (f *field) contender(name string) *contender {
 	return nil
 }
 
-// inTurn creates a decide function from prepared requests. The items from wrap on
-// are probes, which are reached only if asked for.
+// inTurn returns a function that evaluates n of the prepared requests in items, cycling through the first
+// wrap items. The items from index wrap on are correctness probes, which are evaluated only if the caller
+// starts at their index.
 func inTurn[T any](items []T, wrap int, allows func(T) bool) func(from, n int) int {
 	return func(from, n int) (allowed int) {
 		i := from
@@ -107,9 +111,8 @@ func (f *field) facts() ([]*facts, error) {
 	return out, nil
 }
 
-// disagreement compares all contenders with Postern, on a sample of the queries
-// and on all probes. It describes the first difference, or returns an empty
-// string.
+// disagreement checks that all evaluators make the same decisions as Postern, on a sample of the workload's
+// requests and on all correctness probes. It describes the first difference, or returns an empty string.
 func (f *field) disagreement(sample int) string {
 	want := make(map[int]bool)
 	judge := f.contender(nameUnbound)

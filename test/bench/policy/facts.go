@@ -13,8 +13,9 @@ import (
 // that an edge sets in a policy.Request, including values that no workload's
 // policy uses.
 type facts struct {
-	Action   string
-	Resource string // the ARN
+	Action string
+	// Resource is the ARN of the requested resource.
+	Resource string
 
 	// Condition keys. Empty means absent, because a present value is never empty.
 	SourceVpc, SourceVpce, SourceVpcARN string

@@ -8,21 +8,19 @@ import (
 	"github.com/gaissmai/bart"
 )
 
-// newLimit does the least work that decides a request. For each workload it has a
-// function that was written by hand for this one policy, or for policies of its
-// shape if the policy is a table of a thousand values. It is what an engineer would
-// write for this policy alone, with the help of a profiler: it handles only the
-// absent keys that can occur, and orders the tests in the best way.
+// newLimit returns the lower bound for the benchmark: a hand-optimized Go function for each workload's
+// policy. The function does the least work that decides a request. It handles only the absent keys that can
+// occur, and orders its tests in the best way. If the policy is a table of a thousand values, the function
+// handles all policies of that shape.
 //
-// It reads the same values as Postern, from an equally plain struct, and checks
-// everything in the policy: the action, each part of the resource's ARN, and the
-// conditions. The probes, which differ from an allowed request in one value, prove
-// that no check is missing. It neither reports which statement decided, nor reads
-// the policy language.
+// The function reads the same values as Postern, from an equally plain struct, and checks everything in the
+// policy: the action, each part of the resource's ARN, and the conditions. Probe requests, which differ
+// from an allowed request in one value, prove that no check is missing. The function neither reports which
+// statement decided, nor reads the policy language.
 //
-// W4 is the exception: it is only a look-up in a bart table, without action and
-// resource, because that is the least that any engine must do for a thousand
-// ranges. It therefore takes no part in the comparison of the probes.
+// Workload W4 is the exception. Its function only looks up the address in a bart routing table, without
+// action and resource, because that is the least that any engine must do for a thousand ranges. It is
+// therefore not checked against the probes.
 func newLimit(f *field) (*contender, error) {
 	all, err := f.facts()
 	if err != nil {
@@ -66,12 +64,13 @@ func invokes(f *facts) bool {
 	return f.Action == onlyAction && strings.HasPrefix(f.Resource, apiARN)
 }
 
-// limitEndpoint decides W1.
+// limitEndpoint is the hand-optimized evaluator for the policy of workload W1.
 func limitEndpoint(f *facts) bool {
 	return f.SourceVpce == "vpce-09e3779bd8ef1b1de" && invokes(f)
 }
 
-// limitTenants decides W3, in which no two statements have the same endpoint.
+// limitTenants returns the hand-optimized evaluator for workload W3, in which each statement names a
+// different VPC endpoint.
 func limitTenants(statements []statement) func(*facts) bool {
 	prefixes := make(map[string]string, len(statements))
 	for _, s := range statements {
@@ -79,11 +78,12 @@ func limitTenants(statements []statement) func(*facts) bool {
 	}
 	return func(f *facts) bool {
 		prefix, ok := prefixes[f.SourceVpce]
-		return ok && strings.HasPrefix(f.Resource, prefix) && f.Action == onlyAction // the prefix begins with the API's ARN
+		// The prefix begins with the API's ARN, so this checks the API too.
+		return ok && strings.HasPrefix(f.Resource, prefix) && f.Action == onlyAction
 	}
 }
 
-// limitNetworks decides W4.
+// limitNetworks returns the hand-optimized evaluator for the policy of workload W4, a list of IP ranges.
 func limitNetworks(statements []statement) func(*facts) bool {
 	table := new(bart.Lite)
 	for _, v := range statements[0].conditions[0].values {
@@ -92,7 +92,7 @@ func limitNetworks(statements []statement) func(*facts) bool {
 	return func(f *facts) bool { return table.Contains(f.VpcSourceIP) }
 }
 
-// limitEndpoints decides W5.
+// limitEndpoints returns the hand-optimized evaluator for the policy of workload W5.
 func limitEndpoints(statements []statement) func(*facts) bool {
 	ids := make(map[string]struct{})
 	for _, v := range statements[0].conditions[0].values {
@@ -104,7 +104,8 @@ func limitEndpoints(statements []statement) func(*facts) bool {
 	}
 }
 
-// limitCallers decides W6. The last segment of a path narrows the ten patterns down to at most two.
+// limitCallers returns the hand-optimized evaluator for workload W6. It uses the last segment of a
+// request's path to narrow the policy's ten resource patterns down to at most two.
 func limitCallers(statements []statement) func(*facts) bool {
 	names := make(map[string]struct{})
 	for _, v := range statements[0].principals {
@@ -127,7 +128,8 @@ func limitCallers(statements []statement) func(*facts) bool {
 		above, matched := path[:last], false
 		switch path[last:] {
 		case "/items":
-			matched = between(above, "/GET/tenant-", "/orders/") || between(above, "/POST/tenant-", "/orders/") || between(above, "/PUT/tenant-", "/carts/")
+			matched = between(above, "/GET/tenant-", "/orders/") || between(above, "/POST/tenant-", "/orders/") ||
+				between(above, "/PUT/tenant-", "/carts/")
 		case "/status":
 			matched = between(above, "/GET/tenant-", "/orders/")
 		case "/pdf", "/lines":
@@ -142,7 +144,7 @@ func limitCallers(statements []statement) func(*facts) bool {
 		if matched {
 			return true
 		}
-		// The only pattern that ends in a wildcard.
+		// Try the only resource pattern that ends in a wildcard.
 		i := strings.Index(path, "/DELETE/tenant-")
 		return i >= 0 && between(path[i+len("/DELETE/tenant-"):], "/carts/", "/items/")
 	}

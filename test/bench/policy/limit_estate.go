@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// The endpoints, VPCs and roles of W2.
+// These are the endpoints, VPCs and roles that the policy of workload W2 names.
 const (
 	webEndpoint     = "vpce-01a7c3e95b2d4f608"
 	mobileEndpoint  = "vpce-02b8d4f06c3e5a719"
@@ -32,8 +32,8 @@ var (
 	stagingV6    = netip.MustParsePrefix("2001:db8:60::/48")
 )
 
-// limitEstate decides W2. It checks the denials first. Then stage, method and
-// path select the few statements that could allow.
+// limitEstate is the hand-optimized evaluator for the policy of workload W2. It checks the Deny statements
+// first. It then uses the stage, method and path to select the few Allow statements that could apply.
 func limitEstate(f *facts) bool {
 	if !invokes(f) {
 		return false
@@ -53,13 +53,16 @@ func limitEstate(f *facts) bool {
 		return false
 	}
 	a := f.VpcSourceIP
-	var v4 uint32 // 0, which is in no network of this policy, for all other addresses
+	// v4 is the source's IPv4 address as a number. For any other address it stays 0, which is in no network
+	// of this policy.
+	var v4 uint32
 	if a.Is4() {
 		b := a.As4()
 		v4 = uint32(b[0])<<24 | uint32(b[1])<<16 | uint32(b[2])<<8 | uint32(b[3])
 	}
 	switch {
-	case v4>>8 == 0x0a1442, v4>>7 == 0x0a150d80>>7, v4>>8 == 0x0a1e42, v4>>6 == 0x0a280900>>6, v4>>9 == 0x0a3c4200>>9, v4 == 0 && quarantineV6.Contains(a):
+	case v4>>8 == 0x0a1442, v4>>7 == 0x0a150d80>>7, v4>>8 == 0x0a1e42, v4>>6 == 0x0a280900>>6, v4>>9 == 0x0a3c4200>>9,
+		v4 == 0 && quarantineV6.Contains(a):
 		return false
 	}
 	path := f.Resource[len(apiARN):]
@@ -71,7 +74,8 @@ func limitEstate(f *facts) bool {
 		return false
 	}
 	admin := strings.Contains(path, "/admin/")
-	if admin && !(v4>>4 == 0x0a1e0100>>4 || v4>>4 == 0x0a1e0200>>4 || v4>>4 == 0x0a1e0310>>4 || v4>>10 == 0x0a1ec800>>10 || v4 == 0 && jumpHostsV6.Contains(a)) {
+	if admin && !(v4>>4 == 0x0a1e0100>>4 || v4>>4 == 0x0a1e0200>>4 || v4>>4 == 0x0a1e0310>>4 ||
+		v4>>10 == 0x0a1ec800>>10 || v4 == 0 && jumpHostsV6.Contains(a)) {
 		return false
 	}
 	method, rest, _ := strings.Cut(path, "/")
@@ -116,7 +120,8 @@ func allowsMethod(f *facts, method, path string, v4 uint32) bool {
 			return f.SourceVpce == monitorEndpoint
 		}
 	case "HEAD":
-		return strings.HasPrefix(path, "catalogue/") && (f.SourceVpce == webEndpoint || f.SourceVpce == mobileEndpoint || f.SourceVpce == partnerEndpoint)
+		return strings.HasPrefix(path, "catalogue/") && (f.SourceVpce == webEndpoint ||
+			f.SourceVpce == mobileEndpoint || f.SourceVpce == partnerEndpoint)
 	case "POST":
 		switch {
 		case path == "search":
@@ -143,7 +148,8 @@ func writesOrders(f *facts) bool {
 
 func runsJobs(principal string) bool {
 	switch principal {
-	case "arn:aws:iam::111122223333:user/batch/nightly", "arn:aws:iam::111122223333:user/batch/hourly", "arn:aws:iam::111122223333:role/batch-runner":
+	case "arn:aws:iam::111122223333:user/batch/nightly", "arn:aws:iam::111122223333:user/batch/hourly",
+		"arn:aws:iam::111122223333:role/batch-runner":
 		return true
 	}
 	return false

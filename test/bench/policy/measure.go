@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	// slice is how long a contender is measured before the next one has its turn. It
-	// is short, so that other work on the machine affects all alike, and long enough
-	// to refill caches and branch predictors.
+	// slice is how long one evaluator is measured before the next takes over. It is short, so that other
+	// work on the machine affects all evaluators alike, but long enough to refill caches and branch
+	// predictors.
 	slice = 4 * time.Millisecond
-	// peerEvery is how often peers take part: every fourth round. They are so much
-	// slower that they need less precision.
+	// peerEvery makes the third-party engines run only in every fourth round. They are so much slower than
+	// Postern that their results need less precision.
 	peerEvery = 4
 	minRounds = 9
 	// hotSet is how many requests are repeated: few enough to stay in the
@@ -31,23 +31,30 @@ type figure struct {
 	Shuffled float64 `json:"shuffled_ns"`
 	Bytes    float64 `json:"bytes"`
 	Allocs   float64 `json:"allocs"`
-	// Medians of the ratio, over the rounds in which both took part.
+	// These are the medians of the evaluator's time relative to another evaluator's, over the rounds in
+	// which both were measured.
 	RepeatedOfLimit   float64 `json:"repeated_of_limit"`
 	ShuffledOfLimit   float64 `json:"shuffled_of_limit"`
 	RepeatedOfPostern float64 `json:"repeated_of_postern"`
 	ShuffledOfPostern float64 `json:"shuffled_of_postern"`
 
-	repeated, shuffled []float64 // by round; NaN where it did not take part
+	// repeated and shuffled hold the time of each round, for repeated and for shuffled requests. A round in
+	// which the evaluator did not run is NaN.
+	repeated, shuffled []float64
 }
 
 // runner measures one contender.
 type runner struct {
 	*contender
 	figure
-	wrap   int // number of requests that the runner cycles through
+	// wrap is the number of requests that the runner cycles through.
+	wrap   int
 	cursor int
-	n      int // decisions in a slice
-	hot    int // passes over the hot set in a slice, at least one
+	// n is the number of decisions in one timed interval.
+	n int
+	// hot is the number of passes over the small set of repeated requests in one timed interval. It is at
+	// least 1.
+	hot int
 }
 
 func newRunner(c *contender, requests int) *runner {
@@ -58,7 +65,7 @@ func newRunner(c *contender, requests int) *runner {
 	if c.covers != nil {
 		r.wrap = len(c.covers)
 	}
-	// Double n until a slice is full. The first decisions warm up the contender.
+	// Double n until n decisions take a whole timed interval. The first decisions warm up the evaluator.
 	r.decide(0, min(2, r.wrap))
 	for n := 1; ; n *= 2 {
 		n = min(n, r.wrap)
@@ -77,13 +84,14 @@ func (r *runner) time(f func()) time.Duration {
 	return time.Since(start)
 }
 
-// turn decides n requests from where the last turn ended.
+// turn evaluates the next n requests, continuing where the previous call stopped.
 func (r *runner) turn(n int) {
 	r.decide(r.cursor, n)
 	r.cursor = (r.cursor + n) % r.wrap
 }
 
-// round measures one slice of repeated requests and one of shuffled ones.
+// round times two short intervals: one with a few repeated requests, and one with all requests in shuffled
+// order.
 func (r *runner) round(active bool) {
 	if !active || r.absent != "" {
 		r.repeated, r.shuffled = append(r.repeated, math.NaN()), append(r.shuffled, math.NaN())
@@ -107,7 +115,7 @@ func (r *runner) round(active bool) {
 	r.shuffled = append(r.shuffled, float64(t)/float64(r.n))
 }
 
-// allocations measures the allocations in a slice, or in a few decisions.
+// allocations measures the memory allocations per decision, over one timed interval or a few decisions.
 func (r *runner) allocations() {
 	n := max(1, min(r.n, r.wrap))
 	var before, after runtime.MemStats
@@ -118,7 +126,7 @@ func (r *runner) allocations() {
 	r.Bytes, r.Allocs = float64(after.TotalAlloc-before.TotalAlloc)/float64(n), float64(after.Mallocs-before.Mallocs)/float64(n)
 }
 
-// measure gives all contenders turns until the budget is used up.
+// measure times all evaluators of a workload in rotation, until the time budget is used up.
 func measure(f *field, budget time.Duration) []figure {
 	var runners []*runner
 	var limit, postern *runner

@@ -45,8 +45,8 @@ func newOPA(f *field) (*contender, error) {
 // asIs skips the conversion of the result, because only its presence matters.
 func asIs(*ast.Term, *rego.EvalContext) (any, error) { return true, nil }
 
-// newOPATopdown uses the evaluator underneath OPA's documented interface, which a prepared query ultimately calls. It
-// is not a peer; it shows how much of the peer's time is spent on evaluation.
+// newOPATopdown uses OPA's internal evaluator directly, bypassing the documented interface that wraps it.
+// It does not count as a competitor. It shows how much of OPA's time is spent on the evaluation itself.
 func newOPATopdown(f *field) (*contender, error) {
 	module, err := ast.ParseModule("bench.rego", f.rego())
 	if err != nil {
@@ -92,7 +92,8 @@ func (f *field) opaInputs() ([]*ast.Term, error) {
 	inputs := make([]*ast.Term, len(all))
 	for i, q := range all {
 		object := ast.NewObject()
-		for _, kv := range [...][2]string{{"action", q.Action}, {"arn", q.Resource}, {"vpce", q.SourceVpce}, {"vpc", q.SourceVpc}, {"transport", q.SecureTransport},
+		for _, kv := range [...][2]string{{"action", q.Action}, {"arn", q.Resource}, {"vpce", q.SourceVpce},
+			{"vpc", q.SourceVpc}, {"transport", q.SecureTransport},
 			{"principal", q.Principal}, {"account", q.PrincipalAccount}, {"addr", q.addr().String()}} {
 			object.Insert(ast.StringTerm(kv[0]), ast.StringTerm(kv[1]))
 		}
@@ -142,7 +143,8 @@ func (s *statement) rego(text *strings.Builder) {
 			last = append(last, "not "+name)
 		}
 	}
-	for _, r := range s.resources { // one rule for each, because rules are alternatives
+	// Write one Rego rule for each resource, because Rego combines rules with OR.
+	for _, r := range s.resources {
 		fmt.Fprintf(text, "%s if {\n\t%s\n}\n\n", name, strings.Join(append(append(lines[:len(lines):len(lines)], regoResource(r)...), last...), "\n\t"))
 	}
 }

@@ -47,13 +47,13 @@ func newPostern(f *field) (*contender, error) {
 	return &contender{name: nameUnbound, decide: ask(questions, len(f.workload.Queries))}, nil
 }
 
-// boundPrograms is the number of programs that an edge is assumed to hold for one policy: one for each combination of a
-// stage and a way of reaching it that occurs. For policies with very many endpoints, only the queries of some endpoints
-// are measured.
+// boundPrograms limits, by workload, how many specialized copies of the policy the benchmark compiles. An
+// edge holds one copy for each combination of a stage and an endpoint through which it is called. For
+// policies with very many endpoints, only the requests of some endpoints are therefore measured.
 var boundPrograms = map[string]int{"W3-1000": 200, "W3-10000": 100, "W4": 200}
 
-// newBound evaluates each request with the program that is bound to its endpoint, VPC, API and
-// stage.
+// newBound returns an evaluator that uses, for each request, a copy of the policy that is specialized for
+// the request's endpoint, VPC, API and stage.
 func newBound(f *field) (*contender, error) {
 	limit, ok := boundPrograms[f.name]
 	if !ok {

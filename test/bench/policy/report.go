@@ -93,7 +93,10 @@ func (r *report) print(to io.Writer) error {
 		}
 	}
 	for _, c := range r.Compiling {
-		fmt.Fprintf(to, "%s compiles from %d bytes of JSON in %s ms and allocates %s MB\n", c.Workload, c.Document, significant(c.MS), significant(c.Allocated))
+		fmt.Fprintf(
+			to, "%s compiles from %d bytes of JSON in %s ms and allocates %s MB\n", c.Workload, c.Document,
+			significant(c.MS), significant(c.Allocated),
+		)
 	}
 	fmt.Fprintln(to)
 	w = tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)

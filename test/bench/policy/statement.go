@@ -9,13 +9,13 @@ import (
 	"strings"
 )
 
-// statement is one statement of a workload, parsed independently of the product.
-// The contenders are built from it. The parser therefore rejects all parts of the
-// policy language that no workload uses: a part that it ignored would not be
-// evaluated.
+// statement is one statement of a workload's policy, parsed independently of Postern's parser. The other
+// evaluators are built from it. Its parser rejects every part of the policy language that no workload uses,
+// because an ignored part would silently go unevaluated.
 type statement struct {
-	deny       bool
-	principals []string // nil: everyone
+	deny bool
+	// principals lists the statement's principals. Nil means everyone.
+	principals []string
 	resources  []string
 	conditions []condition
 }

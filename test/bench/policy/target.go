@@ -6,14 +6,15 @@ import (
 	"strings"
 )
 
-// verdict is a promise with its result.
+// verdict is a performance target with its measured result.
 type verdict struct {
 	What     string  `json:"what"`
 	Measured float64 `json:"measured"`
 	Target   float64 `json:"target"`
-	AtLeast  bool    `json:"at_least"` // otherwise at most
-	Met      bool    `json:"met"`
-	Note     string  `json:"note,omitempty"`
+	// AtLeast is true if the target is a minimum, and false if it is a maximum.
+	AtLeast bool   `json:"at_least"`
+	Met     bool   `json:"met"`
+	Note    string `json:"note,omitempty"`
 }
 
 func atMost(what string, measured, target float64, note string) verdict {
@@ -24,7 +25,7 @@ func atLeast(what string, measured, target float64, note string) verdict {
 	return verdict{what, measured, target, true, measured >= target, note}
 }
 
-// promises are the targets of each kind of workload.
+// promises contains the performance targets for each kind of workload.
 var promises = map[string]struct{ ofLimit, ofPeer, bound float64 }{
 	"W1": {2, 8, 1.5}, "W2": {3, 25, 1.5}, "W3": {2.5, 200, 0}, "W4": {2, 200, 0}, "W5": {2, 4, 1.5}, "W6": {5, 20, 0},
 }
@@ -35,7 +36,7 @@ const (
 	scalingAtLeast = 1.8
 )
 
-// judge compares the results with the promises.
+// judge compares the results with the performance targets.
 func judge(r *report) []verdict {
 	var out []verdict
 	for i := range r.Workloads {
@@ -65,7 +66,11 @@ func judge(r *report) []verdict {
 		case "W2":
 			out = append(out, atMost("W2: compiles, ms", c.MS, 2, ""))
 		case "W3-10000":
-			out = append(out, atMost("W3-10000: compiles, ms", c.MS, 300, ""), atMost("W3-10000: allocates meanwhile, MB", c.Allocated, 60, ""))
+			out = append(
+				out,
+				atMost("W3-10000: compiles, ms", c.MS, 300, ""),
+				atMost("W3-10000: allocates meanwhile, MB", c.Allocated, 60, ""),
+			)
 		}
 	}
 	return out

@@ -42,7 +42,8 @@ func Processor(pids ...int) (sum time.Duration) {
 // ForgetPeak resets the peak memory usage of the processes, if the system supports that.
 func ForgetPeak(pids ...int) {
 	for _, pid := range pids {
-		_ = os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0) // On failure, the peak covers the whole run.
+		// Ignore a failure. The peak then covers the whole run.
+		_ = os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)
 	}
 }
 
