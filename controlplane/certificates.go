@@ -47,7 +47,8 @@ func (m membership) Certificates(ctx context.Context) ([]*adminv1.HeldCertificat
 }
 
 // authorizePlaces checks that an edge or DNS server may subscribe to snapshots, and that its certificate is
-// not revoked. A revoked subscriber is told that it was removed, so that it stops serving its cached state.
+// not revoked. A subscriber with a revoked certificate is told that it was removed from the cluster, so
+// that it stops serving from its cache.
 func (s *Server) authorizePlaces(ctx context.Context, domain syncv1.Domain, carrier string) error {
 	if err := auth.CheckPlaces(ctx, domain, carrier); err != nil {
 		return err

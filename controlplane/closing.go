@@ -21,11 +21,11 @@ const (
 	handOverPatience = 3 * time.Second
 	// drainPatience limits how long calls in flight may take at shutdown.
 	drainPatience = 10 * time.Second
-	// closeNotice is how long a stopping node keeps serving open HTTP connections, so that it can answer
-	// with "Connection: close". The node waits only if a client has sent a request within that time.
-	// Without this notice, a request that is sent while the server closes the connection is lost, and the
-	// client cannot know whether it was processed. The notice does not help when the whole cluster stops,
-	// because clients then have no other node, so briefCloseNotice applies instead.
+	// closeNotice is how long a stopping node keeps serving open HTTP connections, so that it can respond
+	// with "Connection: close". Otherwise a request sent just as the connection closes would be lost, and
+	// the client could not know whether it was processed. The node waits only if a client has sent a
+	// request within that time. When the whole cluster stops, clients have no other node to move to, so the
+	// shorter briefCloseNotice applies.
 	closeNotice      = time.Second
 	briefCloseNotice = 200 * time.Millisecond
 )
@@ -134,9 +134,9 @@ func (s *Server) CloseAPI() {
 	})
 }
 
-// drain shuts the node's servers down. It transfers the leadership first, because a follower can finish
-// every call that it has accepted. Writes that other nodes have forwarded are either committed, or refused
-// in a way that makes those nodes retry them at the next leader.
+// drain shuts the node's servers down gracefully. It transfers the leadership first, because as a follower
+// the node can still finish every call that it has accepted. Each write that another node forwarded to it
+// is either committed, or refused with an error that makes the sender retry at the next leader.
 func (s *Server) drain() {
 	s.node.ExpectStop()
 	ctx, cancel := context.WithTimeout(context.Background(), handOverPatience)

@@ -29,8 +29,8 @@ type Config struct {
 	// ID is the node's name in the cluster; Dir holds its log and raft snapshots.
 	ID  string
 	Dir string
-	// CA signs certificates for edges and seals secrets. Identity is this node's own certificate, with the
-	// role server.
+	// CA signs certificates for edges and encrypts secrets. Identity is this node's own certificate, with
+	// the role server.
 	CA       *pki.CA
 	Identity *pki.Identity
 	// GRPC accepts gRPC and raft connections. The server performs the TLS handshake itself, and tells the
@@ -42,10 +42,10 @@ type Config struct {
 	GRPC   net.Listener
 	API    net.Listener
 	APITLS bool
-	// Open serves API without TLS on any address, so anyone who can reach it can change everything. It
-	// applies only under AuthNone.
+	// Open allows the API listener to serve without TLS on any address, not only on loopback. Anyone who
+	// can reach the listener can then change everything. It applies only under AuthNone.
 	Open bool
-	// Connect serves CONNECT requests on API. If it is nil, they are refused.
+	// Connect handles HTTP CONNECT requests on the API listener. If it is nil, they are refused.
 	Connect http.Handler
 	// Proxy, if not nil, returns the address of the HTTP proxy that the web console uses to send requests
 	// from inside a simulated VPC.
@@ -53,7 +53,7 @@ type Config struct {
 	// Supervisor, if not nil, runs the cluster's processes and injects the faults that the console's users
 	// request. It does not authenticate anyone, so it is only for AuthNone.
 	Supervisor console.Supervisor
-	// Ready computes the result of /readyz on API. The default is Server.Ready.
+	// Ready computes the result of /readyz on the API listener. The default is Server.Ready.
 	Ready func() error
 	// Network is used to dial other nodes. The default is the host's network.
 	Network netx.Network
@@ -80,7 +80,8 @@ type Config struct {
 	// called once, and only under AuthSigV4. The secret is not stored in clear text anywhere.
 	RootKey func(account, id, secret string)
 	// NewRootKey makes the node replace the root user's access keys in the cluster's first account at
-	// startup, and pass the new key to RootKey. It lets operators back in who have lost all access keys.
+	// startup, and pass the new key to RootKey. It restores access for operators who have lost all access
+	// keys.
 	NewRootKey bool
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer

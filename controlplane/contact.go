@@ -24,13 +24,13 @@ var errCutOff = errors.New("this node has lost the contact with the cluster's le
 // told to use another one. Over a slow link, a large write takes some seconds.
 const catchUpPatience = 10 * time.Second
 
-// contact tracks whether this node can serve requests that need the leader. It tests that by asking the
-// leader for its version. So it also detects a leader that hangs and a network that works in only one
-// direction, which raft does not report to a follower.
+// contact tracks whether this node can reach the leader, by asking the leader for its current version.
+// Unlike raft's heartbeats, this also detects a leader that hangs and a network that works in only one
+// direction.
 //
-// A node without contact tells every client that could use another node: edges and DNS servers on their
-// streams, gRPC clients through the health service, load balancers through /readyz, and other callers by
-// refusing their calls at once.
+// A node that has lost contact tells its clients, so that they can use another node. Edges and DNS servers
+// are told on their streams, gRPC clients by the health service, and load balancers by /readyz. Other calls
+// are refused at once.
 type contact struct {
 	// lost is true once the contact has been missing for longer than an election takes.
 	lost atomic.Bool
@@ -45,9 +45,9 @@ type contact struct {
 // checkPatience is the timeout of the linearizable read in a health check.
 const checkPatience = 500 * time.Millisecond
 
-// Check implements gRPC's health service. It tests the contact on every call. Otherwise, if all nodes are
-// partitioned from each other, a node that has not noticed yet would attract the clients of the other
-// nodes.
+// Check implements gRPC's health service. It tests the contact with the leader on every call instead of
+// using the last result. If all nodes were partitioned from each other, a node with a stale healthy result
+// would attract all clients.
 func (c *contact) Check(ctx context.Context, req *healthv1.HealthCheckRequest) (*healthv1.HealthCheckResponse, error) {
 	answer, err := c.Server.Check(ctx, req)
 	if err == nil && req.GetService() != "" &&

@@ -46,9 +46,9 @@ const (
 	maxForwardedRequest = 64 << 20
 	// maxCalls limits the calls in flight on one connection.
 	maxCalls = 1024
-	// maxForwarded limits the calls in flight on a connection between nodes, which are authenticated. It
-	// exceeds the number of writes that a node handles at once, so that reads on the same connection never
-	// wait behind them.
+	// maxForwarded limits the calls in flight on a connection between nodes, which are authenticated. It is
+	// higher than the number of writes that a node handles at once, so that forwarded writes cannot use up
+	// the limit and block reads.
 	maxForwarded = 64 << 10
 	// maxHeaders limits the headers of one call. Package awshttp has a lower limit, and reports it in the
 	// caller's protocol.
@@ -80,8 +80,8 @@ func (s *Server) listen() error {
 	s.grpc = grpc.NewServer(append(slices.Clip(connected),
 		grpc.Creds(rpc.Secured()),
 		grpc.MaxConcurrentStreams(maxForwarded), grpc.MaxRecvMsgSize(maxForwardedRequest),
-		// A node has thousands of streams: gRPC's default of 32 KB per connection
-		// would take most of its memory. Buffers for writing are shared.
+		// Use a small read buffer. A node has thousands of connected clients, and gRPC's default of 32 KB
+		// per connection would take most of its memory. Write buffers are shared.
 		grpc.ReadBufferSize(8<<10),
 	)...)
 	// This server is for operators and clients, on the listener that also serves HTTP.

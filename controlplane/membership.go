@@ -107,8 +107,8 @@ func problem(n *cluster.Node) string {
 	return ""
 }
 
-// lock waits until no other membership change is running. Each change is therefore checked against the
-// voters that the previous change has left.
+// lock waits until no other membership change is running. Changes run one at a time, so that each is
+// validated against the result of the previous change.
 func (m membership) lock(ctx context.Context) (unlock func(), err error) {
 	select {
 	case m.changing <- struct{}{}:
@@ -193,7 +193,8 @@ func (m membership) TransferLeader(ctx context.Context, id string) error {
 // members returns the nodes of the cluster. Reachable nodes come first, and nodes that are known to be
 // unreachable come last.
 func (s *Server) members(ctx context.Context) []objectMember {
-	peers, _ := s.node.Peers(ctx) // There are none before the node has started.
+	// Ignore the error, which only occurs before the node has started. The list is empty then.
+	peers, _ := s.node.Peers(ctx)
 	var reachable, unknown, gone []objectMember
 	for _, p := range peers {
 		m := objectMember{ID: p.ID, Voter: p.Voter}
@@ -235,8 +236,8 @@ type peerServer struct {
 }
 
 func (p peerServer) ReportPlaces(stream grpc.BidiStreamingServer[clusterv1.ReportPlacesRequest, clusterv1.ReportPlacesResponse]) error {
-	// Read the stream in a goroutine, so that this handler can return when the node stops.
-	// barrier.ReportPlaces blocks until the next report arrives, which may never happen.
+	// Read the stream in a goroutine, so that this handler can return when the node stops. The ReportPlaces
+	// call below blocks until the peer's next status report, which may never come.
 	ended := make(chan error, 1)
 	go func() { ended <- p.barrier.ReportPlaces(stream) }()
 	select {
@@ -401,17 +402,17 @@ func (s *Server) checkKeys(ctx context.Context, address string) (done bool, err 
 		return false, nil
 	}
 	theirs := answer.GetSealingKeys()
-	// During a key rotation, the nodes share only some of their keys. Nodes of the first release do not
-	// report their keys.
+	// One key in common is enough, because nodes share only some of their keys during a key rotation. Skip
+	// the check if the list is empty: nodes of the first release do not report their keys.
 	if len(theirs) > 0 && !slices.ContainsFunc(theirs, func(id string) bool { return slices.Contains(s.sealingKeys, id) }) {
 		return true, differs("pki/sealing.key")
 	}
 	return true, nil
 }
 
-// checkPeers compares this node's keys with those of the other bootstrap voters. While the cluster has no
-// data, a difference stops the node. Later it is only logged, because the other node may be the one that is
-// wrong.
+// checkPeers compares this node's CA and encryption keys with those of the other initial voters. In a
+// cluster without data, a mismatch stops this node. Otherwise the mismatch is only logged, because the
+// other node may have the wrong keys.
 func (s *Server) checkPeers(ctx context.Context) error {
 	if len(s.cfg.Bootstrap) < 2 {
 		return nil

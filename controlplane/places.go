@@ -83,8 +83,8 @@ func (s *Server) leaderView(ctx context.Context) (*state.View, error) {
 	return s.node.ReadView(ctx)
 }
 
-// signCertificate signs an edge's request for a TLS server certificate. The certificate may contain only
-// the standard host names of APIs, in any region, and existing custom domain names.
+// signCertificate signs an edge's request for a TLS server certificate. The request may name only the
+// default host names of APIs, in any region, and existing custom domain names.
 func (s *Server) signCertificate(ctx context.Context, csr []byte) ([][]byte, error) {
 	if role, _, ok := auth.RoleOf(ctx); !ok || role != pki.RoleEdge {
 		return nil, status.Error(codes.PermissionDenied, "only edges can have certificates for the names of APIs")

@@ -13,8 +13,8 @@ import (
 	"github.com/posternhq/postern/internal/pki"
 )
 
-// raftStream is raft's transport: mutual TLS between servers, on the connections that
-// the node's listener reserves for it.
+// raftStream carries raft's traffic over mutual TLS between nodes. It accepts the connections on the node's
+// listener that select raft by ALPN.
 type raftStream struct {
 	net.Listener
 	advertise address

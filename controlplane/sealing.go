@@ -31,9 +31,9 @@ import (
 // Steps 3 and 4 run again when the sealing key is rotated.
 
 const (
-	// sealEvery is how often a leader checks whether records have to be sealed.
+	// sealEvery is how often a leader checks whether stored records have to be encrypted.
 	sealEvery = 200 * time.Millisecond
-	// sealRetry is the pause after an attempt to seal the records has failed.
+	// sealRetry is the pause after a failed attempt to encrypt the stored records.
 	sealRetry = time.Second
 	// versionPatience is how long a member may take to report its version.
 	versionPatience = 2 * time.Second
@@ -41,7 +41,7 @@ const (
 	resealBytes = 256 << 10
 )
 
-// errOlderMember is wrapped in the error for a member that can't open sealed records.
+// errOlderMember is wrapped in the error for a cluster member whose version cannot decrypt stored records.
 var errOlderMember = errors.New("runs an older version")
 
 // sealer proposes a node's transactions to raft. If the cluster has turned on encryption of stored records
@@ -52,8 +52,8 @@ type sealer struct {
 	// opens reports whether the node at an address runs a version of Postern that can decrypt sealed
 	// records.
 	opens func(ctx context.Context, address string) (bool, error)
-	// proposing is read-locked from the moment at which a proposal decides whether to seal its transaction
-	// until the transaction commits. Taking the write lock therefore waits for all such proposals.
+	// proposing lets complete wait for the proposals in flight, by taking the write lock. Each proposal
+	// holds the read lock from deciding whether to encrypt its transaction until that transaction commits.
 	proposing sync.RWMutex
 }
 
@@ -61,9 +61,9 @@ type sealer struct {
 // The transaction that stores the cluster's first CloudFormation stack turns sealing on.
 func (s *sealer) propose(ctx context.Context, txn *statev1.Txn) (state.Result, error) {
 	if v := s.node.StaleView(); putsStack(txn) && !sealsRecords(v) && !hasStacks(v) {
-		// Turn sealing on without requiring a reply from every member, so that a member that is down does
-		// not delay the first stack. If a member still runs an older version, the stack is written in clear
-		// text, and is sealed when the upgrade is complete.
+		// Turn on the encryption of records without waiting for every member to respond, so that a member
+		// that is down does not delay the first stack. If a member still runs an older version, the stack
+		// is written in clear text and encrypted after the upgrade.
 		if err := s.begin(ctx, false); err != nil && !errors.Is(err, errOlderMember) {
 			return state.Result{}, err
 		}
@@ -124,7 +124,7 @@ func (s *sealer) begin(ctx context.Context, everyMember bool) error {
 	return err
 }
 
-// checkVersion returns an error unless a member reports that it can open sealed records.
+// checkVersion returns an error unless the member reports that its version can decrypt stored records.
 func (s *sealer) checkVersion(ctx context.Context, member cluster.Peer) error {
 	if member.ID == s.node.ID() {
 		return nil
@@ -152,7 +152,8 @@ func (s *sealer) complete(ctx context.Context) error {
 			return err
 		}
 	}
-	// Wait for the transactions that were left in clear text because the Sealing record was missing.
+	// Wait for the transactions in flight. Any that began before encryption was turned on will store
+	// records in clear text, and the scan below must see those records.
 	s.proposing.Lock()
 	s.proposing.Unlock() //nolint:staticcheck // The empty critical section is the wait.
 	for resealed := false; ; resealed = true {
@@ -161,7 +162,8 @@ func (s *sealer) complete(ctx context.Context) error {
 			return err
 		}
 		sealing := v.Get(state.SealingKey())
-		if sealing == nil { // The cluster was reset meanwhile.
+		// The Sealing record is gone only if the cluster was reset meanwhile.
+		if sealing == nil {
 			return nil
 		}
 		found, err := s.reseal(ctx, v)
@@ -178,9 +180,9 @@ func (s *sealer) complete(ctx context.Context) error {
 	}
 }
 
-// reseal seals the records of a View that are not sealed with the current key, and reports whether it found
-// any. A transaction is refused if one of its records has changed meanwhile. The next call then finds the
-// records that remain.
+// reseal encrypts every record in v that is not yet encrypted with the current key, and reports whether it
+// found any. If a record has changed since v, the transaction that contains it is refused, and the next
+// call picks up its records.
 func (s *sealer) reseal(ctx context.Context, v *state.View) (found bool, err error) {
 	txn := &statev1.Txn{Reseals: true}
 	size := 0
@@ -202,8 +204,9 @@ func (s *sealer) reseal(ctx context.Context, v *state.View) (found bool, err err
 	return found, err
 }
 
-// forBackup returns a View with the records of v that is safe to save. If an older version has left records
-// in clear text, the View contains sealed copies, so the backup need not wait for the cluster to seal them.
+// forBackup returns the state v in a form that is safe to save in a backup. Any records that an older
+// version left in clear text are encrypted in the result, so the backup need not wait for the cluster to
+// encrypt them.
 func (s *sealer) forBackup(v *state.View) (*state.View, error) {
 	if !hasStacks(v) || v.Get(state.SealingKey()).GetSealing().GetKeyId() != "" {
 		return v, nil
@@ -237,7 +240,7 @@ func (s *Server) saveBackup(ctx context.Context, w io.Writer, v *state.View, at 
 	return s.objects.Save(ctx, w, v, at)
 }
 
-// opensSealedRecords asks the node at an address whether its version can open sealed records.
+// opensSealedRecords asks the node at an address whether its version can decrypt stored records.
 func (s *Server) opensSealedRecords(ctx context.Context, address string) (bool, error) {
 	conn, err := s.peers.Conn(address)
 	if err != nil {
@@ -247,10 +250,13 @@ func (s *Server) opensSealedRecords(ctx context.Context, address string) (bool, 
 	return progress.GetOpensSealedRecords(), err
 }
 
-// sealRecords seals the records that are in clear text or sealed with an older key, while this node leads.
+// sealRecords encrypts the stored records that are in clear text or use an older key. It acts only while
+// this node is the leader.
 func (s *Server) sealRecords(ctx context.Context) error {
 	logger := s.cfg.Logger.With("component", "sealing", "node", s.cfg.ID)
-	checked := false // Another leader may have used another key, so each leader checks all records once.
+	// Each new leader checks all records once, because the previous leader may have encrypted them with
+	// another key.
+	checked := false
 	warned := time.Time{}
 	for {
 		changed := s.node.LeadershipChanged()

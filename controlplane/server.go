@@ -1,9 +1,9 @@
-// Package controlplane assembles one control-plane node from its parts: the cluster node, the services on
-// top of it, authentication and the HTTP front end before them, and the publisher behind them. Read New and
-// Server.Run from top to bottom to follow how a node starts. emulator.go adds the services that only
-// deployment tools need.
+// Package controlplane assembles one control-plane node. Its parts are the raft node (package cluster), the
+// AWS services, authentication, the HTTP front end, and the publisher that sends configuration to edges.
+// Read New and Server.Run from top to bottom to follow how a node starts. emulator.go adds the services
+// that only deployment tools need.
 //
-// The package owns the node's two listeners. One serves AWS-compatible HTTP and gRPC, by default without
+// The package owns the node's two listeners. One serves AWS-compatible HTTP and gRPC, and by default omits
 // TLS only on loopback. The other serves gRPC and raft over mutual TLS. All other decisions are left to the
 // packages that it composes.
 package controlplane
@@ -61,7 +61,8 @@ type Server struct {
 	sealer      *sealer
 	guard       *auth.Guard
 	invoker     *testinvoke.Invoker
-	// writes configures the services, and the writes that the node makes on its own.
+	// writes is the configuration that all services use to commit writes. The node's own background writes
+	// use it too.
 	writes    service.Config
 	rpc       *rpc.Server
 	barrier   *publish.Barrier
@@ -136,8 +137,9 @@ func New(cfg Config) (*Server, error) {
 		return netx.ParseAssigned(state.AssignedAddresses(s.node.StaleView()))
 	})
 	backends := fenced
-	// Restrict the backends only with authentication. Without it, edges run on this machine and can reach
-	// everything that the node can.
+	// Restrict which backends this node may connect to, but only if authentication is on. Without
+	// authentication, edges run on this machine, so callers can already reach the same backends through an
+	// edge.
 	if cfg.Auth == AuthSigV4 {
 		backends = testinvoke.Network{Network: fenced}
 	}
@@ -222,7 +224,8 @@ func (s *Server) registerServices() {
 // finishes the calls in flight, ends the streams and closes its log.
 func (s *Server) Run(ctx context.Context) error {
 	g, gctx := errgroup.WithContext(ctx)
-	// Consensus outlives the listeners, so that calls in flight can commit.
+	// Run raft with a context that is canceled only after the listeners have drained, so that calls in
+	// flight can still commit.
 	inner, stopInner := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopInner()
 	for _, run := range []func(context.Context) error{

@@ -76,7 +76,8 @@ func since(before, given *adminv1.Settings) *adminv1.Settings {
 		return true
 	})
 	if changed.CustomDnsProfile != nil {
-		// A custom profile and the profile name must be committed together.
+		// A custom DNS profile and the setting that names the profile must be committed together, so
+		// include both.
 		changed.DnsProfile = given.DnsProfile
 	}
 	return changed

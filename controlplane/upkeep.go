@@ -17,15 +17,15 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// upkeepEvery is how often the leader runs upkeep. It can be rare, because edges already have the signing
-// keys for the next days, and expired sessions do no harm.
+// upkeepEvery is how often the leader runs its periodic cleanup and advances the day for SigV4 signing
+// keys. Neither is urgent: edges already have the keys for the next days, and expired sessions do no harm.
 const upkeepEvery = time.Minute
 
 // forgetEvery is how often the leader deletes old DNS changes. It limits how many of them accumulate.
 const forgetEvery = 10 * time.Second
 
-// expireEvery is how often the leader looks for servers in VPCs whose programs have stopped renewing their
-// leases.
+// expireEvery is how often the leader looks for expired leases of the local programs that act as servers in
+// simulated VPCs.
 const expireEvery = 2 * time.Second
 
 // expireServers removes the servers in VPCs whose leases have not been renewed, while this node is the
@@ -44,8 +44,9 @@ func (s *Server) expireServers(ctx context.Context) error {
 	}
 }
 
-// forgetChanges deletes the DNS changes that are no longer needed, while this node is the leader. It uses a
-// steady clock: if the wall clock jumps ahead, name servers still need changes that would look finished.
+// forgetChanges deletes the DNS changes that are no longer needed, while this node is the leader. It
+// ignores jumps of the wall clock. After a jump ahead, a change could look finished although name servers
+// still need it.
 func (s *Server) forgetChanges(ctx context.Context) error {
 	began, cfg := time.Now(), s.writes
 	cfg.Now = clock.Steady(cfg.Now, func() time.Duration { return time.Since(began) })
@@ -63,10 +64,10 @@ func (s *Server) forgetChanges(ctx context.Context) error {
 	}
 }
 
-// upkeep does the leader's periodic work. It writes the current day, which determines the signing keys that
-// edges get. Edges thus switch keys when they receive that write, not at midnight by their own clocks. It
-// also deletes expired sessions, old API key usage, stacks that were deleted long ago, and stored responses
-// that no client will request again.
+// upkeep does the leader's periodic work. It writes the current day into the state, which determines the
+// SigV4 signing keys that edges get. Edges thus switch keys when they receive that write, not at midnight
+// by their own clocks. upkeep also deletes expired sessions, old API key usage, stacks that were deleted
+// long ago, and responses stored for retries that can no longer come.
 func (s *Server) upkeep(ctx context.Context) error {
 	self := envelope.With(ctx, metadata.Pairs(envelope.Role, pki.Name(pki.RoleServer, s.cfg.ID)))
 	for {

@@ -8,9 +8,9 @@ import (
 	"github.com/posternhq/postern/dnsprop/resolver"
 )
 
-// bySource serves VPC clients at the public resolver's address, and picks the VPC by the query's source
-// address. It is used on networks without address translation, where this server can't bind a VPC's base
-// address + 2.
+// bySource lets the clients of all VPCs query the public resolver's address, and picks each query's VPC by
+// its source address. It is used when VPC addresses are real rather than simulated on loopback. This server
+// then can't bind a VPC's usual resolver address, the base address + 2.
 type bySource struct {
 	public *resolver.Resolver
 	vpcs   atomic.Pointer[[]origin]
@@ -22,8 +22,9 @@ type origin struct {
 	resolver *resolver.Resolver
 }
 
-// of returns the resolver of the VPC with the smallest range that contains a source. It
-// is the public resolver if there is none, or if several VPCs claim that range.
+// of returns the resolver of the VPC that contains a source address. If several ranges contain the address,
+// the smallest wins. It returns the public resolver if no range matches, or if several VPCs have the
+// winning range.
 func (b *bySource) of(source netip.Addr) *resolver.Resolver {
 	vpcs := b.vpcs.Load()
 	if vpcs == nil {

@@ -25,8 +25,8 @@ type Config struct {
 	// ID names the process, and is the prefix of the names of its name servers and resolvers: ID-ns1 to
 	// ID-ns4, ID-resolver, and ID-NAME for each named resolver.
 	ID string
-	// Authorities are the addresses of the four public name servers. The default is
-	// 127.0.0.1:4754 to 4757. Port 0 picks a free port.
+	// Authorities are the addresses of the four authoritative name servers. The default is 127.0.0.1:4754
+	// to 4757. Port 0 picks a free port.
 	Authorities [propagation.Authorities]string
 	// Resolver is the address of the public resolver. The default is 127.0.0.1:4753.
 	// The resolvers of VPCs listen on the same port.
@@ -48,11 +48,13 @@ type Config struct {
 	Resolvers []NamedResolver
 
 	Network netx.Network
-	Sched   sched.Scheduler // nil: goroutines on real time
-	Now     func() time.Time
-	// Pick chooses the authority that a resolver asks. The default is rand.IntN.
-	Pick       func(n int) int
-	Shuffle    func(n int, swap func(i, j int)) // shuffles the addresses of an answer; default: rand.Shuffle
+	// Sched runs goroutines and timers. If it is nil, ordinary goroutines and real time are used.
+	Sched sched.Scheduler
+	Now   func() time.Time
+	// Pick chooses the authoritative name server that a resolver asks. The default is rand.IntN.
+	Pick func(n int) int
+	// Shuffle orders the addresses in an answer. The default is rand.Shuffle.
+	Shuffle    func(n int, swap func(i, j int))
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 

@@ -83,7 +83,8 @@ func newQuery(q *dnsv1.Question) (message.Query, error) {
 	}
 	asked := q.GetName()
 	if owner, err := rdata.Owner(asked); err == nil {
-		// Use the form without Route 53's octal escapes, which the library would read as decimal.
+		// Query the canonical form of the name. The original may contain Route 53's octal escapes, which
+		// the DNS library would misread as decimal.
 		asked = owner
 	}
 	var wire [256]byte
@@ -124,7 +125,8 @@ type inquiry struct {
 // time at which that answer may change.
 type reply struct {
 	message.Reply
-	next int64 // the reply stays the same until this instant
+	// next is the DNS time until which the reply is certain to stay the same.
+	next int64
 }
 
 // ask returns the answer of an authority or resolver at the DNS time at. first is the authority that a
@@ -193,8 +195,8 @@ func (i *inquiry) explain(p place) *dnsv1.PlaceAnswer {
 	return out
 }
 
-// change returns the first time at which p's answer differs from its current answer, and the new answer.
-// The time is zone.Never if the answer never changes. If looked is false, the search stopped early, and the
+// change predicts when the answer of the server p next changes, and returns that time and the new answer.
+// The time is zone.Never if the answer never changes. If looked is false, the search gave up early, and the
 // answer stays the same at least until at.
 func (i *inquiry) change(p *place, first int, now reply, key string) (at int64, then reply, looked bool) {
 	then = now
@@ -220,9 +222,8 @@ func (i *inquiry) wall(at int64) int64 {
 	return wall.UnixNano()
 }
 
-// located fixes the address of the client that caused an answer to be cached, in one step of an
-// explanation. It converts the loopback address that the resolver saw to the client's address inside the
-// VPC.
+// located rewrites the client address in one step of an explanation, which says whose query filled the
+// cache. It converts the loopback address that the resolver saw to the client's address inside the VPC.
 func (p *place) located(link *dnsv1.Link) {
 	if c := link.GetCached(); c != nil && p.client != nil {
 		if seen, err := netip.ParseAddr(c.GetPlantedBy()); err == nil {

@@ -8,23 +8,25 @@ import (
 )
 
 const (
-	// releaseEvery is the minimum interval between sweeps that free the changes which the control plane has
-	// deleted and this server no longer needs.
+	// releaseEvery is the minimum interval between sweeps that free old DNS changes. A change is freed once
+	// the control plane has deleted it and this server no longer needs it.
 	releaseEvery = time.Second
 	// skew is how far this machine's clock may lag behind the control plane's. forget adds it to the
 	// current time when it checks whether a deleted change can still affect answers.
 	skew = 10 * time.Minute
 )
 
-// The control plane deletes ("forgets") a change once no authority's answer depends on it. On this machine,
-// however, the clock may not have reached that point yet, or a cache may still hold an older answer. The
-// change is kept until then, so that the deletion does not affect answers, versions or explanations.
+// The control plane deletes ("forgets") a DNS change once no name server's answer depends on it. This
+// server may need the change for longer, because its clock may lag, or a cache may still hold an older
+// answer. It keeps the change until then, so that the deletion affects no answers, versions or
+// explanations.
 
-// forget handles the changes that the control plane has deleted. Normally such a change no longer affects
-// answers, and is put into s.forgotten until release frees it. A change that does still affect answers is
-// removed immediately, and forget returns true so that the caller flushes the caches. That happens if the
-// cluster's state was replaced by an older one, or if this server missed the changes that superseded it.
-// s.mu is held.
+// forget handles DNS changes that the control plane has deleted. Normally such a change no longer affects
+// answers, and waits in s.forgotten until release frees it.
+//
+// A deleted change can still affect answers if the cluster was restored to an older state, or if this
+// server missed the changes that superseded it. forget then removes it at once and returns true, so that
+// the caller flushes the caches. s.mu is held.
 func (s *Server) forget(ids []string) (replaced bool) {
 	var changes []*zone.Change
 	for _, id := range ids {

@@ -13,9 +13,9 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// openInbound binds the addresses of a VPC's inbound endpoints, and closes the sockets of removed
-// endpoints. Without address translation it binds nothing, because the addresses belong to other machines.
-// s.mu is held.
+// openInbound binds the addresses of a VPC's inbound Resolver endpoints, and closes the sockets of removed
+// endpoints. If VPC addresses are real rather than simulated on loopback, it binds nothing, because they
+// belong to other machines. s.mu is held.
 func (s *Server) openInbound(ctx context.Context, id string, addresses []string, octet uint32) error {
 	v := s.vpcs[id]
 	wanted := map[netip.AddrPort]bool{}
@@ -102,8 +102,9 @@ func (s *Server) forwardTo(ctx context.Context, targets []message.Target, q *dns
 	return nil, errors.Join(failed...)
 }
 
-// askVPC asks the resolver of a VPC, as its inbound endpoint does. It must not take s.mu, because closing a
-// VPC waits for the VPC's queries.
+// askVPC passes a query to a VPC's resolver in process, as if it had arrived at that VPC's inbound
+// endpoint. Taking s.mu here could deadlock, because a VPC is closed under s.mu, and closing waits for its
+// queries.
 func (s *Server) askVPC(ctx context.Context, t message.Target, q *dns.Msg) (*dns.Msg, error) {
 	hops, _ := ctx.Value(hopsKey{}).(int)
 	if hops == maxHops {

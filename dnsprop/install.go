@@ -34,7 +34,8 @@ type settings struct {
 	cache   resolver.Options
 	regions []string
 	faults  []*statev1.DnsFault
-	// serials is an offset for all SOA serials, which accounts for garbage-collected changes.
+	// serials is added to all SOA serials. A serial counts a zone's changes, so this offset keeps it from
+	// falling when old changes are deleted.
 	serials uint32
 	// era changes when the cluster is reset. Install then flushes all caches.
 	era uint64
@@ -77,7 +78,8 @@ func newSettings(m *dnsv1.Settings) (settings, error) {
 		cache:   cache,
 		regions: m.GetRegions(),
 		faults:  m.GetFaults(),
-		serials: uint32(m.GetSerials()), // serials wrap around (RFC 1982)
+		// Truncating to 32 bits is correct, because SOA serials wrap around (RFC 1982).
+		serials: uint32(m.GetSerials()),
 		era:     m.GetEra(),
 	}, nil
 }
@@ -132,8 +134,9 @@ func (s *Server) Install(ctx context.Context, u delivery.Update) []delivery.Reje
 			s.setCaches()
 		}
 	}
-	// A different era in the settings means that the cluster was reset. Older control planes send no era,
-	// but they also never garbage-collect changes, so with them any removed change means a reset.
+	// Detect a reset of the cluster, which changes the era number in the settings. Older control planes
+	// always send era 0. They delete DNS changes only in a reset, so for them a deleted change is the
+	// signal.
 	reset := s.settings.era != era || s.settings.era == 0 && len(in.removed["change"]) > 0
 	if reset {
 		s.reset(in.removed["change"])
@@ -143,7 +146,7 @@ func (s *Server) Install(ctx context.Context, u delivery.Update) []delivery.Reje
 	s.installed.Store(true)
 	s.installVPCs(ctx, in, reject)
 	if reset {
-		// The lab was reset: cached answers belong to its previous state.
+		// Flush the caches, because their answers date from before the cluster was reset.
 		s.public.Flush()
 		for _, n := range s.named {
 			n.resolver.Flush()
@@ -168,8 +171,8 @@ func (s *Server) Install(ctx context.Context, u delivery.Update) []delivery.Reje
 	return rejections
 }
 
-// reset handles a reset of the cluster. It removes the changes with these IDs, and all changes in
-// s.forgotten, as if they had never happened.
+// reset handles a reset of the cluster. It removes the DNS changes with these IDs as if they had never
+// happened, along with the already deleted changes that wait in s.forgotten.
 func (s *Server) reset(ids []string) {
 	edit := s.zones.Load().Edit(s.settings.regions)
 	for _, id := range slices.Concat(ids, slices.Collect(maps.Keys(s.forgotten))) {

@@ -54,9 +54,9 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	return m, nil
 }
 
-// count returns a function that counts the responses of a place by rcode. It looks up
-// the counters of the usual codes once. The other codes share a label, so clients
-// cannot create new time series.
+// count returns a function that counts the responses of one name server or resolver by rcode. It looks up
+// the counters of the usual codes once. The other codes share a label, so clients cannot create new time
+// series.
 func count(v *prometheus.CounterVec, place string) func(rcode int) {
 	var known [16]prometheus.Counter
 	for rcode := range known {
@@ -74,8 +74,8 @@ func count(v *prometheus.CounterVec, place string) func(rcode int) {
 	}
 }
 
-// The cache metrics are computed on each scrape, because the contents of a cache
-// change with time alone.
+// The cache metrics are computed on each scrape, because cache entries expire without any event that could
+// update a gauge.
 var (
 	cacheEntries = prometheus.NewDesc("postern_resolver_cache_entries",
 		"Entries in the caches, by place and state: positive, negative, stale, failure. Estimated above 10,000 names.",

@@ -19,8 +19,8 @@ const maxNamed = 64
 // to the public resolver and those of VPCs. The names "public" and "vpc" refer
 // to these default resolvers, and set only their options.
 type NamedResolver struct {
-	// Name consists of lower-case letters, digits and hyphens. The place is called
-	// ID-Name.
+	// Name consists of lower-case letters, digits and hyphens. Status output shows the resolver as
+	// Config.ID, a hyphen, and this name.
 	Name string
 	// Listen is the resolver's address, IP:port. If it is empty, the resolver
 	// listens on the host of the public resolver, on the next unused port after
@@ -170,8 +170,8 @@ func (s *Server) newNamed(r NamedResolver) named {
 	return named{r, resolver.New(s.resolverConfig(r.Options), resolver.VPC{})}
 }
 
-// cacheOf returns the cache options of a default resolver: its own if it has
-// any, otherwise those of the profile. s.mu is held.
+// cacheOf returns the cache options for the public resolver or the VPC resolvers. It returns own, the
+// explicitly configured options, or the DNS profile's options if own is nil. s.mu is held.
 func (s *Server) cacheOf(own *resolver.Options) resolver.Options {
 	if own != nil {
 		return *own

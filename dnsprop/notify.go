@@ -24,7 +24,8 @@ const (
 	notifyPause = 100 * time.Millisecond
 )
 
-// notifier notifies one secondary of the new serials of one authority.
+// notifier sends DNS NOTIFY messages from one authoritative name server to one secondary server when a
+// zone's SOA serial increases.
 type notifier struct {
 	network   netx.Network
 	authority *authority.Authority
@@ -38,9 +39,8 @@ type notifier struct {
 	notified map[string]uint32
 }
 
-// newNotifier returns a notifier for an authority that is already listening. It
-// wakes at once, because a secondary does not know what it missed while the
-// server was down.
+// newNotifier returns a notifier for an authoritative name server that is already listening. The notifier
+// sends its first NOTIFY messages at once, because the zones may have changed while the server was down.
 func (s *Server) newNotifier(number int, secondary string) *notifier {
 	n := &notifier{
 		network:   s.cfg.Network,
@@ -142,7 +142,9 @@ func (n *notifier) round(ctx context.Context, zones map[string]uint32, wait time
 	for len(open) > 0 {
 		size, err := conn.Read(buf)
 		if err != nil {
-			<-ctx.Done() // "connection refused" arrives at once: wait as long as for a silent secondary
+			// Wait out the timeout before retrying. "Connection refused" arrives at once, and would
+			// otherwise use up all retries immediately.
+			<-ctx.Done()
 			return fmt.Errorf("await response: %w", err)
 		}
 		m := new(dns.Msg)

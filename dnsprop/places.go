@@ -13,15 +13,16 @@ import (
 // maxPlaces limits how many authorities and resolver caches one explanation or one metrics scrape covers.
 const maxPlaces = 500
 
-// place is a server that answers on its own: an authority, or the cache of a
-// resolver for one availability zone.
+// place is a source of DNS answers that can lag independently: an authoritative name server, or a
+// resolver's cache for one availability zone.
 type place struct {
-	// id is the place's name, prefixed with the name of the process.
+	// id is the name of this name server or resolver cache, prefixed with the name of the process, as in
+	// dns1-ns2.
 	id string
-	// short is the place's name without that prefix.
+	// short is id without the process's name, as in ns2.
 	short     string
 	authority *authority.Authority
-	// number is the authority's number.
+	// number is the index of the authoritative name server, counted from 0.
 	number   int
 	resolver *resolver.Resolver
 	az       string
@@ -46,7 +47,8 @@ func (p *place) is(name string) bool {
 		name == publicName && p.short == "resolver"
 }
 
-// places returns all places in the order in which they are reported. s.mu is held.
+// places returns all name servers and resolver caches, in the order in which they are reported. s.mu is
+// held.
 func (s *Server) places() []place {
 	var all []place
 	prefix := s.cfg.ID + "-"

@@ -64,8 +64,9 @@ func (p *place) progress(set *zone.Set, c *zone.Change, at int64) (dnsv1.Progres
 	return state, until
 }
 
-// rank returns a sort key for finding the authority that is slowest to serve a change: 0 if the authority
-// is done, zone.Never if it never will be, and otherwise until, the time at which it will serve the change.
+// rank returns a sort key that is highest for the name server that is slowest to serve a change. The key is
+// 0 if the server already serves the change, and zone.Never if it never will. Otherwise it is until, the
+// time at which it will.
 func rank(state dnsv1.ProgressState, until int64) int64 {
 	switch {
 	case state == dnsv1.ProgressState_PROGRESS_STATE_DONE:

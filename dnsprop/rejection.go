@@ -13,12 +13,13 @@ import (
 // PlaceVersion describes which configuration version an authority or resolver serves.
 type PlaceVersion struct {
 	Place string
-	// Index is the newest version that the place serves, apart from the resources in Rejections.
+	// Index is the newest version that this name server or resolver serves, apart from the resources in
+	// Rejections.
 	Index uint64
-	// Whole is the newest version that the place serves completely. Whole <= Index, and they are equal if
-	// there are no Rejections.
+	// Whole is the newest version that was applied without rejecting any resource. It equals Index if there
+	// are no Rejections, and is never greater.
 	Whole uint64
-	// Rejections lists the resources that could not be applied at the place, sorted by name.
+	// Rejections lists the resources that this name server or resolver could not apply, sorted by name.
 	Rejections []delivery.Rejection
 }
 
@@ -30,10 +31,12 @@ const bindEvery = 5 * time.Second
 // rejected records a resource whose latest version could not be applied.
 type rejected struct {
 	reason string
-	// since is the first snapshot index that may lack the resource's latest form. PlaceVersion.Whole stays
-	// below it.
+	// since is the first version that this server may not have applied completely because of this resource.
+	// PlaceVersion.Whole stays below it.
 	since uint64
-	vpc   []byte // the rules of a VPC whose address could not be bound
+	// vpc holds the encoded configuration of a VPC whose resolver address could not be bound, for a later
+	// retry.
+	vpc []byte
 }
 
 // unbound is the error for a VPC whose resolver address can't be bound.
@@ -57,7 +60,8 @@ func (s *Server) forgetRejections(u delivery.Update) (before map[string]*rejecte
 	return before
 }
 
-// bindAgain tries again to bind the addresses of VPCs, if it is time. s.mu is held.
+// bindAgain retries binding the VPC resolver addresses that failed earlier, if the retry is due. s.mu is
+// held.
 func (s *Server) bindAgain(ctx context.Context) {
 	if s.again.IsZero() || time.Now().Before(s.again) {
 		return

@@ -20,8 +20,8 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// minPause is the minimum sleep between two updates of the versions, so that many changes scheduled close
-// together wake the Server only once.
+// minPause is the minimum sleep before the Server recomputes which version each name server and resolver
+// serves. Many changes that arrive close together thus wake it only once.
 const minPause = 5 * time.Millisecond
 
 // Server is a DNS server with all its authorities and resolvers.
@@ -35,8 +35,10 @@ type Server struct {
 	installed   atomic.Bool
 	authorities [propagation.Authorities]*authority.Authority
 	public      *resolver.Resolver
-	sources     bySource // answers at the address of the public resolver
-	named       []named
+	// sources answers at the public resolver's address. It passes queries from VPC clients to their VPC's
+	// resolver.
+	sources bySource
+	named   []named
 	// inbound holds the handlers of the VPC resolvers, for forwardTo.
 	inbound atomic.Pointer[map[string]*message.Handler]
 
@@ -45,9 +47,10 @@ type Server struct {
 	// wake signals that the time of the next scheduled version update has changed. Its capacity is 1.
 	wake chan struct{}
 
-	mu          sync.Mutex
-	phase       phase
-	secondaries []*notifier // one for each authority and secondary
+	mu    sync.Mutex
+	phase phase
+	// secondaries holds one notifier for each pair of an authoritative name server and a secondary server.
+	secondaries []*notifier
 	// sockets holds the sockets of the authorities, the public resolver and the named resolvers, in that
 	// order.
 	sockets []*socket
@@ -58,13 +61,15 @@ type Server struct {
 	// forgotten holds the changes that the control plane has garbage-collected. They stay here until
 	// release finds that this server's answers and caches no longer depend on them.
 	forgotten map[string]*zone.Change
-	released  time.Time // when forgotten changes were last removed
-	vpcs      map[string]*vpc
-	tracker   tracker
+	// released is when release last freed the changes in forgotten.
+	released time.Time
+	vpcs     map[string]*vpc
+	tracker  tracker
 	// next is the DNS time at which evaluate must run again, because a change then reaches an authority or
 	// a stale answer expires.
-	next     int64
-	rejected map[string]*rejected // by the name of the resource
+	next int64
+	// rejected holds the resources that could not be applied, by name.
+	rejected map[string]*rejected
 	// again is when to retry binding addresses. It is zero if all are bound.
 	again time.Time
 }
@@ -299,9 +304,9 @@ func (s *Server) evaluate() {
 	}
 }
 
-// stale returns the time until which a resolver's caches may hold answers that predate the change c. If
-// place is 0, it checks the public resolver and all VPC resolvers, which share a version. Higher numbers
-// select the named resolvers.
+// stale returns the time until which a resolver's caches may hold answers that predate the change c. The
+// argument place selects the resolver: 0 means the public resolver together with all VPC resolvers, and
+// higher numbers mean the named resolvers.
 func (s *Server) stale(place int, c *zone.Change, at int64) int64 {
 	if place > 0 {
 		return s.named[place-1].resolver.Stale(c, at)
@@ -358,10 +363,11 @@ func (s *Server) Places() []*syncv1.PlaceInfo {
 
 func (s *Server) authorityID(i int) string { return fmt.Sprintf("%s-ns%d", s.cfg.ID, i+1) }
 
-// vpcID returns the place ID of a VPC's resolver.
+// vpcID returns the ID under which a VPC's resolver is reported.
 func (s *Server) vpcID(vpc string) string { return s.cfg.ID + "-" + vpc }
 
-// resolverID returns the place ID of the public resolver (number 0) or of a named resolver.
+// resolverID returns the ID under which a resolver is reported. 0 selects the public resolver, and higher
+// numbers select the named resolvers.
 func (s *Server) resolverID(place int) string {
 	if place == 0 {
 		return s.cfg.ID + "-resolver"

@@ -17,11 +17,17 @@ import (
 
 // Limits per listening address.
 const (
-	maxQuery      = 4096             // bytes of a query, on UDP and TCP
-	packetsBuffer = 1 << 20          // bytes of the receive buffer, where the system allows it
-	maxStreams    = 256              // TCP connections
-	streamIdle    = 10 * time.Second // how long a connection waits for a query, and for its client to read (RFC 7766, 6.2.3)
-	maxForwarding = 256              // forwarded queries in flight
+	// maxQuery limits the size of a query in bytes, on UDP and TCP.
+	maxQuery = 4096
+	// packetsBuffer is the size of the UDP receive buffer in bytes, where the system allows it.
+	packetsBuffer = 1 << 20
+	// maxStreams limits the number of TCP connections.
+	maxStreams = 256
+	// streamIdle is how long a TCP connection waits for a query, or for its client to read (RFC 7766,
+	// 6.2.3).
+	streamIdle = 10 * time.Second
+	// maxForwarding limits the number of forwarded queries in flight.
+	maxForwarding = 256
 	acceptPause   = 5 * time.Millisecond
 )
 

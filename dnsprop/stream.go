@@ -38,7 +38,8 @@ type stream struct {
 	// slots limits the goroutines started by wait.
 	slots chan struct{}
 
-	mu  sync.Mutex // one writer at a time
+	// mu allows only one goroutine at a time to write to the connection.
+	mu  sync.Mutex
 	out []byte
 	// err is the first write error.
 	err error
@@ -64,7 +65,8 @@ func (s *stream) serve(ctx context.Context) {
 	for {
 		packet, ok := s.next()
 		if !ok {
-			_ = s.flush() // the connection ends either way
+			// Ignore a write error, because the connection is closed next anyway.
+			_ = s.flush()
 			return
 		}
 		if transfer := s.handler.Transfer(packet, s.source); transfer != nil {
@@ -111,8 +113,9 @@ func (s *stream) size() int {
 	return int(binary.BigEndian.Uint16(b))
 }
 
-// answer answers one query. It returns false if the connection must be closed: after a write error, or
-// after a packet that can't be answered, because on TCP such a packet can only have come from this client.
+// answer responds to one query. It returns false if the connection must be closed: after a write error, or
+// after a packet too malformed to answer. Unlike on UDP, such a packet cannot be spoofed, so the client
+// itself is at fault.
 func (s *stream) answer(ctx context.Context, packet []byte) bool {
 	response, later := s.handler.Handle(packet, s.source, true)
 	switch {
@@ -123,7 +126,8 @@ func (s *stream) answer(ctx context.Context, packet []byte) bool {
 			}
 		})
 	case response == nil:
-		_ = s.flush() // the connection ends either way
+		// Ignore a write error, because the connection is closed next anyway.
+		_ = s.flush()
 		return false
 	}
 	s.mu.Lock()

@@ -10,22 +10,23 @@ import (
 	"github.com/posternhq/postern/dnsprop/zone"
 )
 
-// tracker computes the version that each authority and resolver can acknowledge: the snapshot's index,
-// capped just below the first change that is not yet visible there.
+// tracker computes the version that each name server and resolver can acknowledge. That is the snapshot's
+// version, capped just below the first DNS change that is not yet visible at that server.
 //
-// A change that has become visible stays visible. Once all authorities serve a change and a cache has no
-// older answers, the cache cannot get an older answer again. The tracker can then drop the change for good,
-// so the cost of an evaluation depends only on the changes that are still propagating. A reordered change,
-// which an older change can temporarily replace, is dropped after all older changes.
+// Once all name servers serve a change and no cache has an older answer, the change stays visible, so the
+// tracker drops it. The cost of an evaluation thus depends only on the changes that are still propagating.
+// With the dns-reorder fault, an older change can overwrite a newer one, so the newer one is dropped only
+// after all older changes.
 type tracker struct {
 	index uint64
-	// underway is sorted by the index and ID of the change.
+	// underway holds the DNS changes that are still propagating, sorted by log index and ID.
 	underway []*underway
 	// versions holds the versions of the authorities, the public resolver (which covers all VPC resolvers)
 	// and the named resolvers, in that order.
 	versions []uint64
-	// limits caches, for each authority and resolver, the highest version allowed by the changes in
-	// underway[:known]. The cache is valid for DNS times from t.since until t.next.
+	// limits caches the highest version that each name server and resolver can acknowledge, considering
+	// only the first t.known changes in underway. The cache is valid for DNS times from t.since until
+	// t.next.
 	limits []uint64
 	// known is the number of changes at the start of underway that limits already accounts for. Setting it
 	// to 0 invalidates limits.
@@ -37,8 +38,8 @@ type tracker struct {
 type underway struct {
 	change *zone.Change
 	// clearAt holds, for each resolver, the earliest time at which its caches may be free of answers older
-	// than the change. It starts as the change's INSYNC time, and then becomes the expiry of the last stale
-	// answer.
+	// than the change. It starts as the time at which all name servers have the change, and then becomes
+	// the expiry of the last outdated answer.
 	clearAt []int64
 	// timed means that the change arrived while this server was running, so its propagation
 	// time can be measured.
@@ -147,8 +148,8 @@ func (t *tracker) evaluate(
 	clear(t.underway[len(left):])
 	t.underway, t.known = left, len(left)
 	if reordered {
-		// Whether a reordered change is visible depends on when older changes arrive, so don't reuse
-		// t.limits in the next evaluation.
+		// Invalidate the cached t.limits. With the dns-reorder fault, an older change that arrives later
+		// can hide this change again.
 		t.known = 0
 	}
 	for p, limit := range t.limits {

@@ -25,8 +25,9 @@ type vpc struct {
 	address  netip.AddrPort
 	// socket is nil if the resolver has no address of its own. Its clients then query the public resolver's
 	// address, and bySource picks the VPC by their source address.
-	socket  *socket
-	inbound map[netip.AddrPort]*socket // at the addresses of inbound endpoints
+	socket *socket
+	// inbound holds the sockets of the VPC's inbound Resolver endpoints, by address.
+	inbound map[netip.AddrPort]*socket
 	network network
 }
 
@@ -48,7 +49,7 @@ func (n network) client(seen netip.Addr) netip.Addr {
 
 // installVPCs applies the VPCs of an update. s.mu is held.
 func (s *Server) installVPCs(ctx context.Context, in sortedUpdate, reject func(string, error)) {
-	// Remove first: another VPC may use the addresses now.
+	// Remove deleted VPCs first, because a new VPC in the same update may reuse their addresses.
 	for _, id := range in.removed["vpc"] {
 		if v := s.vpcs[id]; v != nil {
 			v.close()
@@ -102,14 +103,15 @@ func (s *Server) installVPC(ctx context.Context, id string, body []byte) error {
 	if err != nil {
 		return err
 	}
-	// The address uses the public resolver's port, which may not be known until that port is bound.
+	// Bind the public resolver first. VPC resolvers use the same port number, which may be chosen only when
+	// it is bound.
 	if err := s.listen(ctx); err != nil {
 		return err
 	}
 	address := netip.AddrPortFrom(netx.ToLoopback(octet, base), s.port)
 	if octet == 0 {
-		// Without address translation, the resolver binds no socket. bySource passes it the queries that
-		// the VPC's clients send to the public resolver.
+		// With real VPC addresses, the VPC's resolver gets no socket of its own. Its clients query the
+		// public resolver's address, and bySource recognizes them by their source address.
 		address = netip.AddrPort{}
 	}
 	v := s.vpcs[id]

@@ -77,7 +77,7 @@ var kindNames = [kinds]string{
 	"target_too_long", "headers_too_large",
 }
 
-// String returns the kind as `-o json` prints it.
+// String returns the kind's name, as the CLI prints it with `-o json`.
 func (k Kind) String() string {
 	if k < 0 || k >= kinds {
 		return "kind " + strconv.Itoa(int(k))
@@ -235,9 +235,8 @@ func kindOf(name string) Kind {
 	return KindInternal
 }
 
-// foreignKind classifies errors that GRPCStatus did not make. A timeout is
-// KindUnavailable rather than KindInternal: the outcome of the request is
-// unknown, and clients retry KindUnavailable.
+// foreignKind picks a Kind for an error that did not originate as an *Error. A timeout becomes
+// KindUnavailable rather than KindInternal, so that clients retry the request, whose outcome is unknown.
 func foreignKind(code codes.Code, err error) Kind {
 	switch code {
 	case codes.InvalidArgument:

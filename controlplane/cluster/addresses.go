@@ -9,10 +9,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// addresses holds the current addresses of nodes as they announced them. It
-// lets this node reach a member that restarted at another address before the
-// membership records that address; without it the membership could not be
-// changed. For nodes that announced nothing, the membership's address applies.
+// addresses holds the addresses that other nodes have announced to this node. A member may restart at a new
+// address while raft's membership still lists the old address. Updating the membership can require reaching
+// that member, so the announced address is used first. For a node that announced nothing, the address in
+// the membership applies.
 type addresses struct {
 	mu        sync.Mutex
 	announced map[string]string
@@ -66,7 +66,8 @@ func (n *Node) addressOf(s raft.Server) string {
 	return string(s.Address)
 }
 
-// addressProvider makes raft's transport dial "id@address", see gate.Dial.
+// addressProvider makes raft's transport dial "id@address" instead of a plain address. gate.Dial sends the
+// ID to the peer, which refuses a connection that is meant for another node.
 type addressProvider struct {
 	node *Node
 }
@@ -91,7 +92,8 @@ func (p addressProvider) ServerAddr(id raft.ServerID) (raft.ServerAddress, error
 
 func dialTarget(id, address string) raft.ServerAddress { return raft.ServerAddress(id + "@" + address) }
 
-// splitDialTarget reverses dialTarget. Without an id the connection is for any node at the address.
+// splitDialTarget splits "id@address" into the node ID and the address. If there is no ID, the connection
+// may go to any node at the address.
 func splitDialTarget(to raft.ServerAddress) (id string, address raft.ServerAddress) {
 	if i := strings.LastIndexByte(string(to), '@'); i >= 0 {
 		return string(to[:i]), to[i+1:]

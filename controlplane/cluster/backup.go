@@ -152,13 +152,15 @@ func Restore(dir, id string, voters []Server, v *state.View, seen uint64, fill f
 	return index, durable.SyncFolder(filepath.Dir(dir))
 }
 
-// begin writes the first raft snapshot and the term of an empty log.
+// begin initializes the directory of a restored node. It writes the state v as the first raft snapshot, and
+// creates an empty log that stores only the term.
 func begin(dir string, index uint64, voters []Server, v *state.View) error {
 	snapshots, err := openFileSnapshots(dir, hclog.NewNullLogger())
 	if err != nil {
 		return err
 	}
-	// Create needs a transport to encode the addresses.
+	// The snapshot store's Create method needs a transport, but only to encode the voters' addresses, so an
+	// in-memory transport is enough.
 	_, encoder := raft.NewInmemTransport("")
 	sink, err := snapshots.Create(raft.SnapshotVersionMax, index, firstTerm, votersOf(voters), index, encoder)
 	if err != nil {

@@ -43,9 +43,9 @@ func openBolt(path string, disk *fault.Set) (LogStore, error) {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
 	var log LogStore = sealedValues{store}
-	// Track the last index in a second file (see markedLog) only for raft.db itself. While an old log
-	// format is converted, the copy has a temporary name, and it gets the second file once it is reopened
-	// as raft.db.
+	// The real log file, raft.db, gets a companion file that records its last index (see markedLog). A
+	// temporary copy, written while an old log format is converted, gets none until it is reopened as
+	// raft.db.
 	if filepath.Base(path) == logName {
 		if log, err = markEnd(log, path+endSuffix); err != nil {
 			return nil, errors.Join(fmt.Errorf("open %s: %w", path, err), store.Close())
@@ -156,8 +156,8 @@ func (b *boltFile) readMeta() error {
 		return errors.New("it is not a bbolt database, or its first pages are damaged")
 	}
 	if invalid != nil && !olderMeta(invalid, newest) {
-		// bbolt would fall back to the other meta page and so undo the last write, which may have been
-		// acknowledged.
+		// Fail here. bbolt would silently fall back to the older meta page, which undoes the last write
+		// even if that write was acknowledged.
 		return errors.New("the page that describes its last write is damaged")
 	}
 	if b.pages > 1<<40/uint64(b.pageSize) {
@@ -174,8 +174,8 @@ func validMeta(m []byte) bool {
 
 // olderMeta reports whether a damaged meta page describes the transaction before the given one.
 func olderMeta(m []byte, txn uint64) bool {
-	// The stored transaction number may itself be the damaged part. So also try the page with the number
-	// txn+1: if its checksum is then valid, the page was really the newer one.
+	// The transaction number in the page may itself be damaged. To find out, put txn+1 into a copy of the
+	// page. If the checksum then matches, the page really describes the newer transaction.
 	next := bytes.Clone(m)
 	native.PutUint64(next[48:], txn+1)
 	return native.Uint64(m[48:]) == txn-1 && !validMeta(next)
@@ -187,8 +187,8 @@ const (
 	valuesBucket  = "conf"
 )
 
-// keyRange is the part of a bucket that a page covers: from low up to, but excluding, high. A nil
-// bound is open. The bucket is empty for the root of the file.
+// keyRange is the range of keys that a bbolt page may contain: from low up to, but excluding, high. A nil
+// bound is open. The bucket name is empty for the file's root page.
 type keyRange struct {
 	bucket    string
 	low, high []byte
@@ -236,20 +236,23 @@ func (b *boltFile) tree(id uint64, within keyRange) error {
 // readFunc reads n bytes at an offset in a page.
 type readFunc func(from, n int64) ([]byte, error)
 
-// element is an entry in the table of a page.
+// element is one key's entry in the table at the start of a bbolt page.
 type element struct {
-	key    []byte
-	child  uint64 // The page that an element of a branch refers to.
-	flags  uint32
-	value  int64 // The offset of the value in the page.
+	key []byte
+	// child is the ID of the page that this element points to. Only branch pages use it.
+	child uint64
+	flags uint32
+	// value is the offset of the element's value in the page.
+	value  int64
 	length int64
 }
 
 // readElements reads the table of a page, and checks that the keys ascend within their range.
 func readElements(page []byte, size int64, within keyRange, read readFunc) ([]element, error) {
 	all := make([]element, native.Uint16(page[10:]))
-	// bbolt writes keys and values contiguously, right after the table. Their positions therefore reveal a
-	// corrupted count, which would otherwise drop the last entries of the log.
+	// bbolt stores keys and values without gaps, right after the page's element table. Checking their
+	// offsets therefore detects a corrupted element count, which would silently drop the last entries of
+	// the log.
 	next := boltHeader + int64(len(all))*boltElement
 	for i := range all {
 		at := boltHeader + int64(i)*boltElement
@@ -312,7 +315,7 @@ func (b *boltFile) elements(id uint64, page []byte, size int64, within keyRange,
 	return nil
 }
 
-// leaf checks an element of a leaf page.
+// leaf checks one element of a leaf page in bbolt's B+ tree.
 func (b *boltFile) leaf(id uint64, e element, bucket string, read readFunc) error {
 	// The root contains only buckets, and those buckets contain no nested buckets.
 	if (e.flags&boltBucket != 0) != (bucket == "") {

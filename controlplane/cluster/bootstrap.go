@@ -23,14 +23,13 @@ const (
 	introduceEvery = 2 * time.Second
 )
 
-// bootstrap decides whether and how a node may start, given the data in its folder.
+// bootstrap decides whether and how a node may start, given the data in its directory.
 //
-// Hazard: a voter that lost its disk and returns under the same id has
-// forgotten which writes it acknowledged and whom it voted for. With one more
-// vote it can elect a leader that lacks an acknowledged write. So a folder
-// whose log is gone does not start, nor does a new folder under an id that any
-// peer knows with another instance. This does not detect a loss while every
-// peer that knows the old instance is unreachable; see DESIGN.md.
+// A voter that lost its disk has forgotten its votes and the writes that it acknowledged. If it returned
+// under the same ID, it could help elect a leader that lacks an acknowledged write. So bootstrap refuses
+// two cases: a directory whose log is gone, and a new directory for a node ID that a peer remembers with a
+// different directory. It cannot detect the second case while all such peers are unreachable; see
+// DESIGN.md.
 func (n *Node) bootstrap(ctx context.Context, log LogStore, snapshots raft.SnapshotStore) error {
 	if n.identity.Removed {
 		return n.errRemoved()
@@ -39,8 +38,9 @@ func (n *Node) bootstrap(ctx context.Context, log LogStore, snapshots raft.Snaps
 	if err != nil {
 		return fmt.Errorf("look for existing state: %w", err)
 	}
-	// Every node with data has stored a term. Raft snapshots alone do not record the node's votes or the
-	// entries that it acknowledged after the snapshot.
+	// Use the stored term to tell whether the log has survived, because every node with data has stored a
+	// term. A raft snapshot is not enough: it lacks the node's votes and the entries acknowledged after the
+	// snapshot.
 	term, err := log.GetUint64([]byte(currentTerm))
 	if exists && err == nil && term > 0 {
 		return n.identity.setStarted()
@@ -54,7 +54,8 @@ func (n *Node) bootstrap(ctx context.Context, log LogStore, snapshots raft.Snaps
 	if err := n.askPeers(ctx); err != nil {
 		return err
 	}
-	// Every initial voter writes the same first entry, so it does not matter who wins.
+	// Every initial voter bootstraps itself. That is safe because they all write the same first log entry,
+	// whichever of them is then elected.
 	err = raft.BootstrapCluster(n.cfg.raft(newRaftLogger(n.cfg.Logger, func() bool {
 		return ctx.Err() != nil
 	})), log, log, snapshots, nil, votersOf(n.cfg.Bootstrap))
@@ -64,8 +65,8 @@ func (n *Node) bootstrap(ctx context.Context, log LogStore, snapshots raft.Snaps
 	return n.identity.setStarted()
 }
 
-// askPeers contacts all other initial voters when this node has no data, to find out whether they know its
-// ID from an earlier data directory.
+// askPeers runs when this node has no data. It asks all other initial voters whether they remember this
+// node's ID with an earlier data directory, which would mean that the data was lost.
 func (n *Node) askPeers(ctx context.Context) error {
 	refusals := make([]error, len(n.cfg.Bootstrap))
 	var group sync.WaitGroup
@@ -87,8 +88,8 @@ func (n *Node) askPeers(ctx context.Context) error {
 	return nil
 }
 
-// introduceTo exchanges instance IDs, which identify data directories, and addresses with a peer. It fails
-// if a different node responds at the address.
+// introduceTo sends a peer this node's address and the random ID of its data directory (its instance ID),
+// and receives the peer's in return. It fails if a different node responds at the address.
 func (n *Node) introduceTo(ctx context.Context, id, address string) error {
 	if n.cfg.PeerConn == nil {
 		return nil

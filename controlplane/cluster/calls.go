@@ -6,16 +6,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// calls tracks blocking calls into raft. Raft offers no other way to wait for a
-// future, and it never answers some futures when it shuts down.
+// calls tracks the goroutines that are blocked waiting for a raft future. A wait on a future cannot be
+// canceled, and raft never completes some futures when it shuts down.
 type calls struct {
 	mu     sync.Mutex
 	closed bool
 	group  sync.WaitGroup
 }
 
-// await calls f and stops waiting for it when done is closed. An abandoned call
-// goes on until raft answers.
+// await calls f and waits until f returns or done is closed. If done is closed first, f keeps running in
+// the background until raft responds.
 func (c *calls) await(done <-chan struct{}, f func() error) error {
 	result := make(chan error, 1)
 	c.mu.Lock()

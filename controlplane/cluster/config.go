@@ -60,7 +60,8 @@ type Config struct {
 	// Bootstrap lists the initial voters, the same list on every node. It is
 	// used on the first start only. A node without it waits to be added.
 	Bootstrap []Server
-	// Keyring opens sealed records. Without it, readers get them as they are stored.
+	// Keyring decrypts the records that are stored encrypted. If it is nil, readers get those records still
+	// encrypted.
 	Keyring state.Keyring
 	// KeepLeadership disables the leadership transfer at shutdown, for nodes that
 	// all stop at the same time.
@@ -78,8 +79,8 @@ type Config struct {
 	HeartbeatTimeout time.Duration
 	ElectionTimeout  time.Duration
 	LeaseTimeout     time.Duration
-	// CommitTimeout is how often an idle leader repeats the commit index to its
-	// followers, in case a message of announceCommits was lost. Default 50 ms.
+	// CommitTimeout is how often an idle leader resends the commit index to its followers, in case they
+	// missed the first notification (see announceCommits). The default is 50 ms.
 	CommitTimeout time.Duration
 	// DiskTimeout is how long one log write may take on the leader's disk before
 	// the other nodes elect a new leader. Default 1.8 election timeouts.
@@ -90,10 +91,11 @@ type Config struct {
 	// leader's. Default 5 s.
 	CompareInterval time.Duration
 
-	// A raft snapshot is due when the log has grown by the size of the previous snapshot, but by at least
-	// SnapshotBytes and at most twice SnapshotBytes. A snapshot is also due after SnapshotThreshold
-	// entries, which raft checks every SnapshotInterval. The defaults are 32 MB, 8192 and 30 s. The log
-	// always reaches back to the previous snapshot.
+	// SnapshotBytes, SnapshotThreshold and SnapshotInterval decide when a raft snapshot is taken. One is
+	// due when the log has grown by the size of the previous snapshot, clamped to between SnapshotBytes and
+	// twice that. One is also due after SnapshotThreshold entries, which raft checks every
+	// SnapshotInterval. The defaults are 32 MB, 8192 and 30 s. The log always keeps the entries since the
+	// previous snapshot.
 	SnapshotBytes     int64
 	SnapshotInterval  time.Duration
 	SnapshotThreshold uint64
@@ -176,12 +178,12 @@ func (c Config) raft(logger hclog.Logger) *raft.Config {
 	rc.CommitTimeout = c.CommitTimeout
 	rc.SnapshotInterval = c.SnapshotInterval
 	rc.SnapshotThreshold = c.SnapshotThreshold
-	// Let raft ask to delete nearly all entries after a snapshot. boundedLog.DeleteRange decides how many
-	// to retain, and retains more.
+	// With this setting, raft asks to delete nearly all log entries after a snapshot. The real retention is
+	// decided in boundedLog.DeleteRange, which keeps more entries.
 	rc.TrailingLogs = 1
 	rc.MaxAppendEntries = readAtOnce
-	// Keep raft running after this node is removed, because a leader that removes itself still has to
-	// respond to that call. CheckRemoval stops the node later.
+	// Keep raft running after this node is removed from the cluster. A leader that removes itself must
+	// still respond to the removal request. CheckRemoval stops the node later.
 	rc.ShutdownOnRemove = false
 	rc.NoLegacyTelemetry = true
 	rc.Logger = logger

@@ -23,14 +23,15 @@ type watchedLog struct {
 	since atomic.Int64
 	// bytes is the size of the write in flight.
 	bytes atomic.Int64
-	// stopping is closed once this node's responses can no longer reach any peer.
+	// stopping is closed during shutdown, once this node can no longer send responses to any peer.
 	stopping chan struct{}
-	// shortened is true between a truncation of the log's end and the next successful append. In that time,
-	// raft still remembers the deleted last entry, so the append must not fail.
+	// shortened is true from the deletion of the log's last entries until the next successful append. That
+	// append must not fail, because raft would go on believing that the deleted entries exist.
 	shortened atomic.Bool
 	// voting is the term of the vote that raft is saving.
 	voting uint64
-	// unsaved is true if, during shutdown, raft continued without its term or entries having been saved.
+	// unsaved is true if a failed write of the term or of log entries was given up during shutdown, and
+	// raft continued as if it had succeeded.
 	unsaved atomic.Bool
 }
 
@@ -127,9 +128,9 @@ func (l *watchedLog) DeleteRange(from, to uint64) error {
 	return l.untilWritten(remove(), remove)
 }
 
-// SetUint64 implements raft.StableStore. Raft panics if it cannot save its term, so SetUint64 retries the
-// write until it succeeds. It skips a write that changes nothing, such as the write at each start. The term
-// of a vote is only held in memory here, and Set saves it.
+// SetUint64 implements raft.StableStore. Raft panics if it cannot save its term, so SetUint64 retries a
+// failed write until it succeeds. It skips writes that change nothing, such as the write at each start. The
+// term of a vote is not written here: Set writes it later, after the candidate's name.
 func (l *watchedLog) SetUint64(key []byte, value uint64) error {
 	if string(key) == lastVoteTerm {
 		l.voting = value
@@ -139,8 +140,8 @@ func (l *watchedLog) SetUint64(key []byte, value uint64) error {
 	case err == nil && old == value:
 		return nil
 	case err == nil && old > value && string(key) == currentTerm:
-		// Abort the heartbeat handler that tries to lower the term. The wrapper in heartbeat.go recovers
-		// from this panic.
+		// Only raft's heartbeat handler can try to lower the term, when it races with an election. Panic to
+		// abort that handler. The wrapper in heartbeat.go recovers.
 		panic(errTermFalls)
 	}
 	set := func() error { return l.LogStore.SetUint64(key, value) }
@@ -150,10 +151,12 @@ func (l *watchedLog) SetUint64(key []byte, value uint64) error {
 	return nil
 }
 
-// Set implements raft.StableStore. Raft saves the term of a vote first and the candidate second. A crash in
-// between would give the candidate of an earlier vote a vote in the new term, without any check of its log,
-// and that candidate could then lead while missing an acknowledged write. Set therefore writes the term
+// Set implements raft.StableStore. When it saves a vote, it writes the candidate first and the vote's term
 // last.
+//
+// Raft's own order is the reverse, which is unsafe. After a crash between the two writes, the previous
+// candidate would hold a vote in the new term, although its log was never checked. That candidate could
+// become leader while missing an acknowledged write.
 func (l *watchedLog) Set(key, value []byte) error {
 	err := l.LogStore.Set(key, value)
 	if err == nil && string(key) == lastVote {
@@ -197,8 +200,8 @@ func (l *watchedLog) waitToRetry(err error) bool {
 // large writes extra time before they count as stalled.
 const slowDisk = 8 << 20
 
-// stalled returns how much longer the write in flight has taken than its size justifies, or 0 if no write
-// is in flight.
+// stalled returns how far the current disk write has exceeded the time expected for its size. It returns 0
+// if no write is in progress.
 func (l *watchedLog) stalled() time.Duration {
 	since := l.since.Load()
 	if since == 0 {
@@ -249,9 +252,9 @@ func (d *disk) err() error {
 	return nil
 }
 
-// leastRoom is the free space that the node needs to accept writes. Raft itself has to write when the
-// leader changes, and the entries in flight still have to fit. On a small disk the threshold is one
-// sixteenth of its size.
+// leastRoom is the free disk space, in bytes, below which the node refuses writes. The reserve is for
+// entries already in flight, and for raft's own writes when the leader changes. On a small disk the
+// threshold is one sixteenth of the disk's size.
 const leastRoom = 16 << 20
 
 // CheckRoom returns an error if the disk that contains dir is so full that a node there would accept no
@@ -288,11 +291,11 @@ const (
 )
 
 // watchDisk disconnects a leader from the other nodes while its disk hangs, so that they elect a new
-// leader, and reconnects it when the disk recovers. The node then finds a newer term and becomes a
-// follower. Followers are left alone: no write waits for the disks of a minority, and the heartbeats keep a
-// follower from starting elections.
+// leader. When the disk recovers, the node is reconnected and becomes a follower.
 //
-// A leader whose disk works but is full transfers the leadership instead.
+// A follower with a hung disk stays connected. Writes need only a majority, and the leader's heartbeats
+// keep that follower from starting elections. A leader whose disk works but is full transfers the
+// leadership instead.
 func (n *Node) watchDisk(ctx context.Context, r *raft.Raft, log *watchedLog) {
 	tick := time.NewTicker(max(n.cfg.ElectionTimeout/10, time.Millisecond))
 	defer tick.Stop()

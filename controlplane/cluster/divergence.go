@@ -14,21 +14,24 @@ import (
 )
 
 const (
-	// compareRest sets the pause between comparisons as a multiple of the time that the last hash took. A
-	// large state is thus compared less often, which limits the cost to about 1% of a core.
+	// compareRest sets the pause between two comparisons of this node's state with the leader's. The pause
+	// is this multiple of the time that hashing the state took, which limits the cost to about 1% of a
+	// core.
 	compareRest = 100
 	// comparePatience limits the wait for the leader's hash and for the entries up to its index.
 	comparePatience = 30 * time.Second
-	// recordedViews is the number of Views that a follower buffers during a comparison, and thus the number
-	// of entries by which the leader may be ahead.
+	// recordedViews is how many versions of its state a follower buffers while it waits for the leader's
+	// state hash. The comparison works if the leader is at most this many log entries ahead.
 	recordedViews = 256
 )
 
-// build identifies this program. Hashes of different builds are not compared, because a node
-// encodes the fields that it does not know in another order.
+// build identifies this program's version and commit. Nodes compare their state hashes only if their builds
+// match. Different builds could hash the same state differently, because unknown protobuf fields are
+// encoded in a different order.
 var build = buildinfo.Version + " " + buildinfo.Commit()
 
-// StateHash returns the hash of this node's newest View.
+// StateHash returns the hash of this node's newest state, which followers compare with their own to detect
+// divergence.
 func (s *PeerServer) StateHash(context.Context, *clusterv1.StateHashRequest) (*clusterv1.StateHashResponse, error) {
 	v := s.node.store.View()
 	sum := v.Hash()
@@ -77,7 +80,8 @@ func (n *Node) compareStates(ctx context.Context) {
 	}
 }
 
-// viewAtLeadersHash returns the hash of the leader's state, and this node's View at the same index.
+// viewAtLeadersHash asks the leader for the hash of its state. It returns that hash together with this
+// node's own state at the same log index, so that the two can be compared.
 func (n *Node) viewAtLeadersHash(ctx context.Context, address string) (own *state.View, theirs []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, comparePatience)
 	defer cancel()
@@ -85,8 +89,8 @@ func (n *Node) viewAtLeadersHash(ctx context.Context, address string) (own *stat
 	if err != nil {
 		return nil, nil, err
 	}
-	// Writes continue while the leader computes its hash, so start recording Views before sending the
-	// request.
+	// The leader's hash will be for a log index that is not known yet, and writes continue meanwhile. So
+	// start recording each version of the local state before sending the request.
 	views := make(chan *state.View, recordedViews)
 	n.fsm.recording.Store(&views)
 	defer n.fsm.recording.Store(nil)

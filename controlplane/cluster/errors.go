@@ -11,9 +11,9 @@ var (
 	// ErrNotLeader is returned when this node does not lead, or can't act as
 	// leader at the moment. Nothing was written: the caller may retry on the leader.
 	ErrNotLeader = errors.New("this node is not the leader")
-	// ErrUnknownOutcome is wrapped when a write entered the log and the node
-	// stopped waiting for its outcome: the write may be committed now, later or
-	// never. Retrying is safe only if the guards of the Txn make it idempotent.
+	// ErrUnknownOutcome is wrapped when a write entered the log and the node stopped waiting for its
+	// outcome. The write may be committed now, later or never. A retry is safe only if the transaction's
+	// preconditions (guards) make it idempotent.
 	ErrUnknownOutcome = errors.New("the outcome of the write is unknown")
 	// ErrLostLeadership is the most common ErrUnknownOutcome: the node lost the
 	// leadership while the write was being replicated.
@@ -22,7 +22,7 @@ var (
 	ErrNoLeader = errors.New("no leader answers: a majority of the control-plane nodes must be up")
 	// ErrStopped is returned once Run has ended. Nothing was written.
 	ErrStopped = errors.New("the node has stopped")
-	// ErrTooLarge is returned for a Txn beyond the limit. Nothing was written.
+	// ErrTooLarge is returned for a transaction that is larger than maxTxnBytes. Nothing was written.
 	ErrTooLarge = errors.New("transaction too large")
 	// ErrDisk is wrapped when this node accepts no writes because its disk is full or failing. Nothing was
 	// written.
@@ -37,13 +37,14 @@ var (
 	// ErrRefused is wrapped when a change of the membership would harm the cluster. The
 	// rest of the error says why. Nothing was changed.
 	ErrRefused = errors.New("refused")
-	// ErrForgotten is returned by Run on a node that has no data although its peers know its ID from a node
-	// that had data. By voting again, such a node could undo a write that it had acknowledged. Remove the
+	// ErrForgotten is returned by Run if the node has no data, but its peers remember that a node with its
+	// ID had data. If such a node voted again, it could undo a write that it had acknowledged. Remove the
 	// ID from the cluster, then join again.
 	ErrForgotten = errors.New("this node id is in use, but the node's data is missing")
 )
 
-// proposeError maps raft's error to what the caller can conclude from it.
+// proposeError converts a raft error to one of this package's errors, which tell the caller whether the
+// write may still be committed.
 func proposeError(err error) error {
 	switch {
 	case err == nil:
@@ -55,8 +56,8 @@ func proposeError(err error) error {
 	case errors.Is(err, raft.ErrLeadershipLost):
 		return ErrLostLeadership
 	default:
-		// This includes a failed write to the node's own log: the bytes may have
-		// reached the disk, and a later leader may find them there.
+		// The outcome is unknown even if the write to this node's own log failed. The bytes may still have
+		// reached the disk, where a later leader may find them.
 		return fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 	}
 }

@@ -38,11 +38,12 @@ func (n *Node) replaceLeaders(ctx context.Context, r *raft.Raft, t *transport) {
 	}
 }
 
-// replaceLeader starts an election if this node should succeed the given leader, which is "" if there is
-// none. It gives up when it hears from a leader, or when raft's own timeout is due.
+// replaceLeader starts an early election if the given leader is down and this node is the best successor.
+// leader is "" if there is no leader. It gives up when a leader makes contact, or when raft's own election
+// timeout is due.
 func (n *Node) replaceLeader(ctx context.Context, r *raft.Raft, t *transport, leader raft.ServerID) {
-	// Check repeatedly, because an exiting process closes its connections before its listener, and nodes do
-	// not start simultaneously.
+	// The first check may come too early, so repeat it. An exiting leader closes its connections before its
+	// listener, and the nodes of a new cluster start at slightly different times.
 	for began := time.Now(); time.Since(began) < n.cfg.HeartbeatTimeout; {
 		if _, now := r.LeaderWithID(); now != leader || r.State() != raft.Follower || r.LastContact().After(began) {
 			return
@@ -85,7 +86,8 @@ func (n *Node) leaderDown(ctx context.Context, leader string) bool {
 	}
 	_, address := splitDialTarget(to)
 	if string(address) == n.cfg.Address {
-		// This node has taken over the leader's address, and would otherwise ask itself endlessly.
+		// This node now listens at the leader's address, so that leader is gone. Querying the address would
+		// make this node query itself endlessly.
 		return true
 	}
 	if conn, err := n.gate.Dial(to, n.cfg.HeartbeatTimeout/2); err == nil {
@@ -94,7 +96,8 @@ func (n *Node) leaderDown(ctx context.Context, leader string) bool {
 	} else if refused(err) {
 		return true
 	}
-	// The leader's process exists, but may have cut its raft connections (see gate) because its disk hangs.
+	// The leader's process accepts connections, but it may have cut off its raft traffic because its disk
+	// hangs. Ask the process whether it still leads.
 	answer, err := n.witness(ctx, string(address), leader)
 	return err == nil && answer.GetGone()
 }

@@ -15,8 +15,8 @@ type faultyLog struct {
 	disk *fault.Set
 }
 
-// write applies change to the log unless an injected fault fails the write. change receives the bytes of
-// data that reach the disk.
+// write performs one log write, by calling change, unless an injected disk fault makes the write fail.
+// change receives the part of data that the fault lets through to the disk.
 func (l faultyLog) write(data []byte, change func(reaches []byte) error) error {
 	out := l.disk.Disk(fault.Write)
 	if out.Err != nil {

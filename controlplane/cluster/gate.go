@@ -16,13 +16,13 @@ import (
 
 var errGateShut = errors.New("the transport is closed while the disk is not responding")
 
-// gate is a raft.StreamLayer that can be shut. Shutting it closes every connection and prevents new
-// connections. Raft keeps sending heartbeats from other goroutines while its main loop waits for the disk,
-// so only something outside raft can silence a leader with a hung disk.
+// gate is a raft.StreamLayer that can cut this node off from its peers. Shutting the gate closes every
+// connection and prevents new ones. This is the only way to silence a leader with a hung disk, because raft
+// keeps sending heartbeats while its main loop waits for the disk.
 //
-// Each connection begins with the ID of the intended node, and a node with another ID closes it, because
-// raft does not check which node it has reached. Otherwise, if an address moved from one member to another,
-// a leader could count one disk twice.
+// Each connection begins with the ID of the intended node, and a node with another ID closes it. Raft does
+// not check which node it has reached. If an address moved from one member to another, a leader could
+// otherwise count one node's acknowledgment twice.
 type gate struct {
 	inner   raft.StreamLayer
 	self    string
@@ -68,7 +68,8 @@ func (g *gate) Accept() (net.Conn, error) {
 	}
 }
 
-// Dial implements raft.StreamLayer. The address may name the intended node, see dialTarget.
+// Dial implements raft.StreamLayer. The target is a plain address or "id@address". In the second form, only
+// the node with that ID accepts the connection.
 func (g *gate) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	if g.isShut() {
 		return nil, errGateShut
@@ -128,15 +129,16 @@ func (g *gate) close() {
 	conns := slices.Collect(maps.Keys(g.conns))
 	g.mu.Unlock()
 	for _, c := range conns {
-		// The user of the connection sees the error.
+		// Ignore the error. The goroutine that uses the connection gets an error from its next read or
+		// write.
 		_ = c.Conn.Close()
 	}
 }
 
-// wait returns when no request of a peer is being handled. The gate must be shut.
+// wait blocks until all requests from peers have been handled. The caller must shut the gate first.
 //
-// Hazard: raft handles heartbeats in the goroutine of their connection, even
-// after its Shutdown has returned. If the log is closed by then, it panics.
+// Call wait before closing the log. Raft may still be handling a heartbeat after its Shutdown has returned,
+// and panics if the log is closed by then.
 func (g *gate) wait() { g.accepted.Wait() }
 
 // gatedConn is a raft connection that the gate can close. It is used by one goroutine at a time.
@@ -146,10 +148,10 @@ type gatedConn struct {
 	accepted bool
 	greeted  bool
 
-	// until is raft's deadline for the exchange in progress.
+	// until is the deadline that raft set for the current request and its response.
 	until    time.Time
 	patience time.Duration
-	// sent is the number of bytes written in the current exchange.
+	// sent is the number of bytes written since raft last set a deadline, which it does for each request.
 	sent int
 }
 
@@ -157,8 +159,9 @@ const (
 	// writeBytes is the size of the chunks in which Write sends data. Each chunk gets a new deadline, so a
 	// slow transfer continues as long as it makes progress.
 	writeBytes = 64 << 10
-	// slowLink is the minimum link speed, in bytes per second, at which large messages still arrive. When
-	// Write returns, the last few megabytes of a message may still be in this machine's buffers.
+	// slowLink is the slowest network speed, in bytes per second, that deadlines allow for. Write can
+	// return while megabytes are still in this machine's send buffers, so the deadline for the response
+	// includes the time to send them at this speed.
 	slowLink = 64 << 10
 	// mostPatience limits how long the transfer of a raft snapshot may make no progress. Raft's own
 	// deadline for a large snapshot is an hour.

@@ -14,9 +14,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// raftLog writes raft's messages to slog, one level lower than raft does.
-// What raft calls an error, such as an unreachable peer, is a condition that it
-// is built to handle.
+// raftLog forwards raft's log messages to slog, with their severity lowered by one level. Raft logs errors
+// for conditions that it handles routinely, such as an unreachable peer.
 type raftLog struct {
 	out    *slog.Logger
 	ending func() bool
@@ -41,8 +40,8 @@ type said struct {
 	last map[string]time.Time
 }
 
-// repeated reports whether this error was logged within quietFor. Messages are
-// constants of raft and peers are members, so the map stays small.
+// repeated reports whether the same error about the same peer was already logged within quietFor. The map
+// needs no cleanup, because raft has a fixed set of messages and a cluster has few peers.
 func (s *said) repeated(msg string, args []any) bool {
 	key := ""
 	for i := 0; i+1 < len(args); i += 2 {
@@ -74,8 +73,9 @@ func lower(level hclog.Level) slog.Level {
 	}
 }
 
-// expected lists raft errors that occur in normal operation: announceCommits notified a follower of a
-// commit before the follower had the entry, or a leader learned from a peer that it has been replaced.
+// expected lists the raft error messages that occur in normal operation. They appear when a follower hears
+// of a commit before it has the entry (see announceCommits), or when a leader learns that it has been
+// replaced.
 var expected = map[string]bool{
 	"failed to get previous log":                true,
 	"peer has newer term, stopping replication": true,

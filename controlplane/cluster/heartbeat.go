@@ -9,8 +9,9 @@ import (
 // errTermFalls aborts raft's handling of a heartbeat that would lower the node's term.
 var errTermFalls = errors.New("a heartbeat would lower the term")
 
-// SetHeartbeatHandler is called by raft, which handles heartbeats in the goroutine of their
-// connection, so that a slow disk doesn't silence a follower.
+// SetHeartbeatHandler registers raft's fast path for heartbeats, wrapped in the checks of the function
+// heartbeats. Raft runs the handler outside its main loop, so that a follower with a slow disk still
+// responds.
 func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(heartbeats(t.stateAndTerm, handle))
 }
@@ -34,7 +35,8 @@ func heartbeats(stateAndTerm func() (raft.RaftState, uint64), handle func(raft.R
 			rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}, nil)
 			return
 		}
-		// Raft has already responded to the heartbeat when errTermFalls arrives here.
+		// Recover from the errTermFalls panic, which aborts a heartbeat that would lower the term. No
+		// response is needed here, because raft has already sent one.
 		defer func() {
 			if p := recover(); p != nil && p != errTermFalls { //nolint:errorlint // the value itself
 				panic(p)

@@ -15,7 +15,7 @@ import (
 	"github.com/posternhq/postern/internal/file/durable"
 )
 
-// identity is the content of Dir/identity.json: which node the folder belongs to.
+// identity is the content of Dir/identity.json, which records the node that a data directory belongs to.
 type identity struct {
 	ID string `json:"id"`
 	// Instance is a random ID of this data directory. A directory that replaces it gets a different ID.
@@ -25,7 +25,8 @@ type identity struct {
 	Started bool `json:"started"`
 	// Removed is set once the node knows that the cluster has removed it.
 	Removed bool `json:"removed,omitempty"`
-	// Peers maps the ids of other nodes to the instances last seen.
+	// Peers maps the ID of each other node to the random ID of its data directory (its instance), as last
+	// seen.
 	Peers map[string]string `json:"peers,omitempty"`
 }
 
@@ -126,7 +127,7 @@ func (f *identityFile) meet(id, instance string, replace bool) (known string, er
 	return instance, f.write()
 }
 
-// forget drops ids that are no longer members.
+// forget deletes the records of peers that are no longer cluster members.
 func (f *identityFile) forget(member func(id string) bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -138,8 +139,8 @@ func (f *identityFile) forget(member func(id string) bool) error {
 	return f.write()
 }
 
-// close prevents further writes: peers may still introduce themselves after
-// another process has taken over the folder.
+// close prevents further writes to the identity file. A late Introduce call from a peer could otherwise
+// write the file after another process has taken over the directory.
 func (f *identityFile) close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -12,8 +12,8 @@ import (
 // only as many as fit into maxAppendBytes, so reading more would be wasted.
 const readAtOnce = 16
 
-// entryOverhead is added to the data of an entry wherever entries are counted in
-// bytes, so that many small ones count, too.
+// entryOverhead is added to the size of each log entry when the log is measured in bytes, so that a large
+// number of tiny entries also counts.
 const entryOverhead = 100
 
 func entryBytes(log *raft.Log) int { return len(log.Data) + entryOverhead }
@@ -36,8 +36,9 @@ type boundedLog struct {
 	// damage is the error for the last damaged entry that was read. It is recorded here because raft
 	// discards the error's type.
 	damage atomic.Pointer[error]
-	// recent caches the latest entries, so that raft can send and apply them without reading the disk.
-	// Otherwise, a disk that accepts writes but fails reads would stall a leader whose heartbeats continue.
+	// recent caches the latest log entries, so that raft can send and apply them without reading the disk.
+	// Without the cache, a leader whose disk fails only on reads would stop replicating. Its heartbeats
+	// would continue, so no other node would replace it.
 	recent [readAtOnce]atomic.Pointer[raft.Log]
 }
 
@@ -104,9 +105,8 @@ func (l *boundedLog) broken(err error) error {
 	return err
 }
 
-// DeleteRange implements raft.LogStore. Raft deletes the end of the log, which
-// another leader has replaced, or its beginning, which a snapshot has made
-// redundant.
+// DeleteRange implements raft.LogStore. Raft calls it in two cases: to delete the newest entries when a new
+// leader overwrites them, and to delete the oldest entries once a snapshot covers them.
 func (l *boundedLog) DeleteRange(from, to uint64) error {
 	for i := range l.recent {
 		l.recent[i].Store(nil)

@@ -27,7 +27,8 @@ const endSuffix = ".end"
 type markedLog struct {
 	LogStore
 
-	mu   sync.Mutex // mu orders appends and truncations with their marks.
+	// mu makes each append or truncation atomic with the update of the recorded last index.
+	mu   sync.Mutex
 	file *os.File
 }
 
@@ -110,7 +111,8 @@ func (l *markedLog) StoreLogs(logs []*raft.Log) error {
 	if err := l.LogStore.StoreLogs(logs); err != nil || len(logs) == 0 {
 		return err
 	}
-	// The entries are durable, so the append has succeeded. If this write fails, the old mark is still valid.
+	// Ignore a failure to record the new last index. The entries are already durable, and a recorded index
+	// that is too low is harmless.
 	_ = l.write(logs[len(logs)-1].Index)
 	return nil
 }

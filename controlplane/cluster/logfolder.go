@@ -21,7 +21,7 @@ const (
 	logName = "raft.db"
 	// lockName is the lock file that keeps a second node from using the directory.
 	lockName = "log.lock"
-	// earlierName is the folder in which an earlier version kept the log.
+	// earlierName is the directory in which earlier releases stored the raft log, before raft.db.
 	earlierName = "log"
 	// convertingName is the temporary name of a log that is being converted from an earlier version's
 	// format.
@@ -133,10 +133,10 @@ func convertEarlier(dir string, disk *fault.Set) error {
 	return nil
 }
 
-// hasLog reports whether raft.db contains the node's log. If the directory also has a log in the earlier
-// format, there are three cases. raft.db may be a complete conversion of that log, and hasLog returns true.
-// It may be empty, which an even older release leaves behind when it fails to start in the directory, and
-// hasLog returns false. If it contains a different log, hasLog returns an error.
+// hasLog reports whether raft.db contains the node's log. If the directory also has a log in the old
+// format, there are three cases. If raft.db is a complete conversion of that log, the result is true. If
+// raft.db is empty, the result is false; a very old release leaves such a file when it fails to start. If
+// raft.db contains a different log, hasLog returns an error.
 func hasLog(dir string) (bool, error) {
 	name := filepath.Join(dir, logName)
 	if !exists(name) {

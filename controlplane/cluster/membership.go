@@ -26,7 +26,7 @@ type Peer struct {
 	// can tell for all members, other nodes only for the leader and themselves.
 	Known     bool
 	Reachable bool
-	// Applied is the index of the peer's View. It is set only for this node.
+	// Applied is the index of the last log entry that the peer has applied. It is set only for this node.
 	Applied uint64
 	// LastContact is the time since the last contact with the peer; 0 for this node.
 	LastContact time.Duration
@@ -83,7 +83,7 @@ func (n *Node) AddPeer(ctx context.Context, id, address string, nonvoter bool) e
 	return n.setMember(ctx, r, raft.ServerID(id), address, nonvoter)
 }
 
-// inspect checks that a node can become a member.
+// inspect contacts the node at the address and checks that it can be added as a member with the given ID.
 func (n *Node) inspect(ctx context.Context, id, address string) error {
 	host, _, err := net.SplitHostPort(address)
 	if ip := net.ParseIP(host); err != nil || host == "" || ip != nil && ip.IsUnspecified() {

@@ -27,8 +27,9 @@ type Node struct {
 	disk     *disk
 
 	proposals *queue
-	// entry is a semaphore of capacity 1. The proposing goroutine holds it while a log entry is being
-	// committed. HandOver holds it to block new entries during a leadership transfer.
+	// entry is a semaphore of capacity 1 that allows one log entry in flight. The proposing goroutine holds
+	// it while an entry is being committed. HandOver holds it to block new entries during a leadership
+	// transfer.
 	entry      chan struct{}
 	reads      *rounds
 	heartbeats *sender
@@ -48,7 +49,8 @@ type Node struct {
 	// barrierTerm is the last term in which this node, as leader, completed a raft barrier, and so had
 	// applied all entries of earlier terms.
 	barrierTerm atomic.Uint64
-	// caughtUp is true if a read has succeeded since the leader was last unknown.
+	// caughtUp is true once a linearizable read has succeeded, which shows that this node is up to date. It
+	// is reset whenever the node knows no leader.
 	caughtUp atomic.Bool
 	// diskFailed is true once reportDisk has logged that the disk accepts no writes.
 	diskFailed atomic.Bool
@@ -63,7 +65,8 @@ type Node struct {
 	stopped chan struct{}
 }
 
-// leadership is the last observed leadership. changed is closed at the next change.
+// leadership records who led the cluster when this node last checked. Its channel changed is closed when
+// that record becomes outdated.
 type leadership struct {
 	leading bool
 	id      string
@@ -71,8 +74,8 @@ type leadership struct {
 	changed chan struct{}
 }
 
-// New checks the configuration and opens the folder's identity. It starts
-// nothing; call Run once to do so.
+// New checks the configuration and opens the identity file in the data directory. It starts nothing; call
+// Run once to start the node.
 func New(cfg Config) (*Node, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -129,7 +132,7 @@ func (n *Node) ExpectStop() { n.peersStop.Store(true) }
 func (n *Node) Run(ctx context.Context) (err error) {
 	defer close(n.stopped)
 	defer n.refuseQueued()
-	// The node owns raft's listener, even if raft never starts.
+	// Close raft's listener on return. The node is responsible for closing it even if raft never starts.
 	defer n.gate.close()
 	defer n.identity.close()
 
@@ -164,10 +167,10 @@ func (n *Node) Run(ctx context.Context) (err error) {
 		// Reconnect to a peer that accepts connections but does not answer for this
 		// long (paused, or behind a network that drops packets).
 		Timeout: max(time.Second, 4*n.cfg.HeartbeatTimeout),
-		// No pipelining: in raft v1.7.3 a refusal by a follower can leave the
-		// sender of a full pipeline waiting forever, while heartbeats keep that
-		// follower quiet and Shutdown waits too (hashicorp/raft issue 612).
-		// Without pipelining, batches are larger, and no slower on a local network.
+		// Disable pipelining because of a deadlock in raft v1.7.3 (hashicorp/raft issue 612). If a follower
+		// rejects a request while the pipeline is full, the sender can block forever, and so does Shutdown.
+		// Heartbeats continue, so the follower starts no election. Without pipelining, batches are larger,
+		// and no slower on a local network.
 		MaxRPCsInFlight: 1,
 		Logger:          logger,
 	}), n.replicating, n.stateAndTerm)
@@ -204,8 +207,8 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	return n.serve(ctx, r, t, log, changes, atEnd, others)
 }
 
-// serve runs the node's goroutines and stops them in order of dependency: first
-// those that call raft, then raft, then the others.
+// serve runs the node's background goroutines. At shutdown it first stops the goroutines that call raft,
+// then raft itself, and then the remaining goroutines.
 func (n *Node) serve(
 	ctx context.Context,
 	r *raft.Raft,
@@ -237,9 +240,8 @@ func (n *Node) serve(
 	case <-ctx.Done():
 	case failed = <-n.failed:
 	}
-	// Raft drops some requests without an answer when it shuts down. So give the
-	// requests in flight the time that a leader needs to commit them, or to find
-	// out that it can't.
+	// Raft drops some requests without a response when it shuts down. So first give the requests in flight
+	// enough time to commit or to fail.
 	stopAsking()
 	within(2*n.cfg.ElectionTimeout, func() {
 		askers.Wait()
@@ -251,10 +253,10 @@ func (n *Node) serve(
 	if failed == nil {
 		within(lastSnapshotPatience, atEnd)
 	}
-	// If raft's main loop is blocked on the disk, this waits too. The directory cannot be reopened in this
-	// process while a write is in flight.
+	// The shutdown waits for raft's main loop, even if that is blocked on the disk. The wait is necessary:
+	// this process cannot reopen the directory while a write is in flight.
 	ended := r.Shutdown()
-	// Closing the gate frees raft's goroutines that wait for peers.
+	// Close all raft connections, which unblocks the raft goroutines that are waiting for peers.
 	n.gate.close()
 	close(log.stopping)
 	err := errors.Join(failed, ended.Error())
@@ -381,8 +383,8 @@ func (n *Node) catchUp(ctx context.Context) {
 
 // watchLeadership follows raft's leadership until ctx ends.
 func (n *Node) watchLeadership(ctx context.Context, r *raft.Raft, changes <-chan bool) {
-	// Observations are dropped when the channel is full. That is harmless: any
-	// remaining one triggers a refresh.
+	// Raft drops observations when this channel is full. That is harmless, because each queued observation
+	// causes the current leadership to be read again.
 	seen := make(chan raft.Observation, 16)
 	observer := raft.NewObserver(seen, false, func(o *raft.Observation) bool {
 		_, ok := o.Data.(raft.LeaderObservation)

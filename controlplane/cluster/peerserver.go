@@ -12,7 +12,7 @@ import (
 )
 
 // PeerServer implements the gRPC service clusterv1.Peer, which nodes call on each other. Package
-// controlplane wraps it to add ReportPlaces.
+// controlplane wraps it to add ReportPlaces, the method that reports the status of edges and DNS servers.
 type PeerServer struct {
 	clusterv1.UnimplementedPeerServer
 	node *Node
@@ -21,9 +21,9 @@ type PeerServer struct {
 // PeerServer returns the node's implementation of clusterv1.Peer.
 func (n *Node) PeerServer() *PeerServer { return &PeerServer{node: n} }
 
-// ReadIndex answers on the leader only. A follower refuses instead of
-// forwarding the call, since two nodes that take each other for the leader
-// would forward it forever.
+// ReadIndex returns the log index that a follower must reach before it serves a linearizable read. Only the
+// leader responds. A follower refuses instead of forwarding, because two nodes that each think the other
+// leads would forward the call forever.
 func (s *PeerServer) ReadIndex(ctx context.Context, _ *clusterv1.ReadIndexRequest) (*clusterv1.ReadIndexResponse, error) {
 	if !s.node.IsLeader() {
 		return nil, notLeaderStatus()
@@ -35,10 +35,10 @@ func (s *PeerServer) ReadIndex(ctx context.Context, _ *clusterv1.ReadIndexReques
 	return &clusterv1.ReadIndexResponse{Index: index}, nil
 }
 
-// Settle exists for nodes of an earlier version, which call it to learn the outcome of the writes that they
-// sent to a leader with the Forward RPC. This version refuses Forward, so all such writes predate this
-// leader's term. Settle commits an empty entry in the current term, which makes the outcome of each of
-// those writes final.
+// Settle exists for compatibility with older nodes. They send writes to the leader with the Forward RPC,
+// and call Settle when they need to learn the outcome. This version refuses Forward, so any such write is
+// from an earlier term. Settle commits an empty entry in the current term, after which each of those writes
+// is either committed or lost for good.
 func (s *PeerServer) Settle(ctx context.Context, _ *clusterv1.SettleRequest) (*clusterv1.SettleResponse, error) {
 	result, err := s.node.Propose(ctx, &statev1.Txn{})
 	if err != nil {
@@ -79,7 +79,8 @@ func (s *PeerServer) askLeader(ctx context.Context, req *clusterv1.JoinRequest) 
 	})
 }
 
-// Introduce records the caller's instance and address and returns this node's own.
+// Introduce records the caller's address and the random ID of its data directory (its instance), and
+// returns the same information about this node.
 func (s *PeerServer) Introduce(_ context.Context, req *clusterv1.IntroduceRequest) (*clusterv1.IntroduceResponse, error) {
 	if err := s.meet(req.GetId(), req.GetInstance()); err != nil {
 		return nil, err

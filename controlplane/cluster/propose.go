@@ -20,7 +20,8 @@ const (
 	// maxTxnBytes limits the size of one transaction. It is far above the size of any API that one request
 	// can write.
 	maxTxnBytes = 16 << 20
-	// An entry carries the queued Txns up to these limits; a larger Txn gets its own entry.
+	// maxEntryBytes and the count limit below cap how many queued transactions are batched into one log
+	// entry. A larger transaction gets its own entry.
 	maxEntryBytes = 512 << 10
 	maxEntryTxns  = 1024
 
@@ -78,7 +79,7 @@ func (q *queue) add(p *proposal) bool {
 	return true
 }
 
-// take removes and returns the proposals of the next entry.
+// take removes from the queue as many proposals as fit into one log entry, and returns them.
 func (q *queue) take() []*proposal {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -126,12 +127,12 @@ func signal(c chan struct{}) {
 	}
 }
 
-// Propose submits the Txn to the cluster and returns once it is applied on this
-// node. Result holds the index and whether a guard refused the Txn. On an error
-// nothing was written, unless the error wraps ErrUnknownOutcome.
+// Propose submits a transaction to the cluster and returns once it is applied on this node. Result holds
+// the log index, and says whether a precondition (guard) of the transaction failed. On an error nothing was
+// written, unless the error wraps ErrUnknownOutcome.
 //
-// Concurrent proposals share a log entry, and so its fsyncs, but each keeps its
-// own guards and result.
+// Concurrent proposals are batched into one log entry to share its fsyncs. Each still has its own guards
+// and result.
 func (n *Node) Propose(ctx context.Context, txn *statev1.Txn) (state.Result, error) {
 	if !n.IsLeader() {
 		return state.Result{}, ErrNotLeader
@@ -157,7 +158,8 @@ func (n *Node) Propose(ctx context.Context, txn *statev1.Txn) (state.Result, err
 	}
 	for {
 		changed := n.LeadershipChanged()
-		// Raft normally reports a lost leadership itself, but it cannot while it is blocked on a hung disk.
+		// Detect a hung disk here, which shuts the gate and so cuts the node off from its peers. Raft would
+		// normally report the lost leadership, but cannot while it is blocked on the disk.
 		if n.gate.isShut() {
 			return state.Result{}, p.abandon(ErrNotLeader, ErrLostLeadership)
 		}
@@ -183,9 +185,9 @@ func (p *proposal) abandon(unwritten, unknown error) error {
 	return unknown
 }
 
-// propose packs the queued proposals into log entries and commits them one entry at a time. The queue fills
+// propose packs the queued proposals into log entries and commits one entry at a time. The queue fills
 // while an entry is in flight, so batches grow as disks and CPUs get slower. down is closed when raft has
-// stopped. It ends the wait for the entry in flight, to which raft may then never respond.
+// stopped; propose then stops waiting for the entry in flight, because raft may never respond.
 func (n *Node) propose(ctx context.Context, r *raft.Raft, down <-chan struct{}) {
 	for {
 		select {
@@ -200,8 +202,8 @@ func (n *Node) propose(ctx context.Context, r *raft.Raft, down <-chan struct{}) 
 }
 
 func (n *Node) proposeEntry(r *raft.Raft, down <-chan struct{}) {
-	// Drop the proposals that were decided in another term. If another node becomes the leader after this
-	// check, raft itself refuses the entry.
+	// Fail the proposals that were validated against the state of an earlier term, because another leader
+	// may have written since. If the leader changes after this check, raft itself refuses the entry.
 	batch := inTerm(n.proposals.take(), r.CurrentTerm())
 	if len(batch) == 0 {
 		return

@@ -12,17 +12,21 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 )
 
-// When the leader has sealed all records, their earlier forms are still in the log, in the raft snapshots
-// and in the free pages of raft.db. Each node removes them from its own disk. It takes raft snapshots
-// until the ordinary retention has deleted the older snapshots and entries, so the invariant of boundedLog
-// holds throughout. Then it rewrites raft.db.
+// This file removes unencrypted history from a node's disk. After the leader has encrypted (sealed) all
+// records, their old contents remain in the log, in raft snapshots and in the free pages of raft.db. Each
+// node takes new raft snapshots until normal retention has deleted the old snapshots and entries, so the
+// log always reaches back to the older retained snapshot. The node then rewrites raft.db to drop the free
+// pages.
 
 const (
-	// purgeEvery is how often a node checks whether a purge is due.
+	// purgeEvery is how often a node checks whether it must delete old log entries and snapshots that may
+	// contain unencrypted records.
 	purgeEvery = 200 * time.Millisecond
-	// purgePause separates the raft snapshots of a purge, whose names contain the time in milliseconds.
+	// purgePause is the pause between the raft snapshots that a purge takes. Snapshot names contain the
+	// time in milliseconds, so the pause keeps the names distinct.
 	purgePause = 10 * time.Millisecond
-	// purgedKey is the key in the stable store of the index before which the history has been purged.
+	// purgedKey is a key in raft's stable store. Its value is the log index before which all entries and
+	// snapshots have been erased from disk.
 	purgedKey = "PurgedBefore"
 )
 

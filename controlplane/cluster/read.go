@@ -15,9 +15,9 @@ import (
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 )
 
-// rounds batches readers: all that arrive while one read index is being
-// obtained share the next one. A reader must not join a round in progress,
-// since that round's index may be older than a write acknowledged in the meantime.
+// rounds batches linearizable reads. A round is one request for a read index, and all readers that arrive
+// during a round share the next round. They must not join the round in progress, because its index may
+// predate a write that was acknowledged before they arrived.
 type rounds struct {
 	// wake signals that readers are waiting. It has capacity 1.
 	wake chan struct{}
@@ -81,16 +81,17 @@ func (n *Node) ReadView(ctx context.Context) (*state.View, error) {
 // termKey is the context key for the term in which a write must be proposed.
 type termKey struct{}
 
-// WriteView returns this node's current state, on which a caller can validate a write without a round trip
+// WriteView returns this node's current state, so that a caller can validate a write without a round trip
 // to the other nodes. The caller must propose the write with the context that within returns, which ties
 // the write to the current term.
 //
-// On a leader that has applied everything from before its term, the View contains every acknowledged write,
-// unless another node has become the leader. In that case Propose refuses the write, because the term has
-// passed. A caller that proposes nothing misses this check, and must confirm its decision on a ReadView.
+// Once a leader has applied all entries of earlier terms, the state is stale only if another node has
+// become the leader. Propose then refuses the write, because the term has changed. A caller that proposes
+// nothing skips this check, so it must confirm its decision with ReadView.
 func (n *Node) WriteView(ctx context.Context) (v *state.View, within func(context.Context) context.Context, err error) {
 	if r := n.raft.Load(); r != nil && n.IsLeader() {
-		// Read the term before the View. The order matters.
+		// Read the term before the state. In the other order, a state from an earlier term could be paired
+		// with the new term, and a write validated on that stale state would be accepted.
 		term := r.CurrentTerm()
 		if only, ok := ctx.Value(termKey{}).(uint64); ok && only != term {
 			return nil, nil, ErrNotLeader
@@ -121,8 +122,8 @@ func (n *Node) LatestIndex(ctx context.Context) (uint64, error) {
 		select {
 		case <-ctx.Done():
 			if disk := n.DiskError(); disk != nil {
-				// Report the disk error, because it may be the cause while the other nodes do have a
-				// leader.
+				// Include the disk error. The other nodes may well have a leader, and this node's disk may
+				// be the real cause of the failure.
 				return 0, fmt.Errorf("%w: %w", ErrNoLeader, disk)
 			}
 			if errors.Is(err, ErrNoLeader) {
@@ -182,7 +183,8 @@ func (n *Node) serveReads(ctx context.Context, r *raft.Raft, t *transport) {
 		if round == nil {
 			continue
 		}
-		// A round that outlives an election would be asking the wrong node.
+		// Limit the attempt to two election timeouts. After that long, the node being asked has probably
+		// been replaced as leader.
 		rctx, cancel := context.WithTimeout(ctx, 2*n.cfg.ElectionTimeout)
 		if n.IsLeader() {
 			round.index, round.err = n.leaderReadIndex(rctx, r, t)
@@ -215,10 +217,9 @@ func (n *Node) askLeader(ctx context.Context) (uint64, error) {
 // leaderReadIndex returns the index of the leader's own View, after verifying
 // that no other leader can have acknowledged a later write.
 func (n *Node) leaderReadIndex(ctx context.Context, r *raft.Raft, t *transport) (uint64, error) {
-	// Hazard: a new leader has all committed entries, but may not have applied them
-	// or know that they are committed until an entry of its own term is committed
-	// (Ongaro's thesis, 6.4, step 1). A barrier is such an entry, and it returns
-	// once the FSM has applied everything before it.
+	// A new leader has all committed entries, but may not have applied them yet. It learns that they are
+	// committed only when an entry of its own term commits (Ongaro's thesis, 6.4, step 1). So commit a raft
+	// barrier once per term, which returns when all earlier entries are applied.
 	term := r.CurrentTerm()
 	if n.barrierTerm.Load() != term {
 		if err := n.calls.await(ctx.Done(), func() error { return r.Barrier(n.cfg.ElectionTimeout).Error() }); err != nil {
@@ -229,9 +230,10 @@ func (n *Node) leaderReadIndex(ctx context.Context, r *raft.Raft, t *transport) 
 		}
 		n.barrierTerm.Store(term)
 	}
-	// The order matters: take the time, then the index, and then confirm the leadership with requests sent
-	// after that time. Use the View's index, because CommitIndex counts no-ops that never reach the View,
-	// and AppliedIndex runs ahead of the View.
+	// The order matters: record the time, read the index, and then confirm the leadership with requests
+	// sent after that time. The index comes from the applied state (the View), because raft's own indexes
+	// do not match it: CommitIndex counts no-op entries that are never applied, and AppliedIndex advances
+	// too early.
 	start := time.Now()
 	index := n.store.View().Index()
 	if err := n.confirmLeadership(ctx, r, t, term, start); err != nil {
@@ -240,15 +242,13 @@ func (n *Node) leaderReadIndex(ctx context.Context, r *raft.Raft, t *transport) 
 	return index, nil
 }
 
-// confirmLeadership returns once a majority of the voters has accepted this
-// node as leader of the term after the instant start.
+// confirmLeadership returns once a majority of the voters has accepted this node as leader of the term, in
+// requests sent after start.
 //
-// Hazard: raft's VerifyLeader is too weak. It counts the first response to
-// arrive, even one to a heartbeat that was in flight before the call and may be
-// older than the election of another leader, and it counts non-voters. So this
-// function sends its own heartbeats and relies on the transport's record of
-// which voters answered which request, and when that request was sent. Raft's
-// own heartbeats count too.
+// Raft's VerifyLeader is too weak for this. It counts non-voters, and it counts responses to heartbeats
+// sent before the call, which may predate another leader's election. So confirmLeadership sends its own
+// heartbeats, and checks the transport's record of when each accepted request was sent. That record
+// includes raft's own heartbeats.
 func (n *Node) confirmLeadership(ctx context.Context, r *raft.Raft, t *transport, term uint64, start time.Time) error {
 	look := time.NewTicker(10 * time.Millisecond)
 	defer look.Stop()
@@ -281,7 +281,8 @@ func (n *Node) heartbeat(t *transport, to raft.Server, term uint64) {
 		RPCHeader: n.header(),
 		Term:      term,
 	}
-	// The transport records the result.
+	// The result can be ignored here, because the transport itself records whether the peer accepted the
+	// heartbeat.
 	_ = t.AppendEntries(to.ID, to.Address, request, &raft.AppendEntriesResponse{})
 }
 
@@ -290,5 +291,5 @@ func (n *Node) header() raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.ID), Addr: []byte(n.cfg.Address)}
 }
 
-// notLeaderStatus is the answer to a peer that asked the wrong node.
+// notLeaderStatus returns the gRPC error for a request that only the leader can serve.
 func notLeaderStatus() error { return status.Error(codes.FailedPrecondition, ErrNotLeader.Error()) }

@@ -12,10 +12,11 @@ import (
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 )
 
-// ErrRemoved is wrapped by the error with which a node ends after its removal.
+// ErrRemoved is wrapped by the error with which a node stops after it has been removed from its cluster.
 var ErrRemoved = errors.New("was removed from its cluster")
 
-// errRemoved returns why a removed node ends, and what its operator can do.
+// errRemoved returns the error with which a removed node stops. The message tells the operator what to do
+// next.
 func (n *Node) errRemoved() error {
 	return fmt.Errorf("node %s %w. To add it again, delete its folder %s, and start it with --join", n.cfg.ID, ErrRemoved, n.cfg.Dir)
 }

@@ -223,7 +223,8 @@ type guardedFSM struct {
 	last atomic.Pointer[position]
 	// fail receives the error that stops the node. It has capacity 1.
 	fail chan<- error
-	// failed is used only by raft's FSM goroutine.
+	// failed is true once an entry could not be applied. Only raft's FSM goroutine uses it, so it needs no
+	// lock.
 	failed bool
 	// unrestored is the reason why the last snapshot could not be restored. It is used only at startup.
 	unrestored error

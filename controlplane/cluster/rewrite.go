@@ -16,13 +16,15 @@ import (
 // rewritingSuffix is appended to the name of a log file's copy while the copy is incomplete.
 const rewritingSuffix = ".rewriting"
 
-// rewritableLog is a log in a file of bbolt that can be replaced while raft uses it. bbolt does not erase
-// the pages that it frees, so only a new file is certain to lack deleted entries.
+// rewritableLog is a raft log whose bbolt file can be replaced with a fresh copy while raft uses it. bbolt
+// does not erase the pages that it frees, so copying is the only way to remove deleted entries from the
+// file.
 type rewritableLog struct {
 	path string
 	disk *fault.Set
 
-	mu    sync.RWMutex // Held for writing while the file is replaced.
+	// mu is write-locked while the file is being replaced.
+	mu    sync.RWMutex
 	inner LogStore
 }
 
@@ -46,9 +48,9 @@ func (l *lockedLog) rewrite() error {
 	return nil
 }
 
-// rewrite implements rewriter. Raft waits meanwhile, so the log should be short. A crash leaves the old or
-// the new file, and both have all entries. If the file can't be opened again, all calls fail, as they do on
-// a broken disk, until a later rewrite succeeds.
+// rewrite implements rewriter. It replaces the log file with a fresh copy. Raft is blocked meanwhile, so
+// the log should be short. A crash leaves either the old or the new file, each with all entries. If the
+// file can't be reopened, all log operations fail until a later rewrite succeeds.
 func (l *rewritableLog) rewrite() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -11,12 +11,12 @@ import (
 // replicates with the data. A node ignores a seal that it does not know, so nodes of different
 // versions work together. The first byte of a seal is its kind.
 const (
-	// dataSeal is followed by the CRC-32C of the data. A proposal has this seal, because raft has
-	// not assigned its index and term yet. Formats before 4 also store it.
+	// dataSeal marks a checksum that covers only the entry's data, as a CRC-32C. Proposals use it, because
+	// raft has not assigned their index and term yet. Data formats before version 4 also store it on disk.
 	dataSeal      = 1
 	dataSealBytes = 5
-	// entrySeal is followed by the CRC-32C of the data, and then by the CRC-32C of the index, term and
-	// type.
+	// entrySeal marks a checksum with two parts: the CRC-32C of the entry's data, and the CRC-32C of its
+	// index, term and type.
 	entrySeal      = 2
 	entrySealBytes = 9
 )
@@ -28,8 +28,9 @@ func seal(data []byte) []byte {
 	return binary.BigEndian.AppendUint32([]byte{dataSeal}, crc32.Checksum(data, castagnoli))
 }
 
-// completeSeal extends the seal of an entry to its index, term and type before the entry is stored.
-// It keeps the checksum of the data, so that a change since the proposal is still detected.
+// completeSeal extends an entry's checksum to cover its index, term and type, just before the entry is
+// stored. It reuses the data checksum from the proposal, so that corruption of the data since then is still
+// detected.
 func completeSeal(log *raft.Log) {
 	if len(log.Extensions) == 0 {
 		log.Extensions = seal(log.Data)

@@ -16,9 +16,9 @@ import (
 	"github.com/posternhq/postern/internal/file/durable"
 )
 
-// sealedSnapshots adds a checksum to the metadata of raft snapshots: index, term and membership.
-// Raft's own checksum covers only the state. The checksum is a file of its own, which older
-// versions ignore. A snapshot without that file is compared with the name of its directory.
+// sealedSnapshots adds a checksum to the metadata of raft snapshots: index, term and membership. Raft's own
+// checksum covers only the state. The added checksum is a separate file, which older versions ignore. If a
+// snapshot lacks that file, its metadata is checked against its directory name instead.
 type sealedSnapshots struct {
 	raft.SnapshotStore
 	dir string

@@ -8,12 +8,13 @@ import (
 	"slices"
 )
 
-// sealedValues adds a checksum to the term and the vote in a stable store. A node that misread
-// either could vote twice in one term.
+// sealedValues adds a checksum to the term and the vote in raft's stable store. A node that misread either
+// could vote twice in one term.
 //
-// The checksum follows the value, so both are written atomically, and an older version can still
-// use the file: raft-boltdb reads only the first eight bytes of a number, and a candidate with a
-// suffix matches no node, which at worst denies a repeated vote. Values without a checksum are accepted.
+// The checksum is appended to the value, so both are written atomically. Values without a checksum are
+// accepted. Older versions can still use the file, because raft-boltdb reads only the first eight bytes of
+// a number. They see the checksum as part of the candidate's name, which at worst makes them deny a
+// repeated vote.
 type sealedValues struct{ LogStore }
 
 // valueMark separates a value from its checksum.
@@ -45,7 +46,8 @@ func (s sealedValues) Set(key, value []byte) error { return s.LogStore.Set(key, 
 func (s sealedValues) Get(key []byte) ([]byte, error) {
 	stored, err := s.LogStore.Get(key)
 	if err != nil {
-		return nil, err // Raft compares the text of this error.
+		// Return the error unwrapped, because raft compares its text.
+		return nil, err
 	}
 	value, err := unsealValue(key, stored)
 	if err != nil {

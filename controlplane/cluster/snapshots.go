@@ -34,8 +34,8 @@ func watchSnapshots(inner raft.SnapshotStore, log *boundedLog, least int64, faul
 	return s, nil
 }
 
-// size sets how far the log may grow until the next snapshot. A large state takes
-// longer to write, so it is written less often.
+// size sets how many bytes the log may grow before the next snapshot, given the size of the newest
+// snapshot. A large state takes longer to write, so it is written less often.
 func (s *snapshots) size(newest int64) { s.log.limit.Store(min(max(newest, s.least), 2*s.least)) }
 
 // older returns the index of the second newest snapshot, 0 if there is none.
@@ -69,7 +69,8 @@ func (s *snapshots) Create(
 type countedSink struct {
 	raft.SnapshotSink
 	to *snapshots
-	// before is the value of the log's grown counter when the snapshot began.
+	// before is the log's count of bytes written since the previous snapshot, as of the start of this
+	// snapshot.
 	before int64
 	size   int64
 	closed bool
@@ -101,8 +102,8 @@ func (c *countedSink) Close() error {
 	return nil
 }
 
-// takeSnapshots takes a raft snapshot whenever the log has grown enough. Raft
-// itself does so after a number of entries.
+// takeSnapshots takes a raft snapshot whenever the log has grown by enough bytes. Raft's own trigger counts
+// only entries, whatever their size.
 func (n *Node) takeSnapshots(ctx context.Context, r *raft.Raft, log *boundedLog) {
 	for {
 		select {

@@ -8,13 +8,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// transport wraps raft's own with three additions. First, it records which peers
-// accepted this node as leader, in which term, and when the accepted request
-// was sent. Reads rely on this record (see read.go), and so does the
-// reachability that Peers reports. Second, it holds back entries for an
-// unresponsive peer until a heartbeat gets through. Raft retries entries after
-// up to 10 s but heartbeats after half a heartbeat timeout, so a returning peer
-// would otherwise lag needlessly. Third, it limits messages by bytes.
+// transport wraps raft's network transport and adds three things.
+//
+// It records which peers accepted this node as leader, in which term, and when the accepted request was
+// sent. Linearizable reads (see read.go) and the reachability in Node.Peers rely on this record.
+//
+// It holds back entries for an unresponsive peer until a heartbeat gets through. Raft retries failed
+// entries only after up to 10 s, but heartbeats after half a heartbeat timeout, so a returning peer catches
+// up sooner this way.
+//
+// It limits the size of messages in bytes.
 type transport struct {
 	*raft.NetworkTransport
 	// replicating reports whether this node, as far as it knows, leads the term and
@@ -56,8 +59,8 @@ func newTransport(
 	}
 }
 
-// EncodePeer encodes a node's address for messages to other nodes, without the
-// id that the address provider adds for dialling.
+// EncodePeer encodes a node's address for messages to other nodes. It strips the "id@" prefix that
+// addressProvider adds for dialing.
 func (t *transport) EncodePeer(_ raft.ServerID, address raft.ServerAddress) []byte {
 	return []byte(address)
 }
@@ -81,7 +84,8 @@ func shorten(req *raft.AppendEntriesRequest) {
 	}
 }
 
-// AppendEntries sends heartbeats and entries, perhaps fewer than the request has.
+// AppendEntries sends a heartbeat or log entries to a peer. If the entries exceed maxAppendBytes, it sends
+// only the first ones.
 func (t *transport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
@@ -115,8 +119,8 @@ func (t *transport) AppendEntries(
 
 var errNotReplicating = errors.New("this node no longer replicates to the peer")
 
-// awaitUp waits until an unresponsive peer answers again, or until this node no
-// longer replicates to it. Nothing signals the latter, so it polls.
+// awaitUp waits until an unresponsive peer responds again, or until this node stops replicating to that
+// peer. It polls for the second condition, because raft has no notification for it.
 func (t *transport) awaitUp(id raft.ServerID, at raft.ServerAddress, term uint64) error {
 	t.mu.Lock()
 	up := t.down[id]

@@ -95,8 +95,8 @@ func (v *visit) api() error {
 	}
 	page.Host = id + "." + partition.APIDomain(v.User.Region)
 	if page.Stage != "" {
-		// Export the stage first. Besides returning the deployed policy, this checks that the user may read
-		// the stage, which Undeployed below does not check.
+		// Export the stage before calling Undeployed below. The export returns the deployed policy, and
+		// also checks that the user may read the stage. Undeployed checks no permissions.
 		if page.LivePolicy, err = v.livePolicy(id, page.Stage); err != nil {
 			return err
 		}

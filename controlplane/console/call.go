@@ -71,8 +71,8 @@ type outcome struct {
 	// Refused is set if an edge refused the call and can explain why.
 	Refused *decision
 	Failed  string
-	// From, Host and Stage fill in the link to the "Why?" page when the call got no response or a server
-	// error.
+	// From, Host and Stage are the parameters of the link to the "Why?" diagnosis page. The link is shown
+	// if the call got no response or a server error.
 	From, Host, Stage string
 	// Broken is true if the status is 500 or higher.
 	Broken bool

@@ -85,7 +85,8 @@ func (s *changes) latest() (news, <-chan struct{}) {
 func (s *changes) replace(ctx context.Context, n news) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// If ctx has ended, this reader was stopped and the state belongs to the next reader.
+	// Update the shared state only if this audit log reader is still running. Once it has been stopped, a
+	// new reader may own the state.
 	if ctx.Err() == nil {
 		s.last = n
 		close(s.changed)

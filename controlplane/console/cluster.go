@@ -76,9 +76,9 @@ type overview struct {
 // offer is a button on the cluster page: a description of a fault, and the command that injects it.
 type offer struct{ What, Command string }
 
-// On returns the command with the word "leader" replaced by the current leader's name. A browser repeats a
-// request whose response is lost, which happens when the request kills the leader that serves it. Naming
-// the node keeps the repeated request from killing the next leader.
+// On returns the command with the word "leader" replaced by the current leader's name. If the command kills
+// the node that serves the request, the browser gets no response and sends the request again. With the name
+// fixed, the second request cannot kill the next leader.
 func (o offer) On(leader string) string {
 	words := strings.Fields(o.Command)
 	for i, word := range words {
@@ -156,7 +156,8 @@ func (o *overview) supervise(v *visit) {
 			left = "for " + progress.For(time.Duration(f.LeftMS)*time.Millisecond)
 		}
 		o.Faults = append(o.Faults, inForce{f.ID, f.Fault, left})
-		// The supervisor also stores its DNS faults in the cluster, so remove the duplicates.
+		// Remove duplicates from the list. The supervisor reports its own DNS faults, and the cluster's
+		// records contain the same faults.
 		records = slices.DeleteFunc(records, func(r inForce) bool { return r.Text == f.Fault })
 	}
 	o.Faults = append(o.Faults, records...)

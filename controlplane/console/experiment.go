@@ -21,7 +21,8 @@ func (v *visit) experiment() error {
 	if err := v.cfg.Supervisor.Call(v.ctx, http.MethodGet, "/experiment", nil, &latest); err != nil {
 		return apierr.New(apierr.KindUnavailable, "", "%v", err)
 	}
-	// Only a user who may inject faults can write the report, and no page runs foreign scripts.
+	// Embed the report without escaping. Only a user who may inject faults can write it, and the console's
+	// pages do not run scripts from other sources.
 	report := template.HTML(latest.Page) //nolint:gosec // The report is trusted, as explained above.
 	page := frame{Title: "Experiment", Every: seldom, Data: struct {
 		Running, Died bool

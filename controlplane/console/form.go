@@ -37,13 +37,13 @@ type form struct {
 	Danger bool
 }
 
-// field is an input of a form. Its name is a path in the request that uses the field names of the .proto
-// files, such as endpoint_configuration.types. In a path, a list of messages is followed by an index, and a
-// map by a key.
+// field is an input of a form. Its name is the path of a request field, as named in the .proto files, such
+// as endpoint_configuration.types. In a path, a list of messages is followed by an index, and a map by a
+// key.
 //
-// A field applies to every operation whose request has the first element of the path. A prefix restricts it
-// to one operation: "2:uri" applies only to the second. A field that sets several request fields lists
-// their paths separated by spaces.
+// A form can call several operations, and a field applies to each one whose request has that path's first
+// element. A prefix selects one operation: "2:uri" applies only to the second. To set several request
+// fields, separate their paths with spaces.
 type field struct {
 	Name, Label, Value string
 	// Kind is "" for a text input, or "hidden", "area", "choice", "choices" or "check".
@@ -127,8 +127,8 @@ type call struct {
 	request proto.Message
 }
 
-// callsOf builds the calls from a submitted form. {name} in a value refers to a field of an earlier
-// response.
+// callsOf builds the API calls that a submitted form stands for. {name} in a value is a placeholder for a
+// field of an earlier call's response.
 func callsOf(values url.Values) ([]call, error) {
 	var calls []call
 	for i, name := range values["_operation"] {

@@ -261,7 +261,7 @@ func kindsOf(api bool) (some []kind) {
 
 // show renders the page that lists the resources of this kind.
 func (k kind) show(v *visit) error {
-	// api is "" for kinds that belong to the account.
+	// api is "" for resource types that belong to the account instead of to an API.
 	api := v.r.PathValue("api")
 	list, err := k.list(v, api)
 	if err != nil {

@@ -92,7 +92,8 @@ func (v *visit) network() error {
 				Client: e.GetVpcId(),
 				Target: e.GetVpcEndpointId(),
 			}); err == nil {
-				// A user who may not call ExplainConnection sees the VPCs without this list.
+				// The list of public APIs that private DNS makes unreachable stays empty if the user may
+				// not call ExplainConnection.
 				all[i].Captured = answer.GetCapturedApis()
 			}
 		}

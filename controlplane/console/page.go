@@ -163,7 +163,7 @@ func (v *visit) fail(err error) {
 	page := frame{Title: "Not done", Data: problem}
 	switch renewed := v.inPlace() && v.r.Method == http.MethodGet; {
 	case status >= http.StatusInternalServerError && renewed:
-		// The open page stays unchanged and retries later.
+		// Respond with 204, so that the browser leaves the open page unchanged and retries later.
 		v.w.WriteHeader(http.StatusNoContent)
 		return
 	case status >= http.StatusInternalServerError:
@@ -244,7 +244,8 @@ func Style() string { return string(assets()["console.css"].data) }
 func serveAsset(w http.ResponseWriter, r *http.Request) {
 	a, ok := assets()[r.PathValue("name")]
 	if !ok || a.version != r.PathValue("version") {
-		// During an upgrade, the requested version may exist only on another node.
+		// Respond with 404 for a different version of the file. During an upgrade, the page may have come
+		// from a node that runs another version.
 		http.NotFound(w, r)
 		return
 	}
@@ -281,7 +282,7 @@ func (v *visit) Regions() []string {
 	everybody := metadata.NewOutgoingContext(v.r.Context(), md)
 	answer, err := v.ec2.DescribeRegions(everybody, &ec2v1.DescribeRegionsRequest{})
 	if err != nil {
-		// The input field still accepts any region name.
+		// Without the list, the page offers no suggestions, but the user can still type any region name.
 		return nil
 	}
 	var names []string

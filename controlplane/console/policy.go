@@ -160,8 +160,8 @@ type effect struct {
 // side describes the callers who gain access, or the callers who lose it.
 type side struct {
 	Example *example
-	// Own is an example of a caller who is affected only if their own policies or an authorizer allow the
-	// call, because the resource policy alone does not decide it.
+	// Own is an example of a caller for whom the resource policy alone does not decide. This caller gains
+	// or loses access only if their own IAM policies, or an authorizer, allow the call.
 	Own *example
 	// Unknown explains why the comparison may have missed affected callers.
 	Unknown string
@@ -220,7 +220,8 @@ func (v *visit) compare(api *apigatewayv1.RestApi, stage, live, edited string) *
 	}
 	e.Gains = side{Example: exampleOf(r.NewlyAllowed, of), Own: exampleOf(r.NewlySilent, of)}
 	e.Loses = side{Example: exampleOf(r.NewlyDenied, of), Own: exampleOf(r.NewlyExplicit, of)}
-	// Directions are named after the JSON keys of diff.Result.
+	// r.Undecided names the directions of change that the comparison could not decide, by their JSON keys
+	// in diff.Result.
 	for _, direction := range r.Undecided {
 		if direction == "newly_allowed" || direction == "newly_silent" {
 			e.Gains.Unknown = r.Reason

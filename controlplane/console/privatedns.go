@@ -12,8 +12,8 @@ import (
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
-// privateDNS adds the progress of private DNS for the endpoints that a version changed. Private DNS does
-// not go through the name servers: the resolvers of the endpoint's VPC start or stop applying it directly.
+// privateDNS adds to j the propagation progress of private DNS, for the VPC endpoints that j's version
+// changed. Private DNS bypasses the name servers: the VPC's resolvers apply it directly.
 func (v *visit) privateDNS(j *journey) error {
 	for _, w := range j.Writes {
 		if !strings.HasPrefix(w.GetOperation(), "ec2:") {

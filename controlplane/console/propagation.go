@@ -17,7 +17,8 @@ import (
 // maxWrites is how many writes a page lists.
 const maxWrites = 50
 
-// write is an entry of the audit log, with the number of edges and DNS places that have applied it.
+// write is an entry of the audit log, with the number of edges, name servers and resolvers that have
+// applied it.
 type write struct {
 	*adminv1.AuditEvent
 	Shown, Places int
@@ -158,8 +159,8 @@ func (v *visit) change() error {
 	return v.show("change", frame{Title: fmt.Sprintf("Version %d", version), Live: "place settings dns-fault", Every: j.renewal(), Data: j})
 }
 
-// split separates the edges from the DNS places. It sorts numbers in names by value, so edge2 comes before
-// edge10.
+// split separates the edges from the name servers and resolvers. It sorts numbers in names by value, so
+// edge2 comes before edge10.
 func split(places []*adminv1.Place) (edges, resolvers []*adminv1.Place) {
 	sorted := slices.SortedFunc(slices.Values(places), func(a, b *adminv1.Place) int {
 		return cmp.Or(cmp.Compare(len(a.GetId()), len(b.GetId())), cmp.Compare(a.GetId(), b.GetId()))
@@ -174,7 +175,8 @@ func split(places []*adminv1.Place) (edges, resolvers []*adminv1.Place) {
 	return edges, resolvers
 }
 
-// renewal returns the page's reload interval in seconds, or 0 once every place has the version.
+// renewal returns the page's reload interval in seconds, or 0 once all edges and DNS servers have the
+// version.
 func (j *journey) renewal() int {
 	every := 0
 	if progress.Shows(j.Edges, j.Version) < len(j.Edges) {
@@ -243,7 +245,7 @@ func (j *journey) Mark(at time.Time) int {
 // Now returns the position of the current time on the progress bar.
 func (j *journey) Now() int { return j.Mark(time.Now()) }
 
-// Done returns the names of the DNS places that already serve the change.
+// Done returns the names of the name servers and resolvers that already serve the change.
 func (j *journey) Done() (names []string) {
 	for _, s := range j.Steps {
 		if s.State == progress.Done && !slices.Contains(names, s.Place) {
@@ -268,7 +270,8 @@ type tag struct{ Name, Class string }
 func lookAt(places []*adminv1.Place, version uint64) look {
 	l := look{Remarks: progress.Remarks(places, version)}
 	classes := map[string]string{}
-	// Iterate backward, so that the first remark, which is the most serious, wins.
+	// Iterate backward, because later assignments overwrite earlier ones, and the first remark is the most
+	// serious.
 	for _, r := range slices.Backward(l.Remarks) {
 		for _, id := range r.Places {
 			classes[id] = map[bool]string{true: "bad", false: "warn"}[r.Serious]
@@ -299,8 +302,8 @@ func (j *journey) Sentence() string {
 		return edges
 	}
 	last := waiting[len(waiting)-1]
-	// Prefer to mention a name server rather than a resolver. A name server's short name, such as ns2, is
-	// the same in every DNS server process, and resolvers' caches cannot update before it does.
+	// Prefer to name a lagging name server rather than a resolver, because resolvers cannot catch up before
+	// it does. Its short name, such as ns2, is also the same in every DNS server process.
 	for _, s := range waiting {
 		if s.Kind != "resolver" {
 			last = s

@@ -33,8 +33,8 @@ func (u user) Name() string { return u.ARN[strings.LastIndexByte(u.ARN, ':')+1:]
 const (
 	// scopeCookie stores the region that the user chose and, if authentication is off, the account.
 	scopeCookie = "postern-scope"
-	// scopeHeader carries the scope of an open page, so that the page keeps its scope when another tab
-	// changes the cookie.
+	// scopeHeader carries the account and region of an open page, so that the page keeps them when another
+	// tab changes the cookie.
 	scopeHeader = "X-Postern-Scope"
 	// sessionCookie stores a session issued by auth.Guard.
 	sessionCookie = "postern-session"
@@ -113,8 +113,8 @@ func (v *visit) signedOut() {
 	}
 }
 
-// signInForm shows the sign-in form. A sign-in link from `postern console` also leads here and waits for a
-// click. Otherwise a chat program that fetches the link for a preview would use it.
+// signInForm shows the sign-in form. A one-time sign-in link from `postern console` also leads here and
+// requires a click, so that a chat program that fetches the link for a preview does not use it up.
 func (v *visit) signInForm() error {
 	return v.askWho(http.StatusOK, v.r.URL.Query().Get("link"), "")
 }
@@ -164,8 +164,8 @@ func (v *visit) prove(form url.Values) (session string, refused *apierr.Error) {
 	return v.cfg.Guard.SignIn(v.ctx, sigv4.Credentials{KeyID: field("key"), Secret: field("secret"), Token: field("token")}, v.r.RemoteAddr)
 }
 
-// useLink returns a session for the token of a link. It redeems the link as the holder of the link's access
-// key, so that the audit log records the use and a revoked key cannot sign in.
+// useLink exchanges the token of a sign-in link for a session. It makes that call as the user who owns the
+// link's access key, so that the audit log records the use and a revoked key cannot sign in.
 func (v *visit) useLink(token string) (session string, refused *apierr.Error) {
 	session = v.cfg.Guard.Session(keyOf(token))
 	caller, refused := v.cfg.Guard.Resume(v.ctx, session)

@@ -14,7 +14,8 @@ import (
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
-// noAnswer says whether a target's name resolves for a client, and whether a connection reaches it.
+// noAnswer is the diagnosis of a call that got no response. It says whether the target's name resolves for
+// the client, and whether a connection reaches the target.
 type noAnswer struct {
 	Clients []option
 	// These fields hold the user's query. Name is a URL, a host name, an address, or the ID of an endpoint,

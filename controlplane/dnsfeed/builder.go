@@ -26,10 +26,10 @@ const (
 	settingsName = "settings"
 	changePrefix = "change/"
 	vpcPrefix    = "vpc/"
-	// endpointService is the suffix of the service name of endpoints that carry API calls.
+	// endpointService is the suffix of API Gateway's VPC endpoint service name.
 	endpointService = ".execute-api"
-	// zoneTTL is the TTL of an alias target in seconds; servers lower it according
-	// to their profile.
+	// zoneTTL is the TTL, in seconds, of the records in a VPC endpoint's private zone. DNS servers may
+	// lower it according to their profile.
 	zoneTTL = 60
 )
 

@@ -10,8 +10,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// change publishes a DNS change to the DNS servers. It withdraws the change if the record is marked as
-// spent, or if r is nil because the record was deleted.
+// change publishes a DNS change to the DNS servers. It withdraws the change if r is nil because the record
+// was deleted, or if the change is marked as spent, which means that it no longer affects any answer.
 func (b *Builder) change(k state.Key, r *statev1.Record) {
 	name := changePrefix + k.ID
 	c := r.GetDnsChange()
@@ -87,9 +87,8 @@ func (b *Builder) vpc(v *state.View, r *statev1.Record, endpoints []state.Key, z
 	return m
 }
 
-// privateZone returns the zone of an endpoint with private DNS, nil if it has
-// none. The zone disappears when the deletion of the endpoint is accepted, as
-// its interfaces do, however long the endpoint's state stays "deleting".
+// privateZone returns the zone of a VPC endpoint with private DNS, or nil if it has none. A deleted
+// endpoint loses its zone and its interfaces at once, even while its state is still "deleting".
 func privateZone(v *state.View, k state.Key, zoneID string) *dnsv1.PrivateZone {
 	e := v.Get(k).GetVpcEndpoint()
 	if e.GetDeletedAt() != 0 || !e.GetEndpoint().GetPrivateDnsEnabled() ||

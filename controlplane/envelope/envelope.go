@@ -86,9 +86,9 @@ func IsRegion(s string) bool {
 
 type metadataKey struct{}
 
-// With returns the context of an incoming call with the metadata md, which must not be modified afterward.
-// It caches md, because package metadata makes a copy for every read and a call has dozens of reads. Code
-// that replaces a call's metadata must use With, or Get keeps returning the earlier values.
+// With attaches the metadata md to the context of an incoming call. md must not be modified afterward. With
+// caches md, because gRPC's package metadata copies it on every read, and a call has dozens of reads.
+// Always use With to replace a call's metadata; otherwise Get keeps returning the cached values.
 func With(ctx context.Context, md metadata.MD) context.Context {
 	return Within(metadata.NewIncomingContext(ctx, md), md)
 }
@@ -139,8 +139,8 @@ func Get(ctx context.Context, name string) string {
 	return values[len(values)-1]
 }
 
-// SetHeader adds a header to the answer of an incoming call. It ignores errors: tests of
-// services have no transport.
+// SetHeader adds a header to the response of an incoming call. It ignores errors, which occur when a test
+// calls a service directly, without gRPC.
 func SetHeader(ctx context.Context, key, value string) {
 	_ = grpc.SetHeader(ctx, metadata.MD{key: {value}})
 }

@@ -4,8 +4,8 @@ import "context"
 
 type functionURLKey struct{}
 
-// ForFunctionURL marks the context of an invocation that comes from a request to a function URL. The mark
-// is not metadata, so clients cannot set it, and it stays on the node that authorizes the call.
+// ForFunctionURL marks the context of a Lambda invocation that came through a function URL. The mark is a
+// context value, not gRPC metadata, so clients cannot set it and it is not forwarded to other nodes.
 func ForFunctionURL(ctx context.Context) context.Context {
 	return context.WithValue(ctx, functionURLKey{}, true)
 }

@@ -17,10 +17,9 @@ import (
 // to recognize.
 const restoreStep = 1_000_000_000
 
-// RestoreIndex returns the first log index of a cluster that is restored from a backup taken at the index
-// saved. It is above every version that an edge or DNS server can have received from the lost cluster,
-// unless another cluster was restored in between. Edges and DNS servers refuse versions older than their
-// own, so this lets them follow the restored cluster immediately.
+// RestoreIndex returns the first log index for a cluster that is restored from a backup taken at the index
+// saved. Edges and DNS servers refuse versions older than their own, so the result is far above any version
+// that the lost cluster can have reached. It does not account for an earlier restore of the same backup.
 func RestoreIndex(saved uint64) uint64 { return (saved/restoreStep + 2) * restoreStep }
 
 // Save writes a backup of the View. If content is not nil, Save calls it to write the data that follows the

@@ -18,11 +18,11 @@ import (
 const (
 	// format is the format number of a raft snapshot, and of a backup without content.
 	format = 1
-	// formatWithContent is the format number of a backup in which content follows the trailer.
+	// formatWithContent is the format number of a backup in which the files of S3 objects and functions
+	// follow the state.
 	formatWithContent = 4
-	// batchBytes is the size at which a batch of records is written out, so that
-	// neither side needs memory for the whole state, and a checksum error is
-	// narrowed down to one frame.
+	// batchBytes is the size at which a batch of records is written out as one frame. Small frames spare
+	// the writer and the reader from buffering the whole state, and help to locate a checksum error.
 	batchBytes = 64 << 10
 	// maxFrame bounds the frames that a reader accepts; the largest record is far smaller.
 	maxFrame    = 64 << 20
@@ -185,8 +185,8 @@ func readFrame(r io.Reader) (*statev1.EncodedFrame, error) {
 	if length > maxFrame {
 		return nil, fmt.Errorf("%w: a frame of %d bytes", ErrCorrupt, length)
 	}
-	// Beyond the size of an ordinary frame, the buffer grows with the data received, so a
-	// forged length allocates little.
+	// Do not allocate the declared length up front if the frame is unusually large. The buffer grows as
+	// data arrives, so a forged length cannot force a large allocation.
 	var payload bytes.Buffer
 	payload.Grow(int(min(length, 2*batchBytes)) + bytes.MinRead)
 	if _, err := io.CopyN(&payload, r, int64(length)); err != nil {

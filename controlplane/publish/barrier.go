@@ -28,16 +28,16 @@ const (
 	// unreachableAfter is how long a place (an edge, name server or resolver) may be out of contact before
 	// it is reported as unreachable.
 	unreachableAfter = 3 * time.Second
-	// startingFor is how long after an election a place that has not reported yet
-	// counts as starting rather than unreachable.
+	// startingFor is the grace period after an election. During it, an edge or DNS server that the new
+	// leader has not heard from counts as starting rather than unreachable.
 	startingFor = 5 * time.Second
 	// progressEvery is the minimum interval between progress reports of Wait.
 	progressEvery = 100 * time.Millisecond
 )
 
-// drift returns the safety margin that the leader adds to d, the time without contact after which an edge
-// stops serving. The margin covers the clock drift between the leader and the edge over d, and requests
-// that the edge accepted just before d expired.
+// drift returns a safety margin for d, the time without contact after which an edge stops serving. The
+// leader waits for d plus this margin before it assumes that a silent edge has stopped. The margin covers
+// clock drift, and requests that the edge accepted at the last moment.
 func drift(d time.Duration) time.Duration { return d/50 + 500*time.Millisecond }
 
 // BarrierConfig configures a Barrier.
@@ -46,9 +46,9 @@ type BarrierConfig struct {
 	// It fails if this node does not lead.
 	View  func(ctx context.Context) (*state.View, error)
 	Store Store
-	// Term returns the node's consensus term, which changes with every election. It
-	// detects a leadership that was lost and won back unnoticed. If it is nil, the
-	// Barrier relies on SetLeading.
+	// Term returns the node's raft term, which changes with every election. The Barrier uses it to notice
+	// that the node lost and regained the leadership. If Term is nil, the Barrier relies on SetLeading
+	// alone.
 	Term func() uint64
 	// Faults holds the injected faults that corrupt snapshots, and may be nil. An edge or DNS server keeps
 	// reporting a corrupt resource until it receives an intact snapshot. The Barrier uses Faults to ignore
@@ -75,21 +75,21 @@ type Barrier struct {
 	changed chan struct{}
 }
 
-// placeState is the status of a place, as the nodes have reported it to the leader. index is the newest
-// version that the place acknowledged, and clean is the newest that it acknowledged without rejections, so
-// clean <= index.
+// placeState is the leader's record of one place (an edge, name server or resolver), built from the nodes'
+// reports. index is the newest version that the place acknowledged. clean is the newest version that it
+// acknowledged without rejecting any resource, so clean <= index.
 type placeState struct {
 	instance   string
 	index      uint64
 	clean      uint64
 	rejections []*syncv1.Rejection
 	contact    time.Time
-	// node is the node that the place is connected to, or "".
+	// node is the control-plane node that this edge or DNS server is connected to, or "".
 	node     string
 	degraded string
-	// current is the last time at which the place is known to have had the newest version, for the
-	// staleness metric. To measure it, the leader notes its newest version in goal, and the time in goalAt.
-	// When the place acknowledges goal, current advances to goalAt.
+	// current is the last time at which this edge or DNS server was known to be up to date, for the
+	// staleness metric. The leader stores its newest version in goal, and the time in goalAt. When goal is
+	// acknowledged, current advances to goalAt.
 	current, goalAt time.Time
 	goal            uint64
 }
@@ -101,8 +101,8 @@ func NewBarrier(cfg BarrierConfig) *Barrier {
 }
 
 // SetLeading tells the Barrier that this node has gained or lost the leadership. A new leader discards all
-// acknowledgments, because they may come from places that were removed in the meantime. It counts each
-// place's time without contact from now.
+// recorded acknowledgments, because they may be from edges or DNS servers that have since been removed. It
+// also restarts the timers that measure how long each has been out of contact.
 func (b *Barrier) SetLeading(leading bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -134,8 +134,8 @@ func (b *Barrier) broadcast() {
 	b.changed = make(chan struct{})
 }
 
-// leadership returns the number of the election that made this node leader, 0
-// if it does not lead.
+// leadership returns a number that identifies this node's current period as leader: the count of elections
+// that it has won. It returns 0 if the node does not lead.
 func (b *Barrier) leadership() uint64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -145,8 +145,8 @@ func (b *Barrier) leadership() uint64 {
 	return b.election
 }
 
-// merge applies the reports of a node. Reports about one place may come through
-// several nodes, in any order. merge fails if this node no longer leads.
+// merge records one node's status reports about its edges and DNS servers. A client that moves may be
+// reported by several nodes, in any order. merge fails if this node no longer leads.
 func (b *Barrier) merge(election uint64, node string, reports []*clusterv1.PlaceReport) error {
 	now := b.cfg.Sched.Now()
 	b.mu.Lock()
@@ -163,7 +163,8 @@ func (b *Barrier) merge(election uint64, node string, reports []*clusterv1.Place
 			b.places[r.GetPlace()] = s
 		}
 		if s.instance != r.GetInstance() {
-			// The report is from an instance that has been replaced.
+			// Skip the report: it is about an earlier instance, and another process has since registered
+			// under the same ID.
 			continue
 		}
 		s.index, s.clean = max(s.index, r.GetIndex()), max(s.clean, r.GetCleanIndex())
@@ -174,7 +175,8 @@ func (b *Barrier) merge(election uint64, node string, reports []*clusterv1.Place
 		}
 		if s.index >= s.goal {
 			if s.current = s.goalAt; contact.Before(s.current) {
-				// A place is known to be up to date only as of its last contact.
+				// The edge or DNS server is known to be up to date only as of its last contact, so use that
+				// time instead of the current time.
 				s.current = contact
 			}
 			s.goalAt, s.goal = now, newest
@@ -215,10 +217,10 @@ func (b *Barrier) lost(node string) {
 	b.broadcast()
 }
 
-// take records a node's reports about its edges and DNS servers, and returns the leader's current version.
-// That version is at least as new as any that a Wait, on any leader, had reported as reached before the
-// reports were recorded. This holds because reached versions are committed, and because cfg.View, which is
-// called afterward, confirms the leadership.
+// take records a node's status reports about its edges and DNS servers, and returns the leader's current
+// version. No Wait, on any leader, has succeeded for a higher version before the reports were recorded.
+// That is because Wait succeeds only for committed versions, and take reads the version afterward, with a
+// linearizable read (cfg.View).
 func (b *Barrier) take(ctx context.Context, election uint64, node string, reports []*clusterv1.PlaceReport) (uint64, error) {
 	if err := b.merge(election, node, reports); err != nil {
 		return 0, err
@@ -260,7 +262,7 @@ func (b *Barrier) ReportPlaces(stream clusterv1.Peer_ReportPlacesServer) error {
 	}
 }
 
-// Places returns the status of the registered places of a View.
+// Places returns the status of every edge, name server and resolver that is registered in v.
 func (b *Barrier) Places(v *state.View) []*adminv1.Place {
 	now := b.cfg.Sched.Now()
 	b.mu.Lock()
@@ -272,8 +274,8 @@ func (b *Barrier) Places(v *state.View) []*adminv1.Place {
 	return list
 }
 
-// of returns what is known about a place, or nil if nothing is known about its
-// current instance.
+// of returns the reported status of the edge, name server or resolver p. It returns nil if there is no
+// report from the instance that is currently registered under p's ID.
 func (b *Barrier) of(p *statev1.Place) *placeState {
 	if s := b.places[p.GetId()]; s != nil && s.instance == p.GetInstance() {
 		return s
@@ -281,8 +283,8 @@ func (b *Barrier) of(p *statev1.Place) *placeState {
 	return nil
 }
 
-// describe returns the status of a place. A degraded place still serves. Its problem needs attention, but
-// is no reason to take it out of service.
+// describe returns the status of an edge, name server or resolver for the admin API. The status degraded
+// means that it has a problem that needs attention, but still serves and should stay in service.
 func (b *Barrier) describe(p *statev1.Place, now time.Time) *adminv1.Place {
 	out := &adminv1.Place{Id: p.GetId(), Kind: p.GetKind(), Az: p.GetAz(), Address: p.GetAddress(), VpcPort: p.GetVpcPort(), State: "ready"}
 	s := b.of(p)
@@ -338,7 +340,7 @@ func resourceName(resource string) string {
 	return resource
 }
 
-// verdict is the status of one place with respect to the version that a Wait is waiting for.
+// verdict says how one place (an edge, name server or resolver) affects a Wait for a version.
 type verdict int
 
 const (
@@ -346,10 +348,11 @@ const (
 	// denies means that the edge has been out of contact for longer than its configured maximum staleness.
 	// It then denies all requests, so the Wait need not wait for it.
 	denies
-	// blocks means that the Wait must continue, because the place does not serve the version yet, or its
-	// state is unknown.
+	// blocks means that the Wait must continue, because the edge or DNS server does not serve the version
+	// yet, or its state is unknown.
 	blocks
-	// rejects means that the place has the version except for the resources that it rejected.
+	// rejects means that the edge or DNS server has received the version, but rejected some of its
+	// resources.
 	rejects
 )
 
@@ -361,8 +364,9 @@ func (s *placeState) lost(index uint64, rejections []*syncv1.Rejection) bool {
 	})
 }
 
-// judge returns the status of a place with respect to the version index. If the place blocks the Wait,
-// judge also returns the time after which the status may change without a new report, or 0 if it cannot.
+// judge decides whether the place p (an edge, name server or resolver) holds up a Wait for the version
+// index. If it does, judge also returns how soon a timeout could change the verdict, or 0 if only a new
+// report can.
 //
 // A place that rejected a whole snapshot soon requests another, which may be intact. Such a rejection
 // therefore counts only if it was reported after began, the start of the wait.

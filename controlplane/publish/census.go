@@ -9,10 +9,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// The metrics of places are computed on each scrape, and only by the leader, so that two nodes never report
-// different versions. They cover every registered place, including places that have died or that this
-// leader has never heard from. An alert could not distinguish a place without series from a place that
-// never existed.
+// These metrics describe the places: edges, name servers and resolvers. They are computed on each scrape,
+// and only by the leader, so that two nodes never report different versions. Every registered place gets a
+// series, even if it is dead or has never reported. Otherwise an alert could not tell a dead place from one
+// that never existed.
 var (
 	placeVersion = prometheus.NewDesc("postern_publish_place_version",
 		"Last version that a registered place acknowledged, 0 if this leader has not heard from it. Reported by the leader.",
@@ -38,7 +38,7 @@ var (
 // labels.
 const maxRejectionInfo = 100
 
-// census collects the metrics of places.
+// census is the Prometheus collector for the status of edges, name servers and resolvers.
 type census struct {
 	barrier *Barrier
 	store   Store
@@ -76,14 +76,15 @@ func (c census) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// counted contains the metric values of one registered place.
+// counted contains the metric values of one registered edge, name server or resolver.
 type counted struct {
 	place         *adminv1.Place
 	silent, stale time.Duration
 	degraded      bool
 }
 
-// census returns all registered places, or none if this node does not lead.
+// census returns the metric values of all registered edges, name servers and resolvers. It returns nothing
+// if this node does not lead.
 func (b *Barrier) census(store Store) []counted {
 	if b.leadership() == 0 {
 		return nil

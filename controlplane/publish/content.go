@@ -40,7 +40,8 @@ func newContent(resources []*snapshot.Resource) *content {
 	return c
 }
 
-// parts returns the content as one or more Snapshot messages. If packed is true, large content is packed.
+// parts returns the content as one or more Snapshot messages. If packed is true, large content is
+// compressed.
 func (c *content) parts(packed bool) []*syncv1.Snapshot {
 	if packed && c.size >= worthPacking {
 		return c.packed()

@@ -56,8 +56,8 @@ const (
 	// patience is how long a new stream waits for this node to catch up to the version that the stream
 	// needs.
 	patience = 10 * time.Second
-	// currentEvery is the interval after which an idle stream sends a Current message. Usually the
-	// responses to the client's heartbeats are sent sooner.
+	// currentEvery is how long a stream may be idle before the node sends a Current message as a keepalive.
+	// This is rarely needed, because the node also responds to the client's heartbeats.
 	currentEvery = 1500 * time.Millisecond
 	// reportGap is the minimum interval between two reports to the leader.
 	reportGap = 20 * time.Millisecond

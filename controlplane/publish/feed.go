@@ -36,8 +36,9 @@ type feed struct {
 	fulls, deltas prometheus.Counter
 
 	mu sync.RWMutex
-	// index is the version that the entries reflect, and changed is the version of their last change. due
-	// is the version that streams should send, which may lag behind index (see run).
+	// index is the version of the state that the feed has processed. changed is the last version that
+	// changed a resource. due is the version that streams should send, which lags behind index while run
+	// delays versions that change nothing.
 	index   uint64
 	changed uint64
 	due     uint64
@@ -59,8 +60,8 @@ type feed struct {
 	timesAt int
 }
 
-// entry is the newest form of a resource. An entry without a resource is a
-// removal that clients may not have received yet.
+// entry holds the newest content of one resource. An entry with a nil resource is a tombstone: it records a
+// removal that some clients may not have received yet.
 type entry struct {
 	name         string
 	audience     audience
@@ -78,14 +79,14 @@ type tombstone struct {
 }
 
 const (
-	// quietPerStream and quietMost set how long to delay a version that changes nothing for this feed's
-	// clients, so that several such versions share one message. The delay is quietPerStream times the
-	// number of open streams, but at most quietMost. This limits the cost of sending such versions to a few
-	// percent of a core.
+	// quietPerStream and quietMost set how long to delay a version that changes no resource, so that
+	// several such versions share one message. The delay is quietPerStream times the number of open
+	// streams, but at most quietMost. This limits the cost of sending such versions to a few percent of a
+	// core.
 	quietPerStream = 3 * time.Millisecond
 	quietMost      = time.Second
-	// nobodyPause is the pause between updates of the feed while no client is connected. All changes made
-	// in that time must fit into the store's change log.
+	// nobodyPause is how often the resources are updated while no client is connected. It must be short
+	// enough that the store's bounded change log still holds all changes since the previous update.
 	nobodyPause = 500 * time.Millisecond
 
 	tombstonesKept = 8 << 10
@@ -146,7 +147,7 @@ func (f *feed) streaming() int {
 	return len(f.streams)
 }
 
-// release makes all streams send the newest version.
+// release ends the delay of versions that change no resource: all streams now send the newest version.
 func (f *feed) release() {
 	f.mu.Lock()
 	f.due = f.index
@@ -167,7 +168,7 @@ func (f *feed) wakeAll() {
 // inOrder orders streams by when they began, which keeps simulations reproducible.
 func inOrder(a, b *subscription) int { return cmp.Compare(a.number, b.number) }
 
-// update applies the source's changes for a View. It reports whether there are any.
+// update brings the feed's resources up to date with the state v, and reports whether any resource changed.
 func (f *feed) update(v *state.View) (news bool) {
 	changed, gone, full := f.source.Update(v)
 	traced := tracedWrites(v, f.at())
@@ -253,9 +254,9 @@ func (f *feed) unlink(e *entry) {
 	e.newer, e.older = nil, nil
 }
 
-// sum updates the hash of each scope (a set of resources that some clients subscribe to) that contains r.
-// op adds the resource to the hash or removes it. The resource's own contribution is computed only if a
-// scope needs it, because that is expensive and a starting node has no scopes yet.
+// sum updates the hash of each scope that contains the resource r. A scope is the set of resources that
+// some clients subscribe to. op either adds r to the hash or removes it. Hashing r is expensive, so it is
+// skipped if no scope contains r, as on a node that has just started.
 func (f *feed) sum(to audience, name string, r *snapshot.Resource, op func(*sethash.Hash, *sethash.Element)) {
 	var el *sethash.Element
 	for _, s := range f.scopes {
@@ -286,15 +287,15 @@ func (f *feed) forget() {
 	f.removed = slices.Clone(f.removed[drop:])
 }
 
-// at returns the newest index.
+// at returns the newest version of the state that the feed has processed.
 func (f *feed) at() uint64 {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return f.index
 }
 
-// now returns the newest index, the index that streams should send, and a
-// channel that is closed when there is a newer one.
+// now returns the newest version that the feed has processed, the version that streams should send, and a
+// channel that is closed when the feed processes a newer version.
 func (f *feed) now() (index, due uint64, moved <-chan struct{}) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
@@ -318,7 +319,8 @@ func (f *feed) published(index uint64) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// join adds a stream and returns its scope. It ignores kinds of resources that this node does not know.
+// join adds a client's stream to the feed. It returns the stream's scope: the set of resources selected by
+// the given VPCs and resource kinds. It ignores kinds that this node does not know.
 func (f *feed) join(s *subscription, vpcs, kinds []string) *scope {
 	vpcs = slices.Compact(slices.Sorted(slices.Values(vpcs)))
 	kinds = slices.DeleteFunc(slices.Clone(snapshot.LaterKinds), func(kind string) bool { return !slices.Contains(kinds, kind) })
@@ -349,8 +351,8 @@ func (f *feed) leave(s *subscription, sc *scope) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(f.streams, s)
-	// Retain the scopes that cover all VPCs, because edges come and go and those hashes are expensive to
-	// compute.
+	// Delete a scope (a subscribed set of resources) when its last stream leaves, unless it covers all
+	// VPCs. The hash of such a scope is expensive to compute, and the next edge would need it again.
 	if sc.streams--; sc.streams == 0 && sc.vpcs != nil {
 		delete(f.scopes, sc.key)
 	}

@@ -9,9 +9,8 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// connected tracks the places that are or were connected to this node, and what
-// they acknowledged. Processing an acknowledgement takes time independent of
-// the number of places.
+// connected tracks the edges and DNS servers that are or were connected to this node, and the versions that
+// they acknowledged. It processes an acknowledgment in constant time, however many clients there are.
 type connected struct {
 	sched sched.Scheduler
 	// wake has capacity 1 and signals that there is something to report.
@@ -46,8 +45,8 @@ type carrier struct {
 	proof proof
 }
 
-// place tracks the versions that one edge, name server or resolver has acknowledged. index is the newest of
-// them, and clean is never greater than index.
+// place tracks the versions that one edge, name server or resolver has acknowledged. index is the newest
+// acknowledged version. clean is the newest that was acknowledged without rejecting a resource.
 type place struct {
 	id       string
 	instance string
@@ -58,9 +57,9 @@ type place struct {
 }
 
 // proof is the leader's confirmation that it has received a heartbeat from an edge or DNS server. count is
-// the sequence number of the heartbeat, and sentAt is its time on the client's clock. need is the leader's
-// version when it confirmed the heartbeat, which the client must have to count as up to date. need is at
-// least every version that Wait had reported as reached by then.
+// the heartbeat's sequence number, and sentAt is its time on the client's clock. need is the leader's
+// version at the time of the confirmation; the client is up to date once it has that version. No Wait had
+// succeeded for a higher version by then.
 type proof struct {
 	count  uint64
 	sentAt uint64
@@ -84,8 +83,9 @@ func (c *connected) touch(ca *carrier) {
 	sched.Signal(c.wake)
 }
 
-// attach makes s the current stream of its client process, and returns the stream that it replaces. A place
-// keeps its acknowledged versions if its instance ID is unchanged.
+// attach makes s the current stream of its edge or DNS server process, and returns the process's previous
+// stream. The versions acknowledged earlier are kept for each edge, name server or resolver whose instance
+// ID is unchanged.
 func (c *connected) attach(s *subscription, hello *syncv1.Hello) (replaced *subscription) {
 	key := carrierKey{s.feed.domain, hello.GetCarrier()}
 	c.mu.Lock()
@@ -102,7 +102,8 @@ func (c *connected) attach(s *subscription, hello *syncv1.Hello) (replaced *subs
 		if p == nil || p.instance != info.GetInstance() {
 			p = &place{id: info.GetId(), instance: info.GetInstance()}
 		} else if len(p.rejections) > 0 && p.rejections[0].GetResource() == "" {
-			// The place rejected a whole snapshot, and is now requesting another.
+			// Clear the earlier rejection. The client rejected a whole snapshot, and is now requesting a
+			// new one.
 			p.rejections = nil
 		}
 		ca.places[p.id], c.byPlace[p.id] = p, ca
@@ -150,7 +151,8 @@ func (c *connected) acknowledged(s *subscription, m *syncv1.Ack, sent uint64) bo
 	defer c.mu.Unlock()
 	ca := s.carrier
 	if ca.stream != s {
-		// The stream was replaced, so the Ack may be from another instance.
+		// Ignore an Ack on a stream that has been replaced. It may come from an earlier process that used
+		// the same ID.
 		return true
 	}
 	for _, v := range m.GetVersions() {
@@ -159,7 +161,7 @@ func (c *connected) acknowledged(s *subscription, m *syncv1.Ack, sent uint64) bo
 		}
 		if p := ca.places[v.GetPlace()]; p != nil {
 			p.shows(v.GetIndex())
-			// Never lower clean, the newest version acknowledged without rejections. Even if the place now
+			// Never lower clean, the newest version acknowledged without rejections. Even if the client now
 			// acknowledges an older version, it may already have served part of the newer one.
 			p.clean, p.rejections = max(p.clean, v.GetIndex()), nil
 		}
@@ -169,8 +171,8 @@ func (c *connected) acknowledged(s *subscription, m *syncv1.Ack, sent uint64) bo
 	return true
 }
 
-// rejected processes a Nack. If the client refused the whole snapshot, the
-// place's version does not change.
+// rejected processes a Nack, in which a client rejects some resources or a whole snapshot. In the second
+// case, the version recorded for the client does not change.
 func (c *connected) rejected(s *subscription, m *syncv1.Nack, sent uint64) (whole, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -202,8 +204,8 @@ func (c *connected) rejected(s *subscription, m *syncv1.Nack, sent uint64) (whol
 	return whole, true
 }
 
-// shows records that the place serves the version index, unless it has already acknowledged a newer
-// version.
+// shows records that this edge, name server or resolver serves the version index, unless it has already
+// acknowledged a newer version.
 func (p *place) shows(index uint64) {
 	p.index = max(p.index, index)
 }
@@ -240,15 +242,15 @@ func (c *connected) forget(ids map[string]bool, stale func(id, instance string) 
 	return streams
 }
 
-// drop removes a place from the index.
+// drop stops tracking the edge, name server or resolver with this ID.
 func (c *connected) drop(ca *carrier, id string) {
 	if c.byPlace[id] == ca {
 		delete(c.byPlace, id)
 	}
 }
 
-// marks contains, for each client process in a report to the leader, the latest heartbeat that the report
-// includes.
+// marks records which heartbeat of each client process a report to the leader covers. The leader's response
+// to the report confirms those heartbeats.
 type marks map[*carrier]proof
 
 // collect builds the reports for the leader. They cover the client processes that have changed since the
@@ -287,8 +289,9 @@ func (c *connected) prove(m marks, index uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for ca, p := range m {
-		// Skip outdated confirmations, and those for an earlier stream: a new stream has its own clock and
-		// heartbeat count.
+		// Skip a confirmation that is older than the stored one. Also skip a confirmation of a heartbeat
+		// from the client's previous stream, because timestamps from that stream mean nothing on the new
+		// one.
 		if p.count <= ca.proof.count || ca.stream == nil || p.count < ca.stream.firstCount {
 			continue
 		}

@@ -32,24 +32,25 @@ type Signer interface {
 
 // Config configures a Publisher.
 type Config struct {
-	// Node is this node's id in reports.
+	// Node is this node's ID, which it includes in its status reports to the leader.
 	Node    string
 	Store   Store
 	Sources map[syncv1.Domain]snapshot.Source
 	Signer  Signer
-	// Register writes places to the state through the leader. If it is nil, places
-	// are neither registered nor refused.
+	// Register records edges, name servers and resolvers in the replicated state, through the leader. If it
+	// is nil, clients are accepted without being registered.
 	Register func(ctx context.Context, req *adminv1.RegisterPlacesRequest) error
 	// Record commits the API key usage that edges have counted, through the leader. If it is nil, their
 	// usage reports get no response.
 	Record func(ctx context.Context, req *clusterv1.RecordUsageRequest) error
-	// Authorize returns an error if the peer in ctx may not subscribe to the domain under the process ID
-	// carrier. If it is nil, every peer may.
+	// Authorize returns an error if the peer in ctx may not subscribe. domain selects the edge or the DNS
+	// resources, and carrier is the ID that the client process claims. If Authorize is nil, every peer may
+	// subscribe.
 	Authorize func(ctx context.Context, domain syncv1.Domain, carrier string) error
-	// SignCertificate signs a place's certificate request. If it is nil, the RPC is
-	// unimplemented.
+	// SignCertificate signs an edge's certificate request. If it is nil, the RPC is unimplemented.
 	SignCertificate func(ctx context.Context, csr []byte) (chain [][]byte, err error)
-	// Barrier is this node's barrier, used while the node leads.
+	// Barrier tracks the versions of all edges and DNS servers in the cluster. It is used only while this
+	// node leads.
 	Barrier *Barrier
 	// Leader returns a connection to the leader, or self = true if this node leads,
 	// or neither if the leader is unknown. If it is nil, this node always leads.
@@ -62,7 +63,8 @@ type Config struct {
 	Registerer prometheus.Registerer
 }
 
-// Publisher is the EdgeSync service of one node.
+// Publisher streams configuration snapshots from one node to its edges and DNS servers. It implements the
+// gRPC service EdgeSync.
 type Publisher struct {
 	syncv1.UnimplementedEdgeSyncServer
 	cfg       Config
@@ -163,8 +165,8 @@ func placeRecord(v *state.View, id string) *statev1.Place {
 	return v.Get(state.Key{Type: statev1.Type_TYPE_PLACE, ID: id}).GetPlace()
 }
 
-// watchPlaces ends the streams of places that were removed, or whose id now
-// belongs to another instance.
+// watchPlaces ends the stream of an edge or DNS server that was removed from the cluster, or whose ID
+// another process has taken over.
 func (p *Publisher) watchPlaces(ctx context.Context) {
 	var at uint64
 	for {
@@ -177,14 +179,15 @@ func (p *Publisher) watchPlaces(ctx context.Context) {
 		if !any || p.cfg.Register == nil {
 			continue
 		}
-		// Check the newest View, not v: an instance registered since then must not be
-		// mistaken for the removed one.
+		// Check the newest state instead of v. The client may have registered again since v, and must not
+		// then be treated as removed.
 		stale := func(id, instance string) bool {
 			return placeRecord(p.cfg.Store.View(), id).GetInstance() != instance
 		}
 		p.cfg.Barrier.forget(ids, stale)
 		for _, s := range p.connected.forget(ids, stale) {
-			// A DNS server continues with its remaining places, unless it is no longer authorized.
+			// A removed edge loses its stream. A DNS server hosts several name servers and resolvers, so it
+			// keeps serving the remaining ones, unless it is no longer authorized.
 			if s.feed.domain == syncv1.Domain_DOMAIN_EDGE {
 				s.stop(errRemoved)
 			} else if p.cfg.Authorize != nil {
@@ -196,8 +199,8 @@ func (p *Publisher) watchPlaces(ctx context.Context) {
 	}
 }
 
-// changedPlaces returns the ids of the places that changed since an index. It
-// returns nil and true if all of them may have changed.
+// changedPlaces returns the IDs of the edges, name servers and resolvers whose records changed after the
+// version since. It returns nil and true if all of them may have changed.
 func changedPlaces(v *state.View, since uint64) (ids map[string]bool, any bool) {
 	changes, ok := v.Changed(since, statev1.Type_TYPE_PLACE)
 	if !ok {

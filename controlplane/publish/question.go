@@ -18,7 +18,8 @@ const (
 	answerPatience = 2 * time.Second
 	// maxQuestions is the maximum number of unanswered questions per stream.
 	maxQuestions = 16
-	// maxAnswer bounds one answer, so that the response that forwards it fits the client's limit.
+	// maxAnswer limits the size of one client's answer to a query, in bytes. The answer is forwarded in a
+	// gRPC response, which must fit the caller's message size limit.
 	maxAnswer = 3 << 20
 )
 
@@ -29,9 +30,9 @@ var (
 	errTooLarge = errors.New("its answer is too large")
 )
 
-// Ask sends a question to all clients of a domain that are connected to this
-// node, and returns one reply per client: its answer, or why there is none. A
-// conclusive answer ends the call early and is returned alone.
+// Ask sends a query to all edges or all DNS servers (selected by domain) that are connected to this node.
+// It returns one reply per client, with its answer or the reason why there is none. If an answer makes the
+// others unnecessary (see Conclusive), Ask returns that answer alone, at once.
 func (p *Publisher) Ask(ctx context.Context, domain syncv1.Domain, q *syncv1.Query) []*clusterv1.Reply {
 	ctx, cancel := context.WithTimeout(ctx, answerPatience)
 	defer cancel()
@@ -59,11 +60,13 @@ func (p *Publisher) Ask(ctx context.Context, domain syncv1.Domain, q *syncv1.Que
 	return all
 }
 
-// Conclusive reports whether an answer is complete, so that the other clients need not be waited for. That
-// is true for the explanation of a refused call, which only one edge has.
+// Conclusive reports whether an answer makes it unnecessary to wait for the other clients. That is true if
+// the answer explains why a request was denied, because only the edge that handled the request can explain
+// it.
 func Conclusive(a *syncv1.Answer) bool { return a.GetDecision() != nil }
 
-// streams returns the streams of a domain's connected clients, by carrier id.
+// streams returns the streams of the connected edges or DNS servers (selected by domain), keyed by process
+// ID.
 func (c *connected) streams(domain syncv1.Domain) map[string]*subscription {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -28,7 +28,8 @@ func Removed(reason string) error { return &refused{reason, true} }
 
 var errRemoved = &refused{"removed by an operator", true}
 
-// kindIn reports whether a domain has places of this kind.
+// kindIn reports whether a client of this domain (edge or DNS) may host a place of this kind (edge, name
+// server or resolver).
 func kindIn(domain syncv1.Domain, kind string) bool {
 	if domain == syncv1.Domain_DOMAIN_EDGE {
 		return kind == "edge"
@@ -51,10 +52,13 @@ func checkHello(domain syncv1.Domain, h *syncv1.Hello) error {
 }
 
 // register records in the replicated state the places (an edge, or name servers and resolvers) that a
-// client lists in its Hello message, unless they are already registered. If it had to write, fresh is true
-// and index is a version that contains the registration. That version is newer than anything the client has
-// acknowledged, and the client's first snapshot must not be older. The caller must first wait until this
-// node has reached the client's version, so that a missing record really means that the place was removed.
+// client lists in its Hello message. It does nothing if they are already registered.
+//
+// After a write, fresh is true and index is a version that contains the registration. The client has
+// acknowledged no version that new, and its first snapshot must have at least that version.
+//
+// The caller must first wait until this node has reached the client's version. Only then does a missing
+// record mean that the place was removed.
 func (p *Publisher) register(ctx context.Context, domain syncv1.Domain, h *syncv1.Hello) (fresh bool, index uint64, err error) {
 	if p.cfg.Register == nil {
 		return true, 0, nil
@@ -93,7 +97,8 @@ func (p *Publisher) register(ctx context.Context, domain syncv1.Domain, h *syncv
 	return true, index, nil
 }
 
-// enrol registers places, and returns an index at which this node's state contains the registration.
+// enrol registers edges, name servers or resolvers, and returns a version of this node's state that
+// contains the registration.
 func (p *Publisher) enrol(ctx context.Context, req *adminv1.RegisterPlacesRequest) (index uint64, err error) {
 	ctx, cancel := sched.WithTimeout(ctx, p.cfg.Sched, patience, status.Error(codes.Unavailable,
 		"this node has not applied the registration yet"))
@@ -112,8 +117,8 @@ func (p *Publisher) enrol(ctx context.Context, req *adminv1.RegisterPlacesReques
 	return v.Index(), nil
 }
 
-// counts reports whether all places in a client's Hello message are still registered, with the same
-// instance IDs.
+// counts reports whether every edge, name server or resolver in a client's Hello message is still
+// registered, with the same instance ID.
 func (p *Publisher) counts(h *syncv1.Hello) bool {
 	v := p.cfg.Store.View()
 	for _, info := range h.GetPlaces() {
@@ -124,8 +129,8 @@ func (p *Publisher) counts(h *syncv1.Hello) bool {
 	return true
 }
 
-// registeredAs reports whether all places of a Hello are registered with the
-// attributes that it gives.
+// registeredAs reports whether every edge, name server or resolver in a client's Hello message is
+// registered with the attributes in that message.
 func (p *Publisher) registeredAs(h *syncv1.Hello) bool {
 	v := p.cfg.Store.View()
 	for _, info := range h.GetPlaces() {
@@ -143,8 +148,8 @@ func sameRegistration(rec *statev1.Place, carrier string, info *syncv1.PlaceInfo
 		rec.GetMaxStalenessMs() == info.GetMaxStalenessMs()
 }
 
-// carriesOthers reports whether the client process has registered places that its Hello message no longer
-// lists.
+// carriesOthers reports whether the state v lists an edge, name server or resolver for this client process
+// that its Hello message no longer mentions.
 func carriesOthers(v *state.View, h *syncv1.Hello) bool {
 	listed := make(map[string]bool, len(h.GetPlaces()))
 	for _, info := range h.GetPlaces() {
@@ -158,7 +163,7 @@ func carriesOthers(v *state.View, h *syncv1.Hello) bool {
 	return false
 }
 
-// caughtUp waits until this node's feed has reached an index.
+// caughtUp waits until this node can send the stream a snapshot of at least the version index.
 func (p *Publisher) caughtUp(ctx context.Context, s *subscription, index uint64) error {
 	on := p.cfg.Sched
 	for deadline := on.Now().Add(patience); ; {

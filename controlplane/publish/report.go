@@ -10,8 +10,8 @@ import (
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 )
 
-// report sends the acknowledgements of places to the current leader until ctx
-// ends. Reports are coalesced; the first one to a new leader covers all places.
+// report tells the current leader which versions this node's edges and DNS servers have acknowledged, until
+// ctx ends. Updates are batched. The first report to a new leader covers all clients.
 func (p *Publisher) report(ctx context.Context) {
 	var to leader
 	defer func() { to.close() }()
@@ -35,7 +35,8 @@ func (p *Publisher) report(ctx context.Context) {
 type leader struct {
 	// conn is nil if the leader is this node or is unknown.
 	conn grpc.ClientConnInterface
-	// election is the Barrier's election number if this node was the leader, and otherwise 0.
+	// election identifies this node's period as leader if the report went to this node itself. Otherwise it
+	// is 0.
 	election uint64
 	stream   clusterv1.Peer_ReportPlacesClient
 	cancel   context.CancelFunc
@@ -72,8 +73,8 @@ func (p *Publisher) reportOnce(ctx context.Context, to *leader) error {
 	if len(marks) == 0 && !all {
 		return nil
 	}
-	// Give up on a hanging leader. The next one receives a full report, which may
-	// take a while if there are many places.
+	// Cancel the report if the leader stays silent for reportTimeout. Measure silence rather than total
+	// time, because the first report to a leader lists all clients and may take a while.
 	silence := netx.NewSilenceOn(p.cfg.Sched, reportTimeout, netx.HeardOf(conn), to.cancel)
 	defer silence.Pause()
 	if err := to.stream.Send(&clusterv1.ReportPlacesRequest{Node: p.cfg.Node, Reports: reports}); err != nil {

@@ -18,14 +18,14 @@ type scope struct {
 	key  string
 	// vpcs is the set of selected VPCs, or nil for all VPCs.
 	vpcs map[string]bool
-	// kinds lists the selected kinds among snapshot.LaterKinds.
+	// kinds lists the optional resource kinds (see snapshot.LaterKinds) that the clients support.
 	kinds []string
 	// streams and hash are guarded by feed.mu.
 	streams int
 	hash    sethash.Hash
 
-	// The remaining fields cache what clients receive at one index. mu is held while a delivery is built,
-	// so that a thousand streams that wake together build it only once.
+	// The remaining fields cache the snapshots that clients receive for one version. mu is held while a
+	// snapshot is built, so that a thousand streams that wake together build it only once.
 	mu    sync.Mutex
 	index uint64
 	seal  seal
@@ -65,8 +65,8 @@ func (s *scope) holds(to audience) bool {
 	return (s.vpcs == nil || to.vpc == "" || s.vpcs[to.vpc]) && (to.kind == "" || slices.Contains(s.kinds, to.kind))
 }
 
-// since returns the delivery that updates a client from a version to the newest one; 0
-// means that it has nothing.
+// since returns the snapshot that updates a client from the version from to the newest version. If from is
+// 0, the client has no data and gets a full snapshot.
 func (s *scope) since(from uint64) (*delivery, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -110,8 +110,8 @@ func (s *scope) deliver(from uint64) *delivery {
 	return d
 }
 
-// from returns the delivery that updates a client with these resource hashes to
-// the newest version.
+// from returns the snapshot that updates a client to the newest version, given the hashes of the resources
+// that the client has.
 func (s *scope) from(hashes map[string][]byte) (*delivery, error) {
 	if len(hashes) == 0 {
 		return s.since(0)
@@ -140,8 +140,9 @@ func (s *scope) from(hashes map[string][]byte) (*delivery, error) {
 	return d, nil
 }
 
-// advance moves the scope to the feed's newest version, if it is behind: it signs the hash of the resources
-// again, and drops the cached deliveries. The caller holds the locks of the scope and the feed.
+// advance updates the scope (a subscribed set of resources) to the newest version, if it is behind. It
+// signs the hash of the resources again, and drops the cached snapshots. The caller holds the locks of the
+// scope and the feed.
 func (s *scope) advance() error {
 	f := s.feed
 	if s.toward != nil && s.index == f.index {

@@ -36,8 +36,8 @@ func (s *subscription) sender() func(*syncv1.SubscribeResponse) error {
 	}
 }
 
-// mend closes the stream once the fault has ended. The client then reconnects, reports its resources, and
-// receives the correct data.
+// mend closes the stream once the injected fault that corrupted its snapshots has ended. The client then
+// reconnects, reports which resources it has, and receives the correct data.
 func (s *subscription) mend(changed <-chan struct{}) {
 	for effect := fault.Effect("any"); effect != ""; effect, changed = s.p.cfg.Faults.Snapshots(s.carrier.key.id) {
 		if s.p.cfg.Sched.Wait(s.rpc.Context(), sched.Forever, changed) == sched.Ended {

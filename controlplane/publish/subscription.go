@@ -15,13 +15,14 @@ import (
 
 var (
 	errStopping = status.Error(codes.Unavailable, "this node is stopping")
-	// errCutOff ends a stream that cannot start without the leader. Established streams continue, and their
-	// clients decide whether to move (Current.cut_off).
+	// errCutOff refuses a new stream that needs the leader while this node cannot reach the leader.
+	// Established streams continue: their clients are notified by Current.cut_off, and decide whether to
+	// move to another node.
 	errCutOff = status.Error(codes.Unavailable, "this node has lost contact with the leader")
 )
 
-// subscription is one stream. The handler's goroutine sends and a second one
-// receives. They communicate through the atomic fields and wake.
+// subscription is the gRPC stream to one edge or DNS server. The handler's goroutine sends, and a second
+// goroutine receives. They communicate through the atomic fields and the channel wake.
 type subscription struct {
 	p     *Publisher
 	feed  *feed
@@ -29,13 +30,13 @@ type subscription struct {
 	rpc   syncv1.EdgeSync_SubscribeServer
 	// wake signals the sending goroutine that it may have something to send. It has capacity 1.
 	wake chan struct{}
-	// number is the stream's sequence number within its feed.
+	// number gives the order in which the streams were opened.
 	number uint64
 
 	// unpacks is true if the client accepts compressed resources.
 	unpacks bool
 
-	// carrier is set by attach.
+	// carrier is the client process at the other end of the stream. connected.attach sets it.
 	carrier *carrier
 	// firstCount is the sequence number that this stream's Hello message has among all messages from the
 	// client process. Lower numbers belong to earlier streams.
@@ -118,7 +119,8 @@ func (p *Publisher) turnAway(rpc syncv1.EdgeSync_SubscribeServer, hello *syncv1.
 
 func (s *subscription) serve(ctx context.Context, hello *syncv1.Hello) error {
 	p := s.p
-	// A node behind the client sends nothing until it has caught up.
+	// If the client has a newer version than this node, wait for this node to catch up, so that the client
+	// never goes back to an older version.
 	if err := p.caughtUp(ctx, s, hello.GetIndex()); err != nil {
 		return err
 	}
@@ -143,9 +145,9 @@ func (s *subscription) serve(ctx context.Context, hello *syncv1.Hello) error {
 	}
 	p.cfg.Sched.Go(s.receive)
 
-	// A client without data that was registered before has lost its data, and may
-	// have acknowledged a newer version than this node has. So its first snapshot
-	// must not be older than the leader's current version.
+	// The client is already registered but has no data, so it has lost its data. It may earlier have
+	// acknowledged a newer version than this node has. To keep it from going back, its first snapshot must
+	// have at least the leader's current version.
 	if hello.GetIndex() == 0 && !fresh {
 		if err := s.proven(ctx); err != nil {
 			return err
@@ -158,8 +160,8 @@ func (s *subscription) serve(ctx context.Context, hello *syncv1.Hello) error {
 	return s.loop(ctx, hello.GetHashes())
 }
 
-// proven waits until the leader has confirmed the client's Hello message, and this node's feed has reached
-// the version that the leader returned.
+// proven waits until the leader has confirmed the client's Hello message, and this node has caught up with
+// the version in that confirmation.
 func (s *subscription) proven(ctx context.Context) error {
 	on := s.p.cfg.Sched
 	for deadline := on.Now().Add(patience); ; {
@@ -193,22 +195,24 @@ func (s *subscription) loop(ctx context.Context, hashes map[string][]byte) error
 	if err != nil {
 		return err
 	}
-	// A reconnecting client may already be up to date.
+	// Skip the first snapshot if it would change nothing, as for a reconnecting client that is already up
+	// to date.
 	if first.index > s.sent.Load() || first.full || !first.content.empty || len(first.removed) > 0 {
 		if err := s.deliver(first); err != nil {
 			return err
 		}
 	}
 	var pending, proven proof
-	// cutOff is the value that the client was last told.
+	// cutOff is true if the client was last told that this node has lost contact with the leader.
 	cutOff, idle := false, false
 	for tick := on.Now().Add(currentEvery); ; {
 		if err := s.stopReason(); err != nil {
 			return err
 		}
-		// Take the leader's newest heartbeat confirmation only after the pending one has been sent to the
-		// client. A confirmation can be sent only once the client has its version. Under steady writes, the
-		// newest one is always slightly ahead of this node, so none would ever be sent.
+		// Do not replace a heartbeat confirmation that is still waiting to be sent. A confirmation names a
+		// version, and is sent only once the client has that version. Under steady writes the newest
+		// confirmation is always ahead of this node, so always taking the newest would mean never sending
+		// any.
 		if pending.count == proven.count {
 			pending = s.p.connected.proofOf(s.carrier)
 		}
@@ -247,8 +251,8 @@ func (s *subscription) loop(ctx context.Context, hashes map[string][]byte) error
 			continue
 		}
 		if pending.need <= index {
-			// This node already has the version that the pending confirmation needs, so a newer version is
-			// no reason to wake up. Wait for the client's acknowledgment instead.
+			// Do not wake up for newer versions. This node already has the version that the unsent
+			// heartbeat confirmation names, and is only waiting for the client to acknowledge it.
 			moved = nil
 		}
 		switch on.Wait(ctx, max(tick.Sub(on.Now()), 0), s.p.stopped, s.wake, moved) {
@@ -263,9 +267,9 @@ func (s *subscription) loop(ctx context.Context, hashes map[string][]byte) error
 }
 
 // hasAnswered reports whether the next snapshot may be sent. An edge must first acknowledge or reject the
-// previous one, so a slow edge receives all the changes that it missed in one snapshot. For a DNS server
-// the result is always true: it acknowledges only when the names are visible, which may take minutes, so it
-// relies on the transport's flow control instead.
+// previous snapshot, so a slow edge later receives all missed changes at once. For a DNS server the result
+// is always true, and gRPC's flow control sets the pace. A DNS server acknowledges only when its names
+// become visible, which may take minutes.
 func (s *subscription) hasAnswered() bool {
 	return s.feed.domain != syncv1.Domain_DOMAIN_EDGE || s.answered.Load() >= s.sent.Load()
 }
@@ -276,7 +280,8 @@ func (s *subscription) deliver(d *delivery) error {
 		kind = s.feed.fulls
 	}
 	kind.Inc()
-	// Store first: the answer may arrive before Send returns.
+	// Record the version before sending the snapshot, because the client's acknowledgment may arrive before
+	// Send returns.
 	s.sent.Store(d.index)
 	send := s.sender()
 	for _, m := range d.messages(s.unpacks) {

@@ -53,8 +53,8 @@ func (r *reported) drop(s *subscription) {
 	delete(r.waiting, s)
 }
 
-// some returns the next batch of pending usage reports to commit, with their streams and the number of
-// clients that they cover. The reports are in the order of their streams.
+// some returns the next batch of API key usage reports to commit, in the order in which their streams were
+// opened. It also returns those streams, and the number of API key counters in the batch.
 func (r *reported) some() (from []*subscription, reports []*clusterv1.EdgeUsage, clients int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -13,12 +13,12 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Wait returns once every registered place of the given kinds ("edges", "dns";
-// none means both) shows the index, or once a place has rejected part of it.
-// Index 0 stands for the newest one. The response names the places that do not
-// show the index. Wait calls progress, unless it is nil, with the places that
-// still block. An error means that there is no result: ctx ended, or this node
-// stopped leading.
+// Wait blocks until every registered place (edge, name server or resolver) serves the version index, or
+// until a place has rejected part of that version. Index 0 means the newest version. The kinds "edges" and
+// "dns" select which places count; the default is both.
+//
+// The response names the places that do not serve the version. While waiting, Wait passes those places to
+// progress, unless it is nil. An error means that ctx ended or that this node stopped leading.
 func (b *Barrier) Wait(
 	ctx context.Context, index uint64, kinds []string, progress func(*adminv1.WaitResponse),
 ) (*adminv1.WaitResponse, error) {
@@ -37,11 +37,11 @@ func (b *Barrier) Wait(
 	index = cmp.Or(index, v.Index())
 	w := &waiting{b: b, election: election, index: index, counts: counts, began: b.cfg.Sched.Now()}
 	w.consider(v)
-	// said is the number of blocking places at the last call of progress.
+	// said is the number of lagging edges and DNS servers that was last passed to progress.
 	said := -1
 	var reportedAt time.Time
 	for {
-		// Get the channel before looking, to miss no change.
+		// Get the watch channel before reading the state, so that no change in between is missed.
 		stored := b.cfg.Store.Watch()
 		newer := b.cfg.Store.View()
 		if newer.Index() > v.Index() {
@@ -82,8 +82,8 @@ func sooner(a, b time.Duration) time.Duration {
 	return a
 }
 
-// countedKinds converts the kinds that Wait accepts, such as "edges" and "dns", to the set of place kinds
-// to wait for.
+// countedKinds expands the names that Wait accepts to a set of kinds: "edges" selects edges, and "dns"
+// selects name servers and resolvers.
 func countedKinds(names []string) (map[string]bool, error) {
 	kinds := map[string]bool{}
 	for _, name := range names {
@@ -102,8 +102,9 @@ func countedKinds(names []string) (map[string]bool, error) {
 	return kinds, nil
 }
 
-// waiting is the state of one Wait. Acknowledged versions never decrease, so a
-// place that has shown the version is not checked again until the set of places changes.
+// waiting is the state of one Wait call. Once an edge or DNS server has acknowledged the version, it is not
+// checked again, because acknowledged versions never decrease. A change to the registrations restarts the
+// checks.
 type waiting struct {
 	b        *Barrier
 	election uint64
@@ -113,11 +114,12 @@ type waiting struct {
 
 	total int
 	all   []*statev1.Place
-	// open holds the places that had not shown the version at the last check.
+	// open holds the edges, name servers and resolvers that did not serve the version yet at the last
+	// check.
 	open []*statev1.Place
 }
 
-// consider resets the list of places to wait for to the places that are registered in v.
+// consider resets the list of edges, name servers and resolvers to wait for, using the registrations in v.
 func (w *waiting) consider(v *state.View) {
 	w.total, w.open = 0, w.open[:0]
 	for r := range v.All(statev1.Type_TYPE_PLACE) {
@@ -128,18 +130,18 @@ func (w *waiting) consider(v *state.View) {
 	w.total, w.all = len(w.open), slices.Clone(w.open)
 }
 
-// finding is the result of one check of the open places.
+// finding is the result of checking once which edges and DNS servers a Wait is still waiting for.
 type finding struct {
 	done, reached bool
-	// blocking holds the places that prevent the version from being reached.
+	// blocking holds the edges, name servers and resolvers that the Wait must keep waiting for.
 	blocking []*statev1.Place
 	// changed is closed at the next change.
 	changed <-chan struct{}
-	// again is the time until the result may change without a report, or 0 if it cannot.
+	// again is how soon a timeout could change the result, or 0 if only a new report can change it.
 	again time.Duration
 }
 
-// look checks which of the remaining places serve the version by now.
+// look checks which of the remaining edges, name servers and resolvers serve the version by now.
 func (w *waiting) look(v *state.View) (finding, error) {
 	b := w.b
 	now := b.cfg.Sched.Now()
@@ -157,8 +159,9 @@ func (w *waiting) look(v *state.View) (finding, error) {
 		case shows:
 			continue
 		case denies:
-			// This edge refuses all requests, so it does not block the wait. Keep checking it, because it
-			// may reconnect with an older version during the wait.
+			// This edge has been out of contact for so long that it denies all requests, so it does not
+			// block the wait. Keep checking it, because it may reconnect with an older version during the
+			// wait.
 		case blocks:
 			f.blocking = append(f.blocking, p)
 			if left > 0 {
@@ -174,7 +177,8 @@ func (w *waiting) look(v *state.View) (finding, error) {
 	case len(rejecting) > 0:
 		f.done, f.blocking = true, rejecting
 	case len(f.blocking) == 0 && v.Index() >= w.index:
-		// A version that does not exist yet can't be reached, even if no place blocks.
+		// Succeed only if the version exists. A future version has not been reached, even if there is no
+		// edge or DNS server to wait for.
 		f.done, f.reached = true, true
 	}
 	return f, nil

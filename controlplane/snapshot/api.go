@@ -16,8 +16,8 @@ import (
 
 func apiName(id string) string { return "api/" + id }
 
-// api publishes the resource with the settings of an API that take effect without a deployment: the
-// endpoint type.
+// api publishes to edges the one setting of an API that takes effect without a deployment: its endpoint
+// type.
 func (b *Builder) api(k state.Key, r *statev1.Record) {
 	types := r.GetRestApi().GetEndpointConfiguration().GetTypes().GetValues()
 	was := b.Offered(apiName(k.ID)) != nil
@@ -60,8 +60,9 @@ func (b *Builder) stage(v *state.View, k state.Key, r *statev1.Record) {
 	b.Offer(resource, "", m)
 }
 
-// clientCertificate returns a certificate with its key, nil if there is none. Certificates don't
-// change, and one that a stage uses can't be deleted.
+// clientCertificate returns a client certificate with its private key, or nil if there is none. The stages
+// that use it need no rebuild later, because a certificate never changes and cannot be deleted while in
+// use.
 func (b *Builder) clientCertificate(v *state.View, k state.Key) *edgev1.ClientCertificate {
 	r := v.Get(k)
 	if r == nil || b.cfg.Keyring == nil {
@@ -153,7 +154,8 @@ func deployed(v *state.View, k state.Key, apiID, deploymentID string) *edgev1.St
 			m.Routes = append(m.Routes, &edgev1.Route{ResourceId: res.GetId(), Path: res.GetPath(), HttpMethod: verb, Method: method})
 		}
 		if len(res.GetResourceMethods()) == 0 {
-			// Routing must know resources without methods too.
+			// Add a route even for an API resource without methods, because such a resource still takes
+			// part in path matching.
 			m.Routes = append(m.Routes, &edgev1.Route{ResourceId: res.GetId(), Path: res.GetPath()})
 		}
 	}

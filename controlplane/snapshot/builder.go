@@ -26,10 +26,11 @@ type Builder struct {
 	Offers
 	cfg   Config
 	clock propagation.Clock
-	// network is the set of names of the resources that the method networks has published.
+	// network holds the names of the VPC, security group and endpoint resources that are currently
+	// published (see Builder.networks).
 	network map[string]bool
 	callers *callers
-	// foreign holds the stages that name a function of another account.
+	// foreign holds the stages that refer to a Lambda function in another account.
 	foreign map[state.Key]bool
 	// otherRegions is set when the set of regions with APIs has changed.
 	otherRegions bool
@@ -103,8 +104,8 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 			// when a delayed endpoint interface starts to accept clients.
 			networks = true
 		case statev1.Type_TYPE_REST_API:
-			// Every change inside an API rewrites the API's record, so check its stages only when the API
-			// is created or deleted.
+			// Check the API's stages only when the API is created or deleted. Its record changes far more
+			// often, because every change inside the API rewrites it.
 			was := b.Offered(apiName(c.Key.ID)) != nil
 			b.api(c.Key, r)
 			if was != (r != nil) {
@@ -156,14 +157,15 @@ func (b *Builder) some(v *state.View, changes []state.Change) {
 		b.stage(v, k, v.Get(k))
 	}
 	if networks {
-		b.settings(v) // The settings include the assigned addresses.
+		// Rebuild the settings too, because they include the assigned addresses.
+		b.settings(v)
 		b.networks(v)
 	}
 	b.callersOf(v, callers)
 }
 
-// accountLimit returns the account limit setting, or "" for the default. The resource is then identical to
-// the resource built by older nodes that do not know the setting.
+// accountLimit returns the account limit setting, or "" if it has the default value. Omitting the default
+// keeps the published settings byte-identical to those from older nodes, which do not know this setting.
 func accountLimit(s *statev1.Settings) string {
 	if s.GetAccountLimit() == quota.NoLimit {
 		return ""

@@ -24,21 +24,21 @@ const (
 	signingService = "execute-api"
 )
 
-// callers indexes access keys and their owners. A key is rebuilt when it, its
-// user or role, the day, or the set of regions changes.
+// callers indexes the access keys and the users and roles that own them. It finds the keys to republish
+// when a key, its owner, the current day, or the set of regions changes.
 type callers struct {
 	day int64
 	// regions counts the APIs in each region.
 	regions map[string]int
-	// names maps a user or role to its resource name.
+	// names maps each user or role to the name under which it is published to edges.
 	names map[state.Key]string
 	// sources maps a user or role to its groups and managed policies.
 	sources map[state.Key][]state.Key
-	// users is the inverse of sources.
+	// users maps each IAM group or managed policy to the users and roles that it applies to.
 	users map[state.Key]map[state.Key]bool
 	// keys maps a user or role to the IDs of its access keys and sessions.
 	keys map[state.Key]map[string]bool
-	// owners is the inverse of keys.
+	// owners maps the ID of each access key or session to its user or role.
 	owners map[string]state.Key
 }
 
@@ -77,7 +77,7 @@ func (t *touchedCallers) changed(c *callers, k state.Key) {
 	}
 }
 
-// callersOf rebuilds the resources of the touched principals and keys.
+// callersOf republishes the users, roles and access keys that t lists as affected by a change.
 func (b *Builder) callersOf(v *state.View, t *touchedCallers) {
 	c := b.callers
 	c.day = v.Get(identity.SigningDayKey()).GetSigningDay().GetDay()
@@ -119,8 +119,8 @@ func (b *Builder) counted(region string, by int) {
 
 func principalName(id string) string { return "principal/" + id }
 
-// holderOf returns the user or role of a record with its id, which is empty if
-// the record is neither.
+// holderOf returns the user or role stored in a record, and its unique ID. The ID is empty if the record
+// holds neither.
 func holderOf(r *statev1.Record) (*identity.Holder, string) {
 	h := &identity.Holder{Account: r.GetKey().GetAccount(), User: r.GetUser(), Role: r.GetRole()}
 	if h.Role != nil {
@@ -166,8 +166,8 @@ func (b *Builder) principal(v *state.View, k state.Key) {
 		m.Policies = append(m.Policies, &edgev1.NamedPolicy{Name: p.Name, Document: p.Document})
 	}
 	if p := policies.Boundary; p != nil {
-		// A missing boundary policy has an empty document. Edges reject an empty policy, so it allows
-		// nothing.
+		// If the permissions boundary policy no longer exists, its document is empty. Edges reject an empty
+		// document, so the boundary then allows nothing.
 		m.Boundary = &edgev1.NamedPolicy{Name: p.Name, Document: p.Document}
 	}
 	c.names[k] = principalName(id)
@@ -251,8 +251,8 @@ func (b *Builder) keyMessage(v *state.View, id string, regions []string) *edgev1
 	case h.User != nil:
 		m.PrincipalId = h.User.GetId()
 	}
-	// Nothing is signed before the key exists, except by a client with a slow
-	// clock: allow one day.
+	// Skip the days before the access key was issued, because no request was signed then. Include one extra
+	// day for clients whose clocks are slow.
 	first, last := max(today-daysBefore, identity.DayOf(h.IssuedAt)-1), today+daysAhead
 	m.FirstDay = int32(first)
 	if s := h.Session; s != nil {

@@ -7,8 +7,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// permitFunctions adds the permissions granted by functions of other accounts to the routes of a stage and
-// of its canary. It reports whether the stage refers to such a function.
+// permitFunctions finds the routes of a stage and its canary that call a Lambda function in another
+// account, and attaches the permissions that the function grants. It reports whether there is any such
+// route.
 func permitFunctions(v *state.View, m *edgev1.Stage) bool {
 	if m == nil {
 		return false

@@ -16,11 +16,13 @@ import (
 )
 
 const (
-	// onPremises is the pseudo-VPC of interfaces behind Direct Connect.
+	// onPremises is the pseudo-VPC that holds the network interfaces of on-premises clients, which connect
+	// through Direct Connect.
 	onPremises = "onprem"
-	// tagRoutes is the tag of such an interface that lists the VPCs it has a route to.
+	// tagRoutes is the tag that lists the VPCs to which an on-premises network interface has a route.
 	tagRoutes = "postern:routes"
-	// endpointService is the suffix of the service name of endpoints that edges serve.
+	// endpointService is the suffix of API Gateway's VPC endpoint service name. Edges serve only the
+	// endpoints for that service.
 	endpointService = ".execute-api"
 	// httpsPort is the port on which clients reach endpoints, whatever port edges bind.
 	httpsPort = 443
@@ -32,7 +34,7 @@ type network struct {
 	members map[state.Key][]string
 	// routed maps a VPC to the on-premises addresses that have a route to it.
 	routed map[string][]string
-	// servers maps a VPC to the programs on this host that are servers in it.
+	// servers maps a VPC ID to the local programs that act as servers in that VPC.
 	servers map[string][]*edgev1.Server
 }
 
@@ -121,7 +123,8 @@ func (b *Builder) vpc(v *state.View, n *network, r *statev1.Record) {
 	for _, address := range n.routed[k.ID] {
 		m.RoutedClients = append(m.RoutedClients, &edgev1.Client{Address: address, BindAddress: b.bind(netx.OnPremOctet, address)})
 	}
-	// With real addresses, the real network decides which peered clients get through.
+	// Filter peered clients only if addresses are simulated on loopback. With real addresses (AsIs), the
+	// real network decides which of them get through.
 	if !b.AsIs {
 		for _, c := range reach.PeeredClients(v, r) {
 			address := c.Interface.GetPrivateIpAddress()
@@ -145,9 +148,9 @@ func (b *Builder) group(n *network, r *statev1.Record) {
 	b.Offer("sg/"+id, vpc, m)
 }
 
-// endpoint publishes the resource for a VPC endpoint once its VPC, interfaces and security groups all
-// exist. A deleted endpoint is removed at once, even while its state, which follows the DNS clock, is still
-// "deleting".
+// endpoint publishes a VPC endpoint to edges once its VPC, interfaces and security groups all exist. A
+// deleted endpoint is withdrawn at once, even though the EC2 API still shows it as "deleting" for a
+// simulated delay.
 func (b *Builder) endpoint(v *state.View, n *network, r *statev1.Record) {
 	k, e := state.KeyOf(r.GetKey()), r.GetVpcEndpoint()
 	if e.GetDeletedAt() != 0 ||
@@ -204,8 +207,8 @@ func (b *Builder) endpoint(v *state.View, n *network, r *statev1.Record) {
 	b.Offer("vpce/"+k.ID, vpcID, m)
 }
 
-// packetFilters returns the filters that network ACLs impose on the clients of an interface. Every change
-// of an ACL also rewrites the VPC's record.
+// packetFilters returns the filters that network ACLs impose on the clients of a network interface. ACLs
+// need no separate change tracking, because every change to an ACL also rewrites the VPC's record.
 func packetFilters(v *state.View, vpc *statev1.Record, eni *ec2v1.NetworkInterface) []*edgev1.PacketFilter {
 	address, err := netip.ParseAddr(eni.GetPrivateIpAddress())
 	if err != nil {
@@ -222,10 +225,9 @@ func packetFilters(v *state.View, vpc *statev1.Record, eni *ec2v1.NetworkInterfa
 	return all
 }
 
-// acceptsAt returns the wall time, in Unix nanoseconds, from which an
-// endpoint's interface in a zone accepts clients. It converts from the DNS
-// clock because edges have none. It returns 0 if that instant had passed when
-// the clock was last set.
+// acceptsAt returns the wall time, in Unix nanoseconds, at which an endpoint's interface in a zone starts
+// to accept clients. The time is stored on the simulated DNS clock, which edges do not have, so acceptsAt
+// converts it. It returns 0 if that time had already passed when the DNS clock was last set.
 func (b *Builder) acceptsAt(e *statev1.VpcEndpoint, zone string) int64 {
 	for _, l := range e.GetLate() {
 		at := time.Unix(0, l.GetAcceptsAt())
@@ -235,15 +237,15 @@ func (b *Builder) acceptsAt(e *statev1.VpcEndpoint, zone string) int64 {
 		if wall, ok := b.clock.Wall(at); ok {
 			return wall.UnixNano()
 		}
-		// The DNS clock is frozen, so the instant never arrives.
+		// The simulated DNS clock is frozen, so the interface's start time never arrives.
 		return math.MaxInt64
 	}
 	return 0
 }
 
-// admit adds the sources that the rules allow to connect to the HTTPS port. A rule that refers to a deleted
-// or empty group admits nobody, as on AWS. AWS-managed prefix lists have no record and also admit nobody,
-// because the services in them are not clients of an endpoint.
+// admit adds to m the source addresses that the security group rules allow on the HTTPS port. As on AWS, a
+// rule that refers to a deleted or empty group allows nobody. Neither does an AWS-managed prefix list,
+// because it lists AWS services, which are never clients of an endpoint.
 func admit(m *edgev1.VpcEndpoint, rules []*ec2v1.SecurityGroupRule, entries func(list string) []*ec2v1.PrefixListEntry) {
 	for _, r := range rules {
 		if r.GetIsEgress() || !reach.Covers(r, httpsPort) {

@@ -26,8 +26,8 @@ type Offers struct {
 	made map[string]bool
 }
 
-// Follow implements Source.Update. It calls the function all if every resource has to be offered, and
-// otherwise calls the function some with the changes since the last call.
+// Follow implements Source.Update. If all resources must be rebuilt, it calls the callback all. Otherwise
+// it passes the changes since the last call to the callback some.
 func (o *Offers) Follow(v *state.View, all func(), some func([]state.Change)) (changed []*Resource, removed []string, full bool) {
 	changes, ok := v.Changed(o.index)
 	o.changed, o.removed = map[string]*Resource{}, map[string]bool{}

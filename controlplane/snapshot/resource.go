@@ -38,8 +38,9 @@ type Resource struct {
 	Kind string
 }
 
-// LaterKinds lists the kinds of resources that were added after the first releases. Older edges would
-// reject them, which would block every wait for a version.
+// LaterKinds lists the resource kinds that were added after the first releases. They are sent only to edges
+// that declare support. An older edge would reject them, and every wait for a version would then fail to
+// complete.
 var LaterKinds = []string{kindUsagePlan, kindVPCLink, kindDomain}
 
 // NewResource encodes a message as a resource. It panics if the message can't

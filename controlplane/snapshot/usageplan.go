@@ -13,8 +13,8 @@ const kindUsagePlan = "usageplan"
 
 func usagePlanName(id string) string { return kindUsagePlan + "/" + id }
 
-// usagePlan publishes the resource with the limits of a usage plan. It also updates the plan's keys, which
-// exist only while the plan does and whose allowance depends on its quota.
+// usagePlan publishes the limits of a usage plan to edges. It also republishes the plan's API keys, because
+// their allowances depend on the plan's quota, and they must be withdrawn when the plan is deleted.
 func (b *Builder) usagePlan(v *state.View, k state.Key, r *statev1.Record) {
 	name := usagePlanName(k.ID)
 	was := b.Offered(name)
@@ -33,8 +33,8 @@ func (b *Builder) usagePlan(v *state.View, k state.Key, r *statev1.Record) {
 	}
 }
 
-// usagePlanKey publishes the resource for an API key of a usage plan, identified by its hash, unless the
-// key is disabled. k is the key of its record in the plan.
+// usagePlanKey publishes one API key of a usage plan to edges, unless the key is disabled. Edges identify
+// the API key by its hash. k identifies the record that links the API key to the plan.
 func (b *Builder) usagePlanKey(v *state.View, k state.Key) {
 	planID, id, _ := strings.Cut(k.ID, "/")
 	name := usagePlanName(planID) + "/key/" + id
@@ -51,7 +51,7 @@ func (b *Builder) usagePlanKey(v *state.View, k state.Key) {
 	})
 }
 
-// plansWith returns the keys of an API key's records in usage plans.
+// plansWith returns the keys of the records that link an API key to its usage plans.
 func plansWith(v *state.View, apiKey state.Key) []state.Key {
 	var out []state.Key
 	for plan := range v.List(statev1.Type_TYPE_USAGE_PLAN, apiKey.Account, apiKey.Region, "") {

@@ -22,13 +22,13 @@ const AuditKept = 10_000
 type auditLog []auditEvent
 
 type auditEvent struct {
-	// key is the key of the event's slot.
+	// key is the event's record key, in the encoding that tables use.
 	key string
 	*record
 }
 
-// with returns the log with one event appended. It must be called at most once on each log, because two
-// results would overwrite each other in the shared array.
+// with returns the log with one event appended. Call it at most once on each log: two calls would append to
+// the same position of the shared backing array.
 func (l auditLog) with(e auditEvent) auditLog {
 	l = append(l, e)
 	return l[max(0, len(l)-AuditKept):]
@@ -60,7 +60,7 @@ func (w *writer) audit(event []byte) {
 	w.audits = w.audits.with(auditEvent{slotOf(key).key, &record{created: w.index, modified: w.index, encoded: b}})
 }
 
-// BeforeAudits returns the id of the audit event that precedes the last n, "" if there is none.
+// BeforeAudits returns the ID of the audit event just before the newest n events, or "" if there is none.
 func (v *View) BeforeAudits(n int) string {
 	if i := len(v.audits) - n - 1; i >= 0 {
 		return slot{statev1.Type_TYPE_AUDIT_EVENT, v.audits[i].key}.Key().ID

@@ -19,11 +19,11 @@ type Change struct {
 // highest write rate. A reader that lags further must read all records.
 const changesKept = 16 << 10
 
-// change is one entry of the log. It does not hold the record, which may be large
-// and would stay in memory after it was deleted.
+// change is one entry of a changeLog. It holds only the record's key, so that a large record can be freed
+// after it is deleted.
 type change struct {
 	index uint64
-	// key is the key of the record's slot.
+	// key is the changed record's key, in the encoding that tables use.
 	key     string
 	of      statev1.Type
 	deleted bool
@@ -37,14 +37,15 @@ type changeLog struct {
 	entries []change
 }
 
-// with returns the log with more changes appended. It must be called at most once on each log, because two
-// results would overwrite each other in the shared array.
+// with returns the log with more changes appended. Call it at most once on each log: two calls would append
+// to the same position of the shared backing array.
 func (l changeLog) with(more []change) changeLog {
 	l.entries = append(l.entries, more...)
-	// Trim at twice the bound, so that copying costs O(1) per change.
+	// Trim the log only when it has twice as many entries as it must keep, so that the copying costs O(1)
+	// per change.
 	if excess := len(l.entries) - changesKept; excess > changesKept {
-		// The cut may fall among the changes of one log index. Setting floor to that index makes Changed
-		// refuse readers that would get only some of those changes.
+		// Record in floor the last log index that lost any changes. Some of that index's changes may
+		// remain, but Changed must refuse readers that need all of them.
 		l.floor = l.entries[excess-1].index
 		l.entries = append(make([]change, 0, 2*changesKept+1<<10), l.entries[excess:]...)
 	}
@@ -66,10 +67,10 @@ func latest(changes []change) (kept []change) {
 	return kept
 }
 
-// Changed returns the records put or deleted after the index since. Each record appears once, in its newest
-// state and in the order of its last change. If types are given, it returns only records of those types,
-// and otherwise all records except tokens. ok is false if the log does not reach back that far, and the
-// caller must then read all records.
+// Changed returns the records that were written or deleted after the index since. Each record appears once,
+// in its newest state and in the order of its last change. If types are given, only records of those types
+// are returned. Otherwise all types are, except the tokens that deduplicate retried writes. ok is false if
+// the change log does not reach back that far; the caller must then read all records.
 func (v *View) Changed(since uint64, of ...statev1.Type) (changes []Change, ok bool) {
 	if since < v.changes.floor {
 		return nil, false

@@ -15,7 +15,8 @@ const (
 	txnDeletes protowire.Number = 3
 	txnAudit   protowire.Number = 6
 	txnReceipt protowire.Number = 7
-	// The key is the first field of both guards and records.
+	// itsKey is the number of the key field, which is the same in records and in guards (preconditions on
+	// records).
 	itsKey           protowire.Number = 1
 	guardModifyIndex protowire.Number = 2
 	// The create and modify indexes and the audit event can be set by appending them to an encoded record,
@@ -35,9 +36,8 @@ type Entry struct {
 }
 
 // DecodeEntry decodes a statev1.Entry. The result shares memory with data. Record values and audit events
-// make up most of an entry and stay encoded, because they are rarely read. Corruption must therefore be
-// detected here, so DecodeEntry validates the whole entry unless sealed is true, which means that a
-// checksum has already verified it.
+// stay encoded until they are read, which is too late to report corruption. So DecodeEntry validates the
+// whole entry now, unless sealed is true, which means that a checksum has already verified it.
 func DecodeEntry(data []byte, sealed bool) (*Entry, error) {
 	if !sealed {
 		if err := proto.Unmarshal(data, &statev1.Entry{}); err != nil {
@@ -62,13 +62,14 @@ type txn struct {
 	guards  []guard
 	puts    []put
 	deletes []slot
-	// others holds the remaining fields, such as a wipe. It is nil if there are none.
+	// others holds the transaction's remaining fields, such as a request to erase the state. It is nil if
+	// there are none.
 	others *statev1.Txn
 	// event is the encoded audit event, or nil.
 	event []byte
 
-	// lastKey caches the most recently decoded table key. A transaction's guard and put usually name the
-	// same record, so they can share one string.
+	// lastKey caches the most recently decoded record key. A transaction's precondition and its write
+	// usually name the same record, so they can share one string.
 	lastKey string
 }
 
@@ -112,7 +113,8 @@ func (t *txn) decode(data []byte) (err error) {
 		case f.number == txnAudit:
 			t.event = join(t.event, f.bytes)
 		case f.number == txnReceipt:
-			// Ignore receipts. An earlier version wrote them, and they are not part of the state.
+			// Ignore all other fields, such as the "receipts" that an earlier version wrote. They have no
+			// effect on the state.
 		default:
 			others = join(others, whole)
 		}

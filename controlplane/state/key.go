@@ -62,13 +62,14 @@ func (s slot) parts() (account, region, id string) {
 	return account, region, strings.TrimSuffix(id, terminator)
 }
 
-// name returns the slot's key in the names table, which is ordered by ID, region and account.
+// name returns the record's key in the secondary index table.names, which is ordered by ID, region and
+// account.
 func (s slot) name() string {
 	account, region, id := s.parts()
 	return id + terminator + region + terminator + account + terminator
 }
 
-// Key returns the Key that corresponds to the slot.
+// Key decodes the record's table location into a Key.
 func (s slot) Key() Key {
 	account, region, id := s.parts()
 	return Key{Type: s.of, Account: unescaped(account), Region: unescaped(region), ID: unescaped(id)}

@@ -19,14 +19,16 @@ import (
 // deployment, stays decoded only while it is in use.
 type record struct {
 	created, modified uint64
-	// decoded caches the decoded record. It stays nil for a large record, which only the weak pointer inUse
-	// refers to.
+	// decoded caches the decoded record. For a large record it stays nil, and the weak pointer inUse is
+	// used instead, so that the garbage collector can free the decoded form.
 	decoded atomic.Pointer[statev1.Record]
-	// seal is nil unless the record is sealed and the store has a keyring.
+	// seal holds the data needed to decrypt the record. It is nil unless the record is encrypted and the
+	// store has a keyring.
 	seal *seal
 
 	mu sync.Mutex
-	// encoded is dropped when a small, unencrypted record is decoded.
+	// encoded is the record's protobuf encoding. For a small, unencrypted record, it is freed once the
+	// record has been decoded.
 	encoded []byte
 	inUse   weak.Pointer[statev1.Record]
 }
@@ -34,8 +36,8 @@ type record struct {
 // large is the size from which a decoded record is not retained, so that later readers decode it again.
 const large = 8 << 10
 
-// restored converts an encoded record from a raft snapshot or backup to a table entry, and returns the slot
-// in which it belongs.
+// restored converts an encoded record from a raft snapshot or backup to a table entry. It also returns the
+// record's location: its type and table key.
 func restored(keys Keyring, encoded []byte) (slot, *record, error) {
 	var k keyParts
 	// Copy the bytes, because they may be part of a larger buffer.
@@ -61,7 +63,8 @@ func restored(keys Keyring, encoded []byte) (slot, *record, error) {
 	return at, r, err
 }
 
-// modifyIndex returns the index of the record's last change, or 0 for a nil record, as guards expect.
+// modifyIndex returns the log index of the record's last change. It returns 0 for a nil record, which is
+// how a transaction's precondition says "must not exist".
 func (r *record) modifyIndex() uint64 {
 	if r == nil {
 		return 0
@@ -96,7 +99,7 @@ func (r *record) decode() *statev1.Record {
 	}
 	if r.seal != nil {
 		if err := r.seal.open(decoded); err != nil {
-			// This cannot happen, because sealOf has already opened the record once.
+			// This cannot happen, because sealOf decrypted the record successfully when it was stored.
 			panic(fmt.Sprintf("state: open a record of entry %d: %v", r.modified, err))
 		}
 	}
@@ -112,8 +115,8 @@ func (r *record) decode() *statev1.Record {
 	return decoded
 }
 
-// marshal returns the encoded record, without decoding a record that has not been read. A sealed record
-// stays sealed.
+// marshal returns the record's protobuf encoding, reusing the stored bytes if it still has them. An
+// encrypted record stays encrypted.
 func (r *record) marshal() []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()

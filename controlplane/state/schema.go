@@ -64,7 +64,7 @@ func newTables() tables {
 	return all
 }
 
-// lookup returns the record in a slot, or nil if there is none.
+// lookup returns the record with the type and key in s, or nil if there is none.
 func (t tables) lookup(s slot) *record {
 	r, _ := t[s.of].records.Get(s.key)
 	return r

@@ -24,14 +24,15 @@ type Keyring interface {
 	Open(keyID string, box []byte, place string) ([]byte, error)
 }
 
-// ErrUnopened is wrapped in the error for a sealed record that the keyring of a store cannot open.
+// ErrUnopened is wrapped in the error for an encrypted record that the store's keyring cannot decrypt.
 var ErrUnopened = errors.New("a record is sealed with a key that this node lacks; copy pki/sealing.key from the cluster that wrote it")
 
 // recordSealed is the number of the field statev1.Record.Sealed.
 const recordSealed protowire.Number = 4
 
-// NewWithKeyring returns an empty store that opens sealed records. Restore returns an error, and Apply
-// panics, if the keyring can't open one. A store from New passes sealed records on as they are.
+// NewWithKeyring returns an empty store that decrypts encrypted (sealed) records for its readers. If a
+// record cannot be decrypted, Restore returns an error and Apply panics. In contrast, a store from New
+// returns such records still encrypted.
 func NewWithKeyring(keys Keyring) *Store {
 	s := New()
 	s.keys = keys
@@ -42,8 +43,8 @@ func NewWithKeyring(keys Keyring) *Store {
 // is a state key, not an encryption key.
 func SealingKey() Key { return Key{Type: statev1.Type_TYPE_SEALING, ID: "sealing"} }
 
-// sealable reports whether records of a type are sealed. The exceptions describe the cluster itself
-// and contain no values of resources.
+// sealable reports whether records of a type are encrypted when encryption is on. The exempt types describe
+// the cluster itself and contain no data from users' resources.
 func sealable(t statev1.Type) bool {
 	switch t {
 	case statev1.Type_TYPE_SEALING, statev1.Type_TYPE_SETTINGS, statev1.Type_TYPE_PLACE, statev1.Type_TYPE_AUDIT_EVENT:
@@ -59,7 +60,7 @@ func (s slot) place() string {
 	return fmt.Sprintf("record/%d/%q/%q/%q", k.Type, k.Account, k.Region, k.ID)
 }
 
-// Seal returns a transaction with the effect of txn whose records are sealed. It does not modify txn.
+// Seal returns a copy of txn in which the values of the records are encrypted. It does not modify txn.
 func Seal(keys Keyring, txn *statev1.Txn) (*statev1.Txn, error) {
 	sealed := &statev1.Txn{
 		Guards:    txn.GetGuards(),
@@ -88,9 +89,9 @@ func Seal(keys Keyring, txn *statev1.Txn) (*statev1.Txn, error) {
 	return sealed, nil
 }
 
-// contentHashes returns the part of a record's value that is not encrypted: the hashes of the files that it
-// refers to, such as an S3 object's content or a function's code. Saving, checking and restoring a backup
-// therefore needs no key.
+// contentHashes returns the part of a record that stays unencrypted: the hashes of the files that it refers
+// to, such as an S3 object's content or a function's code. With these hashes readable, a backup can be
+// saved, checked and restored without the encryption key.
 func contentHashes(r *statev1.Record) *statev1.Record {
 	part := &statev1.Record{}
 	switch v := r.GetValue().(type) {
@@ -116,8 +117,9 @@ type seal struct {
 	keyID string
 }
 
-// sealOf returns the seal of an encoded record, or nil if the record is in clear text or keys is nil.
-// It opens the record once, so that a missing key stops the node here and not at a later read.
+// sealOf returns the data needed to decrypt an encoded record, or nil if the record is in clear text or
+// keys is nil. It decrypts the record once as a test, so that a missing key stops the node now instead of
+// at a later read.
 func sealOf(keys Keyring, at slot, encoded []byte) (*seal, error) {
 	for keys != nil && len(encoded) > 0 {
 		var f field
@@ -148,8 +150,8 @@ func (s *seal) open(r *statev1.Record) error {
 	return proto.UnmarshalOptions{Merge: true}.Unmarshal(plain, r)
 }
 
-// NotSealedWith returns the records that Seal would seal and that are stored in clear text, or sealed
-// with another key than the given one.
+// NotSealedWith returns the records that still have to be encrypted with the key keyID: those in clear text
+// and those encrypted with another key. It skips the record types that are never encrypted.
 func (v *View) NotSealedWith(keyID string) iter.Seq[*statev1.Record] {
 	return func(yield func(*statev1.Record) bool) {
 		more := true

@@ -15,7 +15,7 @@ import (
 // Store holds the newest state and applies entries to it.
 type Store struct {
 	current atomic.Pointer[published]
-	// keys is nil if the store does not open sealed records.
+	// keys decrypts encrypted records. If it is nil, the store returns them still encrypted.
 	keys Keyring
 }
 
@@ -39,8 +39,8 @@ func New() *Store {
 // View returns the newest state.
 func (s *Store) View() *View { return s.current.Load().view }
 
-// Watch returns a channel that is closed when the next View is published. To
-// miss none, call Watch before View.
+// Watch returns a channel that is closed when the next View is published. Call Watch before View, so that
+// no update in between is missed.
 func (s *Store) Watch() <-chan struct{} { return s.current.Load().next }
 
 func (s *Store) publish(v *View) {
@@ -50,7 +50,8 @@ func (s *Store) publish(v *View) {
 
 // Result is the answer to one Txn.
 type Result struct {
-	// Index is the index of the entry that carried the Txn, and so the version it created.
+	// Index is the index of the log entry that contained the transaction. It is also the version of the
+	// resulting state.
 	Index uint64
 	// Refused is the key of the first guard (a precondition on a record's modify index) that failed. It is
 	// nil if the Txn was applied.
@@ -105,15 +106,13 @@ func checkType(t statev1.Type, hasID bool) error {
 	return nil
 }
 
-// Apply applies the transactions of one log entry in order, and publishes one
-// View after the last. For each Txn it checks all guards before the first
-// change. Then it applies the wipe, the deletes and the puts, so a put wins over a
-// delete of the same key. A Txn sees the writes of earlier ones in the entry. Those
-// writes carry the entry's own index, which no proposer can have read, so any guard on
-// a record that they changed fails.
+// Apply applies the transactions of one log entry in order, and then publishes one View. For each
+// transaction it first checks all preconditions (guards). It then applies the wipe, the deletes and the
+// puts, in that order, so a put wins over a delete of the same key. A guard fails if an earlier transaction
+// in the same entry changed its record.
 //
-// Apply panics on a Txn that Check refuses and on an index that does not
-// increase: a replica that continued would diverge from the others.
+// Apply panics if Check would reject a transaction, or if the index does not increase. A replica that
+// continued would diverge from the others.
 func (s *Store) Apply(index uint64, txns []*statev1.Txn) []Result {
 	e := &Entry{}
 	for i, txn := range txns {
@@ -156,9 +155,9 @@ func (s *Store) ApplyEntry(index uint64, e *Entry) []Result {
 	return results
 }
 
-// Restore replaces all records with the given encoded records, which must be in the order of Encoded, and
-// wakes the watchers. On an error nothing changes. The index of a node never decreases, even when an
-// operator restores an older state. Changed does not reach back across a restore.
+// Restore replaces all records with the given encoded records, and wakes the watchers. The records must be
+// in the order that View.Encoded yields. On an error nothing changes. The store's index never decreases,
+// even when an older state is restored. View.Changed cannot list changes from before a restore.
 func (s *Store) Restore(index uint64, records iter.Seq2[[]byte, error]) error {
 	all := newTables()
 	n, audits := 0, auditLog(nil)
@@ -183,9 +182,9 @@ func (s *Store) Restore(index uint64, records iter.Seq2[[]byte, error]) error {
 	old := s.View().index
 	floor := index
 	if index <= old {
-		// Keep the current index, because an index never decreases. The records at that index have now
-		// changed, so set floor above it. Changed then tells even readers that have seen this index to read
-		// everything again.
+		// An older state is being restored, but the store's index must not decrease, so keep it. Set floor,
+		// the oldest index that Changed accepts, above that index. Every reader, even an up-to-date one, is
+		// then told to read all records again.
 		index, floor = old, old+1
 	}
 	s.publish(newView(index, all, changeLog{floor: floor}, audits, all.settings()))

@@ -33,7 +33,7 @@ func newView(index uint64, all tables, changes changeLog, audits auditLog, setti
 // Index returns the index of the last applied entry, which is the version of the state.
 func (v *View) Index() uint64 { return v.index }
 
-// Get returns the record with the key, or nil if there is none. It finds no audit events.
+// Get returns the record with the key, or nil if there is none. Audit events cannot be looked up with Get.
 func (v *View) Get(k Key) *statev1.Record {
 	if !known(k.Type) {
 		return nil
@@ -172,8 +172,8 @@ func (v *View) sum() [32]byte {
 	h := sha256.New()
 	var length [8]byte
 	var b []byte
-	// Decode temporary copies, because Records would leave every record decoded in memory. The stored bytes
-	// cannot be hashed directly, because their encoding is not canonical.
+	// Hash temporary decoded copies of the records. The stored bytes cannot be hashed, because their
+	// encoding is not canonical. Using Records instead would leave every record decoded in memory.
 	for encoded := range v.Encoded() {
 		r := &statev1.Record{}
 		err := proto.Unmarshal(encoded, r)

@@ -12,8 +12,8 @@ type field struct {
 	bytes []byte
 }
 
-// next returns the first field of an encoded message, and what follows it. It panics on a
-// message that proto.Unmarshal doesn't accept.
+// next splits an encoded message into its first field and the remaining bytes. It panics on a message that
+// proto.Unmarshal would reject.
 func next(data []byte) (f field, rest []byte) {
 	var n, m int
 	f.number, f.kind, n = protowire.ConsumeTag(data)

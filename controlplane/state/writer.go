@@ -12,8 +12,8 @@ import (
 type writer struct {
 	index  uint64
 	tables tables
-	// before holds the tables as of the previous entry. A table that is still shared with before must be
-	// copied before it is written.
+	// before holds the tables of the previous View. Tables are copy-on-write: one that is still shared with
+	// before must be copied before it is modified.
 	before  tables
 	changes []change
 	// again is true if a record was written more than once.
@@ -109,7 +109,8 @@ func (w *writer) record(p put, created, modified uint64) *record {
 	if err != nil {
 		panic(fmt.Sprintf("state: entry %d: %v", w.index, err))
 	}
-	// Copy the bytes, because the record outlives its entry, which may be much larger.
+	// Copy the bytes. They are a slice of the whole log entry, which the record would otherwise keep in
+	// memory.
 	return &record{created: created, modified: modified, seal: seal, encoded: bytes.Clone(p.encoded)}
 }
 

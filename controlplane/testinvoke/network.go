@@ -22,7 +22,7 @@ type Network struct {
 	Own func() ([]net.Addr, error)
 }
 
-// errOwn says that an address is refused.
+// errOwn is returned when a test invocation tries to connect to the node itself or to a link-local address.
 var errOwn = errors.New("test invocations can't call the control-plane node itself: deploy the API and call it through an edge")
 
 // Dial connects to an address if it is allowed. It resolves names itself, so that it connects to the same

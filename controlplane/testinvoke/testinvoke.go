@@ -72,7 +72,8 @@ func (t *Invoker) Close() {
 	t.backends.Close()
 }
 
-// enter waits until there is room for another invocation.
+// enter waits until fewer than maxInvocations test invocations are running. The caller calls leave when its
+// invocation is done.
 func (t *Invoker) enter(ctx context.Context) (leave func(), err error) {
 	select {
 	case t.room <- struct{}{}:
@@ -275,7 +276,7 @@ func (t *Invoker) ask(
 	return answer, answer.Document, nil
 }
 
-// longest is the longest time that a function may take.
+// longest is the maximum run time of a Lambda function.
 const longest = 15 * time.Minute
 
 // Function implements service.TestInvoker.

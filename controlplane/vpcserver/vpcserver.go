@@ -23,14 +23,14 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// life is how long a server exists after the last call of KeepServer. It is long enough to span a change of
-// leader.
+// life is the duration of a server's lease: the server is removed this long after the last KeepServer call.
+// The lease is long enough to outlast a leader election.
 const life = 10 * time.Second
 
 // maxPorts limits the number of ports, and so the size of a server's record.
 const maxPorts = 1000
 
-// Servers writes the records of servers.
+// Servers creates, renews and removes the local programs' registrations as servers in VPCs.
 type Servers struct {
 	cfg   service.Config
 	names *route53.Names
@@ -108,7 +108,7 @@ func (s *Servers) KeepServer(ctx context.Context, req *adminv1.KeepServerRequest
 	if err != nil {
 		return nil, fmt.Errorf("address of %s: %w", server.GetNetworkInterfaceId(), err)
 	}
-	// Read the newest View, because the View on which the write was decided lacks its result.
+	// Read the state again to see the result of the write above.
 	v := s.cfg.Cluster.StaleView()
 	octet := vpc.GetVpc().GetLoopbackOctet()
 	answer := &adminv1.KeepServerResponse{
@@ -170,8 +170,8 @@ func (s *Servers) owned(ctx context.Context, v *state.View, vpc string) (*statev
 	return r, c, nil
 }
 
-// mayUse reports whether a caller may use a record. Callers that are not authenticated
-// may use those of all accounts.
+// mayUse reports whether a caller may use a record. When authentication is off, every caller may use the
+// records of all accounts.
 func (s *Servers) mayUse(c service.Caller, r *statev1.Record) bool {
 	return !s.cfg.Guarded || r.GetKey().GetAccount() == c.Account
 }

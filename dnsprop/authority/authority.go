@@ -24,7 +24,8 @@ import (
 
 // Config configures an Authority.
 type Config struct {
-	// Number selects the schedule: 0 <= Number < propagation.Authorities.
+	// Number says which of the name servers this is, and so when each change reaches it. 0 <= Number <
+	// propagation.Authorities.
 	Number int
 	// Zones returns the newest zones.
 	Zones func() *zone.Set
@@ -54,7 +55,7 @@ func New(cfg Config) *Authority {
 	return &Authority{cfg: cfg, journal: newJournal()}
 }
 
-// Answer is the answer of an authority, in DNS time.
+// Answer is a name server's answer. Its TTLs are measured on the simulated DNS clock, not in wall time.
 type Answer struct {
 	zone.Answer
 	Zone   *zone.Zone
@@ -106,8 +107,8 @@ func (a *Authority) AskIn(set *zone.Set, z *zone.Zone, name string, rtype uint16
 	return answer
 }
 
-// Condition returns how the authority treats a query for a canonical name. Ask
-// does not check it.
+// Condition reports whether an injected fault makes this name server fail or ignore queries for a canonical
+// name. Ask ignores such faults, so its callers must check Condition themselves.
 func (a *Authority) Condition(set *zone.Set, name string, at int64) zone.Condition {
 	return set.Condition(name, a.cfg.Number, at)
 }

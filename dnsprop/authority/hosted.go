@@ -40,7 +40,8 @@ func (a *Authority) chain(
 		}
 		facts := answer.Facts(set.Clock.TTL(answer.TTL), set.Clock.TTL(answer.NegativeTTL))
 		if answer.Cut != "" {
-			// A referral (RFC 1034, 4.3.2, 3b). After a CNAME, the client has to follow it.
+			// The name is delegated, so respond with a referral (RFC 1034, 4.3.2, 3b). The reply is
+			// authoritative only if it already contains a CNAME from this zone.
 			reply.Authority, reply.Authoritative = facts.Records(answer.Cut), link > 0
 			reply.Additional = a.glue(set, &answer, at)
 			return reply

@@ -29,8 +29,9 @@ const (
 // without that change. The journal therefore keeps each version exactly as it was sent. Old versions share
 // all unchanged data with the newest one.
 type journal struct {
-	mu    sync.Mutex
-	zones map[string][]given // by apex, newest last
+	mu sync.Mutex
+	// zones maps each zone's name to the versions that were sent, oldest first.
+	zones map[string][]given
 	seed  maphash.Seed
 	// slots limits the number of concurrent transfers.
 	slots chan struct{}
@@ -42,7 +43,8 @@ type given struct {
 	view   zone.View
 	set    *zone.Set
 	serial uint32
-	print  uint64 // fingerprint of the content
+	// print is a hash of the zone's content.
+	print uint64
 	// ambiguous is true if the same serial was also transferred with different content, because the TTLs
 	// changed. A secondary with this serial may have either content.
 	ambiguous bool
@@ -97,8 +99,9 @@ func refuse(rcode int, code uint16, text string) *message.Reply {
 // newer compares serials as RFC 1982 does.
 func newer(a, b uint32) bool { return int32(a-b) > 0 }
 
-// give records g in the journal as transferred, and returns the journal's version with the given serial. It
-// returns false if that version is not known for certain.
+// give records that the zone version g is being transferred. It also looks up the earlier version with the
+// given serial, as the base for an incremental transfer. It returns false if that version is unknown or
+// ambiguous.
 func (j *journal) give(g *given, serial uint32) (given, bool) {
 	g.print = g.fingerprint(j.seed)
 	j.mu.Lock()
@@ -130,11 +133,13 @@ func (g *given) fingerprint(seed maphash.Seed) uint64 {
 	number := func(n uint32) {
 		var b [4]byte
 		binary.BigEndian.PutUint32(b[:], n)
-		_, _ = h.Write(b[:]) // never fails
+		// Writing to a hash cannot fail.
+		_, _ = h.Write(b[:])
 	}
 	number(g.facts().SOATTL)
 	for name, rrset := range g.view.RRsets() {
-		_, _ = h.WriteString(name) // never fails
+		// Writing to a hash cannot fail.
+		_, _ = h.WriteString(name)
 		number(g.ttl(rrset))
 		number(uint32(len(rrset.Addresses)))
 		for _, a := range rrset.Addresses {

@@ -19,7 +19,8 @@ const maxChanges = 100_000
 type Change struct {
 	lab *Lab
 	id  string
-	msg *dnsv1.Change // under lab.mu
+	// msg is guarded by lab.mu.
+	msg *dnsv1.Change
 }
 
 // Set replaces all addresses of a name in a public zone with the given ones, with
@@ -146,11 +147,11 @@ func (c *Change) Insync() (time.Time, bool) {
 	return propagation.Insync(c.msg.GetChange())
 }
 
-// maxAttempts bounds the attempts of a change.
+// maxAttempts limits how often one change can be sent.
 const maxAttempts = 1000
 
-// Resend starts a new attempt of the change, as a new deployment does. A lost
-// change then arrives, and one in flight may arrive earlier.
+// Resend sends the change to the name servers again, as a new API deployment does. A lost change then
+// arrives, and a change that is still propagating may arrive earlier.
 func (c *Change) Resend() { c.lab.must(c.resend()) }
 
 func (c *Change) resend() error {
@@ -170,8 +171,8 @@ func (c *Change) resend() error {
 	return nil
 }
 
-// Visible reports whether a place shows the change and no longer answers with older data. It accepts the
-// same places as Lab.Settled.
+// Visible reports whether the name server or resolver at serves the change and no longer answers with older
+// data. It accepts the same servers as Lab.Settled.
 func (c *Change) Visible(at Place) bool {
 	ok, err := c.visible(at)
 	c.lab.must(err)

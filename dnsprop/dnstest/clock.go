@@ -49,7 +49,8 @@ func (l *Lab) advance(d time.Duration) error {
 	l.wallMu.Lock()
 	l.moved += d
 	l.wallMu.Unlock()
-	l.dns.Versions() // makes the server read the clock
+	// Calling Versions makes the DNS server read the clock and notice the new time.
+	l.dns.Versions()
 	return nil
 }
 
@@ -64,9 +65,8 @@ func (l *Lab) advanceTo(instant time.Time) error {
 	return l.advance(instant.Sub(now))
 }
 
-// Settle advances the clock in steps until no place answers with data older than
-// the last change, like `postern wait --for dns`. It returns how long that took.
-// It fails if a change is lost.
+// Settle advances the clock until no name server or resolver answers with data older than the last change,
+// like `postern wait --for dns`. It returns how far the clock moved. It fails if a change is lost.
 func (l *Lab) Settle() time.Duration {
 	took, err := l.settle()
 	l.must(err)
@@ -109,9 +109,8 @@ func (l *Lab) settle() (time.Duration, error) {
 	}
 }
 
-// Settled reports whether a place answers with no data older than the last
-// change. The place is NS1 to NS4, a named resolver, or Public, which also covers
-// the resolvers of VPCs.
+// Settled reports whether a server has stopped answering with data older than the last change. at is NS1 to
+// NS4, a named resolver, or Public, which also covers the resolvers of VPCs.
 func (l *Lab) Settled(at Place) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -120,7 +119,7 @@ func (l *Lab) Settled(at Place) bool {
 	return version >= l.index
 }
 
-// version returns the newest index up to which a place shows all changes. l.mu is
+// version returns the highest index up to which the name server or resolver at serves all changes. l.mu is
 // held.
 func (l *Lab) version(at Place) (uint64, error) {
 	id := "dnstest-" + string(at)

@@ -28,19 +28,22 @@ const Region = "us-west-2"
 
 // Lab is a DNS server with its own clock, for tests.
 type Lab struct {
-	fail    func(error) // does not return
+	// fail reports an invalid call, by failing the test or by panicking. It does not return.
+	fail    func(error)
 	options options
 
-	chance sync.Mutex // protects the two fields below, which are used within queries
+	// chance guards the two fields below, which queries use for their random choices.
+	chance sync.Mutex
 	rng    *rand.Rand
-	prefer int // the authority that resolvers ask first; -1: any
+	// prefer is the name server that resolvers ask first, or -1 for a random one.
+	prefer int
 
 	wallMu sync.Mutex
 	// moved is how far the test has advanced the frozen clock.
 	moved time.Duration
 
 	mu sync.Mutex
-	// dns is never run; its handlers are called in process.
+	// dns is the DNS server. The Lab never calls its Run method, but calls its handlers directly.
 	dns      *dnsprop.Server
 	sockets  map[Place]*socket
 	settings *dnsv1.Settings
@@ -236,7 +239,8 @@ func (l *Lab) must(err error) {
 func resource(name string, m proto.Message) delivery.Resource {
 	body, err := proto.Marshal(m)
 	if err != nil {
-		panic(err) // all text here is valid UTF-8
+		// Encoding fails only on invalid UTF-8, which cannot occur here.
+		panic(err)
 	}
 	return delivery.Resource{Name: name, Body: body}
 }

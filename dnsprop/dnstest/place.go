@@ -38,10 +38,9 @@ func (p Place) authority() (int, bool) {
 	return i, i >= 0
 }
 
-// Answer is the answer of a place to a question.
+// Answer is the response of a name server or resolver to a query.
 type Answer struct {
-	// Rcode is NOERROR, NXDOMAIN and so on. It is empty if the place does not
-	// answer.
+	// Rcode is NOERROR, NXDOMAIN and so on. It is empty if the server does not respond.
 	Rcode   string
 	Records []Record
 	// NegativeTTL is how long a negative answer may be cached (RFC 2308, 5).
@@ -50,10 +49,12 @@ type Answer struct {
 
 // Record is a record of an answer, with its remaining TTL.
 type Record struct {
-	Name string // the queried name, or the target of an alias
+	// Name is the queried name, or the target of an alias.
+	Name string
 	TTL  time.Duration
 	Type string
-	Data string // in zone-file notation
+	// Data is the record's value in zone-file notation.
+	Data string
 }
 
 // Addresses returns the addresses in the answer, in order.
@@ -92,7 +93,7 @@ func (a Answer) String() string {
 	return strings.TrimSpace(a.Rcode + " " + text)
 }
 
-// Query asks a place for the records of a name that have a type, such as "A".
+// Query asks the name server or resolver at for a name's records of one type, such as "A".
 func (l *Lab) Query(at Place, name, rtype string) Answer {
 	a, err := l.query(at, name, rtype)
 	l.must(err)
@@ -139,8 +140,8 @@ func answerOf(m *dns.Msg) Answer {
 	return a
 }
 
-// server is the handler of a place, and the source address of queries to it. In a
-// VPC, this address determines the availability zone.
+// server holds the handler of one name server or resolver, and the source address for queries to it. In a
+// VPC, the source address selects the availability zone.
 type server struct {
 	handler *message.Handler
 	client  netip.Addr
@@ -164,8 +165,8 @@ func (l *Lab) server(at Place) (server, error) {
 // forwardTimeout bounds the wait for the server of Forward.
 const forwardTimeout = 5 * time.Second
 
-// exchange returns the response of a place to a packet; nil if it does not
-// answer.
+// exchange sends a packet to the name server or resolver at, and returns the response, or nil if there is
+// none.
 func (l *Lab) exchange(at Place, packet []byte, stream bool) ([]byte, error) {
 	s, err := l.server(at)
 	if err != nil {

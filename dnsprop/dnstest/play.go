@@ -15,10 +15,11 @@ type player struct {
 	lab   *Lab
 	start time.Time
 	// below is the origin for relative names.
-	below    string
-	changes  map[string]*Change
-	vpcs     map[string]*VPC
-	got      map[int]string // the results of the checks, by line
+	below   string
+	changes map[string]*Change
+	vpcs    map[string]*VPC
+	// got maps the line number of each check in the script to its actual result.
+	got      map[int]string
 	failures []failure
 }
 
@@ -257,7 +258,7 @@ func (p *player) ask(s statement) error {
 	})
 }
 
-// each checks a statement against several places. The result is their common answer, or a list of their
+// each runs a script's check against several servers. The result is their common answer, or a list of their
 // answers if they differ.
 func (p *player) each(s statement, answer func(at Place) (string, error)) error {
 	places := []Place{Place(s.words[1])}

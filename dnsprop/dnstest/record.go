@@ -13,8 +13,10 @@ import (
 
 const (
 	defaultTTL = 60
-	maxLine    = 8192 // bytes of a record's line
-	maxRecords = 2000 // of a change
+	// maxLine limits the length of one record's line, in bytes.
+	maxLine = 8192
+	// maxRecords limits the number of records in one change.
+	maxRecords = 2000
 )
 
 // readRecords parses the lines of a change. It returns the new content of each record set, in the order in
@@ -111,8 +113,8 @@ func readRecord(line, origin string) (*statev1.RecordChange, error) {
 	return r, nil
 }
 
-// absolute returns the canonical form of a name. A name without a final dot is
-// below origin, for which "@" stands.
+// absolute returns the canonical form of a name. As in a zone file, a name without a final dot is relative
+// to origin, and "@" means origin itself.
 func absolute(name, origin string) (string, error) {
 	switch {
 	case name == "@":

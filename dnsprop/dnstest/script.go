@@ -15,7 +15,8 @@ import (
 
 // Limits of a script.
 const (
-	maxScript     = 64 << 10 // bytes
+	// maxScript limits the size of a script, in bytes.
+	maxScript     = 64 << 10
 	maxStatements = 2000
 )
 
@@ -69,8 +70,9 @@ func Run(t testing.TB, script string) {
 
 // statement is one statement of a script.
 type statement struct {
-	line  int
-	text  string // without the expected result
+	line int
+	// text is the statement without its expected result.
+	text  string
 	words []string
 	// records holds the record lines of a commit statement.
 	records []string

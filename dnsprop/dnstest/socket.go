@@ -13,9 +13,9 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// The net package reads the system's configuration on first use, and protects it with a channel. If the
-// first use were in a testing/synctest bubble, the channel would belong to that bubble forever. So init
-// uses the package before any test runs.
+// init uses package net once before any test runs. On first use, that package creates a channel to guard
+// the system's DNS configuration. A channel created inside a testing/synctest bubble would be unusable
+// outside that bubble.
 func init() {
 	nobody := net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		return nil, errors.New("nobody is asked")
@@ -23,9 +23,9 @@ func init() {
 	_, _ = nobody.LookupHost(context.Background(), "localhost.")
 }
 
-// Resolver returns a stub resolver for programs under test. It asks a place, and
-// caches nothing. It uses no socket, so it works in a bubble of testing/synctest.
-// If the place does not answer, it fails at once.
+// Resolver returns a stub resolver for programs under test. It queries the name server or resolver at, and
+// caches nothing. It uses no socket, so it works in a testing/synctest bubble. If the server does not
+// respond, lookups fail at once.
 func (l *Lab) Resolver(at Place) *net.Resolver {
 	_, err := l.server(at)
 	l.must(err)
@@ -59,9 +59,8 @@ func (l *Lab) answerStream(conn net.Conn, at Place) {
 	}
 }
 
-// Addr returns an address of a place on loopback, 127.0.0.1:PORT, on UDP and TCP,
-// for programs that take the address of a DNS server. It stays the same until
-// Close.
+// Addr returns a loopback address, 127.0.0.1:PORT, at which the given name server or resolver answers on
+// UDP and TCP. It is for programs that take the address of a DNS server, and stays the same until Close.
 func (l *Lab) Addr(at Place) string {
 	_, err := l.server(at)
 	l.must(err)
@@ -77,11 +76,12 @@ func (l *Lab) Addr(at Place) string {
 	return s.packets.LocalAddr().String()
 }
 
-// socket serves one place on UDP and TCP.
+// socket serves one name server or resolver on UDP and TCP.
 type socket struct {
-	packets    net.PacketConn
-	streams    net.Listener
-	end        context.CancelFunc // closes the open streams
+	packets net.PacketConn
+	streams net.Listener
+	// end closes the open TCP connections.
+	end        context.CancelFunc
 	goroutines sync.WaitGroup
 }
 
@@ -115,7 +115,8 @@ func (l *Lab) answerPackets(s *socket, at Place) {
 			return
 		}
 		if err != nil {
-			continue // the client is gone
+			// The client has disconnected.
+			continue
 		}
 		if response, err := l.exchange(at, buf[:n], false); err == nil && response != nil {
 			_, _ = s.packets.WriteTo(response, from)

@@ -23,7 +23,8 @@ const (
 type VPC struct {
 	lab  *Lab
 	name string
-	msg  *dnsv1.Vpc // under lab.mu
+	// msg is guarded by lab.mu.
+	msg *dnsv1.Vpc
 }
 
 // VPC creates a VPC with some availability zones. The default is one, "a".
@@ -71,7 +72,7 @@ func (l *Lab) newVPC(name string, azs []string) (*VPC, error) {
 	return v, nil
 }
 
-// Place returns the place that answers the clients of an availability zone.
+// Place identifies the VPC's resolver as clients in the given availability zone see it.
 func (v *VPC) Place(az string) Place { return Place(v.name + "/" + az) }
 
 // client is the address of a client in an availability zone. lab.mu is held.
@@ -123,7 +124,7 @@ func (v *VPC) edit(change func(*dnsv1.Vpc)) error {
 	return nil
 }
 
-// plain reports whether text contains only characters that are valid in the name of a place.
+// plain reports whether text contains only characters that are valid in a Place, such as the name of a VPC.
 func plain(text string) bool {
 	return !strings.ContainsFunc(text, func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-' && r != '_'

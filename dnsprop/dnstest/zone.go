@@ -29,9 +29,8 @@ func (l *Lab) Zone(name string) *Zone {
 	return z
 }
 
-// PrivateZone creates a zone that only the resolvers of some VPCs answer from.
-// They have it at once. In these VPCs, it hides the public records of the same
-// names.
+// PrivateZone creates a private hosted zone in the given VPCs. Their resolvers use the zone at once, and it
+// hides the public records of the same names from them.
 func (l *Lab) PrivateZone(name string, in ...*VPC) *Zone {
 	if len(in) == 0 {
 		l.fail(fmt.Errorf("private zone %s must be in at least one VPC", name))
@@ -65,7 +64,7 @@ func (l *Lab) createZone(name, profile string, in []*VPC) (*Zone, error) {
 		servers = append(servers, rdata.NameServer(i))
 	}
 	if _, err := l.commit(z.ref, profile, []*statev1.RecordChange{
-		// The timers and the minimum of a new zone of Route 53.
+		// The SOA record has the timer values that Route 53 gives a new zone.
 		{Name: apex, Type: "SOA", After: &statev1.RRset{
 			Ttl:    900,
 			Values: []string{servers[0] + " " + rdata.Hostmaster + " 1 7200 900 1209600 86400"},
@@ -90,8 +89,8 @@ func ownZone(name string) bool {
 	return slices.ContainsFunc(ownApexes, func(apex string) bool { return rdata.Within(name, apex) })
 }
 
-// holding returns the innermost zone that contains a canonical name: a public
-// one, which includes Postern's own, or a private one.
+// holding returns the most specific zone that contains a canonical name. It searches the private zones if
+// private is true, and otherwise the public zones, including the built-in ones.
 func (l *Lab) holding(name string, private bool) (*Zone, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

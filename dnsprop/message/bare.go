@@ -13,7 +13,8 @@ func (h *Handler) bare(packet []byte, rcode int) []byte {
 	h.count(rcode)
 	b := make([]byte, headerSize, headerSize+64)
 	copy(b, packet[:2])
-	b[2] = 0x80 | packet[2]&0x79 // QR, and the query's opcode and RD
+	// Set the QR (response) bit, and copy the query's opcode and RD bit.
+	b[2] = 0x80 | packet[2]&0x79
 	b[3] = byte(rcode)
 	question, opt, do := outline(packet)
 	if len(question) > 0 {
@@ -37,8 +38,8 @@ func appendOPT(b []byte, do bool) []byte {
 	return append(b, 0, 0, byte(dns.TypeOPT), maxUDP>>8, maxUDP&0xff, 0, 0, flags, 0, 0, 0)
 }
 
-// outline extracts the little that an error response needs from a packet that may be malformed: the
-// question's bytes, if there is exactly one question, whether there is an OPT record, and that record's DO
+// outline extracts what an error response needs from a packet that may be malformed. It returns the
+// question's bytes if there is exactly one question, whether there is an OPT record, and that record's DO
 // bit. It stops at the first malformed part.
 func outline(packet []byte) (question []byte, opt, do bool) {
 	if len(packet) < headerSize {

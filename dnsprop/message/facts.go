@@ -12,10 +12,11 @@ import (
 // those that the client receives.
 type Facts struct {
 	// Apex is the name of the zone that contains the name.
-	Apex   string
-	Exists bool // if false: NXDOMAIN
-	// The addresses of an existing name, or its records of another type, without owners
-	// and TTLs. None means NODATA.
+	Apex string
+	// Exists is false if the response is NXDOMAIN.
+	Exists bool
+	// Addresses holds the name's A records, and Data holds its records of another type, without owner names
+	// and TTLs. If the name exists and both are empty, the response is NODATA.
 	Addresses []netip.Addr
 	Data      []dns.RR
 	TTL       uint32
@@ -25,8 +26,8 @@ type Facts struct {
 	// its TTL and its minimum (RFC 2308, 5).
 	Serial          uint32
 	SOATTL, Minimum uint32
-	// Hosted is the SOA record of a user's zone. Its contents are sent unchanged, except
-	// for the serial. The NS records of such a zone are in Data if they are asked for.
+	// Hosted is the SOA record of a user's hosted zone, and is sent with only its serial replaced. For an
+	// NS query in such a zone, the NS records are in Data.
 	Hosted *dns.SOA
 }
 

@@ -24,8 +24,9 @@ const (
 type Query struct {
 	// Name is spelled as in the query, because clients that randomize its case (0x20) expect it back
 	// unchanged.
-	Name   string
-	Key    string // canonical: lower case, trailing dot
+	Name string
+	// Key is the name in lower case, with a trailing dot.
+	Key    string
 	Type   uint16
 	Source netip.Addr
 }
@@ -34,10 +35,12 @@ type Query struct {
 type Reply struct {
 	Rcode         int
 	Authoritative bool
-	Recursion     bool // recursion is available here
-	Answer        []dns.RR
-	Authority     []dns.RR
-	Additional    []dns.RR // without the OPT record
+	// Recursion sets the "recursion available" flag of the response.
+	Recursion bool
+	Answer    []dns.RR
+	Authority []dns.RR
+	// Additional is the additional section, without the OPT record.
+	Additional []dns.RR
 	// Errors add detail to the rcode, for clients that sent an OPT record.
 	Errors []ExtendedError
 	// Foreign is true if the query is refused because the name is in none of this server's zones. A Handler
@@ -54,11 +57,12 @@ type Reply struct {
 
 // Target is a server to which queries are forwarded.
 type Target struct {
-	Address string // IP:port
+	// Address has the form IP:port.
+	Address string
 	// VPC is the VPC whose inbound endpoint has the address, "" if none has.
 	VPC string
-	// Assigned means that the address belongs to something else in the simulated network, so it must not be
-	// dialed.
+	// Assigned is true if the address belongs to a simulated resource, such as a network interface. It must
+	// not be dialed, because that would reach an unrelated real host.
 	Assigned bool
 }
 
@@ -73,8 +77,10 @@ func (r Reply) Here() Reply {
 
 // ExtendedError is an extended DNS error (RFC 8914).
 type ExtendedError struct {
-	Code uint16 // of the IANA registry; dns.ExtendedErrorCodeStaleAnswer and so on
-	Text string // a few words for people; may be empty
+	// Code is a code from the IANA registry, such as dns.ExtendedErrorCodeStaleAnswer.
+	Code uint16
+	// Text is a short explanation for people. It may be empty.
+	Text string
 }
 
 // Responder answers queries. It is called concurrently and must not block.
@@ -90,9 +96,9 @@ type Handler struct {
 	Forward func(context.Context, *dns.Msg) (*dns.Msg, error)
 	// ForwardTo answers the queries for which the Responder names targets. If it is nil, they are refused.
 	ForwardTo func(context.Context, []Target, *dns.Msg) (*dns.Msg, error)
-	// Ready, if not nil, reports whether the Responder knows its zones. Until then all
-	// questions are answered SERVFAIL, so that clients ask another server or try again:
-	// any other answer may be wrong, and cached.
+	// Ready, if not nil, reports whether the Responder has loaded its zones. Until then every query gets
+	// SERVFAIL, which makes clients retry or ask another server. Any other answer could be wrong, and would
+	// be cached.
 	Ready func() bool
 	// Count, if not nil, is called with the rcode of each response.
 	Count func(rcode int)
@@ -101,12 +107,14 @@ type Handler struct {
 	Logger   *slog.Logger
 }
 
-// Handle answers one packet. A nil response means that nothing is sent. If the answer needs to block,
-// Handle returns the function later instead of a response, and the caller runs it on a goroutine that may
-// block.
+// Handle answers one packet. A nil response means that nothing is sent. If answering would block, as for a
+// forwarded query, Handle returns a function (later) instead of a response. The caller runs that function
+// on another goroutine to get the response.
 func (h *Handler) Handle(packet []byte, source netip.Addr, stream bool) (response []byte, later func(context.Context) []byte) {
 	if len(packet) < headerSize || packet[2]&0x80 != 0 {
-		return nil, nil // too short to be answered, or a response, which could cause a loop
+		// Ignore a packet that is too short to answer. Also ignore a response, because answering it could
+		// cause a loop.
+		return nil, nil
 	}
 	defer func() {
 		if r := recover(); r != nil {
@@ -137,7 +145,8 @@ func (h *Handler) Handle(packet []byte, source netip.Addr, stream bool) (respons
 		return nil, nil
 	}
 	if reply.Foreign && (reply.Targets == nil && h.Forward != nil || reply.Targets != nil && h.ForwardTo != nil) {
-		query := slices.Clone(packet) // the caller may reuse its buffer before later is called
+		// Copy the packet, because the caller may reuse its buffer before the returned function runs.
+		query := slices.Clone(packet)
 		return nil, func(ctx context.Context) []byte { return h.forward(ctx, query, req, opt, reply, limit) }
 	}
 	return h.pack(packet, assemble(req, opt, reply.Here()), limit), nil
@@ -157,8 +166,8 @@ func (h *Handler) decide(req *dns.Msg, opt *dns.OPT, source netip.Addr) Reply {
 	switch q.Qtype {
 	case dns.TypeIXFR:
 		if _, can := h.Responder.(Primary); can {
-			// Over UDP, the SOA record tells the secondary whether to ask again over TCP
-			// (RFC 1995, 2).
+			// Answer an IXFR query over UDP with only the SOA record. Its serial tells the secondary
+			// whether to ask again over TCP (RFC 1995, 2).
 			return h.Responder.Respond(Query{Name: q.Name, Key: dns.CanonicalName(q.Name), Type: dns.TypeSOA, Source: source})
 		}
 		fallthrough
@@ -197,7 +206,8 @@ func assemble(req *dns.Msg, opt *dns.OPT, r Reply) *dns.Msg {
 	if opt != nil {
 		o := &dns.OPT{Hdr: dns.RR_Header{Name: ".", Rrtype: dns.TypeOPT}}
 		o.SetUDPSize(maxUDP)
-		if opt.Do() { // RFC 3225, 3
+		// Copy the query's DO bit to the response (RFC 3225, 3).
+		if opt.Do() {
 			o.SetDo()
 		}
 		for _, e := range r.Errors {
@@ -208,8 +218,8 @@ func assemble(req *dns.Msg, opt *dns.OPT, r Reply) *dns.Msg {
 	return m
 }
 
-// forward asks another server for the part that the local reply does not answer. The response has the
-// sections of the forwarded answer, with the client's own ID, question and OPT record.
+// forward sends a query to another server, continuing from any CNAMEs in the local reply. It returns that
+// server's answer with the client's own message ID, question and OPT record.
 func (h *Handler) forward(ctx context.Context, packet []byte, req *dns.Msg, opt *dns.OPT, reply Reply, limit int) (response []byte) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -250,7 +260,8 @@ func (h *Handler) forward(ctx context.Context, packet []byte, req *dns.Msg, opt 
 
 func (h *Handler) pack(packet []byte, m *dns.Msg, limit int) []byte {
 	m.Truncate(limit)
-	m.Compress = true // Truncate turns it off for messages that fit without it
+	// Turn compression back on. Truncate turns it off for messages that fit without it.
+	m.Compress = true
 	b, err := m.Pack()
 	if err != nil {
 		// Packing fails for a name that the library can decode but not encode again, or for an invalid

@@ -17,9 +17,11 @@ var errBroken = errors.New("transfer aborted by a panic")
 
 // TransferQuery is a request for a zone transfer.
 type TransferQuery struct {
-	Zone   string // canonical
+	// Zone is the zone's name, in lower case with a trailing dot.
+	Zone   string
 	Source netip.Addr
-	// Incremental means IXFR, from a secondary that has Serial.
+	// Incremental is true for an IXFR request. Serial is then the SOA serial that the secondary already
+	// has.
 	Incremental bool
 	Serial      uint32
 }

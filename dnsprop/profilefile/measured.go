@@ -17,7 +17,9 @@ const (
 	maxMeasured      = 100_000
 	maxMeasuredBytes = 4 << 20
 	maxLine          = 256
-	maxSeconds       = 1e9 // keeps a Duration from overflowing; profiles have lower limits
+	// maxSeconds keeps a delay from overflowing a Duration. Profiles have lower limits, which are checked
+	// later.
+	maxSeconds = 1e9
 )
 
 // measured reads a file of delays in seconds, one on each line. It skips empty

@@ -39,9 +39,8 @@ func (c Clock) Proto() *statev1.DnsClock {
 	return &statev1.DnsClock{DnsTime: c.DNSTime.UnixNano(), WallTime: c.WallTime.UnixNano(), Speed: c.Speed}
 }
 
-// Now returns the DNS time at a wall time. If the wall clock of a machine is
-// behind the recorded wall time, Now returns the recorded DNS time until it has
-// caught up, so the clock never shows less than was committed.
+// Now converts a wall time to the simulated DNS time. If this machine's clock is behind c.WallTime, Now
+// returns c.DNSTime, so the DNS clock never shows a time before its last recorded setting.
 func (c Clock) Now(wall time.Time) time.Time {
 	elapsed := max(wall.Sub(c.WallTime), 0)
 	return capped(c.DNSTime.Add(scale(elapsed, c.Speed)))

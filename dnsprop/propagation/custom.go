@@ -9,7 +9,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// maxTTL bounds the TTLs of a custom profile, as resolvers do (RFC 8767, 4).
+// maxTTL caps the TTLs of a custom profile at seven days, as real resolvers do (RFC 8767, 4).
 const maxTTL = 7 * 24 * time.Hour
 
 // Resolve builds a Profile from its name and its stored definition. Without a definition, the name must be

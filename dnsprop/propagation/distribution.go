@@ -67,9 +67,8 @@ func (l Lognormal) Max() time.Duration { return l.Quantile(1) }
 // two.
 type Empirical []time.Duration
 
-// Steps is the maximum number of intervals between the quantiles of
-// NewEmpirical. It keeps the record of a change small, however many delays were
-// measured.
+// Steps is the maximum number of intervals between the quantiles that NewEmpirical keeps. The distribution
+// is stored with each DNS change, so it must stay small however many delays were measured.
 const Steps = 128
 
 // NewEmpirical reduces measured delays, which may be in any order, to their

@@ -11,11 +11,12 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// These are the kinds of faults. FaultLost, FaultReorder and FaultLag are applied to a change when it is
-// committed and are stored with it, so setting or clearing them does not affect changes that are already
-// propagating. FaultDown and FaultServfail determine how an authority answers while they are active.
-// FaultENILate is applied when a VPC endpoint is committed, and delays its network interfaces, not its
-// names.
+// These are the kinds of faults.
+//
+// FaultLost, FaultReorder and FaultLag are stored with a DNS change when it is committed, so they do not
+// affect changes that are already propagating. FaultDown and FaultServfail determine how a name server
+// answers while they are active. FaultENILate delays the network interfaces of a new VPC endpoint, but not
+// its names.
 const (
 	FaultLost     = "dns-lost"
 	FaultReorder  = "dns-reorder"
@@ -66,8 +67,8 @@ var availabilityZone = pattern.Lazy(`^[a-z0-9-]{1,40}$`)
 
 func notPrintable(r rune) bool { return r <= ' ' || r > '~' }
 
-// OfNames reports whether a fault concerns names and their servers rather than
-// the network interfaces of endpoints.
+// OfNames reports whether a fault affects DNS. That is true for all faults except FaultENILate, which
+// delays the network interfaces of VPC endpoints.
 func OfNames(f *statev1.DnsFault) bool { return f.GetKind() != FaultENILate }
 
 // FaultID returns the ID of a fault, which consists of its kind and target, such as
@@ -121,8 +122,8 @@ func At(f *statev1.DnsFault, authority int) bool {
 	return f.GetPlace() == "" || authorityNumber(f.GetPlace()) == authority
 }
 
-// Befall applies the change's profile and the active faults to a new change, by storing their effects in
-// it. The change must have only its first attempt. A fault that matches one name of the change applies to
+// Befall stores in a new DNS change the effects of its profile and of the active faults, such as lag or
+// loss. The change must not have been resent yet. A fault that matches any name in the change applies to
 // the whole change, because a change arrives as a unit.
 func Befall(change *statev1.DnsChange, faults []*statev1.DnsFault) {
 	committed := change.GetAttempts()[0]

@@ -18,9 +18,9 @@ type Committed struct {
 	Change *statev1.DnsChange
 }
 
-// set is a map key for one record set, that is, a name and type in one zone. Changes with the same key
-// overwrite each other. zone is the name of a public zone, because a later zone with the same name
-// continues its history, or the id of a private zone.
+// set is a map key that identifies one record set: a name and type in one zone. Changes with the same key
+// overwrite each other. For a private zone, the field zone is its ID. For a public zone it is the zone's
+// name, so a re-created zone continues the old zone's history.
 type set struct {
 	zone, name, rtype string
 }
@@ -40,13 +40,12 @@ func setOf(change *statev1.DnsChange, r *statev1.RecordChange) set {
 	return s
 }
 
-// Spent returns the changes that can be garbage-collected, oldest first: those that affect no name server's
-// answer from the time at onward. changes must contain every change that is not yet spent; Spent sorts it
-// by commit.
+// Spent returns the DNS changes that can be deleted, because they affect no name server's answer from the
+// time at onward. changes must contain all changes that are still stored; Spent sorts it by commit.
 //
-// A change is spent once newer changes have permanently replaced each of its record sets at every name
-// server. The deletion of a record set is also spent if all older changes of that set are, because a set
-// without history does not exist either. The returned changes must therefore be deleted in order.
+// A change is spent once newer changes have permanently replaced all its record sets at every name server.
+// A change that deletes a record set is also spent once all older changes of that set are. The result is
+// therefore sorted oldest first, and must be deleted in that order.
 //
 // The newest change of each region is never spent, because a region's zones exist only while they contain a
 // change.
@@ -54,14 +53,17 @@ func Spent(changes []Committed, at time.Time) []Committed {
 	slices.SortFunc(changes, func(a, b Committed) int {
 		return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Change.GetId(), b.Change.GetId()))
 	})
-	sets := make(map[set][]version, len(changes)) // oldest first
-	newest := map[string]int{}                    // by region
+	// sets holds the versions of each record set, oldest first.
+	sets := make(map[set][]version, len(changes))
+	// newest maps each region to the index of its newest change.
+	newest := map[string]int{}
 	for i, c := range changes {
 		for n, r := range c.Change.GetRecords() {
 			s := setOf(c.Change, r)
 			versions := sets[s]
 			if end := len(versions) - 1; end >= 0 && versions[end].change == i {
-				versions = versions[:end] // the last record of a change wins
+				// If one change lists the same record set twice, only its last record counts.
+				versions = versions[:end]
 			}
 			sets[s] = append(versions, version{i, n})
 		}
@@ -111,8 +113,8 @@ func empty(s *statev1.RRset) bool {
 type schedules struct {
 	changes []Committed
 	at      time.Time
-	// known holds a bit mask for each change. Bit a is set if the change is permanent at authority a, and
-	// the bit named asked marks masks that have been computed.
+	// known holds a bit mask for each change. Bit a is set if the change is permanent at name server a. The
+	// bit given by the constant asked is set once the mask has been computed.
 	known []uint8
 }
 

@@ -30,16 +30,15 @@ type Profile struct {
 	// PositiveTTL and NegativeTTL are how long a resolver may cache a record and a
 	// negative answer. 0 turns its cache off.
 	PositiveTTL, NegativeTTL time.Duration
-	// Endpoint is how long an endpoint stays in the state "pending" after its
-	// creation, and "deleting" after its deletion. The draw depends on the
-	// endpoint's id.
+	// Endpoint is how long a VPC endpoint stays in the state "pending" after its creation, and "deleting"
+	// after its deletion. The delay is sampled deterministically from the endpoint's ID.
 	Endpoint Distribution
 	// Principal is the delay until a new user or role can be named in the policies of other services. The
 	// sample depends on the user's or role's ID.
 	Principal Distribution
 	// Reorder and Lag are faults that are always active under this profile. With Reorder, an older change
-	// that arrives late can overwrite any newer one. Lag is an extra delay at one authority, which the seed
-	// selects.
+	// that arrives late can overwrite a newer one. Lag is an extra delay at one name server, which is
+	// chosen from the random seed.
 	Reorder bool
 	Lag     time.Duration
 	// Resolver holds the options of the default resolvers' caches, as text for
@@ -97,9 +96,9 @@ func Lookup(name string) (Profile, error) {
 	return Profile{}, fmt.Errorf("dns profile %q: must be instant, fast, aws or hostile", name)
 }
 
-// Delay returns how long an attempt of a change takes to show at a name server.
-// Only the first attempt waits for the DNS worker. Later attempts, which new
-// deployments start, do not pass through that queue.
+// Delay returns how long one attempt to send a DNS change takes to reach a name server. The first attempt
+// includes the queueing delay (Enqueue). Later attempts, which are started by new API deployments, skip the
+// queue.
 func (p Profile) Delay(seed uint64, change string, attempt, authority int) time.Duration {
 	d := p.Sync.Quantile(uniform(seed, change, attempt, stageSync, authority))
 	if attempt == 0 {
@@ -112,7 +111,7 @@ func (p Profile) Delay(seed uint64, change string, attempt, authority int) time.
 // servers. The lag of a fault, including the profile's own, is added to it.
 func (p Profile) MaxDelay() time.Duration { return p.Enqueue.Max() + p.Sync.Max() }
 
-// IsLost reports whether an attempt never takes effect.
+// IsLost reports whether an attempt to send a DNS change is lost, so that it reaches no name server.
 func (p Profile) IsLost(seed uint64, change string, attempt int) bool {
 	return p.Lost > 0 && uniform(seed, change, attempt, stageLost, 0) < p.Lost
 }

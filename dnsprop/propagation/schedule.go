@@ -15,8 +15,8 @@ func Instant(change *statev1.DnsChange, authority int) (time.Time, bool) {
 }
 
 // Settled returns the time from which a change is permanent on a name server, so that no older change can
-// replace it. That is when the change becomes visible or, if it was reordered there, when a later attempt
-// arrives. It returns false in the same cases as Instant.
+// overwrite it. Normally that is when the change becomes visible. Under the dns-reorder fault, it is when a
+// resent copy of the change arrives. Settled returns false in the same cases as Instant.
 func Settled(change *statev1.DnsChange, authority int) (time.Time, bool) {
 	if !Reordered(change, authority) {
 		return earliest(change, authority, 0)
@@ -24,8 +24,8 @@ func Settled(change *statev1.DnsChange, authority int) (time.Time, bool) {
 	return earliest(change, authority, 1)
 }
 
-// Reordered reports whether an older change that arrives later replaces this
-// one at a name server.
+// Reordered reports whether the dns-reorder fault applies to this change at a name server, so that an older
+// change that arrives later overwrites it.
 func Reordered(change *statev1.DnsChange, authority int) bool {
 	return change.GetReorderedAt()&(1<<authority) != 0
 }

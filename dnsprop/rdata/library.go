@@ -8,8 +8,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// byLibrary parses a value with the dns library's own parser. It returns the record as a client would
-// receive it, so that a record that can't be sent is an error.
+// byLibrary parses a record value with the DNS library's zone-file parser. It returns the record as a
+// client would receive it, and fails if the record cannot be encoded in a DNS message.
 func byLibrary(h dns.RR_Header, value string) (dns.RR, error) {
 	text, quotes, err := zoneFileText(value)
 	switch {

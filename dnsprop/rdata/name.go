@@ -155,8 +155,8 @@ func Within(name, apex string) bool {
 	return ok && (below == "" || strings.HasSuffix(below, ".") && !EscapedAt(below, len(below)-1))
 }
 
-// EscapedAt reports whether a backslash makes the byte at i of a canonical name
-// stand for itself. A dot that is escaped does not end its label.
+// EscapedAt reports whether the byte at index i of a canonical name is escaped by a backslash. An escaped
+// dot does not end its label.
 func EscapedAt[T string | []byte](name T, i int) bool {
 	odd := false
 	for i--; i >= 0 && name[i] == '\\'; i-- {

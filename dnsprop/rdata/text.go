@@ -60,8 +60,8 @@ func quoted(s string) (text, rest string, err error) {
 	return "", "", errors.New("closing quotation mark is missing")
 }
 
-// escaped returns the byte for which the escape sequence at i stands, and the
-// index of its last byte.
+// escaped decodes the escape sequence at index i of s. It returns the decoded byte and the index of the
+// sequence's last byte.
 func escaped(s string, i int) (c byte, end int, ok bool) {
 	if i+1 >= len(s) {
 		return 0, i, false

@@ -31,8 +31,8 @@ type Config struct {
 	// ID names the process, as its certificate does.
 	ID     string
 	Server *dnsprop.Server
-	// Dir is the data directory, which holds the instance number and the cache. If
-	// it is empty, they are kept in memory.
+	// Dir is the data directory, which holds the process's random instance ID and the cached snapshot. If
+	// it is empty, both are kept in memory.
 	Dir string
 	// Files is passed to syncclient.Config.
 	Files durable.Files
@@ -47,7 +47,8 @@ type Config struct {
 	// Certificates returns the process's certificates.
 	Certificates func() []*syncv1.Certificate
 	Logger       *slog.Logger
-	Sched        sched.Scheduler // nil: goroutines on real time
+	// Sched runs goroutines and timers. If it is nil, ordinary goroutines and real time are used.
+	Sched sched.Scheduler
 	// Clock and Rand are passed to syncclient.Config.
 	Clock func() time.Duration
 	Rand  io.Reader
@@ -108,7 +109,7 @@ func (r *Receiver) degraded() float64 {
 	return 0
 }
 
-// Instance returns the instance number of the data directory.
+// Instance returns the random ID of the data directory.
 func (r *Receiver) Instance() string { return r.client.Instance() }
 
 // Run binds the sockets, follows the control plane and serves until ctx ends.

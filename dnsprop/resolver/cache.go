@@ -24,20 +24,22 @@ type cache struct {
 	// capacity is the maximum number of names.
 	capacity int
 	names    map[string]*list.Element
-	recent   list.List // of *cached, most recently used first
+	// recent is a list of *cached, with the most recently used name first.
+	recent list.List
 	// aliases maps each alias target to the cached names whose answers were resolved through it.
 	aliases map[string]map[string]bool
 	lookups Lookups
 }
 
-// cached holds what is cached for one name. An NXDOMAIN answers for all types
-// (RFC 2308, 5), every other entry only for its own type.
+// cached holds the cached answers for one name. An NXDOMAIN applies to all query types (RFC 2308, 5). Any
+// other entry applies only to its own type.
 type cached struct {
 	name     string
 	nxdomain *entry
 	types    []typed
 	failure  Failure
-	targets  []string // keys of cache.aliases that refer to this name
+	// targets lists the alias targets under which cache.aliases refers to this name.
+	targets []string
 }
 
 type typed struct {
@@ -49,9 +51,12 @@ type typed struct {
 type entry struct {
 	authority.Answer
 	Span
-	Type uint16     // type of the query
-	From int        // authority that gave the answer
-	By   netip.Addr // client whose query brought the answer into the cache
+	// Type is the type of the query.
+	Type uint16
+	// From is the name server that gave the answer.
+	From int
+	// By is the client whose query brought the answer into the cache.
+	By netip.Addr
 }
 
 func newCache(capacity int) *cache {
@@ -124,7 +129,7 @@ func (c *cache) store(name string, qtype uint16, e *entry) {
 	if el := c.names[name]; el != nil {
 		k := el.Value.(*cached)
 		k.failure = Failure{}
-		// Any NXDOMAIN that was kept for serving stale is older than this answer.
+		// Drop any expired NXDOMAIN that was kept for serving stale, because this answer is newer.
 		k.nxdomain = nil
 		k.drop(qtype)
 		if k.empty() {
@@ -137,7 +142,7 @@ func (c *cache) store(name string, qtype uint16, e *entry) {
 	k := c.name(name)
 	c.link(k, e.Aliases)
 	if !e.Exists {
-		// All cached types of the name are older, and contradict this answer.
+		// The new answer is NXDOMAIN, so drop the older answers for all types of this name.
 		k.nxdomain, k.types = e, nil
 		return
 	}
@@ -221,8 +226,8 @@ func (k *cached) entries() iter.Seq[*entry] {
 	}
 }
 
-// answer returns the usable entry for a query type, or nil. itself is false if the question is about a name
-// below this one, which only an NXDOMAIN can answer.
+// answer returns the usable cache entry for a query type, or nil. If itself is false, the query is for a
+// subdomain of this name, and only a cached NXDOMAIN applies.
 func (k *cached) answer(qtype uint16, itself bool, at int64) *entry {
 	if e := k.nxdomain; e != nil && at < e.Keep {
 		return e

@@ -11,10 +11,9 @@ type Census struct {
 
 // Lookups counts questions by how a cache treated them.
 type Lookups struct {
-	// Hits were answered from the cache, and Misses by asking an authority.
-	// Failures were neither, because all authorities failed recently. Stale are the
-	// questions for which the cache had only a stale answer, whether or not an
-	// authority answered them.
+	// Hits counts the queries answered from the cache, and Misses those for which a name server was asked.
+	// Failures counts the queries for which none was asked because all failed recently. Stale counts the
+	// queries for which the cache had only an expired answer, whether or not a name server then answered.
 	Hits, Misses, Stale, Failures uint64
 }
 
@@ -36,9 +35,8 @@ func (l *Lookups) add(m Lookups) {
 	l.Failures += m.Failures
 }
 
-// maxCounted bounds how many names of a cache a census examines, and so how long
-// queries wait for it. For larger caches, the counts are extrapolated from the
-// names used last.
+// maxCounted limits how many names Census examines, because queries are blocked meanwhile. For a larger
+// cache, the counts are extrapolated from the most recently used names.
 const maxCounted = 10_000
 
 // Census counts the entries in the caches of an availability zone.

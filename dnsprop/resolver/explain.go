@@ -18,10 +18,10 @@ type Inquiry struct {
 	AZ  string
 	Set *zone.Set
 	At  int64
-	// First is the authority to ask first, for all names of the chain.
+	// First is the name server to ask first, for the queried name and for each CNAME target.
 	First int
-	// Visit, if not nil, is called with the source of the answer for each name of the
-	// chain.
+	// Visit, if not nil, is called with the source of the answer for the queried name and for each CNAME
+	// target.
 	Visit func(*dnsv1.Link)
 }
 
@@ -30,13 +30,13 @@ type Inquired struct {
 	message.Reply
 	// Asked is true if an authority had to be asked for the answer.
 	Asked bool
-	// Next is the first time after that of the Inquiry at which the answer's cached data or VPC rules
-	// change through the passage of time alone, or zone.Never if they never do. It does not include changes
-	// at the authorities.
+	// Next is the next time at which the answer may change at this resolver, because a cache entry expires
+	// or a VPC rule takes effect. It is zone.Never if there is no such time. Changes at the name servers
+	// are not considered.
 	Next int64
 }
 
-// Explain answers a question as Respond does, with addresses in the order of the set.
+// Explain answers a query as Respond does, but does not shuffle the addresses or modify the caches.
 func (r *Resolver) Explain(q message.Query, i Inquiry) Inquired {
 	r.checkClock()
 	rules := r.rules.Load()

@@ -14,8 +14,8 @@ const (
 	failureRecheck = 30 * time.Second
 )
 
-// Failure records that all authorities failed for a name. It applies to all
-// types, because authorities fail by name. The zero Failure means none.
+// Failure is the retry backoff for a name after all name servers have failed for it. It covers all query
+// types, because the simulated faults apply per name. The zero Failure means that there was no failure.
 type Failure struct {
 	until int64
 	wait  time.Duration

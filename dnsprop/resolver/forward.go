@@ -10,15 +10,17 @@ import (
 // ForwardRule names the servers that answer for a domain and all names below it, once the DNS clock has
 // reached From.
 type ForwardRule struct {
-	Domain string // canonical
+	// Domain is in lower case, with a trailing dot.
+	Domain string
 	From   int64
 	// Targets are tried in order. If there are none, the VPC's resolver answers as if there were no rules,
 	// which exempts the domain from the rule of a parent domain.
 	Targets []message.Target
 }
 
-// forwarding returns the targets for a name, or nil if the VPC's resolver answers itself. The most specific
-// rule applies. A private zone counts as a rule without targets, but loses to a rule for the same domain.
+// forwarding returns the servers to which queries for a name are forwarded, or nil if the VPC's resolver
+// answers them itself. The rule with the longest matching domain applies. A private zone prevents
+// forwarding only if it is more specific than that rule.
 func (s *rules) forwarding(name string, at int64) []message.Target {
 	if len(s.vpc.Forward) == 0 {
 		return nil

@@ -32,7 +32,8 @@ const DefaultCapacity = 10_000
 // Bounds are a floor and a ceiling for a TTL. Min <= Max, unless there is no ceiling.
 type Bounds struct {
 	Min time.Duration
-	Max time.Duration // 0: no ceiling; Nothing: nothing is cached
+	// Max is the ceiling. 0 means no ceiling, and the constant Nothing disables caching.
+	Max time.Duration
 }
 
 // Nothing is the value of Bounds.Max that disables caching.
@@ -49,7 +50,8 @@ func (b Bounds) Apply(ttl time.Duration) time.Duration {
 
 // Limits of ParseOptions.
 const (
-	maxOptions  = 512 // bytes
+	// maxOptions limits the length of the options text, in bytes.
+	maxOptions  = 512
 	maxDuration = 365 * 24 * time.Hour
 	maxCapacity = 10_000_000
 )
@@ -76,7 +78,9 @@ func ParseOptions(text string) (Options, error) {
 	seen := map[string]bool{}
 	for option := range strings.SplitSeq(text, ",") {
 		name, value, given := strings.Cut(option, "=")
-		sets := []string{name} // a shorthand sets two options
+		// sets lists the options that this name sets. A shorthand such as ttl sets both a minimum and a
+		// maximum.
+		sets := []string{name}
 		if name == "ttl" || name == "negative-ttl" {
 			sets = []string{name + "-min", name + "-max"}
 		}

@@ -51,7 +51,8 @@ type Subnet struct {
 // PrivateZone is a private DNS zone of a VPC, which applies from the DNS time From. In the zone of a VPC
 // endpoint, the zone's name and every name below it resolve to Addresses.
 type PrivateZone struct {
-	Name      string // canonical
+	// Name is in lower case, with a trailing dot.
+	Name      string
 	Addresses []netip.Addr
 	TTL       time.Duration
 	From      int64
@@ -62,7 +63,8 @@ type PrivateZone struct {
 
 // Resolver is the resolver of one VPC, or the public one.
 type Resolver struct {
-	// cfg.Cache is not used; the current value is in options.
+	// cfg is the initial configuration. Read the cache options from the field options instead of cfg.Cache,
+	// because they can change.
 	cfg     Config
 	options atomic.Pointer[Options]
 	rules   atomic.Pointer[rules]
@@ -164,8 +166,8 @@ func chain(q message.Query, step func(message.Query) (reply message.Reply, follo
 		next := q
 		next.Name, next.Key = follow, follow
 		last, to := step(next)
-		// If a later name in the chain gives SERVFAIL, drop the CNAMEs collected so far, unless the rest of
-		// the query can be forwarded.
+		// Keep the CNAMEs collected so far, unless the chain ends in SERVFAIL. Even then, keep them if the
+		// rest of the query can be forwarded (Foreign).
 		if last.Rcode != dns.RcodeServerFailure || last.Foreign {
 			last.Answer = append(reply.Answer, last.Answer...)
 		}
@@ -223,8 +225,8 @@ func (r *Resolver) step(rules *rules, q message.Query) (reply message.Reply, fol
 func (r *Resolver) resolve(c *cache, private string, q message.Query) (reply message.Reply, follow string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// Read the clock under the cache's lock. Otherwise a concurrent call of Stale could find no outdated
-	// entry just before this query stores one.
+	// Read the clock while holding the cache's lock. Otherwise Resolver.Stale could report that the cache
+	// has no outdated answers just before this query stores an answer from an earlier time.
 	set := r.cfg.Zones()
 	at := set.At(r.cfg.Now())
 	e, stale := c.lookup(q.Key, q.Type, at)
@@ -261,9 +263,9 @@ func say(
 		e, staleness = stale, because(dns.ExtendedErrorCodeStaleNXDOMAINAnswer, "")
 	}
 	if e.Cut != "" {
-		// The name is delegated to name servers outside Postern. In a public zone, mark the reply as
-		// Foreign, so that an upstream resolver, if one is configured, follows the delegation. That
-		// resolver would not know a private zone.
+		// The name is delegated to name servers outside Postern. For a public zone, set Foreign, so that
+		// the query is forwarded to the upstream resolver if there is one. Do not forward for a private
+		// zone, which the upstream resolver would not know.
 		return message.Reply{
 			Rcode: dns.RcodeServerFailure, Foreign: !e.Zone.Private(),
 			Errors: because(dns.ExtendedErrorCodeNoReachableAuthority, "the name servers of "+e.Cut+" are not asked"),
@@ -305,11 +307,10 @@ func (r *Resolver) fetch(first int, set *zone.Set, private string, q message.Que
 	return &entry{Answer: answer, Span: r.span(answer, q, at), Type: q.Type, From: from, By: q.Source}, nil
 }
 
-// answering returns the authority that answers, and the zone from which it
-// answers. It begins with first, and tries the next one while an authority is
-// down, fails, or does not have the zone. It returns a nil zone and the reason if
-// none answers. The timeout before the next attempt is not modelled, because it
-// would be wall time, not DNS time.
+// answering returns the name server that answers a query, and the zone from which it answers. It starts
+// with the server numbered first, and skips servers that are down, fail, or lack the zone. If none answers,
+// it returns a nil zone and the reason. Skipping a server takes no time, because a real timeout would run
+// on the wall clock, not on the simulated DNS clock.
 func (r *Resolver) answering(
 	first int, set *zone.Set, private, name string, at int64,
 ) (from int, z *zone.Zone, why []message.ExtendedError) {

@@ -7,9 +7,13 @@ import (
 // Span is the lifetime of a cached answer, in Unix nanoseconds of the DNS clock:
 // At <= Expires <= Keep.
 type Span struct {
-	At      int64 // when the answer was given
-	Expires int64 // when it expires
-	Keep    int64 // until when it may be served stale; equal to Expires if never
+	// At is when the name server gave the answer.
+	At int64
+	// Expires is when the answer's TTL runs out.
+	Expires int64
+	// Keep is the time until which the expired answer may be served stale. It equals Expires if that is not
+	// allowed.
+	Keep int64
 }
 
 // Span returns the cache lifetime of an answer. The lifetime starts at the given time and lasts for the
@@ -24,7 +28,7 @@ func (o Options) Span(at int64, positive bool, ttl time.Duration) Span {
 	return Span{At: at, Expires: expires, Keep: expires + int64(o.ServeStale)}
 }
 
-// Live reports whether the answer may be given.
+// Live reports whether the cached answer is still unexpired at the time at.
 func (s Span) Live(at int64) bool { return at < s.Expires }
 
 // Old reports whether less than a tenth of the answer's lifetime is left. With

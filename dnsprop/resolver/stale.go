@@ -10,13 +10,12 @@ import (
 	"github.com/posternhq/postern/dnsprop/zone"
 )
 
-// stale returns the time until which the cache may still serve data that predates than, which is one record
-// set written by a change. It returns 0 if the cache has no such data. For an unexpired entry, the result
-// is its expiry. An expired entry that is kept for serving stale can be replaced by any query, so the
-// result is then the time at which to check again.
+// stale returns the time until which the cache may serve data older than the given version of a record set,
+// or 0 if it has no such data. For an unexpired entry, that is its expiry. An expired entry that is kept
+// for serving stale can be replaced at any moment, so the result is then the time at which to check again.
 //
-// An answer that also depends on other record sets, such as a wildcard, can't be judged by its version. It
-// counts as outdated if it was fetched before the change had reached all authorities.
+// Some answers also depend on other record sets, such as a wildcard. Such an answer counts as outdated if
+// it was fetched before the change had reached all name servers.
 func (c *cache) stale(than zone.Version, at int64) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -32,8 +31,9 @@ func (c *cache) stale(than zone.Version, at int64) int64 {
 		for e := range k.entries() {
 			switch {
 			case up != r.Name:
-				// This entry is for an ancestor of the changed name. It can be outdated too, because a new
-				// record makes its ancestors exist, which also stops wildcards from matching them.
+				// This entry is for an ancestor of the changed name, and can be outdated too. Adding
+				// a.b.example.com makes b.example.com exist, so an NXDOMAIN or a wildcard answer for
+				// b.example.com becomes wrong.
 				if !e.Exists || hosted && (!e.Others || e.Wildcard != "") {
 					last = max(last, e.aged(than, at))
 				}
@@ -50,10 +50,10 @@ func (c *cache) stale(than zone.Version, at int64) int64 {
 	return max(last, c.aliased(r.Name, than, at))
 }
 
-// staleBelow returns until when the cache may serve outdated answers for other names that the record set r
-// affects, or 0. That happens if r is a wildcard or a delegation, creates or deletes a zone, or changes
-// which names a wildcard matches. staleBelow visits every cached name, so dnsprop calls Stale only once a
-// change has reached all authorities. c.mu is held.
+// staleBelow returns the time until which the cache may serve outdated answers for names other than r's
+// own, or 0. Other names are affected if r is a wildcard or a delegation, creates or deletes a zone, or
+// changes which names a wildcard matches. The check scans the whole cache, so it runs only once a change
+// has reached all name servers. c.mu is held.
 func (c *cache) staleBelow(r zone.Record, than zone.Version, at int64) (last int64) {
 	apex, wild := strings.CutPrefix(r.Name, "*.")
 	all := wild || r.Type == dns.TypeNS || r.Type == dns.TypeSOA
@@ -84,8 +84,8 @@ func (c *cache) staleAliases(than zone.Version, at int64) int64 {
 	return c.aliased(than.Change.Records[than.Ordinal].Name, than, at)
 }
 
-// aliased returns until when an alias may still answer with the data that its
-// target had before a version. c.mu is held.
+// aliased returns the time until which cached alias records that point to target may serve data older than
+// the given version. c.mu is held.
 func (c *cache) aliased(target string, than zone.Version, at int64) (last int64) {
 	for name := range c.aliases[target] {
 		if el := c.names[name]; el != nil {
@@ -99,8 +99,8 @@ func (c *cache) aliased(target string, than zone.Version, at int64) (last int64)
 	return last
 }
 
-// older returns the last instant at which an entry may be served, if it comes from an older version of the
-// same record set. Otherwise it returns 0.
+// older returns the last time at which a cache entry may be served, if the entry holds an older version of
+// the given record set. Otherwise it returns 0.
 func (e *entry) older(than zone.Version, at int64) int64 {
 	if e == nil || e.Version.Compare(than) >= 0 {
 		return 0
@@ -108,9 +108,9 @@ func (e *entry) older(than zone.Version, at int64) int64 {
 	return e.until(at)
 }
 
-// aged returns until when an entry may be served, if it was fetched before the change had reached all
-// authorities, and otherwise 0. It is for entries that depend on other record sets, so that comparing
-// versions would not work.
+// aged returns the last time at which a cache entry may be served, if the entry was fetched before the
+// change had reached all name servers. Otherwise it returns 0. It is for answers that depend on several
+// record sets, whose age a single version cannot show.
 func (e *entry) aged(than zone.Version, at int64) int64 {
 	if e == nil || e.At >= than.Change.Insync() {
 		return 0

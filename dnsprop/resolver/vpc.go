@@ -28,7 +28,8 @@ func availabilityZones(vpc VPC) []string {
 // public names with the same spelling.
 type caches struct {
 	public *cache
-	hosted map[string]*cache // by the zone's id
+	// hosted holds the cache of each private hosted zone, by the zone's ID.
+	hosted map[string]*cache
 }
 
 // with returns the caches for an updated list of private zones. It keeps the public cache and the caches of
@@ -157,9 +158,8 @@ func (s *rules) private(name string, at int64) *PrivateZone {
 	return nil
 }
 
-// facts returns the response data for any name in an endpoint's private zone. It is the same for all names,
-// because the apex and the wildcard hold the same addresses, and the wildcard covers any number of labels
-// (RFC 4592).
+// facts returns the response data for a name in a VPC endpoint's private zone. Every name gets the same
+// addresses, because the zone's apex and its wildcard record both hold them (RFC 4592).
 func (p *PrivateZone) facts(set *zone.Set) message.Facts {
 	negative := set.Clock.TTL(set.NegativeTTL)
 	return message.Facts{

@@ -7,8 +7,8 @@ import (
 	"github.com/posternhq/postern/dnsprop/resolver"
 )
 
-// cache holds what one resolver has cached for one name. It applies the rules
-// of dnsprop/resolver, and takes only a few words of memory.
+// cache simulates one resolver's cache for one name. It follows the same rules as package dnsprop/resolver,
+// but needs only a few machine words of memory.
 type cache struct {
 	// said is the cached answer, or nil.
 	said    *said
@@ -19,10 +19,13 @@ type cache struct {
 // reply is the answer of a resolver to a client.
 type reply struct {
 	// said is the answer, or nil for SERVFAIL.
-	said  *said
-	ttl   time.Duration // how long a client may cache it, in whole seconds
-	asked int           // number of authorities asked
-	first int           // the authority asked first, if any
+	said *said
+	// ttl is how long the client may cache the answer, in whole seconds.
+	ttl time.Duration
+	// asked is the number of name servers that the resolver asked.
+	asked int
+	// first is the name server that was asked first, if any was asked.
+	first int
 }
 
 // respond answers a query as resolver.Resolver does.

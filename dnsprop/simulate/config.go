@@ -25,10 +25,10 @@ const (
 	Reassociate Operation = "reassociate"
 )
 
-// Config configures a simulation. Times are durations of the DNS clock since the
-// commit of the change. Negative ones are before it.
+// Config configures a simulation. Its times are durations on the simulated DNS clock, measured from the
+// commit of the change. Negative times are before the commit.
 type Config struct {
-	// Profile is the delay model. Custom is its content, unless it is built in.
+	// Profile names the delay model. Custom holds the model's definition, unless it is a built-in profile.
 	Profile string
 	Custom  *statev1.DnsProfile
 	Seed    uint64
@@ -79,7 +79,7 @@ type Share struct {
 	Weight int
 }
 
-// Fault is a fault that is in force from an instant on.
+// Fault is a simulated DNS fault, with the time at which it starts.
 type Fault struct {
 	// DnsFault supplies the kind, place and lag. The fault affects the names of all changes.
 	*statev1.DnsFault

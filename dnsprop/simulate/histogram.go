@@ -9,20 +9,23 @@ import (
 // Histogram counts times, with a resolution of a millisecond up to 16 s, and of one part
 // in 8,192 above. The zero Histogram is empty.
 type Histogram struct {
-	// counts holds the buckets in parts: first the range with millisecond resolution, and then one part for
-	// each doubling of the time. A part is nil until it counts something.
+	// counts holds the buckets, grouped into ranges. The first range has one bucket per millisecond, and
+	// each later range covers twice the time of the previous one. A range is allocated on first use.
 	counts [parts][]uint64
 	// number counts all events, including those that never happened.
 	number uint64
 	nevers uint64
-	most   int64 // the longest time, exact
+	// most is the longest time that was counted, without rounding.
+	most int64
 }
 
 const (
 	exactBits = 14
-	exact     = 1 << exactBits // milliseconds that have a bucket each
-	half      = exact / 2      // buckets of a doubling
-	parts     = 64 - exactBits
+	// exact is the number of milliseconds up to which each millisecond has its own bucket.
+	exact = 1 << exactBits
+	// half is the number of buckets for each later doubling of the time.
+	half  = exact / 2
+	parts = 64 - exactBits
 )
 
 // add counts one event at a time in nanoseconds, which may be the constant never.

@@ -63,10 +63,9 @@ func ParseMix(text string) ([]Share, error) {
 	return mix, nil
 }
 
-// ParseFault parses a fault: its kind, the place if it affects only one, and times of
-// the DNS clock since the commit. Examples are "dns-lost", "dns-lag@ns3:lag=5m" and
-// "dns-down:from=1m,for=10m". The default for from is the commit, the default for for
-// is the end.
+// ParseFault parses a fault: its kind, optionally "@" and one name server, and options with times since the
+// commit. Examples are "dns-lost", "dns-lag@ns3:lag=5m" and "dns-down:from=1m,for=10m". By default, a fault
+// starts at the commit and lasts until the end.
 func ParseFault(text string) (Fault, error) {
 	target, options, any := strings.Cut(text, ":")
 	f := Fault{DnsFault: &statev1.DnsFault{}}

@@ -16,28 +16,34 @@ import (
 type Answer struct {
 	Change, Resolver int
 	// Client is the zero-based index of the client at this resolver.
-	Client         int
-	At             time.Duration // after the commit
-	Own            bool          // from the client's own cache, without a query to the resolver
-	Rcode          string        // NOERROR, NXDOMAIN, SERVFAIL
-	TTL            time.Duration // given by the resolver
-	Authority      int           // the authority asked first, if AskedAuthority
+	Client int
+	// At is the time of the query, measured from the commit.
+	At time.Duration
+	// Own is true if the answer came from the client's own cache, without a query to the resolver.
+	Own bool
+	// Rcode is NOERROR, NXDOMAIN or SERVFAIL.
+	Rcode string
+	// TTL is the TTL that the resolver returned.
+	TTL time.Duration
+	// Authority is the name server that the resolver asked first. It is valid only if AskedAuthority is
+	// true.
+	Authority      int
 	AskedAuthority bool
 }
 
 // Result is the result of Run. The times in histograms count from the commit.
 type Result struct {
-	// Authority is when each authority begins to show the change permanently. Insync is when the last of
-	// the four does.
+	// Authority records when each name server starts to serve the change permanently. Insync records when
+	// the last of the four name servers does.
 	Authority, Insync Histogram
 	// The First histograms record when the first answer that reflects the change was given. The Good
 	// histograms record the time from which every answer reflects it. Resolvers and clients without a query
 	// after the commit are not counted.
 	ResolverFirst, ResolverGood Histogram
 	ClientFirst, ClientGood     Histogram
-	// Wrong is how long clients received outdated answers, such as NXDOMAIN for an added name: from the
-	// first such answer until all answers were correct. Late is the same, measured from Insync, for the
-	// clients that still received outdated answers after Insync.
+	// Wrong is how long clients received outdated answers, such as NXDOMAIN for an added name. It runs from
+	// a client's first outdated answer until all its answers are correct. Late is the part of that time
+	// after all name servers had the change, and counts only the clients that were still affected then.
 	Wrong, Late Histogram
 	// Failed is the number of clients that received a SERVFAIL.
 	Failed uint64
@@ -104,7 +110,7 @@ type worker struct {
 
 	change   int
 	timeline *timeline
-	// insync is the time from the commit until the change is INSYNC, or never.
+	// insync is the time from the commit until all name servers have the change, or the constant never.
 	insync int64
 
 	resolver int
@@ -123,7 +129,8 @@ type worker struct {
 // query in random order.
 type simulated struct {
 	watch
-	said  *said // the answer in its cache
+	// said is the answer in the client's own cache.
+	said  *said
 	until int64
 	kind  uint32
 	_     [12]byte

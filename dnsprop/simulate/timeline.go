@@ -103,8 +103,8 @@ func (c *Config) faultsAt(at time.Time) []*statev1.DnsFault {
 // effect. The first answer applies from the beginning of time.
 type timeline struct {
 	steps [propagation.Authorities][]step
-	// places holds the instant from which each authority permanently shows the intended result, or
-	// zone.Never. insync is the latest of these instants.
+	// places holds, for each name server, the time from which it permanently serves the change, or
+	// zone.Never. insync is the latest of these times.
 	places [propagation.Authorities]int64
 	insync int64
 }
@@ -118,9 +118,10 @@ type step struct {
 // down or responds with SERVFAIL.
 type said struct {
 	answers bool
-	// exists is true if the name exists, and right is true if that is what the change intends.
+	// exists is true if the answer says that the name exists. right is true if the answer reflects the
+	// simulated change.
 	exists, right bool
-	// ttl applies to the record set, and negative to a negative answer.
+	// ttl is the TTL of a positive answer, and negative is the TTL of a negative answer.
 	ttl, negative time.Duration
 }
 
@@ -177,8 +178,8 @@ func newTimeline(c *Config, n int) (*timeline, error) {
 	return t, nil
 }
 
-// ask returns the answer of a server at an instant, and whether its zone is as
-// the change intends.
+// ask returns a name server's answer for a name at the DNS time at. It also reports whether that server's
+// zone data reflects the simulated change.
 func (c *Config) ask(server *authority.Authority, set *zone.Set, name string, at int64) (said, bool) {
 	answer, _ := server.Ask(set, name, dns.TypeA, at)
 	exists := !answer.RRset.Empty()

@@ -8,19 +8,23 @@ const never = math.MaxInt64
 // watch tracks the answers that one client receives, or one resolver gives, after a commit. Times are
 // relative to the commit.
 type watch struct {
-	first int64 // first right answer
+	// first is the time of the first answer that reflected the change.
+	first int64
 	// good is the time since which all answers have been right. It is never if the latest answer was wrong.
-	good  int64
-	wrong int64 // first wrong answer
-	late  bool  // a wrong answer came after all authorities were right
-	fail  bool  // there was a SERVFAIL
+	good int64
+	// wrong is the time of the first outdated answer.
+	wrong int64
+	// late is true if an outdated answer came after all name servers had the change.
+	late bool
+	// fail is true if any answer was SERVFAIL.
+	fail  bool
 	asked bool
 }
 
 func newWatch() watch { return watch{first: never, good: never, wrong: never} }
 
-// saw records an answer. insync is when all authorities are right. A SERVFAIL is neither right nor wrong,
-// but it ends a run of right answers.
+// saw records an answer given at the time at. insync is the time at which all name servers have the change.
+// A SERVFAIL counts as neither current nor outdated, but it ends a run of current answers.
 func (w *watch) saw(at int64, s *said, insync int64) {
 	w.asked = true
 	switch {
@@ -45,9 +49,11 @@ type tally struct {
 	clientFirst, clientGood     Histogram
 	// wrong and late are the durations for Result.Wrong and Result.Late.
 	wrong, late Histogram
-	// clients and resolvers count only those with a query after the commit.
-	clients, resolvers                      uint64
-	failed                                  uint64 // clients that saw SERVFAIL
+	// clients and resolvers count the clients and the resolvers that had at least one query after the
+	// commit.
+	clients, resolvers uint64
+	// failed counts the clients that received a SERVFAIL.
+	failed                                  uint64
 	queries, resolverQueries, authorityAsks uint64
 }
 

@@ -21,7 +21,8 @@ import (
 // later than every real time.
 const Never = math.MaxInt64
 
-// maxAddresses bounds the A records of one name: 64 KiB hold four thousand.
+// maxAddresses limits the A records of one name, so that they easily fit into a DNS message. Its 64 KiB
+// hold about four thousand.
 const maxAddresses = 1000
 
 // RRset is the record set of a name and type.
@@ -31,11 +32,12 @@ type RRset struct {
 	// Data holds the records of any other type, without owner and TTL.
 	Data []dns.RR
 	TTL  time.Duration
-	// Alias is the name whose records of the same type make up this set.
+	// Alias is the target of a Route 53 alias record. Queries are answered with the target's records of the
+	// same type.
 	Alias string
 }
 
-// Empty reports whether there is no set at all.
+// Empty reports whether the record set has neither records nor an alias target.
 func (s RRset) Empty() bool { return len(s.Addresses)+len(s.Data) == 0 && s.Alias == "" }
 
 // Change is one committed change of public names, with the time at which it becomes visible on each
@@ -43,16 +45,17 @@ func (s RRset) Empty() bool { return len(s.Addresses)+len(s.Data) == 0 && s.Alia
 type Change struct {
 	ID string
 	// Index is the index of the commit. It orders the changes of a name.
-	Index     uint64
-	Committed int64 // instant of the first attempt
-	// Zone is the user's zone that the change belongs to. The zero Ref means
-	// Postern's own names.
+	Index uint64
+	// Committed is the DNS time of the first attempt to send the change.
+	Committed int64
+	// Zone is the hosted zone that the change belongs to. It is zero for the built-in zones, which hold the
+	// names of APIs and VPC endpoints.
 	Zone    Ref
 	Records []Record
 
 	shown [propagation.Authorities]int64
-	// settled holds, for each authority, the time from which no older change replaces this one. It equals
-	// shown, unless the change was reordered there.
+	// settled holds, for each name server, the time from which no older change can overwrite this one. It
+	// equals shown, unless the dns-reorder fault applies at that server.
 	settled [propagation.Authorities]int64
 	insync  int64
 	lag     [propagation.Authorities]time.Duration
@@ -60,14 +63,16 @@ type Change struct {
 
 // Ref identifies a user's zone.
 type Ref struct {
-	ID      string
-	Apex    string // canonical
+	ID string
+	// Apex is the zone's name, in lower case with a trailing dot.
+	Apex    string
 	Private bool
 }
 
 // Record is the state of one name and type after a change.
 type Record struct {
-	Name   string // canonical: lower case, trailing dot
+	// Name is in lower case, with a trailing dot.
+	Name   string
 	Type   uint16
 	Exists bool
 	RRset  RRset
@@ -149,8 +154,8 @@ func (r *Record) read(after *statev1.RRset) error {
 // ShownAt returns the DNS time at which the change becomes visible on an authority.
 func (c *Change) ShownAt(authority int) int64 { return c.shown[authority] }
 
-// SettledAt returns the DNS time from which an authority never again serves an older change in place of
-// this one. It equals ShownAt, unless the change was reordered there.
+// SettledAt returns the DNS time from which no older change can overwrite this one at a name server. It
+// equals ShownAt, unless the dns-reorder fault applies at that server.
 func (c *Change) SettledAt(authority int) int64 { return c.settled[authority] }
 
 // Reordered reports whether an older change can replace this one at some
@@ -181,8 +186,9 @@ func (c *Change) Same(d *Change) bool {
 // Version identifies one version of a record set: the record that one change wrote for a name and type. The
 // zero Version is older than all others: it stands for the record set before any change.
 type Version struct {
-	Change  *Change
-	Ordinal int // position in Change.Records
+	Change *Change
+	// Ordinal is the record's index in Change.Records.
+	Ordinal int
 }
 
 // Compare orders the versions of a record set by commit index, then by change ID (one log entry can carry

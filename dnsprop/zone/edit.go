@@ -67,7 +67,7 @@ func (e *Edit) Holds(c *Change) (stray string, ok bool) {
 	return "", true
 }
 
-// Put adds a change. All its names must be in zones: see Holds.
+// Put adds a change. Every name in the change must belong to a zone, which the caller can check with Holds.
 func (e *Edit) Put(c *Change) {
 	for z, ordinals := range e.touched(c) {
 		for _, i := range ordinals {
@@ -85,9 +85,9 @@ func (e *Edit) Remove(c *Change) {
 	e.Drop(c)
 }
 
-// Forget removes a change from the counters behind the zones' SOA serials, after the control plane has
-// garbage-collected it. The offset in Serials makes up for it, so serials don't decrease. The change still
-// determines answers until Drop removes it.
+// Forget stops counting a change toward the zones' SOA serials, after the control plane has deleted the
+// change. The control plane raises the offset in Serials to compensate, so serials don't decrease. The
+// change still determines answers until Drop removes it.
 func (e *Edit) Forget(c *Change) {
 	for z := range e.touched(c) {
 		for a := range z.dropped {
@@ -232,8 +232,8 @@ func (z *zoneEdit) zone(at int64) *Zone {
 	return next
 }
 
-// count updates the counters behind an authority's SOA serial (Zone.passed and Zone.toCome) to the time at.
-// add and dropped are the times of the changes that were added and removed.
+// count updates the counters from which a name server's SOA serial is computed, as of the time at. add
+// holds the arrival times of newly added changes, and dropped holds the arrival times of removed changes.
 func (z *Zone) count(authority int, add, dropped []int64, at int64) {
 	instants := z.toCome[authority]
 	if len(add)+len(dropped) > 0 {
@@ -244,7 +244,8 @@ func (z *Zone) count(authority int, add, dropped []int64, at int64) {
 		if i, ok := slices.BinarySearch(instants, d); ok {
 			instants = slices.Delete(instants, i, i+1)
 		} else {
-			// The removed change's time is not in toCome, so it was already counted in passed.
+			// The removed change is not among the future arrivals (toCome), so it has already arrived and
+			// was counted in passed.
 			z.passed[authority]--
 		}
 	}

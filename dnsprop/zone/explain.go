@@ -10,8 +10,9 @@ import (
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 )
 
-// Upcoming returns, in order, the times later than after at which an authority's answers can change without
-// new input: when a change becomes visible or permanent, or when a fault ends.
+// Upcoming returns the times at which a name server's answers can change without new input, in ascending
+// order and starting after the given time. These are the times at which a change becomes visible or
+// permanent, or a fault ends.
 func (s *Set) Upcoming(authority int, after int64) []int64 {
 	var all []int64
 	for _, zones := range []map[string]*Zone{s.zones, s.public, s.private} {
@@ -69,8 +70,8 @@ func (z *Zone) Decided(name string, rtype uint16, authority int, at int64) Versi
 	return z.set(name, rtype).at(authority, at).Version
 }
 
-// Hidden returns the changes of a record set that are newer than the version that an authority serves,
-// newest first. In Postern's own zones a name has only one record set, whatever the type.
+// Hidden returns the changes to a record set that a name server does not serve yet, newest first. In the
+// built-in zones, rtype is ignored, because each name has only one record set.
 func (z *Zone) Hidden(name string, rtype uint16, authority int, at int64) []*Change {
 	h := z.set(name, rtype)
 	if !z.Hosted() {

@@ -13,7 +13,8 @@ func (s *Set) Spent(c *Change, at int64, gone func(*Change) bool) bool {
 	return true
 }
 
-// without reports whether the history would give the same answers if the version v were removed.
+// without reports whether the version v of a record set can be removed from its history without changing
+// any answer from the time at onward.
 func (h history) without(v Version, at int64, gone func(*Change) bool) bool {
 	for a := range propagation.Authorities {
 		if !h.replaced(v, a, at) && !h.implied(v, a, at, gone) {
@@ -36,9 +37,9 @@ func (h history) replaced(v Version, authority int, at int64) bool {
 	return false
 }
 
-// implied reports whether v is a deletion of the record set that can be discarded without changing an
-// authority's answers. That requires that v is permanent there, that no older version remains to reappear,
-// and that no newer version arrived before v.
+// implied reports whether v deletes the record set and can itself be discarded, because an empty history
+// gives the same answers. Three conditions must hold at the name server: v is permanent, no older version
+// remains that would reappear, and no newer version arrived before v.
 func (h history) implied(v Version, authority int, at int64, gone func(*Change) bool) bool {
 	if v.record().Exists || v.Change.settled[authority] > at {
 		return false

@@ -69,7 +69,9 @@ func (z *Zone) Glue(name string, rtype uint16, authority int, at int64) RRset {
 // 4592. It does not follow aliases, because their targets may be in other zones.
 func (z *Zone) lookup(key []byte, rtype uint16, authority int, at int64) Answer {
 	// Walk down from the apex: a delegation covers the names below it.
-	covered := 0 // length of the part of key that exists
+	// covered is the length of the longest prefix of key that names an existing node, starting from the
+	// apex.
+	covered := 0
 	for end := range key {
 		if key[end] != 0 {
 			continue
@@ -82,7 +84,8 @@ func (z *Zone) lookup(key []byte, rtype uint16, authority int, at int64) Answer 
 			}
 		}
 		if (!here || !s.exist(authority, at)) && !z.existsBelow(part, authority, at) {
-			break // names further down do not exist either
+			// This name does not exist, so no name below it can exist either.
+			break
 		}
 		covered = end + 1
 	}
@@ -111,9 +114,9 @@ func (z *Zone) lookup(key []byte, rtype uint16, authority int, at int64) Answer 
 	return answer
 }
 
-// shadowed reports whether the zone has ever had a wildcard that would match a missing name, were it not
-// for encloser, the name's nearest existing ancestor. For example, b.example.com keeps *.example.com from
-// matching a.b.example.com.
+// shadowed reports whether an existing name keeps a wildcard from matching a missing name. For example,
+// b.example.com keeps *.example.com from matching a.b.example.com. encloser is the missing name's nearest
+// existing ancestor. Any wildcard that the zone has ever had counts.
 func (z *Zone) shadowed(encloser []byte) bool {
 	for end := range encloser {
 		if end == 0 || encloser[end-1] == 0 {
@@ -143,7 +146,8 @@ func (s sets) answer(rtype uint16, authority int, at int64) Answer {
 	alias := s.of(dns.TypeCNAME).at(authority, at)
 	switch {
 	case !alias.Exists:
-		// The answer also depends on the absence of a CNAME.
+		// The name has neither this record type nor a CNAME. Mark the answer as Inferred, because it
+		// depends on more than one record set.
 		answer.RRset, answer.Inferred = RRset{}, true
 	case rtype == dns.TypeANY:
 	default:
@@ -179,7 +183,8 @@ func (s *Set) Lookup(z *Zone, name string, rtype uint16, authority int, at int64
 			answer.RRset = own.Lookup(target, rtype, authority, at).RRset
 			answer.RRset.TTL = min(answer.RRset.TTL, s.PositiveTTL)
 		} else if other := s.public[target]; other != nil && other.Present(authority, at) {
-			// The target is the name of a distribution, which has its own zone.
+			// The alias target is in another zone, as with the domain name of a distribution, so look it up
+			// there.
 			answer.RRset = other.Lookup(target, rtype, authority, at).RRset
 		}
 	}

@@ -20,12 +20,13 @@ type Set struct {
 	// Faults are the active DNS faults. Lookups use only dns-down and dns-servfail; the effects of lost,
 	// reordered and lagging changes are stored in the changes themselves. The slice must not be modified.
 	Faults []*statev1.DnsFault
-	// Serials is an offset that is added to the SOA serials of all zones. It accounts for the old changes
-	// that were garbage-collected.
+	// Serials is added to the SOA serials of all zones. A serial counts a zone's changes, so this offset
+	// keeps it from falling when old changes are deleted.
 	Serials uint32
 
 	zones map[string]*Zone
-	// Users' zones: public ones by apex, private ones by id.
+	// public and private hold the users' hosted zones. Public zones are keyed by name, and private zones by
+	// ID.
 	public, private map[string]*Zone
 }
 
@@ -35,9 +36,9 @@ func (s *Set) At(wall time.Time) int64 { return s.Clock.Now(wall).UnixNano() }
 // Find returns the built-in zone that contains a canonical name, or nil.
 func (s *Set) Find(name string) *Zone { return enclosing(s.zones, name) }
 
-// Serving returns the public zone, Postern's own or a user's, from which an
-// authority answers for a canonical name; nil if it has none. Postern's own zones
-// take precedence: no user's zone can be at or above them.
+// Serving returns the public zone from which a name server answers queries for a canonical name, or nil if
+// there is none. The built-in zones take precedence over users' hosted zones, which cannot be at or above
+// them.
 func (s *Set) Serving(name string, authority int, at int64) *Zone {
 	if z := s.Find(name); z != nil || len(s.public) == 0 {
 		return z
@@ -78,8 +79,10 @@ type Condition int
 // The conditions of an authority, in ascending severity.
 const (
 	Answering Condition = iota
-	Failing             // it answers SERVFAIL
-	Down                // it does not answer
+	// Failing means that the name server answers SERVFAIL.
+	Failing
+	// Down means that the name server does not answer.
+	Down
 )
 
 // Condition returns the condition of an authority for a canonical name at an
@@ -130,7 +133,9 @@ func Parent(name string) (parent string, ok bool) {
 	for i := 0; i < len(name)-1; i++ {
 		switch name[i] {
 		case '\\':
-			i++ // the digits of \DDD cannot be dots, so skipping one byte is sufficient
+			// Skip the escaped byte. That is enough even for a \DDD escape, because its other digits cannot
+			// be dots.
+			i++
 		case '.':
 			return name[i+1:], true
 		}

@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// View is one of Postern's own zones as an authority shows it at an instant. Like
-// the Zone, it is immutable.
+// View is the content of a built-in zone as one name server serves it at one DNS time. Like the Zone, it is
+// immutable.
 type View struct {
 	zone      *Zone
 	authority int
 	at        int64
 }
 
-// View returns the zone as an authority shows it at an instant, which must not be
-// before that of the last edit.
+// View returns the zone's content as a name server serves it at the DNS time at, which must not be before
+// the zone's last edit.
 func (z *Zone) View(authority int, at int64) View { return View{z, authority, at} }
 
 // Apex is the zone's name.
@@ -34,9 +34,9 @@ func (v View) RRsets() iter.Seq2[string, RRset] {
 	}
 }
 
-// Differences iterates over the names whose addresses differ between v and a
-// later w, with both sets. An empty set means that the name does not exist. It
-// visits every name. Both views must be of zones with the same apex.
+// Differences iterates over the names whose addresses differ between v and a later view w of the same zone.
+// It yields each name with its old and its new record set. An empty set means that the name does not exist.
+// The cost is proportional to the number of names in the zone.
 func (v View) Differences(w View) iter.Seq2[string, [2]RRset] {
 	return func(yield func(string, [2]RRset) bool) {
 		goOn := true

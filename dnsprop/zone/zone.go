@@ -15,8 +15,8 @@ import (
 // zones, which hold only addresses, or a user's.
 type Zone struct {
 	apex string
-	// user is the zero Ref in Postern's own zones. If several public zones have had
-	// this name, one after the other, user is the first of them.
+	// user identifies a user's hosted zone, and is zero for a built-in zone. If a public zone was deleted
+	// and re-created under the same name, user identifies the first of those zones.
 	user Ref
 	// names holds the histories of each name. The key consists of the labels below the
 	// apex, from right to left, each ended by a zero byte. The key of a name is
@@ -33,7 +33,7 @@ type Zone struct {
 	forgotten uint32
 }
 
-// history holds the versions of a set, newest first.
+// history holds the versions of one record set, newest first.
 type history []Version
 
 // sets holds the history of each record type of one name. It is never empty.
@@ -102,12 +102,11 @@ func newZone(apex string, user Ref) *Zone { return &Zone{apex: apex, user: user,
 // Apex is the zone's name.
 func (z *Zone) Apex() string { return z.apex }
 
-// Lookup returns an authority's answer for a canonical name in the zone. The answer comes from the newest
-// change of the record set that has reached this authority. If that change is reordered and not yet
-// settled, Lookup also considers the older changes, down to the first that is settled, and applies the one
-// that arrived last.
+// Lookup returns a name server's answer for a canonical name in the zone. The answer normally comes from
+// the newest change of the record set that has reached this server. Under the dns-reorder fault, the change
+// that arrived last wins instead, unless a newer change has become permanent.
 //
-// Postern's own zones hold only addresses. These are the answer, whatever the type.
+// The built-in zones hold only addresses, which Lookup returns whatever the requested type.
 func (z *Zone) Lookup(name string, rtype uint16, authority int, at int64) Answer {
 	key, ok := z.key(name)
 	if !ok {
@@ -119,7 +118,7 @@ func (z *Zone) Lookup(name string, rtype uint16, authority int, at int64) Answer
 	return z.lookupOwn(key, authority, at)
 }
 
-// lookupOwn is Lookup in one of Postern's own zones, for the key of a name.
+// lookupOwn implements Lookup for the built-in zones. key is the name in the form that Zone.key returns.
 func (z *Zone) lookupOwn(key []byte, authority int, at int64) Answer {
 	if len(key) == 0 {
 		return Answer{Exists: true}
@@ -154,8 +153,8 @@ func (h history) at(authority int, at int64) Answer {
 	return Answer{Exists: r.Exists, RRset: r.RRset, Version: last}
 }
 
-// Shows reports whether, at the time at, an authority serves every record set of the change c from c itself
-// or from a newer change.
+// Shows reports whether a name server serves the change c at the time at. Every record set in c must come
+// either from c or from a newer change.
 func (s *Set) Shows(c *Change, authority int, at int64) bool {
 	for i, r := range c.Records {
 		z := s.zoneOf(c, r.Name)
@@ -209,7 +208,8 @@ func passedBy(instants []int64, at int64) int {
 	return sort.Search(len(instants), func(i int) bool { return instants[i] > at })
 }
 
-// key returns the key of a name in names; false if the zone cannot contain the name.
+// key converts a name to its key in the radix tree z.names. It returns false if the name is outside the
+// zone.
 func (z *Zone) key(name string) ([]byte, bool) {
 	if name == z.apex {
 		return nil, true

@@ -30,8 +30,8 @@ type action struct {
 	Resources []string
 }
 
-// lookup is the account and region that a request works on, and the View in which
-// its resources are looked up.
+// lookup holds what is needed to look up the resources that a request names: its account, its region and
+// the current state.
 type lookup struct {
 	Account, Region string
 	View            *state.View
@@ -62,15 +62,17 @@ func apiGatewayActions(w lookup, _ string, method protoreflect.MethodDescriptor,
 	arn := partition.ARN("apigateway", w.Region, "", "")
 	path := rule.PathFor(req.ProtoReflect())
 	if tagged := text(req.ProtoReflect(), "resource_arn"); tagged != "" {
-		// As on AWS, the resource contains the tagged ARN in URL-encoded form. Rebuild that ARN instead of
-		// using the client's, because the service looks only at its path and ignores its partition.
+		// As on AWS, the IAM resource of a tag operation is /tags/ followed by the URL-encoded ARN of the
+		// tagged resource. Rebuild that ARN from its path. The service ignores the partition in the
+		// client's ARN, so policies must not depend on it either.
 		path = "/tags/" + url.QueryEscape(arn+pathOf(tagged))
 	}
 	if strings.HasPrefix(path, "/domainname") || strings.Contains(path, url.QueryEscape("/domainname")) {
 		return w.domainActions("apigateway:"+rule.Method, path, req)
 	}
 	if r, ok := req.(*apigatewayv1.TestInvokeMethodRequest); ok {
-		// The method ANY handles the HTTP methods that the resource does not define.
+		// Look up the resource's methods, because an HTTP method that the resource does not define is
+		// handled by its ANY method.
 		methods := w.View.Get(w.key(statev1.Type_TYPE_RESOURCE, r.GetRestApiId()+"/"+r.GetResourceId())).GetResource().GetResourceMethods()
 		if methods[r.GetHttpMethod()] == nil && methods["ANY"] != nil {
 			path = strings.TrimSuffix(path, r.GetHttpMethod()) + "ANY"

@@ -15,13 +15,14 @@ import (
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
-// maxUnauthenticated limits the gRPC calls in flight that had no valid signature
-// when they began. Each can hold a message of some megabytes in memory.
+// maxUnauthenticated limits the concurrent gRPC calls that lack a valid signature. Each such call can hold
+// a message of several megabytes in memory.
 const maxUnauthenticated = 32
 
 // Tap runs as soon as the headers of a gRPC call have arrived. It limits the calls of unauthenticated
-// callers and builds the call's envelope. Building the envelope in an interceptor would require a copy of
-// the headers, which costs more than everything else here. HTTP/2 header keys are already in lower case.
+// callers, and records the call's origin in its metadata (see package envelope). An interceptor could do
+// that only on a copy of the headers, which would cost more than all the rest of Tap. The keys need no
+// conversion, because HTTP/2 headers are already in lower case.
 func (g *Guard) Tap(ctx context.Context, call *tap.Info) (context.Context, error) {
 	if err := g.admit(ctx, call.FullMethodName, call.Header); err != nil {
 		return ctx, err

@@ -40,9 +40,9 @@ var free = map[string]bool{
 	"postern:UseConsoleLink":    true,
 }
 
-// ownAccount lists Postern's own operations that identities of any account may be granted. They change only
-// the caller's own resources and reveal nothing about other accounts. All other such operations are
-// reserved for the account that operates the cluster.
+// ownAccount lists the Postern-specific operations that users of any account may be granted. They change
+// only the caller's own resources and reveal nothing about other accounts. The remaining Postern-specific
+// operations are reserved for the account that operates the cluster.
 var ownAccount = map[string]bool{
 	"postern:Wait":              true,
 	"postern:EnsureClient":      true,
@@ -129,8 +129,8 @@ func (g *Guard) request(ctx context.Context, where lookup, action, resource stri
 	return r
 }
 
-// owner returns the account that a resource belongs to. That is the caller's, unless the ARN names another account
-// or another account's bucket.
+// owner returns the account that owns a resource. That is the caller's account, unless the ARN names
+// another account, or an S3 bucket that belongs to another account.
 func (w lookup) owner(resource string) string {
 	if path, ok := strings.CutPrefix(resource, bucketPrefix); ok {
 		name, _, _ := strings.Cut(path, "/")

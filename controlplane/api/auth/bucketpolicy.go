@@ -11,8 +11,9 @@ import (
 // bucketGrant returns the verdict of a bucket's policy if that policy allows the request, and the zero
 // Verdict otherwise. CDK grants its custom resources access to a bucket in this way.
 //
-// A Deny in the bucket's policy only cancels the policy's own grants. Such statements usually test
-// condition keys of S3 that Postern does not set, so enforcing them would refuse valid uploads.
+// A Deny in the bucket's policy cancels only that policy's grants, not those of the caller's own policies.
+// Such a Deny usually tests S3 condition keys that Postern does not set, so enforcing it fully would refuse
+// valid uploads.
 func (c *Caller) bucketGrant(r *policy.Request) policy.Verdict {
 	path, isS3 := strings.CutPrefix(withPartition(string(r.Resource), "aws"), bucketPrefix)
 	if !isS3 {
@@ -33,7 +34,8 @@ func (c *Caller) bucketGrant(r *policy.Request) policy.Verdict {
 	if err != nil {
 		return policy.Verdict{}
 	}
-	// Clients reach S3 on AWS over TLS, even if they reach Postern without it.
+	// Evaluate the bucket policy as if the request used TLS. The same client would use TLS on AWS, even if
+	// it reaches Postern over plain HTTP.
 	overTLS := *r
 	overTLS.Set(policy.KeySecureTransport, "true")
 	if verdict := program.Verdict(&overTLS); verdict.Effect == policy.Allow {

@@ -73,8 +73,8 @@ func certified(ctx context.Context) bool {
 // may only open its snapshot stream and remove its own registrations (places). req is nil for a stream.
 func (g *Guard) checkRole(ctx context.Context, method string, req any) error {
 	role, id, known := RoleOf(ctx)
-	// For streams, controlplane.authorizePlaces checks revocation instead, so that it can tell the
-	// subscriber that it was removed.
+	// Check for a revoked certificate only on unary calls. For streams, controlplane.authorizePlaces does
+	// it, so that it can tell the edge or DNS server that it was removed.
 	if req != nil {
 		if err := g.CheckRevoked(ctx); err != nil {
 			return err
@@ -138,8 +138,7 @@ func stamp(ctx context.Context, md metadata.MD) {
 		}
 	}
 	if region := md[envelope.Region]; len(region) == 0 || region[len(region)-1] == "" {
-		// Set the default here, before policies are evaluated: they must see the
-		// region of the call.
+		// Set the default region now, so that policies that test the region can see it.
 		md[envelope.Region] = []string{envelope.DefaultRegion}
 	}
 	if agent := md["user-agent"]; len(agent) > 0 {
@@ -147,8 +146,8 @@ func stamp(ctx context.Context, md metadata.MD) {
 	}
 }
 
-// origin returns the context of a gRPC call with the envelope that records the call's origin. On servers
-// that use Tap, the envelope was already added when the headers arrived.
+// origin returns the context of a gRPC call with metadata that records the call's origin, such as the
+// client's address. On servers that use Tap, that metadata was already added when the headers arrived.
 func origin(ctx context.Context) context.Context {
 	if envelope.Has(ctx) {
 		return ctx

@@ -15,10 +15,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// describe sets the IAM condition keys that depend on the request and on r.Resource, the resource that the
-// action is about. It sets the tag keys for every service except Route 53, whose tags no policy can refer
-// to. For IAM, API Gateway and EC2, it also sets the keys from AWS's Service Authorization Reference that
-// apply to features that Postern implements.
+// describe sets the IAM condition keys that depend on the request and on its resource, r.Resource. It sets
+// the tag keys for every service except Route 53, whose tags cannot be used in policies. For IAM, API
+// Gateway and EC2, it also sets the service-specific keys from AWS's Service Authorization Reference, as
+// far as Postern implements their features.
 func (w lookup) describe(r *policy.Request, req proto.Message) {
 	service, _, _ := strings.Cut(r.Action, ":")
 	termsOf(service).describe(w, r, req)
@@ -134,7 +134,7 @@ var apiRecords = map[string]statev1.Type{
 // of the API, stage, API key, usage plan, VPC link, client certificate or domain name.
 func (w lookup) describeAPI(r *policy.Request, req proto.Message) {
 	path := pathOf(string(r.Resource))
-	// This is a tag operation, so describe the tagged resource.
+	// In a tag operation, take the condition keys from the resource that is being tagged.
 	if arn := text(req.ProtoReflect(), "resource_arn"); arn != "" {
 		path = pathOf(arn)
 	}
@@ -213,15 +213,15 @@ var patchKeys = map[string]string{
 	"apiKeyRequired":              "apigateway:Request/ApiKeyRequired",
 }
 
-// authorizerKeys is patchKeys for authorizers.
+// authorizerKeys maps the path of a patch operation on an authorizer to the IAM condition key for the value
+// that it sets.
 var authorizerKeys = map[string]string{
 	"type":          "apigateway:Request/AuthorizerType",
 	"authorizerUri": "apigateway:Request/AuthorizerUri",
 }
 
-// patched sets the condition keys of the values that patch operations set: the values
-// as the API will store them, whatever their spelling in the request. If several
-// operations set one member, the last one counts.
+// patched sets the IAM condition keys for the values that patch operations write. Each value is normalized
+// to the form that the API will store. If several operations set the same field, the last one wins.
 func patched(r *policy.Request, patches []*awsv1.PatchOperation, keys map[string]string) {
 	for _, p := range patches {
 		path := strings.Trim(p.GetPath(), "/")

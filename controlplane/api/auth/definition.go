@@ -43,7 +43,8 @@ func (w lookup) describeImport(r *policy.Request, req proto.Message) {
 	said := w.imports.Content
 	a := said.GetRestApi()
 	put, again := req.(*apigatewayv1.PutRestApiRequest)
-	// A merge keeps the current value if the definition omits the field.
+	// Set this condition key unless the import leaves the setting unchanged. That is the case if the import
+	// merges into an existing API and the definition omits the field.
 	if merges := again && put.GetMode() != "overwrite"; a.DisableExecuteApiEndpoint != nil || !merges {
 		r.SetContext("apigateway:Request/DisableExecuteApiEndpoint", boolean(a.GetDisableExecuteApiEndpoint()))
 	}

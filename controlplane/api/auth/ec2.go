@@ -77,7 +77,7 @@ func (w lookup) meant(text string) []string {
 				}
 			}
 		}
-		// The ID of a main association has the same digits as the ID of its table.
+		// The association of a VPC's main route table has the same digits in its ID as that table.
 		return []string{w.ec2ARN("route-table", "rtb-"+digits)}
 	case kind == "aclassoc":
 		for r := range w.View.List(statev1.Type_TYPE_NETWORK_ACL, w.Account, w.Region, "") {
@@ -114,9 +114,8 @@ func (w lookup) groupsNamed(m protoreflect.Message) (all []string) {
 	return all
 }
 
-// describeEC2 sets EC2's condition keys. The resources of one request have
-// different keys: a resource that the request creates has the request's tags, an
-// existing one has its own.
+// describeEC2 sets EC2's IAM condition keys for one resource of a request. For a resource that the request
+// creates, the tag keys come from the request. For an existing resource, they come from its stored tags.
 func (w lookup) describeEC2(r *policy.Request, m protoreflect.Message) {
 	r.SetContext("ec2:Region", w.Region)
 	kind, id, _ := strings.Cut(pathOf(string(r.Resource)), "/")

@@ -24,7 +24,7 @@ import (
 // authorization, x-amz-date and, for a session, x-amz-security-token. Client and
 // server both use these definitions.
 const (
-	// SigningName is the service in the scope of a signed gRPC call.
+	// SigningName is the service name in the SigV4 credential scope of a signed gRPC call.
 	SigningName = "postern"
 	signedHost  = "postern"
 )
@@ -122,11 +122,11 @@ func (g *Guard) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServe
 	return handler(srv, envelope.Stream(ctx, stream))
 }
 
-// Authorize is the interceptor for all calls, including calls from HTTP and from this process. It
-// authorizes the calls of authenticated callers, and writes the caller into the call's envelope. Calls
-// without a caller come from the cluster itself and are allowed, as are calls that another node forwards. A
-// service that calls another service on behalf of its caller passes the access key on, and the key's owner
-// is authorized against the current state.
+// Authorize is the interceptor for all calls, including calls from HTTP and from this process. It checks an
+// authenticated caller's permissions, and records the caller in the call's metadata. Calls without a caller
+// come from the cluster itself and are allowed, as are calls that another node forwards. When a service
+// calls another service on behalf of its caller, that caller is authorized again, against the current
+// state.
 func (g *Guard) Authorize(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	if g.cfg.Open {
 		if len(envelope.Metadata(ctx)[envelope.Forwarded]) == 0 {

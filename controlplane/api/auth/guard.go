@@ -76,15 +76,15 @@ type Request struct {
 	// service.
 	Protocol awsv1.Protocol_Kind
 	Service  string
-	// Stored is set for Amazon S3, whose bodies can be large and are not read here. The code that stores a
-	// body compares it with the signed hash.
+	// Stored is true for Amazon S3 requests, whose bodies can be large and are not read here. The S3
+	// handler later compares the body with the signed hash.
 	Stored bool
 	// Leaderless marks a call that must work without a leader. If Config.View does not return within
 	// leaderPatience, the caller is authenticated and authorized against this node's newest View.
 	Leaderless bool
-	// Stale marks a call that accepts a stale response. The node then checks the caller against its local
-	// View, which may lag behind the leader's but must have reached the version AtLeast. Writes are still
-	// authorized against an up-to-date View.
+	// Stale marks a call that accepts a stale response. The caller is then checked against this node's
+	// local state, which must have reached at least the version AtLeast. Writes are still authorized
+	// against up-to-date state.
 	Stale   bool
 	AtLeast uint64
 }
@@ -117,7 +117,8 @@ func (g *Guard) Authenticate(ctx context.Context, r Request) (*Caller, Scope, *a
 	if r.Stale {
 		if view := g.cfg.Latest(); view.Index() >= max(1, r.AtLeast) {
 			h, refused := g.verify(view, r, v, claim, scope)
-			// Trust the local View unless the key is unknown, because the key may have just been created.
+			// Accept the result from this node's local state, unless the access key was not found. Such a
+			// key may have just been created on another node.
 			if refused == nil || refused.flaw != unknownKey {
 				return g.caller(ctx, r, scope, view, h, refused)
 			}
@@ -129,8 +130,8 @@ func (g *Guard) Authenticate(ctx context.Context, r Request) (*Caller, Scope, *a
 	}
 	h, refused := g.verify(view, r, v, claim, scope)
 	if refused != nil && refused.flaw == unknownKey && err != nil {
-		// The key may exist: after a restart, the node's View is empty until there is a
-		// leader.
+		// Report that there is no leader, rather than an unknown key. After a restart, the node's state is
+		// empty until a leader is elected, so the key may well exist.
 		return nil, scope, apierr.FromGRPC(err)
 	}
 	return g.caller(ctx, r, scope, view, h, refused)
@@ -179,8 +180,9 @@ func (g *Guard) held(ctx context.Context, r Request, view *state.View, accessKey
 	return nil, refused.answer
 }
 
-// view returns the View against which a request is checked. If Config.View fails, view returns that error,
-// together with the node's newest View if the request is Leaderless.
+// view returns the state against which a request is authenticated, normally by a linearizable read. If that
+// read fails, view returns the error. For a request that must work without a leader, it also returns this
+// node's local state.
 func (g *Guard) view(ctx context.Context, r Request) (*state.View, error) {
 	if !r.Leaderless {
 		return g.cfg.View(ctx)
@@ -256,7 +258,7 @@ const (
 	fault
 )
 
-// flawCodes holds the error codes of each protocol, by flaw.
+// flawCodes maps each AWS protocol to its error code for each reason for refusing a call.
 var flawCodes = map[awsv1.Protocol_Kind][expiredToken + 1]string{
 	awsv1.Protocol_KIND_REST_JSON: {
 		"MissingAuthenticationTokenException",
@@ -332,8 +334,7 @@ func callerOf(ctx context.Context) *Caller {
 	return c
 }
 
-// asCaller returns the context of an incoming call with an envelope that names h as
-// the caller.
+// asCaller returns the context of an incoming call with metadata that names h as the caller.
 func asCaller(ctx context.Context, h *identity.Holder) context.Context {
 	md := envelope.Metadata(ctx).Copy()
 	md.Set(envelope.Account, h.Account)

@@ -116,8 +116,8 @@ func (w lookup) entity(m protoreflect.Message) *entity {
 	return nil
 }
 
-// mfaUser returns the name of the user to whom an MFA device is assigned, or "".
-// GetMFADevice finds that user by the device alone.
+// mfaUser returns the name of the user to whom an MFA device is assigned, or "". It is needed for
+// GetMFADevice, whose request names only the device.
 func (w lookup) mfaUser(serial string) string {
 	if serial == "" {
 		return ""

@@ -47,7 +47,8 @@ func lambdaActions(w lookup, name string, _ protoreflect.MethodDescriptor, req p
 	return all
 }
 
-// lambdaARN returns the ARN of a function or a layer. The service reads the versions 01 and +1 as 1.
+// lambdaARN returns the ARN of a function or a layer. It normalizes version numbers such as 01 and +1 to 1,
+// as the Lambda service does.
 func (w lookup) lambdaARN(kind, name, qualifier string) string {
 	if n, err := strconv.ParseInt(qualifier, 10, 64); err == nil {
 		qualifier = strconv.FormatInt(n, 10)
@@ -99,9 +100,9 @@ func (w lookup) storedLayers(function string) []string {
 	return arns
 }
 
-// functionSynonyms returns the unqualified function ARN as a synonym for the ARN of a version or alias.
-// Invocations of anything but $LATEST have no synonym: as on AWS, a policy can deny invoking the function
-// itself and still allow invoking an alias.
+// functionSynonyms returns the unqualified function ARN for the ARN of a version or alias, so that a Deny
+// on the function also covers them. For invocations, this applies only to $LATEST. As on AWS, a policy can
+// thus deny invoking the function itself and still allow invoking an alias.
 func functionSynonyms(action, arn string) []string {
 	_, qualifier := lambda.Split(arn)
 	invokes := strings.HasPrefix(action, invokeFunction)

@@ -112,9 +112,9 @@ func patchedValues(patches []*awsv1.PatchOperation, path string) []string {
 	return values
 }
 
-// storedRole returns the ARN under which policies refer to a passed role, and the role if it exists. An ARN
-// that differs only in path or letter case cannot name a different role, so it is replaced by the ARN of
-// the stored role.
+// storedRole returns the ARN against which iam:PassRole is checked, and the role if it exists. If the given
+// ARN differs from a stored role's ARN only in path or letter case, it means that role, so the stored ARN
+// is returned.
 func (w lookup) storedRole(arn string) (string, *statev1.Role) {
 	account, _, name, ok := identity.SplitARN(identity.GlobalARN(arn), "role")
 	if !ok {

@@ -80,8 +80,9 @@ func setsTags(req proto.Message) bool {
 	return false
 }
 
-// refuseContent refuses a client's gRPC call that names stored content by its hash. Only a node that has received the
-// content may do so. A client could otherwise put any object or function of any account into its own bucket.
+// refuseContent rejects a client's gRPC request that refers to stored file content by its hash. Only a node
+// that has just received the upload may do that. Otherwise a client could copy any account's object or
+// function code into its own bucket.
 func refuseContent(fullMethod string, req any) error {
 	message, ok := req.(proto.Message)
 	if !ok || !strings.HasPrefix(fullMethod, "/postern.s3.") {

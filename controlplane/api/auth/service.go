@@ -10,17 +10,18 @@ import (
 // terms describes how the requests of one service map to the actions, resources and condition keys of IAM
 // policies.
 type terms struct {
-	// actions returns the IAM actions that a request needs. name is the operation's name in policies.
+	// actions returns the IAM actions that a request needs. name is the operation's action name, such as
+	// ec2:CreateVpc.
 	actions func(w lookup, name string, method protoreflect.MethodDescriptor, req proto.Message) []action
-	// describe sets condition keys.
+	// describe sets the service's IAM condition keys on the policy request r.
 	describe func(w lookup, r *policy.Request, req proto.Message)
 	// synonyms returns alternative ARNs of the same resource, so that a Deny that names one of them also
 	// applies. It is nil if each resource has only one ARN.
 	synonyms func(action, arn string) []string
 }
 
-// services maps each service's signing name to its terms. Services without an entry, such as Postern's own,
-// have no resources in policies.
+// services maps each service's signing name to its IAM mapping (see terms). Services without an entry, such
+// as Postern's own, have no resource-level permissions.
 var services = map[string]terms{
 	"apigateway": {
 		actions: apiGatewayActions,

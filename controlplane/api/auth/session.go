@@ -81,7 +81,8 @@ func (g *Guard) Resume(ctx context.Context, session string) (*Caller, *apierr.Er
 	r.Stale = err != nil
 	c, refused := g.held(ctx, r, view, id)
 	if refused != nil && err != nil {
-		// After a restart, the node's View is empty until there is a leader.
+		// Return the read error instead of ending the session. After a restart, the node's state is empty
+		// until there is a leader, so the access key may still exist.
 		return nil, apierr.FromGRPC(err)
 	}
 	return c, refused
@@ -92,7 +93,8 @@ func (g *Guard) Lasts(ctx context.Context, session string) bool {
 	if _, status := identity.Find(g.cfg.Latest(), g.keyOf(session), g.cfg.Now()); status == identity.Active {
 		return true
 	}
-	// Check against a current View, because this node may not know a new key yet.
+	// The local check failed, so check again with a linearizable read. This node may not know a newly
+	// created access key yet.
 	_, refused := g.Resume(ctx, session)
 	return refused == nil || refused.Kind != apierr.KindUnauthenticated
 }

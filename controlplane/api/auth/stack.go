@@ -47,7 +47,8 @@ func stackActions(w lookup, name string, _ protoreflect.MethodDescriptor, req pr
 // exist yet, the ARN ends in a wildcard, as on AWS.
 func (w lookup) stackARN(given string) string {
 	if strings.Contains(given, ":stack/") {
-		return given // The service finds a stack only by its exact id.
+		// Return a stack ID unchanged, because the service matches IDs exactly.
+		return given
 	}
 	name, _, _ := strings.Cut(given, "/")
 	for r := range w.View.List(statev1.Type_TYPE_STACK, w.Account, w.Region, name+"/") {
@@ -58,7 +59,7 @@ func (w lookup) stackARN(given string) string {
 	return partition.ARN("cloudformation", w.Region, w.Account, "stack/"+name+"/*")
 }
 
-// stacksWith returns the ids of the stacks that have a resource with a physical id.
+// stacksWith returns the IDs of the stacks that contain a resource with the given physical ID.
 func (w lookup) stacksWith(physical string) []string {
 	var stacks []string
 	for stack := range w.View.List(statev1.Type_TYPE_STACK, w.Account, w.Region, "") {

@@ -21,8 +21,9 @@ func synonyms(r *policy.Request) []string {
 	return nil
 }
 
-// inOtherPartitions returns the synonyms of a global resource, which are its ARNs in the other partitions.
-// The region in the caller's signature selects the partition, but every partition reaches the same record.
+// inOtherPartitions returns the ARNs that a global resource has in the other AWS partitions. A Deny on any
+// of them must apply, because a caller can reach the same resource in another partition by signing for one
+// of its regions.
 func inOtherPartitions(_, arn string) []string {
 	var all []string
 	for _, id := range partition.IDs() {
@@ -54,8 +55,9 @@ func (c *Caller) deniedSynonym(r *policy.Request) (string, policy.Outcome) {
 		if o.Effect != policy.ExplicitDeny {
 			continue
 		}
-		// A Deny with NotResource or a negated condition matches every ARN that it does not list. Ignore
-		// such a Deny, because it does not name the synonym and did not match the request's own ARN.
+		// Check whether the Deny really names this alternative ARN, by testing a dummy ARN too. A Deny with
+		// NotResource or a negated condition matches almost any ARN, including the dummy. Ignore such a
+		// Deny, because it did not match the request's own ARN.
 		if c.outcome(renamed(r, unnamed)).Effect != policy.ExplicitDeny {
 			return arn, o
 		}

@@ -18,8 +18,8 @@ const (
 	contentXML  = "text/xml;charset=UTF-8"
 )
 
-// write sends a complete response. The body is already known, so the response has a Content-Length and is
-// never cut short by an error on this side.
+// write sends a complete response with a Content-Length. The body is built beforehand, so no encoding error
+// can truncate the response.
 func write(w http.ResponseWriter, status int, contentType string, body []byte) {
 	header := w.Header()
 	if len(body) > 0 {
@@ -58,8 +58,8 @@ func (g *Gateway) fail(w http.ResponseWriter, r *http.Request, c *call, protocol
 	if protocol.GetKind() == awsv1.Protocol_KIND_REST_JSON {
 		setExact(w.Header(), "x-amzn-ErrorType", code)
 		body := []byte(`{"message":`)
-		// Only Lambda sets this option. Its errors state whether the client or the service is at fault, and
-		// spell the message key in two ways.
+		// Only Lambda's protocol sets UpperMembers. Lambda's errors have their own format: they say whether
+		// the client or the service is at fault, and spell the message key in two ways.
 		if protocol.GetUpperMembers() {
 			body = []byte(`{"Type":"User","message":`)
 			if status >= http.StatusInternalServerError {

@@ -56,7 +56,8 @@ const (
 	// maxBodies limits the total size of bodies whose signatures are not verified
 	// yet.
 	maxBodies = 256 << 20
-	// maxRest limits the time spent on discarding the unread part of a body.
+	// maxRest limits the time spent on reading and discarding the part of a request body that the handler
+	// did not read.
 	maxRest = 30 * time.Second
 )
 
@@ -67,7 +68,9 @@ type Authenticator interface {
 	// calls body, with the access key ID from the signature, only after all checks that do not need the
 	// body have passed. body is nil for Amazon S3, whose handler compares the body with the signed hash
 	// itself.
-	AuthenticateHTTP(ctx context.Context, r *http.Request, body func(accessKeyID string) ([]byte, *apierr.Error), protocol awsv1.Protocol_Kind) (as Signed, refused *apierr.Error)
+	AuthenticateHTTP(
+		ctx context.Context, r *http.Request, body func(accessKeyID string) ([]byte, *apierr.Error), protocol awsv1.Protocol_Kind,
+	) (as Signed, refused *apierr.Error)
 }
 
 // Signed contains the information from a verified signature.
@@ -82,8 +85,9 @@ type Config struct {
 	Conn grpc.ClientConnInterface
 	// Auth verifies signatures. If it is nil, every signature is accepted, and a
 	// 12-digit access key id is used as the account.
-	Auth   Authenticator
-	Logger *slog.Logger // nil: discards
+	Auth Authenticator
+	// If Logger is nil, logs are discarded.
+	Logger *slog.Logger
 	// GRPC serves the gRPC clients of the same listener. If it is nil, they are
 	// refused.
 	GRPC http.Handler
@@ -121,13 +125,16 @@ type Gateway struct {
 	extra   []extra
 	console http.Handler
 	s3      func(http.ResponseWriter, *http.Request) *apierr.Error
-	urls    http.Handler // urls serves the URLs of functions.
+	// urls serves Lambda function URLs.
+	urls    http.Handler
 	forward *forward.Forwarder
-	bodies  bodies.Memory // bodies limits the memory for bodies whose signatures are not verified yet.
+	// bodies limits the memory for request bodies whose signatures are not verified yet.
+	bodies bodies.Memory
 
-	services map[string][]service // The key is the signing name.
-	// order lists the same services in the order in which they are tried for an unsigned request, which is
-	// that of the variable rows.
+	// services maps each signing name to the services that use it.
+	services map[string][]service
+	// order lists the services in the order in which they are tried for an unsigned request. It follows the
+	// package-level table rows.
 	order []service
 	// siblings contains the AWS services that Postern does not implement, but that share a signing name
 	// with a service that it does.
@@ -234,7 +241,8 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // response that ends before their request as a broken stream.
 func receiveRest(w http.ResponseWriter, body io.Reader) {
 	if http.NewResponseController(w).SetReadDeadline(time.Now().Add(maxRest)) == nil {
-		_, _ = io.Copy(io.Discard, body) // after an error, the server ends the stream
+		// Ignore a read error, because the HTTP server then ends the stream itself.
+		_, _ = io.Copy(io.Discard, body)
 	}
 }
 
@@ -298,9 +306,9 @@ func (g *Gateway) serveAWS(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	// Report an invalid credential scope, such as a malformed region, in preference to other errors. But if
-	// that is the only error and the request is for an --other-services server, forward it anyway, because
-	// that server may accept regions that Postern does not know.
+	// If the credential scope is invalid, such as a malformed region, report that error first. There is one
+	// exception: an otherwise valid request for an --other-services server is forwarded, because that
+	// server may accept regions that Postern does not know.
 	refusal := g.refuse(r, badQuery)
 	if refusal != nil || to.kind != toOtherServer {
 		refusal = cmp.Or(badScope, refusal)
@@ -318,13 +326,14 @@ func (g *Gateway) serveAWS(w http.ResponseWriter, r *http.Request) {
 	case toOtherServer:
 		g.passOn(w, r, c, query, to.service)
 	case toMissingService:
-		// The signature is not verified: services differ in how they sign, and the error reveals nothing.
+		// Report the missing service without verifying the signature. Services differ in how they sign, and
+		// this error reveals nothing secret.
 		g.failForeign(w, r, c, to.missing, apierr.Unsupported("Postern does not implement %s: it does not serve %s%s",
 			cmp.Or(to.missing.operation, "this operation"), to.missing.service.Name, forwardHint))
 	}
 }
 
-// failAt responds with an error in the format that the clients of a destination expect.
+// failAt responds with an error in the format of the service that the request was addressed to.
 func (g *Gateway) failAt(w http.ResponseWriter, r *http.Request, c *call, query url.Values, to destination, e *apierr.Error) {
 	if g.s3 != nil && to.service == "s3" {
 		g.failS3(w, r, c, e)
@@ -356,7 +365,9 @@ func (g *Gateway) serveOwn(w http.ResponseWriter, r *http.Request, c *call, quer
 }
 
 // receive reads the body of a request, and verifies the signature if one is required.
-func (g *Gateway) receive(w http.ResponseWriter, r *http.Request, c *call, protocol *awsv1.Protocol, signed bool) (*http.Request, []byte, *apierr.Error) {
+func (g *Gateway) receive(
+	w http.ResponseWriter, r *http.Request, c *call, protocol *awsv1.Protocol, signed bool,
+) (*http.Request, []byte, *apierr.Error) {
 	in := r
 	body := sync.OnceValues(func() ([]byte, *apierr.Error) { return readBody(w, in, protocol) })
 	if signed && g.auth != nil {
@@ -372,7 +383,9 @@ func (g *Gateway) receive(w http.ResponseWriter, r *http.Request, c *call, proto
 // authenticate verifies the signature of a request and sets the account of its
 // call. The body function is nil for S3, whose handler verifies the body itself. The credential that
 // newCall parsed must be the one that signed the request.
-func (g *Gateway) authenticate(r *http.Request, c *call, body func() ([]byte, *apierr.Error), protocol *awsv1.Protocol) (*http.Request, *apierr.Error) {
+func (g *Gateway) authenticate(
+	r *http.Request, c *call, body func() ([]byte, *apierr.Error), protocol *awsv1.Protocol,
+) (*http.Request, *apierr.Error) {
 	kind := protocol.GetKind()
 	if kind == awsv1.Protocol_KIND_UNSPECIFIED {
 		kind = awsv1.Protocol_KIND_REST_JSON
@@ -406,9 +419,11 @@ func (g *Gateway) authenticate(r *http.Request, c *call, body func() ([]byte, *a
 func (g *Gateway) refuse(r *http.Request, badQuery error) *apierr.Error {
 	switch {
 	case len(r.RequestURI) > maxTarget:
-		return apierr.New(apierr.KindTargetTooLong, "", "Request URI too long: it has %d characters, %d are allowed", len(r.RequestURI), maxTarget)
+		return apierr.New(apierr.KindTargetTooLong, "",
+			"Request URI too long: it has %d characters, %d are allowed", len(r.RequestURI), maxTarget)
 	case headerSize(r) > maxHeader:
-		return apierr.New(apierr.KindHeadersTooLarge, "", "Request header fields too large: they have %d bytes, %d are allowed", headerSize(r), maxHeader)
+		return apierr.New(apierr.KindHeadersTooLarge, "",
+			"Request header fields too large: they have %d bytes, %d are allowed", headerSize(r), maxHeader)
 	case badQuery != nil || !utf8.ValidString(r.URL.Path) || !validQuery(r.URL.RawQuery):
 		return apierr.New(apierr.KindInvalid, "", "The request line is malformed")
 	}

@@ -23,7 +23,7 @@ func readBody(w http.ResponseWriter, r *http.Request, protocol *awsv1.Protocol) 
 	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		hint := ""
-		// Only these services have legitimate requests of this size.
+		// Raise the size limit only for the services whose legitimate requests can be this large.
 		switch protocol.GetSigningName() {
 		case "apigateway":
 			hint = "; an OpenAPI definition can have 6 MB"
@@ -53,8 +53,8 @@ func isForm(r *http.Request) bool {
 	return r.Method == http.MethodPost && strings.HasPrefix(r.Header.Get("Content-Type"), "application/x-www-form-urlencoded")
 }
 
-// addForm adds the parameters in the body of a query request to those in its URL. A
-// parameter that is in both has two values, which the codec refuses.
+// addForm adds the form parameters in the body of a Query protocol request to the parameters in its URL. A
+// parameter that appears in both gets two values, which is rejected later.
 func addForm(query url.Values, r *http.Request, data []byte) (url.Values, *apierr.Error) {
 	if r.Method != http.MethodPost || len(data) == 0 {
 		return query, nil

@@ -18,9 +18,9 @@ func (g *Gateway) checkBrowser(r *http.Request) error {
 	return httpguard.CheckHost(r)
 }
 
-// checkHost returns an error for a host name that another site may have pointed at this machine (DNS
-// rebinding). With authentication any name is accepted, because that site has neither signatures nor
-// sessions.
+// checkHost guards against DNS rebinding: it returns an error for a host name that another site may have
+// pointed at this machine. With authentication on, any name is accepted, because such a site can neither
+// sign requests nor use a console session.
 func (g *Gateway) checkHost(r *http.Request) error {
 	if g.auth != nil {
 		return nil
@@ -28,7 +28,8 @@ func (g *Gateway) checkHost(r *http.Request) error {
 	return httpguard.CheckHost(r)
 }
 
-// admitted reports whether a check has passed, and otherwise refuses the request.
+// admitted returns true if check, the result of a request check, is nil. Otherwise it writes an error
+// response and returns false.
 func admitted(w http.ResponseWriter, check error) bool {
 	if check != nil {
 		httpguard.Refuse(w, check)

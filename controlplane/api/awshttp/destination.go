@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/awsmodel"
 )
 
-// destinationKind says who handles a request.
+// destinationKind says which kind of server handles a request.
 type destinationKind uint8
 
 const (

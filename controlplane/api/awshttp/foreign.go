@@ -29,8 +29,8 @@ func (g *Gateway) warnUnused() {
 	}
 }
 
-// passOn forwards a request to the server for its service. That server verifies the signature, and
-// may know other access keys than Postern.
+// passOn forwards a request to the external server that --other-services names for its service. That server
+// verifies the signature itself, because it may have different access keys than Postern.
 func (g *Gateway) passOn(w http.ResponseWriter, r *http.Request, c *call, query url.Values, service string) {
 	// The other server sends its own request ID.
 	w.Header().Del("x-amzn-RequestId")
@@ -116,8 +116,8 @@ func identify(r *http.Request, c *call, query url.Values) *foreignCall {
 	return f
 }
 
-// failForeign answers with an error in the protocol of the service that was called, which is
-// nil if it is not known.
+// failForeign responds with an error in the protocol of an AWS service that Postern does not implement. f
+// identifies that service, and is nil if it is unknown.
 func (g *Gateway) failForeign(w http.ResponseWriter, r *http.Request, c *call, f *foreignCall, e *apierr.Error) {
 	if f == nil {
 		f = &foreignCall{service: &awsmodel.Service{}}
@@ -149,7 +149,8 @@ func (g *Gateway) failForeign(w http.ResponseWriter, r *http.Request, c *call, f
 	case "smithy-rpc-v2-cbor":
 		status, code := e.Answer(awsv1.Protocol_KIND_REST_JSON)
 		w.Header().Set("Smithy-Protocol", "rpc-v2-cbor")
-		body := []byte{0xa2} // a map of two pairs (RFC 8949 §3.1)
+		// In CBOR, the byte 0xa2 starts a map with two pairs (RFC 8949 §3.1).
+		body := []byte{0xa2}
 		for _, text := range []string{"__type", code, "message", e.Message} {
 			body = appendCBORText(body, text)
 		}

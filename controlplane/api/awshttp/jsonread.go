@@ -162,8 +162,8 @@ func readList(into protoreflect.List, desc protoreflect.FieldDescriptor, value a
 	return nil
 }
 
-// readElement reads an entry of a list or map. A null entry is left out (the Value
-// is invalid), unless the type of the entry has a value for null.
+// readElement decodes one entry of a JSON list or map. For a null entry it returns an invalid Value, which
+// the caller skips, unless the entry's type can represent null.
 func readElement(fresh func() protoreflect.Value, desc protoreflect.FieldDescriptor, value any) (protoreflect.Value, *apierr.Error) {
 	if desc.Message() == nil {
 		if value == nil {

@@ -11,11 +11,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// appendJSON appends a message as AWS writes it. A member is written if it has
-// presence; a list or map is written if it has entries, or if its option says
-// always. Only a message that stands for an optional scalar can be null. Members
-// are in the order of their field numbers and map entries in the order of their
-// keys, so equal messages have equal bytes.
+// appendJSON appends a message in AWS's JSON format. It writes the fields that are set, and the lists and
+// maps that are non-empty or have the option "always". Only a wrapper of an optional scalar can be null.
+// Fields are ordered by number and map entries by key, so equal messages have equal bytes.
 func appendJSON(b []byte, msg protoreflect.Message) []byte {
 	s := shapeOf(msg.Descriptor())
 	if s.inner != nil {
@@ -106,8 +104,8 @@ func appendJSONNumber(b []byte, n float64) []byte {
 	return strconv.AppendFloat(b, n, format, -1, 64)
 }
 
-// appendJSONString escapes only what JSON requires: policies are long, and clients
-// compare them.
+// appendJSONString appends s as a JSON string, escaping only what JSON requires. Extra escapes would
+// lengthen policy documents and confuse clients that compare them as text.
 func appendJSONString(b []byte, s string) []byte {
 	const hex = "0123456789abcdef"
 	b = append(b, '"')

@@ -14,8 +14,9 @@ import (
 // identifierWords are the last words of the names of fields that identify a resource.
 var identifierWords = []string{"id", "ids", "name", "names", "arn"}
 
-// explainPasted extends an error if an identifier in the failed request contains a pasted character,
-// such as a zero-width space. The error alone would quote an identifier that looks correct.
+// explainPasted adds a hint to an error if an identifier in the request contains a character that typically
+// comes from copy and paste, such as a zero-width space. Without the hint, the error would quote an
+// identifier that looks correct.
 func explainPasted(e *apierr.Error, request protoreflect.Message) *apierr.Error {
 	fields := request.Descriptor().Fields()
 	for i := range fields.Len() {

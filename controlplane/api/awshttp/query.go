@@ -27,8 +27,8 @@ func (s *queryService) serve(w http.ResponseWriter, r *http.Request, c *call, va
 		return
 	}
 	if action := values.Get("Action"); s.protocol.GetSigningName() == "iam" && (action == "CreateRole" || action == "DeleteRole") {
-		// Also send the request to the external Lambda server, which rejects functions whose role it does
-		// not know.
+		// Repeat this request on the external server that provides Lambda. That server needs its own copy
+		// of each IAM role, because it rejects functions whose role it does not know.
 		s.g.forward.Repeat(r, data, "lambda")
 	}
 	write(w, http.StatusOK, contentXML, body)

@@ -18,7 +18,8 @@ import (
 type restService struct {
 	codec
 	routes []*route
-	// unknown is the error for an HTTP method and path that match no operation, not even on AWS.
+	// unknown is the error for an HTTP method and path that match no operation of this service, either in
+	// Postern or on AWS.
 	unknown *apierr.Error
 }
 

@@ -29,7 +29,7 @@ func newRoute(m protoreflect.MethodDescriptor, op *operation) (*route, error) {
 	if r.Rule == nil {
 		return nil, fmt.Errorf("%s has no google.api.http annotation", m.FullName())
 	}
-	// placed is the set of members that are sent in the path or the body.
+	// placed is the set of request fields that are sent in the path or the body.
 	placed := map[protoreflect.FieldDescriptor]bool{}
 	for _, s := range r.Path {
 		placed[s.Field] = true
@@ -76,9 +76,9 @@ func sortRoutes(all []*route) {
 	})
 }
 
-// match returns the values of the members in a path, in the order of the segments. ok is false if the
-// request line is not that of the route. The path is split before it is decoded, so that an encoded
-// slash ends no segment.
+// match reports in ok whether a request's method, path and query match the route. It returns the values of
+// the path parameters, in order. The path is split before it is URL-decoded, so an encoded slash does not
+// end a segment.
 func (r *route) match(method string, path []string, query url.Values) (values []string, ok bool) {
 	if method != r.Method || len(path) < len(r.Path) {
 		return nil, false
@@ -104,7 +104,8 @@ func (r *route) match(method string, path []string, query url.Values) (values []
 	return values, len(path) == len(r.Path) && r.asks(query)
 }
 
-// asks reports whether a query contains the parameter that distinguishes this operation from others.
+// asks reports whether the query string contains the parameter that this route requires, such as
+// mode=import. That parameter distinguishes operations with the same method and path.
 func (r *route) asks(query url.Values) bool {
 	if r.Query == "" {
 		return true

@@ -67,12 +67,11 @@ func newCall(r *http.Request, query url.Values) (*call, *apierr.Error) {
 	return c, nil
 }
 
-// credentialScope splits the credential in an Authorization header such as
-// `AWS4-HMAC-SHA256 Credential=KEY/20260101/us-west-2/ec2/aws4_request, …`
-// or in the query parameter of a presigned URL.
+// credentialScope splits the credential in an Authorization header such as `AWS4-HMAC-SHA256
+// Credential=KEY/20260101/us-west-2/ec2/aws4_request, …` or in the query parameter of a presigned URL.
 //
-// A URL that was presigned for S3 by version 2 of the signature, as boto3 does by default, has no
-// scope. Where signatures are verified, it is refused later.
+// An S3 URL that was presigned with Signature Version 2, as boto3 does by default, has no scope. If
+// authentication is on, such a URL is refused later.
 func credentialScope(authorization string, query url.Values) (accessKey, region, service string, ok bool) {
 	if query.Has("AWSAccessKeyId") && query.Has("Expires") && !query.Has("Action") {
 		return query.Get("AWSAccessKeyId"), "", "s3", true

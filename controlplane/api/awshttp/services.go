@@ -33,16 +33,17 @@ type row struct {
 	// id is the service's ID in package awsmodel.
 	id   string
 	file protoreflect.FileDescriptor
-	// unknown is the error for an HTTP method and path that match no operation, not even on AWS. It is set
-	// only for REST protocols.
+	// unknown is the error for an HTTP method and path that match no operation of this service, either in
+	// Postern or on AWS. It is set only for REST protocols.
 	unknown *apierr.Error
-	// yields marks a service that Postern implements only as far as deployment tools need it. If
-	// --other-services has a server for the service, whether by name or as the default, its requests go to
-	// that server, which has the complete service and the user's data.
+	// yields marks a service that Postern implements only as far as deployment tools need. If
+	// --other-services provides a server for it, by name or as the default, Postern forwards its requests
+	// there instead. That server has the complete service and the user's data.
 	yields bool
 }
 
-// rows lists the services. An unsigned request goes to the first service that claims it.
+// rows lists the AWS services that Postern serves. An unsigned request goes to the first service that
+// recognizes its operation.
 var rows = []row{
 	{
 		id: "apigateway", file: apigatewayv1.File_postern_apigateway_v1_apigateway_proto,
@@ -128,9 +129,9 @@ func (g *Gateway) served() string {
 	return strings.Join(names[:last], ", ") + " and " + names[last]
 }
 
-// signed returns the service that a request with a signing name is for, or nil if none has the name.
-// Services can share a name, as the two versions of API Gateway do. If none of them claims the
-// request, the first one answers it.
+// signed returns the service for a request that was signed with the given signing name, or nil if no
+// service has that name. Services can share a name, as API Gateway v1 and v2 do. The service that
+// recognizes the operation wins, or else the first with that name.
 func (g *Gateway) signed(name string, r *http.Request, action string) service {
 	all := g.services[name]
 	if len(all) == 0 {

@@ -14,8 +14,8 @@ import (
 // shape describes how a protobuf message is encoded in AWS's JSON, XML and query protocols. It lists the
 // message's fields (members) with their names in each protocol.
 type shape struct {
-	// inner is the only member of a wrapper message, which is encoded as that member alone. It is nil for
-	// other messages.
+	// inner is set for a wrapper message, which has a single field and is encoded as that field alone. It
+	// is nil for other messages.
 	inner *member
 	// members lists the members in the body in order of field number, excluding internal members.
 	members []*member

@@ -10,16 +10,15 @@ import (
 
 const xmlHeader = `<?xml version="1.0" encoding="UTF-8"?>` + "\n"
 
-// writeXML writes the members of a message as elements. Scalars and structures are
-// written if they have presence. Lists are always written, an empty one as an empty
-// element, because EC2's clients distinguish "none" from "not asked". Services with
-// sparse lists leave empty ones out.
+// writeXML writes the fields of a message as XML elements. Scalars and structures are written if they are
+// set. An empty list is written as an empty element, because EC2's clients treat an empty list differently
+// from a missing one. Lists that are marked as sparse are omitted when empty.
 func writeXML(b *bytes.Buffer, msg protoreflect.Message) {
 	s := shapeOf(msg.Descriptor())
 	for _, m := range s.members {
 		switch {
 		case m.desc.IsMap():
-			// No supported operation returns a map in XML.
+			// Maps need no case here, because no supported operation returns a map in XML.
 		case m.desc.IsList():
 			writeXMLList(b, m, msg.Get(m.desc).List())
 		case msg.Has(m.desc):

@@ -44,7 +44,8 @@ func Validate(method string, request proto.Message) error {
 	if m.protocol == awsv1.Protocol_KIND_EC2_QUERY || m.protocol == awsv1.Protocol_KIND_REST_XML {
 		return missingParameter(m, msg)
 	}
-	// Constraints of the body come before those of the URI when both fail.
+	// Collect the violations in the body and in the URI separately, because the error lists those of the
+	// body first.
 	var inBody, inURI []string
 	for i := range m.input.fields {
 		f := &m.input.fields[i]
@@ -146,8 +147,8 @@ func validPatch(request proto.Message, names []string) bool {
 // violation describes a member that breaks a constraint. Its path is built as the recursion returns, so
 // that valid requests build no paths.
 type violation struct {
-	// value is the invalid value as the error message shows it, including the space before the following
-	// word "at".
+	// value is the invalid value as the error message quotes it, followed by a space. The message continues
+	// with the word "at".
 	value  string
 	path   string
 	broken string
@@ -172,7 +173,7 @@ func (f *field) check(to []violation, msg protoreflect.Message) []violation {
 	value := msg.Get(f.desc)
 	switch {
 	case f.list != nil:
-		// The list is wrapped in a message so that it has field presence.
+		// The list is wrapped in a message, so that an absent list differs from an empty one. Unwrap it.
 		return f.checkList(to, value.Message().Get(f.list).List())
 	case f.desc.IsMap():
 		return to
@@ -291,7 +292,7 @@ func methodOf(full string) *method {
 	}
 	desc := describe(full)
 	if desc == nil {
-		// Not cached: callers choose the names, so the cache could grow without bound.
+		// Do not cache an unknown method. Callers choose the names, so the cache could grow without bound.
 		return nil
 	}
 	m, _ := methods.LoadOrStore(full, newMethod(desc))

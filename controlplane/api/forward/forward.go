@@ -171,7 +171,8 @@ func (f *Forwarder) Serve(w http.ResponseWriter, r *http.Request, service string
 
 func (f *Forwarder) observe(r *http.Request, service string, p *passed, code int, took time.Duration) {
 	if len(awsmodel.Signed(service)) == 0 {
-		// The client controls the name, so do not use it as a metric label.
+		// Use a fixed metric label. The client controls the service name, and could otherwise create any
+		// number of series.
 		service = "unknown"
 	}
 	level, message := slog.LevelDebug, "passed a request on"

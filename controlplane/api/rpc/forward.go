@@ -27,19 +27,17 @@ const supersededGrace = 500 * time.Millisecond
 var errSuperseded = unavailable(reasonUnknownOutcome,
 	"another node became the leader before the previous leader answered: the outcome of the write is unknown")
 
-// forward runs writes on the leader. It forwards the request itself, not a prepared transaction. The
-// leader's service validates the request against the leader's own View, so concurrent writes to one
-// resource queue there instead of conflicting with each other.
+// forward runs writes on the leader. It forwards the request itself, not a prepared transaction. The leader
+// validates each request against its own state, so concurrent writes to one resource queue there instead of
+// conflicting.
 //
-// Reads run on this node unless they have to write first, like an account's first EC2 call in a region,
-// which creates the default VPC. Postern's own writes that are marked as stale also start on this node,
-// because there may be nothing to write. AWS's writes ignore the stale mark, and so can be retried as
-// described below.
+// Reads run on this node, unless they have to write first. For example, an account's first EC2 call in a
+// region creates the default VPC. Postern's own write operations also start on this node if the client
+// accepts stale reads, because there may be nothing to write. AWS write operations always go to the leader.
 //
-// A write is retried if the error says that nothing was written (ErrNotLeader), or if the leader
-// deduplicates it, which it does for AWS's operations. For any other write, the outcome is unknown if the
-// connection breaks after the request was sent. The client then gets UNAVAILABLE, and may repeat the write
-// with a client token.
+// A write is retried if nothing was written (ErrNotLeader), or if the leader deduplicates it, as it does
+// for AWS operations. For any other write, a broken connection leaves the outcome unknown. The client then
+// gets UNAVAILABLE, and may repeat the write with a client token.
 func (s *Server) forward(ctx context.Context, m *method, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	if m == nil || s.cfg.Leadership == nil {
 		return handler(ctx, req)
@@ -64,7 +62,8 @@ func (s *Server) forward(ctx context.Context, m *method, req any, info *grpc.Una
 		return handler(ctx, req)
 	}
 	if m.appliesOnce() {
-		// Assign an invocation ID even if this node leads, because the leader may change during the write.
+		// Assign an invocation ID, by which the leader deduplicates retries. This is needed even if this
+		// node leads, because the leader may change during the write.
 		incoming = s.identified(incoming)
 		ctx = envelope.With(ctx, incoming)
 	}
@@ -143,7 +142,8 @@ func (s *Server) attempt(
 	}
 	conn := s.peer(ctx, address)
 	if conn == nil {
-		// Another node may become the leader soon.
+		// The leader is unreachable. Return ErrNotLeader so that the caller retries, because another node
+		// may be elected soon.
 		return nil, false, ErrNotLeader
 	}
 	var header metadata.MD
@@ -159,7 +159,7 @@ func (s *Server) attempt(
 	_, repeatable = s.knowOnce.Load(address)
 	repeatable = repeatable && len(incoming.Get(envelope.Invocation)) > 0
 	if len(header) > 0 {
-		// Only fails when headers were sent already, which no unary handler does.
+		// SetHeader fails only if the headers were already sent, which no unary handler does.
 		_ = grpc.SetHeader(ctx, header)
 	}
 	if err != nil && errors.Is(context.Cause(asking), errSuperseded) {
@@ -182,9 +182,8 @@ func broken(err error) error {
 	return errBroken
 }
 
-// whileLeading returns a context that ends shortly after a node other than the one
-// at address is known to lead. Otherwise, a leader that hangs or was cut off would
-// block its callers for as long as they can wait.
+// whileLeading returns a context that is canceled shortly after the node at address is replaced as leader.
+// Without it, a call to a leader that hangs or is partitioned would block until the caller's own timeout.
 func (s *Server) whileLeading(ctx context.Context, address string) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	s.cfg.Sched.Go(func() {

@@ -24,7 +24,7 @@ func (c inProcess) Invoke(ctx context.Context, name string, args, reply any, opt
 	if m == nil {
 		return status.Errorf(codes.Unimplemented, "unknown method %s", name)
 	}
-	// FromOutgoingContext returns a copy.
+	// The metadata may be modified, because FromOutgoingContext returns a copy.
 	outgoing, _ := metadata.FromOutgoingContext(ctx)
 	stream := &headers{method: name}
 	ctx = envelope.With(ctx, outgoing)
@@ -45,7 +45,8 @@ func (c inProcess) Invoke(ctx context.Context, name string, args, reply any, opt
 		}
 	}
 	if err != nil {
-		// As over the network: callers see a status, never a Go error chain.
+		// Convert the error to a plain gRPC status, so that in-process callers see the same error as
+		// callers over the network.
 		if st, ok := status.FromError(err); ok {
 			return st.Err()
 		}

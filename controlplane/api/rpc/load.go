@@ -24,12 +24,11 @@ const (
 	loadWindow = time.Second
 )
 
-// load refuses calls of one kind while this node cannot keep up with them. Otherwise all calls would wait
-// until their clients time out and retry.
+// load sheds calls while this node is overloaded. There is one load for reads and one for writes. Without
+// shedding, all calls would wait until their clients time out and retry.
 //
-// A single slow call does not indicate overload, and a node is keeping up as long as some calls are fast.
-// The measure is therefore the fastest successful call in a window. Refused calls are not counted, because
-// they are fast on any node.
+// A node is keeping up as long as some calls are fast, so the measure is the fastest successful call in a
+// time window. Refused calls are not counted, because they are always fast.
 type load struct {
 	mu       sync.Mutex
 	inFlight int
@@ -71,13 +70,14 @@ func (l *load) leave(began, now time.Time, err error) {
 	l.inFlight--
 	code := status.Code(err)
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		// A service may return its context's error unwrapped.
+		// Treat a plain context error as a cancellation. A service may return it without converting it to a
+		// gRPC status.
 		code = codes.Canceled
 	}
 	switch code {
 	case codes.OK:
 	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled, codes.ResourceExhausted:
-		// The node did not answer the call, so its duration says nothing about the load.
+		// Ignore a call that ended without a response, because its duration says nothing about the load.
 		return
 	default:
 		l.answered = now

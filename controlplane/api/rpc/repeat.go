@@ -22,7 +22,8 @@ import (
 var ErrUnknownOutcome = unavailable(reasonUnknownOutcome,
 	"the leadership was lost during the write: its outcome is unknown; read the resource, or repeat the write with a client token")
 
-// errBroken is ErrUnknownOutcome for a connection that ended during a call.
+// errBroken reports that a write's outcome is unknown because the connection to the leader broke during the
+// call.
 var errBroken = unavailable(reasonUnknownOutcome,
 	"the connection to the leader broke: the outcome of the write is unknown; read the resource, or repeat the write with a client token")
 
@@ -37,7 +38,8 @@ func NothingStarted(err error) bool { return hasReason(err, reasonNoLeader) }
 
 const reasonUnknownOutcome = "UNKNOWN_OUTCOME"
 
-// unavailable returns an error that other nodes recognize by its reason.
+// unavailable returns a gRPC UNAVAILABLE error with a machine-readable reason, which other nodes check with
+// hasReason.
 func unavailable(reason, message string) error {
 	st, err := status.New(codes.Unavailable, message).WithDetails(&errdetails.ErrorInfo{Reason: reason, Domain: "postern"})
 	if err != nil {
@@ -58,15 +60,16 @@ func hasReason(err error, reason string) bool {
 // write may be retried if it has an invocation ID.
 func isUnknownOutcome(err error) bool { return hasReason(err, reasonUnknownOutcome) }
 
-// headerOnce marks the responses of leaders that support invocation IDs. A leader of an older version would
-// apply a repeated write twice.
+// headerOnce is the response header by which a leader announces that it deduplicates writes by invocation
+// ID. Leaders of older versions omit it, and would apply a repeated write twice.
 const headerOnce = "x-postern-once"
 
 // appliesOnce reports whether the method is a write that the leader deduplicates, so that retrying it is
 // safe.
 func (m *method) appliesOnce() bool { return m.write && m.aws }
 
-// identified gives a write an invocation id if it has none.
+// identified adds a random invocation ID to a write's metadata if it has none. The leader uses that ID to
+// deduplicate retries.
 func (s *Server) identified(md metadata.MD) metadata.MD {
 	if len(md.Get(envelope.Invocation)) > 0 {
 		return md

@@ -54,7 +54,7 @@ type Config struct {
 	// Blocked returns an error if no node can become the leader until an operator acts. The field may be
 	// nil.
 	Blocked func() error
-	// Peer returns a connection to another node. The callee caches connections.
+	// Peer returns a connection to another node. It is expected to cache connections.
 	Peer func(address string) (grpc.ClientConnInterface, error)
 	// CutOff reports whether this node has lost the contact with the leader. Calls
 	// that need the leader then fail at once, so that their callers can use another
@@ -248,8 +248,8 @@ func (s *Server) check(ctx context.Context, m *method, req any, info *grpc.Unary
 	return resp, err
 }
 
-// reasonNotLeader marks the only error after which any write may be retried on
-// another node: nothing was appended to any log.
+// reasonNotLeader is the reason code of ErrNotLeader, which guarantees that nothing was written. It is the
+// only error after which every kind of write can be retried on another node.
 const reasonNotLeader = "NOT_LEADER"
 
 // ErrNotLeader says that the node does not lead and that the write was not started.

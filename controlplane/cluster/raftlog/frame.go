@@ -14,7 +14,8 @@ const (
 	// headerBytes is the size of a header, and also the alignment of frames.
 	headerBytes = 32
 	sectorBytes = 512
-	// endByte ends each frame, so that the sector with the end of a frame is never all zeros.
+	// endByte is the nonzero last byte of each frame. It ensures that a frame's last disk sector is never
+	// all zeros, which would look like an interrupted write.
 	endByte = 0xff
 
 	// entryHead is the size of the fixed start of an entry: 4 bytes for the length of the extensions and 8
@@ -50,7 +51,8 @@ func (h header) size() int { return align(headerBytes + int(h.length) + 1) }
 
 func align(n int) int { return (n + headerBytes - 1) &^ (headerBytes - 1) }
 
-// readHeader decodes a frame header. It returns false if the checksum does not match the file's salt.
+// readHeader decodes a frame header. It returns false if the header's checksum, which is seeded with the
+// file's salt, is wrong.
 func readHeader(b []byte, salt uint32) (header, bool) {
 	b = b[:headerBytes]
 	return header{
@@ -70,8 +72,8 @@ func (h header) intact(frame []byte, salt uint32) bool {
 	return crc32.Update(salt, castagnoli, frame[headerBytes:end]) == h.body && frame[end] == endByte
 }
 
-// torn reports whether a frame at a position of the file lacks a whole sector, as after a
-// crash during its write.
+// torn reports whether the frame at file offset at has a disk sector that is all zeros. A crash during the
+// frame's write leaves such a sector.
 func (h header) torn(frame []byte, at int) bool {
 	content := frame[:headerBytes+int(h.length)+1]
 	for from := 0; from < len(content); {

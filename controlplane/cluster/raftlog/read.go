@@ -21,7 +21,7 @@ const magic = "raftlog\x01"
 // ErrDamaged is wrapped by errors that name the file and the place of the damage.
 var ErrDamaged = errors.New("damaged file")
 
-// Log is the content of a folder.
+// Log holds the raft entries, term and votes that were read from a log directory.
 type Log struct {
 	// Entries have consecutive indexes.
 	Entries []*raft.Log

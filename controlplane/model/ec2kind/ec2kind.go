@@ -1,5 +1,5 @@
-// Package ec2kind is the table of the kinds of EC2 resources. Each kind has one row, which the EC2 service
-// and package auth share. The package is pure, and the table is immutable.
+// Package ec2kind describes each kind of EC2 resource: its name, ID format, record type and tags. The EC2
+// service and package auth share this table. The package has no side effects, and the table is immutable.
 package ec2kind
 
 import (

@@ -25,8 +25,8 @@ type Stage struct {
 	View            *state.View
 	Account, Region string
 	Variables       map[string]string
-	// Foreign is set once a function outside Account was looked up. The results then depend on the records of
-	// accounts, functions, roles and managed policies.
+	// Foreign is set once a function outside Account was looked up. The caller must then recompute the
+	// policies whenever an account, function, role or managed policy changes.
 	Foreign bool
 
 	policies identity.Compiler
@@ -60,8 +60,9 @@ func (s *Stage) policy(uri, credentials string) string {
 	name, qualifier := lambda.Split(arn)
 	parts := strings.SplitN(arn, ":", 6)
 	if len(parts) < 6 {
-		// The function is named without an account. The server that runs functions looks the name up in its
-		// own account, which could be any. So deny the call if another account has a function of this name.
+		// The function's name includes no account. The server that runs functions resolves such a name in
+		// its own account, which Postern does not know. To be safe, deny the call if another account has a
+		// function of this name.
 		s.Foreign = true
 		if s.nameOfAnother(name) {
 			return denyAll

@@ -10,9 +10,9 @@ import (
 // anyone is the name of the user that Anyone returns.
 const anyone = "postern"
 
-// Anyone returns the default caller of an account in a cluster that verifies no signatures. It is a user
-// with all permissions and without a record. It is not the root user, because the root user cannot assume
-// roles, and clients are often configured to assume a role first.
+// Anyone returns the default caller of an account when authentication is off. The caller is a user with all
+// permissions, and is not stored in the state. It is not the root user, because clients are often
+// configured to assume a role, which the root user cannot do.
 func Anyone(account string) *Holder {
 	arn := UserARN(account, "/", anyone)
 	return &Holder{Account: account, User: &statev1.User{
@@ -21,12 +21,13 @@ func Anyone(account string) *Holder {
 	}}
 }
 
-// IsAnyone reports whether the holder is the one that Anyone returns, or a session of it.
+// IsAnyone reports whether h is the default user that Anyone returns when authentication is off, or a
+// session of that user.
 func (h *Holder) IsAnyone() bool {
 	return h.User != nil && h.User.GetId() == Anyone(h.Account).User.GetId()
 }
 
-// derivedID returns the unique ID of an identity that has no record.
+// derivedID derives a stable unique ID from an ARN, for an identity that is not stored in the state.
 func derivedID(prefix, arn string) string {
 	sum := sha256.Sum256([]byte(arn))
 	return prefix + base32.StdEncoding.EncodeToString(sum[:])[:17]

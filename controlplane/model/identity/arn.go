@@ -54,9 +54,8 @@ func SessionARN(account, role, session string) string {
 	return "arn:aws:sts::" + account + ":assumed-role/" + role + "/" + session
 }
 
-// SplitARN splits the ARN of a user, role, group, managed policy or MFA device.
-// kind is the resource type in the ARN, such as "user" or "mfa"; ok is false if the
-// ARN has another one.
+// SplitARN splits the ARN of a user, role, group, managed policy or MFA device. kind is the expected
+// resource type, such as "user" or "mfa". ok is false if the ARN has a different type.
 func SplitARN(arn, kind string) (account, path, name string, ok bool) {
 	rest, ok := strings.CutPrefix(arn, "arn:aws:iam::")
 	if !ok {

@@ -18,7 +18,8 @@ const codeLifetime = 10 * time.Minute
 
 const codePlace = "function-code"
 
-// CodeToken returns a token that lets its bearer download the archive with a SHA-256 hash, from any node.
+// CodeToken returns a token that lets its bearer download a function's code from any node. sha256 is the
+// hash of the code archive.
 func CodeToken(k *pki.Keyring, sha256 []byte, now time.Time) string {
 	content := binary.BigEndian.AppendUint64(nil, uint64(now.Add(codeLifetime).Unix()))
 	keyID, box := k.Seal(append(content, sha256...), codePlace)

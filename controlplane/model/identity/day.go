@@ -11,6 +11,6 @@ import (
 // edges get signing keys.
 func SigningDayKey() state.Key { return state.Key{Type: statev1.Type_TYPE_SIGNING_DAY, ID: "day"} }
 
-// DayOf returns the day of t as in that record: the number of days since
-// 1970-01-01, UTC.
+// DayOf returns the number of days from 1970-01-01 UTC to t. The record at SigningDayKey stores the current
+// day in this form.
 func DayOf(t time.Time) int64 { return t.Unix() / 86400 }

@@ -10,8 +10,8 @@ import (
 
 // Held contains the compiled IAM policies that apply to the owner of an access key (a Holder).
 type Held struct {
-	// Root is set for the root user of the account, who may do everything in it
-	// that the session policies do not prevent.
+	// Root is true for an account's root user, who may do everything in the account unless a session policy
+	// prevents it.
 	Root bool
 	// Identity holds the policies that grant permissions; without any, nothing is
 	// granted. An empty Boundary or Session restricts nothing. Several policies in
@@ -40,8 +40,8 @@ func (h *Holder) Held(v *state.View, c *Compiler) (Held, error) {
 	return out, err
 }
 
-// Ask evaluates the policies for a request. The caller adds the verdicts of other
-// policies to the result.
+// Ask evaluates the caller's own policies for a request. Before deciding, add the verdicts of any other
+// policies, such as a resource policy, to the result.
 func (h Held) Ask(r *policy.Request) policy.Combination {
 	c := policy.Combination{
 		Auth: policy.AuthIAM, Root: h.Root,
@@ -73,9 +73,9 @@ type Compiler struct {
 	programs map[string]*policy.Program
 }
 
-// compile returns the compiled form of documents, from the cache if possible.
-// Documents are checked before they are stored. If one is invalid nevertheless, the
-// error denies everything to its holder.
+// compile returns the compiled form of policy documents, from the cache if possible. Documents are
+// validated before they are stored, so an error is unexpected. If one occurs, all requests of the policy's
+// user or role are denied.
 func (c *Compiler) compile(documents []string) ([]*policy.Program, error) {
 	var all []*policy.Program
 	for _, text := range documents {

@@ -171,8 +171,8 @@ func (h *Holder) Principal() *policy.Principal {
 	return p
 }
 
-// Describe makes the holder the principal of r and sets the condition keys that
-// depend on the holder, as of r.Time.
+// Describe sets h as the principal of the policy request r. It also sets the condition keys that describe
+// the principal, as of r.Time.
 func (h *Holder) Describe(r *policy.Request) {
 	r.SetPrincipal(h.Principal())
 	if h.Session == nil {

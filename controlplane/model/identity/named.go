@@ -12,13 +12,12 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Unnameable returns the principals that a policy may not name because the user or role does not exist or
-// was created too recently, each with the reason. now is a time on the simulated DNS clock, and account
-// owns the policy. Other accounts may be outside the cluster, so their principals are checked only if the
-// cluster has the account.
+// Unnameable returns an error message for each principal in a policy document that does not exist, or was
+// created too recently to be usable. now is a time on the simulated DNS clock, and account owns the policy.
+// Principals of accounts that the cluster does not have are not checked.
 //
-// region is the region of the policy's resource, or "" for a global resource. Callers in a region have ARNs
-// of its partition, so principals of other partitions match nobody and are refused.
+// region is the region of the policy's resource, or "" for a global resource. A principal from another AWS
+// partition than the region's could never match a caller, so it is refused too.
 func Unnameable(v *state.View, region, account string, document []byte, now time.Time) []string {
 	var wrong []string
 	for _, arn := range principals(document, "AWS") {

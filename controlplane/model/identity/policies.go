@@ -22,8 +22,8 @@ type Policies struct {
 	Granting []Policy
 	// Boundary is nil if there is none.
 	Boundary *Policy
-	// Sources are the groups and managed policies that were looked up, whether they
-	// exist or not. The result changes only if one of them or the holder changes.
+	// Sources lists the groups and managed policies that were looked up, whether or not they exist. These
+	// Policies stay valid until one of the sources, or the user or role itself, changes.
 	Sources []state.Key
 }
 

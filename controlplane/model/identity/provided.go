@@ -43,8 +43,8 @@ var providedIndex = sync.OnceValue(func() map[string]*statev1.ManagedPolicy {
 	return all
 })
 
-// described holds the IDs and descriptions, which the file lacks, of the policies that concern Postern's
-// services.
+// described holds the IDs and descriptions of the AWS managed policies that concern Postern's services. The
+// embedded policy file does not contain these two fields.
 var described = map[string]struct{ id, description string }{
 	"AdministratorAccess": {"ANPAIWMBCKSKIEE64ZLYK", "Provides full access to AWS services and resources."},
 	"AmazonAPIGatewayAdministrator": {
@@ -62,7 +62,7 @@ func seconds(text string) int64 {
 	return t.Unix()
 }
 
-// eachProvided reads the file until do returns false.
+// eachProvided calls do for each AWS managed policy in the embedded file, until do returns false.
 func eachProvided(do func(arn string, fields []string) bool) {
 	text, err := gzip.NewReader(strings.NewReader(providedFile))
 	if err != nil {

@@ -33,8 +33,9 @@ func OpenSeed(k *pki.Keyring, serial string, s *statev1.Sealed) (string, error) 
 	return open(k, seedPlace(serial), s)
 }
 
-// Secret is a kind of secret that belongs to a regional resource. The constants' values must never change,
-// because a sealed secret opens only with the value that it was sealed with.
+// Secret names a kind of secret that belongs to a regional resource. The constants' values must never
+// change, because each is part of the label that stored secrets were encrypted with, and decryption needs
+// the same label.
 type Secret string
 
 // The kinds of secrets.
@@ -65,9 +66,9 @@ func (s Secret) Open(k *pki.Keyring, account, region, id string, sealed *statev1
 	return open(k, s.place(account, region, id), sealed)
 }
 
-// CheckKeyring returns an error if this node's sealing key differs from the other nodes' key, in which case
-// they could not open secrets sealed here. It tries to open one existing secret, which is enough because a
-// cluster has one keyring.
+// CheckKeyring returns an error if this node's encryption key differs from the rest of the cluster's. Other
+// nodes could then not decrypt the secrets that this node writes. The check decrypts one stored secret,
+// which is enough because a cluster has one keyring.
 func CheckKeyring(k *pki.Keyring, v *state.View) error {
 	if k == nil {
 		return errors.New("no keyring: secrets can't be sealed")
@@ -118,8 +119,8 @@ func HashToken(token string) []byte {
 	return sum[:]
 }
 
-// TokenIs reports whether token goes with the holder's access key: the session's
-// token for temporary credentials, no token for a long-term key.
+// TokenIs reports whether token is the right session token for h's access key. Temporary credentials
+// require their session's token, and a long-term key requires that there is no token.
 func (h *Holder) TokenIs(token []byte) bool {
 	if h.Session == nil || len(token) == 0 {
 		return h.Session == nil && len(token) == 0

@@ -10,9 +10,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// A service inside the cluster acts as a role without a stored session. In place of an access key id, its
-// calls carry a name that identifies the role. The name has no secret, so no client can sign with it. It
-// is valid on every node for as long as the role exists, however long an operation takes.
+// This file lets a service inside the cluster, such as CloudFormation, act as an IAM role without a stored
+// session. The service's calls carry a special name for the role in place of an access key ID. That name
+// has no secret, so no client can sign with it. It does not expire, and is valid on every node while the
+// role exists.
 
 // serviceKeyPrefix is the prefix of the name that identifies a service's role. It is followed by the
 // account, the role's name and ID, and the session's name, separated by colons.
@@ -20,10 +21,14 @@ const serviceKeyPrefix = "service-role:"
 
 // ServiceRole is a request of an AWS service to assume a role.
 type ServiceRole struct {
-	Service         string // The service's principal, such as cloudformation.amazonaws.com.
-	Session         string // The name of the session, which is a part of its ARN.
-	Account, Region string // The service acts for this account, in this region.
-	ARN             string // The ARN of the role.
+	// Service is the service's principal, such as cloudformation.amazonaws.com.
+	Service string
+	// Session is the name of the role session, which is part of the session's ARN.
+	Session string
+	// Account and Region say on whose behalf and where the service acts.
+	Account, Region string
+	// ARN is the ARN of the role.
+	ARN string
 }
 
 // Assume returns the identity that the service has while it uses the role. It returns nil unless the role
@@ -61,7 +66,8 @@ func (s ServiceRole) isTrusted(role *statev1.Role, now time.Time) bool {
 	return trust.Eval(r).Effect == policy.Allow
 }
 
-// IsServiceRole reports whether an access key id is that of a holder from ServiceRole.Assume.
+// IsServiceRole reports whether an access key ID is the special name that ServiceRole.Assume gives to a
+// service that acts as a role.
 func IsServiceRole(accessKeyID string) bool { return strings.HasPrefix(accessKeyID, serviceKeyPrefix) }
 
 func findServiceRole(v *state.View, key string, now time.Time) (*Holder, Status) {
@@ -74,6 +80,7 @@ func findServiceRole(v *state.View, key string, now time.Time) (*Holder, Status)
 	if role == nil || role.GetId() != session.GetPrincipalId() {
 		return nil, Unknown
 	}
-	// The session has no token hash, so TokenIs refuses every signed request.
+	// Leave the session without a token hash. TokenIs then rejects every token, so no outside request can
+	// use this identity.
 	return &Holder{AccessKeyID: key, Account: session.GetAccount(), Role: role, Session: session, IssuedAt: now}, Active
 }

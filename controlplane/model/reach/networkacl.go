@@ -148,7 +148,7 @@ func Filters(v *state.View, vpc *statev1.Record, subnet string, address netip.Ad
 	}
 	acls := NetworkACLs(v, vpc)
 	var own netip.Prefix
-	// stopped lists the clients that are blocked by the ACLs of their own subnets.
+	// stopped collects deny rules for the clients that the ACLs of their own subnets block.
 	var stopped []Rule
 	for r := range v.List(statev1.Type_TYPE_SUBNET, k.Account, k.Region, k.ID+"/") {
 		p, err := netip.ParsePrefix(r.GetSubnet().GetCidrBlock())
@@ -173,8 +173,9 @@ func Filters(v *state.View, vpc *statev1.Record, subnet string, address netip.Ad
 	return all
 }
 
-// networkACLs returns the hop for the ACLs between two subnets. It returns false if both interfaces are in
-// the same subnet.
+// networkACLs checks whether the network ACLs of two subnets allow a connection, and returns the result as
+// one step (Hop) of the path. It returns false if both interfaces are in the same subnet, where ACLs do not
+// apply.
 func networkACLs(v *state.View, from, to Interface, port int32) (Hop, bool) {
 	if from.subnet == to.subnet {
 		return Hop{}, false

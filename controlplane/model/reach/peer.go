@@ -9,7 +9,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// httpsPort is the port of endpoints.
+// httpsPort is the port on which VPC endpoints accept connections.
 const httpsPort = 443
 
 // Client is a client in a peered VPC, with the addresses of the VPC endpoints that it can reach according

@@ -11,7 +11,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Kinds of hops, in the order of a path.
+// These are the kinds of checks (hops) that a connection passes, in the order in which they apply.
 const (
 	KindRoute   = "route"
 	KindPeering = "peering"
@@ -46,8 +46,8 @@ type Interface struct {
 }
 
 // At returns a network interface together with its VPC, route table and security groups, for tracing a
-// connection. The key like supplies the account and region. At returns false if the interface is not in a
-// VPC.
+// connection. The parameter "like" is any record key in the same account and region. At returns false if
+// the interface is not in a VPC.
 func At(v *state.View, like *statev1.Key, eni *ec2v1.NetworkInterface) (Interface, bool) {
 	vpc := v.Get(state.Key{Type: statev1.Type_TYPE_VPC, Account: like.GetAccount(), Region: like.GetRegion(), ID: eni.GetVpcId()})
 	address, err := netip.ParseAddr(eni.GetPrivateIpAddress())
@@ -76,7 +76,8 @@ func (i Interface) VPC() *statev1.Key { return i.vpc.GetKey() }
 // Zone is the availability zone of the interface.
 func (i Interface) Zone() string { return i.zone }
 
-// Path returns the hops of a TCP connection to a port, up to the one that stops it.
+// Path traces a TCP connection from one interface to a port of another. It returns the checks (hops) along
+// the way, and ends at the first check that blocks the connection.
 func Path(v *state.View, from, to Interface, port int32) []Hop {
 	hops := Network(v, from, to)
 	if stops(hops) {
@@ -93,8 +94,8 @@ func Path(v *state.View, from, to Interface, port int32) []Hop {
 
 func stops(hops []Hop) bool { return !hops[len(hops)-1].Passes }
 
-// Network returns the hops that do not depend on a port: routes and peering. Edges enforce
-// them for the clients of peered VPCs.
+// Network is like Path, but returns only the checks that do not depend on a port: routes and peering. Edges
+// enforce these checks for clients in peered VPCs.
 func Network(v *state.View, from, to Interface) []Hop {
 	there, connection := leads(v, KindRoute, from, to)
 	hops := []Hop{there}
@@ -217,8 +218,8 @@ func ingress(v *state.View, from, to Interface, port int32) Hop {
 	return hop
 }
 
-// admitting returns a rule of the groups of an interface that allows a connection with the
-// other end, or nil.
+// admitting returns a security group rule of the interface at that allows a connection with the interface
+// other, or nil if there is none.
 func admitting(v *state.View, at, other Interface, port int32, egress bool) *ec2v1.SecurityGroupRule {
 	k := at.vpc.GetKey()
 	for _, id := range at.groups {

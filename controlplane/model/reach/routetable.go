@@ -42,8 +42,8 @@ func RouteTables(v *state.View, vpc *statev1.Record) []*ec2v1.RouteTable {
 	return all
 }
 
-// MainAssociation returns the id of the association that makes a table the main one. Each
-// table has its own, so a change of the main table changes the association too.
+// MainAssociation returns the ID of the association that makes a route table its VPC's main table. The ID
+// is derived from the table's ID, so it changes when another table becomes the main table.
 func MainAssociation(table string) string { return "rtbassoc-" + strings.TrimPrefix(table, "rtb-") }
 
 // Complete adds to a stored route table the parts that are not stored: its local routes, the main
@@ -63,7 +63,8 @@ func Complete(v *state.View, vpc *statev1.Record, t *ec2v1.RouteTable) {
 	}
 	var local []*ec2v1.Route
 	for _, cidr := range Ranges(vpc.GetVpc().GetVpc()) {
-		// A stored route to the VPC's own range replaces the local one.
+		// Add the implicit local route for this range of the VPC, unless a stored route has the same
+		// destination.
 		if !slices.ContainsFunc(t.Routes, func(r *ec2v1.Route) bool { return r.GetDestinationCidrBlock() == cidr.String() }) {
 			local = append(local, &ec2v1.Route{
 				DestinationCidrBlock: new(cidr.String()), GatewayId: new(Local), Origin: new("CreateRouteTable"),

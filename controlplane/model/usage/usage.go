@@ -62,7 +62,8 @@ func (r Record) quotaAt(day int32) (remaining int64, limit *int64) {
 	return r.Days[i].GetRemaining(), r.Days[i].Limit
 }
 
-// now is like quotaAt, but adjusts the remaining quota if the plan's limit has changed since.
+// now is like quotaAt, but adjusts the remaining quota if the plan's limit has changed since the quota was
+// recorded.
 func (r Record) now(day int32) (remaining int64, limit *int64) {
 	remaining, limit = r.quotaAt(day)
 	if limit != nil {
@@ -100,8 +101,8 @@ func (r Record) Grant(day int32, remaining int64) {
 	d.Remaining, d.Limit = remaining, nil
 }
 
-// Day returns how many calls were made on a day, and what remained of the quota at its end,
-// or remains now if it is today.
+// Day returns the number of calls made on a day, and the quota that remained at the end of that day. For
+// today, it returns the quota that remains now.
 func (r Record) Day(day, today int32) (used, remaining int64) {
 	if i, ok := r.find(day); ok {
 		used = r.Days[i].GetUsed()
